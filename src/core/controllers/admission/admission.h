@@ -91,6 +91,10 @@ bool admission_why(const struct control *control, const struct control_view *vie
 /* Adds the ReplicaFailure condition if pods cannot be created. */
 void admission_status(const struct store *store, const struct control_workload *workload,
                       json_t *status);
+/* Allocates `workload->admission` if that is NULL. */
+void admission_ensure(struct control_workload *workload);
+/* Has the next `admission_refresh` match a new version of the workload against the hooks. */
+void admission_forget_match(struct control_workload *workload);
 void admission_free(struct control_workload *workload);
 bool admission_is_matched(const struct reconcile_context *ctx,
                           const struct control_workload *workload, const struct version *version);

@@ -10,6 +10,17 @@
 
 /* ---- Matching */
 
+void admission_ensure(struct control_workload *workload)
+{
+    if (workload->admission == NULL)
+        workload->admission = MEM_NEW(struct workload_admission);
+}
+
+void admission_forget_match(struct control_workload *workload)
+{
+    workload->hooks_epoch = 0;
+}
+
 void admission_key_changed(struct control *control, const char *key, boot_ms_t now_boot_ms)
 {
     uint8_t uid[16];
@@ -18,8 +29,7 @@ void admission_key_changed(struct control *control, const char *key, boot_ms_t n
         records_workload_of(key, uid) ? workload_find(control, uid) : NULL;
     if (workload == NULL)
         return;
-    if (workload->admission == NULL)
-        workload->admission = MEM_NEW(struct workload_admission);
+    admission_ensure(workload);
     workload->admission->has_changed = true;
     workload->admission->waiting_boot_ms = 0;
     control_assignments_changed(control, uid, now_boot_ms);
@@ -80,8 +90,8 @@ bool admission_refresh(const struct reconcile_context *ctx, struct control_workl
         const bool is_new = workload->hooks_epoch == 0 && !workload->controller->standalone;
         MEM_AUTO struct record_name *names =
             is_new ? records_list(ctx->view->store, workload) : NULL;
-        if ((matches || (is_new && names[0].id != 0)) && workload->admission == NULL)
-            workload->admission = MEM_NEW(struct workload_admission);
+        if (matches || (is_new && names[0].id != 0))
+            admission_ensure(workload);
         if (workload->admission != NULL) {
             workload->admission->is_matched = workload->admission->is_template_matched = matches;
             workload->admission->retry_boot_ms = 0;

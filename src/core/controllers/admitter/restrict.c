@@ -30,8 +30,8 @@ static void match_previous_templates(const struct reconcile_context *ctx,
             matches = admission_is_matched(ctx, workload, &version);
         }
     }
-    if (matches && workload->admission == NULL)
-        workload->admission = MEM_NEW(struct workload_admission);
+    if (matches)
+        admission_ensure(workload);
     if (workload->admission != NULL)
         workload->admission->is_matched = matches;
 }

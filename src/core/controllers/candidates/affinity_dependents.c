@@ -130,8 +130,8 @@ void affinity_refresh(const struct reconcile_context *ctx, struct control_worklo
         relabeled == workload->profiles.relabeled)
         return;
     /* The change concerns the workloads that matched before it, and those that match now. */
-    workload->profiles.relabeled |= relabeled;
+    profiles_set_relabeled(workload, workload->profiles.relabeled | relabeled);
     affinity_notify_dependents(ctx, workload);
-    workload->profiles.relabeled = relabeled;
+    profiles_set_relabeled(workload, relabeled);
     profiles_sweep(ctx->control, workload);
 }

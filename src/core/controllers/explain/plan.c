@@ -161,7 +161,7 @@ json_t *control_plan(struct control *control, const struct control_view *view, c
     workload_view_fini(&workload_view);
     run_free(&workload);
     mem_free(workload.slots);
-    mem_free(workload.histories);
+    mem_free(workload.histories.items);
     mem_free(workload.key);
     model_workload_fini(&spec);
     return pods;

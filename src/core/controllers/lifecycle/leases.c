@@ -45,7 +45,7 @@ uint32_t lease_length_ms(const struct reconcile_context *ctx, const struct contr
     const wall_ms_t now_wall_ms = ctx->view->now.wall_ms;
     const uint64_t age_ms = now_wall_ms - min_u64(assignment->created_wall_ms, now_wall_ms);
     const uint64_t wait_ms = silence_wait_ms((struct silence_cost){
-        .action = pod->workload->once.applies ? SILENCE_FAIL : SILENCE_RESTART,
+        .action = pod->workload->runs_once ? SILENCE_FAIL : SILENCE_RESTART,
         .toleration_s =
             pod_toleration_s(pod->workload, assignment->template_hash, assignment->mutation),
         .age_ms = age_ms - age_ms % GROWTH_MS});

@@ -101,7 +101,7 @@ void phase_release(const struct reconcile_context *ctx, const struct control_wor
             assignment->message = bytes_of_string("");
         advance_to(assignment, all_main(assignment, has_succeeded) ? WIRE_POD_PHASE_SUCCEEDED
                                                                    : WIRE_POD_PHASE_FAILED);
-    } else if (!phase_is_final(assignment->phase) && may_have_run && workload->once.applies) {
+    } else if (!phase_is_final(assignment->phase) && may_have_run && workload->runs_once) {
         /* Its work was interrupted, however its containers responded to the signal. */
         assignment->reason = bytes_of_string("Evicted");
         advance_to(assignment, WIRE_POD_PHASE_FAILED);
@@ -190,7 +190,7 @@ static bool is_assigned(const struct store *store, const struct control_workload
 /* Returns true if the Pod counts as failed only because its node is unknown, which may change. */
 static bool is_abandoned(const struct control_view *view, const struct control_workload *workload)
 {
-    if (!workload->once.applies)
+    if (!workload->runs_once)
         return false;
     permit_auto_t permit = permit_read(view->store, workload, 0);
     return once_is_abandoned(view, &permit);

@@ -112,7 +112,7 @@ void pod_expel(const struct reconcile_context *ctx, struct control_pod *pod, con
     const struct control_workload *workload = pod->workload;
     const struct store_object *object = store_object(ctx->view->store, workload->key);
     bool deletes = object != NULL && memcmp(object->uid, workload->uid, sizeof(object->uid)) == 0 &&
-                   model_key_kind(workload->key)->standalone && !workload->once.applies;
+                   model_key_kind(workload->key)->standalone && !workload->runs_once;
     /* If the deletion cannot be written, the Pod is scheduled again. */
     if (deletes)
         (void)ctx->output->write_object(ctx->output->context,

@@ -77,7 +77,7 @@ void control_recall_phase(struct control *control, const struct control_view *vi
  * although the slot may be running on the holder. Returns false for any other pod. */
 static bool stop_unpermitted(const struct reconcile_context *ctx, struct control_pod *pod)
 {
-    if (!pod->workload->once.applies || pod->state != POD_ASSIGNED || pod->once.is_permitted)
+    if (!pod->workload->runs_once || pod->state != POD_ASSIGNED || pod->once.is_permitted)
         return false;
     pod_stop(ctx, pod, "the pod cannot leave its Job before it has started");
     return true;

@@ -233,7 +233,7 @@ void pending_release(const struct reconcile_context *ctx, struct control_workloa
         if (workload_must_pause(ctx, workload, run_bytes))
             return;
         /* The holder of a run-once slot's permit may have started it, so that pod is deleted. */
-        if (pod->started_node == 0 && !workload->once.applies)
+        if (pod->started_node == 0 && !workload->runs_once)
             model_pod_mirror_release(object->body, workload->uid, &body);
         if (!write_pending(ctx, workload, pod->key, &body))
             workload_schedule(ctx->control, workload, ctx->view->now.boot_ms + RETRY_MS);

@@ -205,7 +205,7 @@ void control_resume(struct control *control, const struct control_view *view,
         return;
     struct control_workload *workload = ensure_workload_of(&ctx, assignment);
     const bool may_have_run = assignment->state != WIRE_ASSIGNMENT_STATE_INTENT;
-    if (workload->once.applies && !phase_is_final(assignment->phase) && may_have_run) {
+    if (workload->runs_once && !phase_is_final(assignment->phase) && may_have_run) {
         once_fail_lost(&resumed);
         phase_advance(&resumed, &resumed);
         assignment = &resumed;
@@ -215,7 +215,7 @@ void control_resume(struct control *control, const struct control_view *view,
         !is_finished(assignment) && (deaths_note_own(&ctx, workload, assignment) ||
                                      assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING);
     struct control_pod *pod = gives_up ? NULL : reserve_recovered(&ctx, assignment, false);
-    if (!is_finished(assignment) || workload->once.applies)
+    if (!is_finished(assignment) || workload->runs_once)
         lease_recall(&ctx, workload, is_finished(assignment) ? NULL : pod, assignment);
     /* Release the slot to other nodes, because the pod was stopping, no longer fits or is suspected
      * of crashing this node. */

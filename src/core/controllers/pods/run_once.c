@@ -86,7 +86,7 @@ static void use_permit(const struct reconcile_context *ctx, struct control_pod *
 bool once_may_start(const struct reconcile_context *ctx, struct control_workload *workload,
                     struct control_pod *pod)
 {
-    if (!workload->once.applies || pod->once.is_permitted)
+    if (!workload->runs_once || pod->once.is_permitted)
         return true;
     permit_auto_t permit = permit_read(ctx->view->store, workload, pod->ordinal);
     bool is_ours = permit.holder == ctx->control->config.node;
@@ -508,7 +508,7 @@ size_t once_permits_held(const struct control *control)
     for (const struct control_workload *workload = unfinished_from(control, ""); workload != NULL;
          workload = unfinished_after(workload)) {
         const struct once_state *once = &workload->once;
-        const bool is_open = once->applies && !once->has_ended && !workload->deleted;
+        const bool is_open = workload->runs_once && !once->has_ended && !workload->deleted;
         for (uint32_t i = 0; i < once->slots_count && is_open; i++)
             count += (once->slots[i].holds_unused || !once->slots[i].is_examined) &&
                      !run_outcome(workload, i).succeeded;

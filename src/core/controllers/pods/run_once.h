@@ -29,7 +29,6 @@ struct once_slot {
 };
 
 struct once_state {
-    bool applies;
     bool has_ended;
     uint64_t creator; /* As the permit of slot 0 records it; 0 if unknown. */
     uint64_t holder;  /* Of a Pod's permit, as this node has known since `holder_boot_ms`. */

@@ -16,6 +16,7 @@
 #include "src/core/controllers/state/pods.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
+#include "src/core/controllers/workload/workload.h"
 
 /* The work budget that publishing and starting one pod uses; see RUN_BYTES_MAX. */
 #define START_BYTES 8192
@@ -54,11 +55,7 @@ void pod_start(const struct reconcile_context *ctx, struct control_workload *wor
         version_fini(&version);
         return;
     }
-    /* The PVCs are now bound, so check again whether a lease is needed. It is not if a volume pins
-     * the pod to this node. */
-    workload->leased =
-        workload->leased ||
-        (workload->has_leased_name && !volumes_pin_pod(ctx->view, version.spec, pod->ordinal));
+    workload_recheck_lease(ctx->view, workload, version.spec, pod->ordinal);
     if (!lease_allows(ctx, pod) || !once_may_start(ctx, workload, pod)) {
         version_fini(&version);
         return;

@@ -72,7 +72,7 @@ static bool is_replaced(const struct store *store, const struct wire_slot slot,
 static bool is_run_over(const struct control_view *view, const struct control_workload *workload,
                         const struct store_assignment_brief *pod)
 {
-    if (workload->run == NULL || workload->once.applies)
+    if (workload->run == NULL || workload->runs_once)
         return false;
     const struct gang_attempts *gang = &workload->run->progress.gang;
     return run_is_finished(workload) ||
@@ -108,7 +108,7 @@ static bool is_wanted(const struct control_view *view, const struct control_work
                            !spec->paused && !is_planned;
     return !is_rolled && workload_has_slot(workload, pod->ordinal) &&
            controller_wants(controller, spec, pod->ordinal) &&
-           (workload->once.applies || !has_volume_moved(view, spec, pod));
+           (workload->runs_once || !has_volume_moved(view, spec, pod));
 }
 
 static bool is_awaited(const struct reconcile_context *ctx, struct control_workload *workload,
@@ -117,7 +117,7 @@ static bool is_awaited(const struct reconcile_context *ctx, struct control_workl
     const boot_ms_t end_boot_ms = wait_end_of_pod(ctx->view, workload, pod, workload->on_silence);
     if (end_boot_ms == 0 || !is_wanted(ctx->view, workload, pod))
         return false;
-    if (!workload->once.applies)
+    if (!workload->runs_once)
         return pod->state != WIRE_ASSIGNMENT_STATE_FAILED &&
                !workload_has_reached(ctx, workload, end_boot_ms);
     /* A replicated verdict ends this wait, so that all nodes agree that the pod has failed. */
@@ -136,8 +136,7 @@ static void update_awaited(const struct reconcile_context *ctx, struct control_w
     for (int is_stale = 0; is_stale <= workload->spec_valid; is_stale++)
         STORE_BRIEFS_FOREACH (pod, ctx->view->store, .workload_uid = workload->uid,
                               .is_stale = is_stale) {
-            const bool may_begin =
-                !pod->given_up || pod->node == lost_node || workload->once.applies;
+            const bool may_begin = !pod->given_up || pod->node == lost_node || workload->runs_once;
             if (is_stale ? !may_begin : !pod->awaited)
                 continue;
             const bool awaited = is_awaited(ctx, workload, pod);

@@ -134,7 +134,7 @@ static bool may_evacuate(const struct reconcile_context *ctx, const struct contr
     const struct control_workload *workload = pod->workload;
     const bool has_lease =
         pod->lease != NULL || attachments_until(ctx->control, pod) != BOOT_MS_NEVER;
-    if (workload->once.applies || !has_healthy_candidate(ctx->view, workload->spec))
+    if (workload->runs_once || !has_healthy_candidate(ctx->view, workload->spec))
         return false;
     if (volumes->node == ctx->control->config.node)
         return ctx->view->voters_work && failover_has_successor(ctx, volumes->pvc->key);

@@ -165,7 +165,7 @@ static struct slot_action *decide(const struct reconcile_context *ctx,
     workload_schedule(ctx->control, workload, next_boot_ms);
     if (view->first == view->slots_count && view->nodes != NULL)
         withdraw_daemon(ctx, view->spec, &actions[view->first]);
-    if (workload->once.applies)
+    if (workload->runs_once)
         once_restrict_actions(ctx, workload, view->slots, actions);
     /* A pod that is missing may be one that a scale-down has stopped, whose plan is on its way. */
     const bool awaits_scale_down =
@@ -239,8 +239,8 @@ static void note_steady(const struct reconcile_context *ctx, struct control_work
         !model_kind_info(workload->controller->kind)->scalable)
         return;
     rollout_show(ctx->view, workload, view);
-    workload->is_steady = view->rollout.failure == NULL;
-    workload->ready_count = view->pods.ready;
+    if (view->rollout.failure == NULL)
+        workload_set_steady(workload, view->pods.ready);
 }
 
 /* Builds the view of the workload's pods, after ending what the results of its runs have ended. */
@@ -252,7 +252,7 @@ static void observe_pods(const struct reconcile_context *ctx, struct control_wor
         unreachable_reconcile(ctx, workload);
         run_refresh(ctx->view, workload);
     }
-    if (workload->once.applies)
+    if (workload->runs_once)
         once_reconcile(ctx, workload);
     workload_view_init(ctx->control, ctx->view, workload, workload->spec, ret_view);
     if (ranks_stop_ended(ctx, workload, ret_view)) {
@@ -298,9 +298,9 @@ static void reconcile_slots(const struct reconcile_context *ctx, struct control_
     evictions_reconcile(ctx, workload, slots, actions);
     start_due_pods(ctx, workload, &view);
     /* Pending pods depend on the membership, because their coordinator may change. */
-    workload->settled =
-        (workload->once.applies ? workload->once.has_ended : is_settled(workload, slots)) &&
-        pending_from(ctx->control, workload->uid, 0) == NULL;
+    workload_set_settled(
+        workload, (workload->runs_once ? workload->once.has_ended : is_settled(workload, slots)) &&
+                      pending_from(ctx->control, workload->uid, 0) == NULL);
 
     /* Find nodes for the missing pods. */
     pending_reconcile(ctx, workload, &candidates, slots, actions);
@@ -347,8 +347,9 @@ static bool has_finished(const struct reconcile_context *ctx,
 
 void workload_reconcile(const struct reconcile_context *ctx, struct control_workload *workload)
 {
-    workload->settled = workload->pending != NULL; /* Its workload looks after it. */
-    workload->awaits_capacity = workload->is_steady = false;
+    workload_set_settled(workload, workload->pending != NULL); /* Its workload looks after it. */
+    ASSERT(workload->due_boot_ms == BOOT_MS_NEVER && !workload->is_steady);
+    placement_await_capacity(workload, false);
     ctx->control->reconciles_count++;
     workload_refresh(ctx, workload);
     autoscaler_follow_model(ctx, workload);
@@ -379,7 +380,7 @@ void workload_reconcile(const struct reconcile_context *ctx, struct control_work
     ctx->control->run_bytes += reconcile_cost_bytes(ctx->control, workload);
     leases_reconcile(ctx, workload);
     workload_set_finished(ctx->control, workload, has_finished(ctx, workload));
-    workload->settled = workload->settled || workload->is_finished;
+    workload_set_settled(workload, workload->settled || workload->is_finished);
     profiles_note_rules(ctx->control, workload);
     workload_release_spec(ctx->control, workload);
 }

@@ -169,7 +169,8 @@ void demand_update(const struct reconcile_context *ctx, struct control_workload 
             (slots[vacancy->ordinal].pending_template != 0 ||
              (last.template_hash == vacancy->template_hash && last.was_available));
     }
-    workload->is_contended |= list.has_new;
-    if (list.has_new)
+    if (list.has_new) {
+        workload_set_contended(workload, true);
         deaths_note(ctx, workload);
+    }
 }

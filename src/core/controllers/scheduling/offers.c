@@ -96,17 +96,6 @@ static struct control_offer offer_of(const struct control_workload *workload, ui
                                     : (struct control_offer){.offered_boot_ms = BOOT_MS_NEVER};
 }
 
-static void note_offer(struct control_workload *workload, uint32_t ordinal,
-                       const struct control_offer *offer)
-{
-    if (workload->offers == NULL) {
-        workload->offers = MEM_NEW_ARRAY(struct control_offer, workload->slots_count);
-        for (uint32_t i = 0; i < workload->slots_count; i++)
-            workload->offers[i].offered_boot_ms = BOOT_MS_NEVER;
-    }
-    workload->offers[ordinal] = *offer;
-}
-
 static void plan_pod(const struct reconcile_context *ctx, struct plan *plan, uint64_t node)
 {
     ASSERT(member_of(ctx->view, node) != NULL); /* proto/placement.md 1: candidates are live. */
@@ -162,10 +151,10 @@ static void send_to(const struct reconcile_context *ctx, struct control_workload
         offer->needs_admission = admission_is_required(workload);
         const struct control_offer before = offer_of(workload, i);
         again = again || before.node == node;
-        note_offer(workload, i,
-                   &(struct control_offer){.offered_boot_ms = ctx->view->now.boot_ms,
-                                           .node = node,
-                                           .again = before.node == node});
+        workload_set_offer(workload, i,
+                           (struct control_offer){.offered_boot_ms = ctx->view->now.boot_ms,
+                                                  .node = node,
+                                                  .again = before.node == node});
     }
     if (offers_count > 0) {
         ctx->output->send_offers(ctx->output->context, node, workload->key, offers, offers_count,
@@ -185,7 +174,8 @@ static void forget_answered(const struct reconcile_context *ctx, struct control_
         const struct vacancy *vacancy = vacancy_find(workload, i, workload->template_hash);
         if (vacancy == NULL || slot_declined(ctx, workload, i, workload->offers[i].node) ||
             (vacancy->room_boot_ms == BOOT_MS_NEVER && !offer_is_outstanding(ctx, workload, i)))
-            workload->offers[i] = (struct control_offer){.offered_boot_ms = BOOT_MS_NEVER};
+            workload_set_offer(workload, i,
+                               (struct control_offer){.offered_boot_ms = BOOT_MS_NEVER});
         has_offers |= workload->offers[i].offered_boot_ms != BOOT_MS_NEVER;
     }
     if (!has_offers)
@@ -268,8 +258,9 @@ void offer_to(const struct reconcile_context *ctx, struct control_workload *work
                                .object_generation = workload->generation,
                                .rebalance = true};
     memcpy(offer.slot.workload_uid, workload->uid, sizeof(offer.slot.workload_uid));
-    note_offer(workload, ordinal,
-               &(struct control_offer){.offered_boot_ms = ctx->view->now.boot_ms, .node = node});
+    workload_set_offer(
+        workload, ordinal,
+        (struct control_offer){.offered_boot_ms = ctx->view->now.boot_ms, .node = node});
     ctx->output->send_offers(ctx->output->context, node, workload->key, &offer, 1, false);
 }
 

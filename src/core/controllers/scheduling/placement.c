@@ -231,12 +231,17 @@ static bool awaits_queue_order(const struct reconcile_context *ctx,
     if (workload->vacancies_count > 0 &&
         !workload_has_reached(ctx, workload, ctx->control->requeued_boot_ms))
         return true;
-    workload->is_contended = deaths_pause_end(workload, now_boot_ms) > now_boot_ms;
+    workload_set_contended(workload, deaths_pause_end(workload, now_boot_ms) > now_boot_ms);
     for (uint32_t i = 0; i < workload->vacancies_count && is_contended; i++)
         if (workload->vacancies[i].entry != 0 &&
             workload->vacancies[i].room_boot_ms != BOOT_MS_NEVER)
             return !workload_has_reached(ctx, workload, now_boot_ms + 1);
     return false;
+}
+
+void placement_await_capacity(struct control_workload *workload, bool awaits)
+{
+    workload->awaits_capacity = awaits;
 }
 
 void placement_run(const struct reconcile_context *ctx, struct control_workload *workload,

@@ -49,10 +49,8 @@ void priorities_changed(struct control *control, boot_ms_t boot_ms)
 {
     struct control_workload *workload = NULL;
     for (workload = unfinished_from(control, ""); workload != NULL;
-         workload = unfinished_after(workload)) {
-        workload->rescaled = true;
-        workload_schedule(control, workload, boot_ms);
-    }
+         workload = unfinished_after(workload))
+        workload_decode_again(control, workload, boot_ms);
 }
 
 /* ---- Choosing victims */

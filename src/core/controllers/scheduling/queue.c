@@ -274,7 +274,8 @@ static void take_outcomes(const struct queue_pass *pass)
         vacancy->may_preempt =
             (outcome.is_next && !pass->is_atomic) || (!has_room && yielding_is_requested(workload));
         /* The workload that freed the place may not have lowered its namespace's share yet. */
-        workload->is_contended |= has_room && vacancy->room_boot_ms == BOOT_MS_NEVER;
+        if (has_room && vacancy->room_boot_ms == BOOT_MS_NEVER)
+            workload_set_contended(workload, true);
         note_room(ctx, vacancy, has_room);
         workload->awaits_capacity |= has_room; /* The node that has it may never take the pod. */
     }

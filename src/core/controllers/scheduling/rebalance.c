@@ -275,7 +275,7 @@ void balance_offer(const struct reconcile_context *ctx, struct control_pod *pod,
     pod->offered_boot_ms = ctx->view->now.boot_ms;
     pod_mark_moves(ctx, pod, true, node);
     offer_to(ctx, pod->workload, pod->ordinal, node);
-    pod->workload->settled = false;
+    workload_set_settled(pod->workload, false);
     workload_schedule(ctx->control, pod->workload, pod->offered_boot_ms + RESPONSE_MS);
 }
 

@@ -159,7 +159,7 @@ static bool examine_slots(struct search *search, struct control_takeovers *takeo
 static bool fails_over(const struct control_workload *workload)
 {
     return !workload->deleted && !workload->frozen && !workload->is_mirror &&
-           !workload->controller->per_node && !workload->once.applies && workload->slots_count > 0;
+           !workload->controller->per_node && !workload->runs_once && workload->slots_count > 0;
 }
 
 static bool examine_workload(const struct reconcile_context *ctx,

@@ -62,7 +62,7 @@ static bool is_spared(const struct reconcile_context *ctx, struct yield_taker *t
                       const struct control_workload *owner, const struct wire_assignment *pod)
 {
     if (!owner->resumes)
-        return owner->controller->runs_to_completion || owner->once.applies || owner->has_devices;
+        return owner->controller->runs_to_completion || owner->runs_once || owner->has_devices;
     /* A rank that only keeps a place for its gang has no work to lose. */
     const bool has_turn =
         has_just_begun(ctx, pod) && !(owner->is_gang && pod->state == WIRE_ASSIGNMENT_STATE_INTENT);

@@ -27,29 +27,30 @@ void workload_allocate_slots(struct control_workload *workload, uint32_t count)
 struct slot_history slot_history(const struct control_workload *workload, uint32_t ordinal)
 {
     uint32_t number = workload->slots[ordinal].history;
-    return number == 0 ? (struct slot_history){.generation = 0} : workload->histories[number - 1];
+    return number == 0 ? (struct slot_history){.generation = 0}
+                       : workload->histories.items[number - 1];
 }
 
 /* Drops unreferenced versions and resizes the list to twice the remaining count. */
 static void compact(struct control_workload *workload)
 {
-    MEM_AUTO uint32_t *numbers = MEM_NEW_ARRAY(uint32_t, workload->histories_count + 1);
+    MEM_AUTO uint32_t *numbers = MEM_NEW_ARRAY(uint32_t, workload->histories.count + 1);
     uint32_t kept_count = 0;
     for (uint32_t i = 0; i < workload->slots_allocated_count; i++)
         numbers[workload->slots[i].history] = 1;
     numbers[0] = 0;
-    for (uint32_t i = 1; i <= workload->histories_count; i++) {
+    for (uint32_t i = 1; i <= workload->histories.count; i++) {
         if (numbers[i] == 0)
             continue;
-        workload->histories[kept_count] = workload->histories[i - 1];
+        workload->histories.items[kept_count] = workload->histories.items[i - 1];
         numbers[i] = ++kept_count;
     }
     for (uint32_t i = 0; i < workload->slots_allocated_count; i++)
         workload->slots[i].history = (uint16_t)numbers[workload->slots[i].history];
-    workload->histories_count = kept_count;
-    workload->histories_capacity = kept_count * 2 < HISTORIES_MIN ? HISTORIES_MIN : kept_count * 2;
-    workload->histories = mem_realloc(workload->histories, workload->histories_capacity,
-                                      sizeof(workload->histories[0]));
+    workload->histories.count = kept_count;
+    workload->histories.capacity = kept_count * 2 < HISTORIES_MIN ? HISTORIES_MIN : kept_count * 2;
+    workload->histories.items = mem_realloc(workload->histories.items, workload->histories.capacity,
+                                            sizeof(workload->histories.items[0]));
 }
 
 static bool is_same_history(struct slot_history a, struct slot_history b)
@@ -61,16 +62,16 @@ static bool is_same_history(struct slot_history a, struct slot_history b)
 void slot_set_history(struct control_workload *workload, uint32_t ordinal,
                       struct slot_history history)
 {
-    uint32_t number = workload->histories_count;
+    uint32_t number = workload->histories.count;
     if (is_same_history(slot_history(workload, ordinal), history))
         return;
-    while (number > 0 && !is_same_history(workload->histories[number - 1], history))
+    while (number > 0 && !is_same_history(workload->histories.items[number - 1], history))
         number--;
     if (number == 0) {
-        if (workload->histories_count == workload->histories_capacity)
+        if (workload->histories.count == workload->histories.capacity)
             compact(workload);
-        workload->histories[workload->histories_count++] = history;
-        number = workload->histories_count;
+        workload->histories.items[workload->histories.count++] = history;
+        number = workload->histories.count;
     }
     ASSERT(number <= 2 * SLOTS_MAX); /* Guaranteed by `compact`. */
     workload->slots[ordinal].history = (uint16_t)number;

@@ -92,13 +92,19 @@ bool workload_must_pause(const struct reconcile_context *ctx, struct control_wor
 
 void workload_unschedule(struct control *control, struct control_workload *workload)
 {
+    workload->is_steady = false;
     if (workload->due_boot_ms != BOOT_MS_NEVER)
         RB_REMOVE(control_due, &control->due, workload);
     workload->due_boot_ms = BOOT_MS_NEVER;
 }
 
-void workload_insert(struct control *control, struct control_workload *workload)
+void workload_insert(struct control *control, struct control_workload *workload,
+                     const uint8_t uid[static 16], const char *key)
 {
+    memcpy(workload->uid, uid, sizeof(workload->uid));
+    workload->key = mem_strdup(key);
+    workload->due_boot_ms = BOOT_MS_NEVER;
+    RB_INIT(&workload->pods);
     ASSERT(RB_INSERT(control_workloads, &control->workloads, workload) == NULL);
     ASSERT(RB_INSERT(control_names, &control->names, workload) == NULL);
     RB_INSERT(control_unfinished, &control->unfinished, workload);
@@ -291,14 +297,21 @@ void control_status_changed(struct control *control, uint64_t node, boot_ms_t no
     queue_schedule(control, now_boot_ms);
 }
 
-void workloads_rescaled(struct control *control, const char *key, boot_ms_t boot_ms)
+void workload_set_settled(struct control_workload *workload, bool settled)
 {
-    struct control_workload *workload = workloads_from(control, key);
-    for (; workload != NULL && string_equal(workload->key, key);
-         workload = RB_NEXT(control_names, &control->names, workload)) {
-        workload->rescaled = true;
-        workload_schedule(control, workload, boot_ms);
-    }
+    workload->settled = settled;
+}
+
+void workload_set_contended(struct control_workload *workload, bool is_contended)
+{
+    workload->is_contended = is_contended;
+}
+
+void workload_set_steady(struct control_workload *workload, uint32_t ready_count)
+{
+    ASSERT(workload->settled && workload->complete);
+    workload->is_steady = true;
+    workload->ready_count = ready_count;
 }
 
 bool slot_is_released(const struct control_workload *workload, enum wire_assignment_state state)
@@ -352,6 +365,18 @@ bool workload_has_reached(const struct reconcile_context *ctx, struct control_wo
     if (ctx->view->now.boot_ms < boot_ms)
         workload_schedule(ctx->control, workload, boot_ms);
     return ctx->view->now.boot_ms >= boot_ms;
+}
+
+void workload_set_offer(struct control_workload *workload, uint32_t ordinal,
+                        struct control_offer offer)
+{
+    ASSERT(ordinal < workload->slots_count);
+    if (workload->offers == NULL) {
+        workload->offers = MEM_NEW_ARRAY(struct control_offer, workload->slots_count);
+        for (uint32_t i = 0; i < workload->slots_count; i++)
+            workload->offers[i].offered_boot_ms = BOOT_MS_NEVER;
+    }
+    workload->offers[ordinal] = offer;
 }
 
 void offers_forget(struct control_workload *workload)

@@ -113,103 +113,130 @@ struct yielding {
     bool can_run_here;
 };
 
+/* The distinct histories of a workload's slots (state/slot_history.c). */
+struct slot_histories {
+    struct slot_history *items;
+    uint32_t count, capacity;
+};
+
+/* See workload/adopted.h. */
+struct adoption {
+    bool has_no_children; /* It had adopted no objects when they were last counted. */
+    bool has_parent;
+    uint8_t parent_uid[16]; /* The workload that adopted this one, or that runs a mirror's pod. */
+    struct adoptee adoptee; /* Valid if `spec_valid` is set. */
+};
+
+/* What this node knows of one workload. Any part may read a member, but only the directory that its
+ * section names writes it. scripts/checks/owners enforces that. */
 struct control_workload {
-    /* The cost of one attempt to place a pod on this node; see RUN_BYTES_MAX. */
-    uint32_t attempt_bytes;
-    /* The vacancies at which interrupted offering and healing passes resume. */
-    uint16_t next_offered, next_healed;
+    /* ---- Written by state/: the indexes, and when the workload is due */
     uint8_t uid[16]; /* Each key precedes its tree's links, so that they share a cache line. */
     RB_ENTRY(control_workload) by_uid;
     char *key;
     RB_ENTRY(control_workload) by_key;
+    boot_ms_t due_boot_ms;
     RB_ENTRY(control_workload) by_due;
     RB_ENTRY(control_workload) unfinished_by_key;
     RB_ENTRY(control_workload) placed_by_uid;
-    bool is_placed;                      /* See `placed_from`. */
-    bool is_finished;                    /* See `workload_set_finished`. */
-    const struct controller *controller; /* The controller for the workload's kind. */
-    bool has_leased_name; /* A StatefulSet, or a Pod that belongs or belonged to one. */
-    bool leased; /* New pods need a lease on their names. False if a volume pins them to a node. */
-    struct control_workload_pods pods; /* Local pods, by UID. */
-    uint64_t hlc, writer;      /* The version that `spec` was decoded from; 0 if not decoded yet. */
-    wall_ms_t written_wall_ms; /* When the decoded version was written. */
-    uint64_t generation;
-    bool deleted; /* The object no longer exists, so local pods are stopped. */
-    bool spec_valid;
-    bool frozen;        /* Quarantined: existing pods keep running and no new pod starts. */
-    bool rescaled;      /* An autoscaler's decision for this workload has changed. */
-    uint64_t warm_node; /* First in the preference list of slot 0; see `model_decided_node`. */
-    /* Each slot has one pod of the current template, so nothing is reconciled until assignments
-     * change. */
-    bool settled;
-    /* At the last reconciliation, all pods ran the current template and were available. */
-    bool complete;
-    bool is_steady; /* Also, `ready_count` was the desired count, and nothing had failed. */
+    LIST_ENTRY(control_workload) awaiting; /* Links `control.awaiting` while `is_awaiting`. */
+    bool is_finished;                      /* See `workload_set_finished`. */
+    bool is_placed;                        /* See `placed_from`. */
+    bool is_awaiting;
+    bool settled;      /* See `workload_set_settled`. */
+    bool is_contended; /* See `workload_set_contended`. */
+    bool is_steady;    /* See `workload_set_steady`. */
     uint32_t ready_count;
-    uint64_t template_hash;
-    struct model_pairs labels; /* The pod labels from the spec, in one allocation. */
-    uint64_t occupancy;        /* `workload_view.occupancy` at the last reconciliation. */
-    bool preempts;             /* May preempt pods of lower priority. */
-    int32_t priority;          /* Of the current template. */
-    bool has_rules;            /* The spec or a pod has required inter-pod rules. */
-    TAILQ_ENTRY(control_workload) with_rules;
-    struct profiles profiles;
+    struct control_workload_pods pods; /* Local pods, by UID. */
+    struct pending_pod *pending;       /* NULL unless the object is a mirror without a node. */
+    struct control_slot *slots;
+    uint32_t slots_allocated_count; /* Never shrinks. */
+    struct slot_histories histories;
+    struct control_offer *offers; /* One per slot; NULL if no offer is outstanding. */
+
+    /* ---- Written by workload/: the object's current version, and what follows from it */
+    const struct controller *controller;
     /* NULL if invalid or evicted from the cache (see `workload_release_spec`). */
     struct model_workload *spec;
     TAILQ_ENTRY(control_workload) idle; /* Links `control.idle` while `is_idle` is set. */
     bool is_idle;
-    struct control_run *run; /* NULL except for run-to-completion workloads. */
-    struct control_slot *slots;
-    uint32_t slots_count; /* Includes the slots that were given up; see `workload_has_slot`. */
+    bool spec_valid;
+    bool is_outdated;     /* See `workload_decode_again`. */
+    bool deleted;         /* The object no longer exists, so local pods are stopped. */
+    bool frozen;          /* Quarantined: existing pods keep running and no new pod starts. */
+    bool terminating;     /* As in `spec`, which may have left the cache. */
+    bool orphans;         /* The workload is being deleted, and its pods become standalone Pods. */
+    bool is_mirror;       /* The object is a Pod that mirrors a pod of another workload. */
+    uint64_t hlc, writer; /* The version that `spec` was decoded from; 0 if not decoded yet. */
+    wall_ms_t written_wall_ms; /* When that version was written. */
+    uint64_t generation;
+    uint64_t template_hash;
+    uint64_t warm_node; /* First in the preference list of slot 0; see `model_decided_node`. */
+    /* The cost of one attempt to place a pod on this node; see RUN_BYTES_MAX. */
+    uint32_t attempt_bytes;
+    int32_t priority;                   /* Of the current template. */
+    uint32_t toleration_s;              /* Of the current template. */
+    enum model_pod_hold hold;           /* What a Pod waits for before it may be scheduled. */
+    enum silence_action on_silence : 8; /* What ends a pod's wait for a silent node. */
+    bool preempts;                      /* May preempt pods of lower priority. */
+    bool has_devices;
+    bool is_gang;
+    bool runs_once;       /* Each slot starts at most once (pods/run_once.h). */
+    bool resumes;         /* It is a Job that counts no failure for a preempted pod. */
+    bool has_leased_name; /* A StatefulSet, or a Pod that belongs or belonged to one. */
+    bool leased; /* New pods need a lease on their names. False if a volume pins them to a node. */
+    bool runs_parallel; /* The Job's pods share `cron_lease`. */
+    /* The lease name, if this Job's CronJob forbids concurrent runs; else NULL. */
+    char *cron_lease;
     struct recorded_plan *recorded; /* NULL if the workload has never needed a plan. */
-    struct overdue_step overdue;
-    /* For a per-node workload, the number of nodes at the last reconciliation. */
-    uint32_t nodes_count;
-    uint32_t slots_allocated_count; /* Allocated slots; never shrinks. */
-    struct vacancy *vacancies;      /* As of the last reconciliation, by ordinal. */
+    uint32_t slots_count;    /* Includes the slots that were given up; see `workload_has_slot`. */
+    struct control_run *run; /* NULL except for run-to-completion workloads. */
+    struct control_deaths deaths;
+    struct adoption adoption;
+
+    /* ---- Written by templates/ */
+    struct model_pairs labels; /* The pod labels from the spec, in one allocation. */
+    struct profiles profiles;
+    struct old_template *old_templates; /* A list; see templates/retention.h. */
+    TAILQ_ENTRY(control_workload) with_rules;
+    bool has_rules; /* The spec or a pod has required inter-pod rules. */
+
+    /* ---- Written by admission/ */
+    struct workload_admission *admission; /* NULL unless webhooks or policies concern it. */
+    uint64_t hooks_epoch; /* One more than that of the hooks that it was matched against, or 0. */
+
+    /* ---- Written by pods/ */
+    struct once_state once; /* Only if `runs_once` is set. */
+    bool awaits_node;       /* A pod keeps its slot on a silent node (pods/unreachable.h). */
+    bool has_ended;         /* The Pod has a final phase, and never runs again. */
+
+    /* ---- Written by scheduling/: the missing pods, and the search for their nodes */
+    struct vacancy *vacancies; /* As of the last reconciliation, by ordinal. */
     uint32_t vacancies_count;
+    /* The vacancies at which interrupted offering and healing passes resume. */
+    uint16_t next_offered, next_healed;
     bool old_pods_first; /* Its vacancies of old templates precede its others in the queue. */
-    struct slot_history *histories;
-    uint32_t histories_count, histories_capacity;
-    struct control_offer *offers; /* One per slot; NULL if no offer is outstanding. */
-    boot_ms_t due_boot_ms;
+    /* It is reconciled when this node frees resources, for example for a deferred resize. */
+    bool awaits_capacity;
+    struct pod_size settled_size;  /* Of the last template that filled all slots. */
+    struct place_account *account; /* NULL unless it runs pods or has some in the queue. */
+    struct respread respread;
+
+    /* ---- Written by rollouts/ */
+    struct overdue_step overdue;
+
+    /* ---- Written by reconcile/: what the last reconciliation found */
+    bool complete;        /* All pods ran the current template and were available. */
+    uint32_t nodes_count; /* For a per-node workload, the number of its nodes. */
+    uint64_t occupancy;   /* See `struct workload_view`. */
     /* If a client wrote the workload through this node, it offers the slots until this time.
      * Otherwise 0. */
     boot_ms_t submitted_until_boot_ms;
     /* When `may_heal` became true. Successor delays count from this time. */
     boot_ms_t heal_since_boot_ms;
-    struct pod_size settled_size;          /* Of the last template that filled all slots. */
-    struct place_account *account;         /* NULL unless it runs pods or has some in the queue. */
-    LIST_ENTRY(control_workload) awaiting; /* Links `control.awaiting` while `is_awaiting`. */
-    struct old_template *old_templates;    /* A list; see templates/retention.h. */
-    struct control_deaths deaths;
-    struct respread respread;
+
+    /* ---- Shared by the parts that scale a model and give it turns */
     struct yielding yielding;
-    bool has_devices;
-    bool resumes;     /* It is a Job that counts no failure for a preempted pod. */
-    bool awaits_node; /* A pod keeps its slot on a silent node (pods/unreachable.h). */
-    enum silence_action on_silence : 8; /* What ends that wait. */
-    uint32_t toleration_s;              /* Of the current template. */
-    struct once_state once;             /* Only for run-once workloads. */
-    /* The lease name, if this Job's CronJob forbids concurrent runs; else NULL. */
-    char *cron_lease;
-    bool is_gang;
-    bool runs_parallel;       /* The Job's pods share `cron_lease`. */
-    bool is_mirror;           /* The object is a Pod that mirrors a pod of another workload. */
-    enum model_pod_hold hold; /* What a Pod waits for before it may be scheduled. */
-    bool terminating;         /* As in `spec`, which may have left the cache. */
-    bool orphans;   /* The workload is being deleted, and its pods become standalone Pods. */
-    bool has_ended; /* The Pod has a final phase, and never runs again. */
-    /* It is reconciled when this node frees resources, for example for a deferred resize. */
-    bool awaits_capacity, is_awaiting;
-    bool is_contended; /* An event may have let it into the queue, together with other workloads. */
-    bool adopts_none;  /* It had no adopted objects when they were last counted. */
-    struct pending_pod *pending;          /* NULL unless the object is a mirror without a node. */
-    struct workload_admission *admission; /* NULL unless webhooks or policies concern it. */
-    uint64_t hooks_epoch; /* One more than that of the hooks that it was matched against, or 0. */
-    bool has_parent;
-    uint8_t parent_uid[16]; /* The workload that adopted this one, or that runs a mirror's pod. */
-    struct adoptee adoptee; /* Valid if `spec_valid` is set. */
 };
 
 static inline bool workload_has_slot(const struct control_workload *workload, uint64_t ordinal)
@@ -293,11 +320,22 @@ void workload_note_awaiting(struct control *control, struct control_workload *wo
 void workloads_capacity_freed(struct control *control, boot_ms_t boot_ms);
 /* Returns true if an assignment in `state` no longer occupies its slot. */
 bool slot_is_released(const struct control_workload *workload, enum wire_assignment_state state);
+void workload_set_offer(struct control_workload *workload, uint32_t ordinal,
+                        struct control_offer offer);
 void offers_forget(struct control_workload *workload);
-void workload_insert(struct control *control, struct control_workload *workload);
+/* A workload is settled if each slot has one pod of the current template. A change of the members
+ * then concerns it only if that changes its assignments. */
+void workload_set_settled(struct control_workload *workload, bool settled);
+/* Notes that one event may have let this workload and others into the queue. It then places no pod
+ * until those have entered too, so that the queue's order applies. */
+void workload_set_contended(struct control_workload *workload, bool is_contended);
+/* Notes that the workload has its desired number of Ready pods, and that nothing has failed.
+ * `workload_schedule` and `workload_unschedule` clear that. */
+void workload_set_steady(struct control_workload *workload, uint32_t ready_count);
+/* Adds a zeroed workload to the indexes, and gives it a copy of `key`. */
+void workload_insert(struct control *control, struct control_workload *workload,
+                     const uint8_t uid[static 16], const char *key);
 void workload_remove(struct control *control, struct control_workload *workload);
-/* Reports that an autoscaler's decision for the workload with this key has changed. */
-void workloads_rescaled(struct control *control, const char *key, boot_ms_t boot_ms);
 bool workload_has_pods(const struct control_workload *workload);
 struct wire_slot workload_slot(const struct control_workload *workload, uint32_t ordinal);
 

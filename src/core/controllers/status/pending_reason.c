@@ -138,7 +138,7 @@ static void unreachable_describe(const struct control_view *view,
 {
     version_auto_t version = {.spec = NULL};
     /* The pod moves with its volume, however long its own wait is. */
-    if (!workload->once.applies && version_current(view, workload, &version) &&
+    if (!workload->runs_once && version_current(view, workload, &version) &&
         volumes_why(view, version.spec, slot->ordinal, text))
         return;
     boot_ms_t end_boot_ms = 0;
@@ -151,7 +151,7 @@ static void unreachable_describe(const struct control_view *view,
     if (end_boot_ms == BOOT_MS_NEVER && !view->is_minority) {
         buf_append_text(text, ", which the pod tolerates without a time limit");
     } else {
-        buf_printf(text, "; the pod %s", workload->once.applies ? "fails" : "is replaced");
+        buf_printf(text, "; the pod %s", workload->runs_once ? "fails" : "is replaced");
         describe_wait_end(view, end_boot_ms, text);
     }
     describe_remedy(view, "delete the pod or ", text);

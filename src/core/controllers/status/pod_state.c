@@ -26,7 +26,7 @@ static void take_hidden(const struct control_view *view, const struct control_wo
     if (phase_is_final(state->phase) || state->node == 0)
         return;
     state->ready = false;
-    if (!is_mirror && workload != NULL && !workload->once.applies && !workload->terminating)
+    if (!is_mirror && workload != NULL && !workload->runs_once && !workload->terminating)
         *state = (struct wire_assignment){.phase = state->phase,
                                           .reason = bytes_of_string("Rescheduling")};
     else if (node_find(view, state->node).presence != CONTROL_NODE_PRESENT)
@@ -72,7 +72,7 @@ struct pod_record pod_record_resolve(const struct control *control, const struct
     } else if (!phase_is_final(recorded)) {
         take_hidden(view, workload, uid, state);
     }
-    if (workload != NULL && workload->once.applies)
+    if (workload != NULL && workload->runs_once)
         take_verdict(view, workload, live != NULL && live->state != WIRE_ASSIGNMENT_STATE_INTENT,
                      &record);
     return record;

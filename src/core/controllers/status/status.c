@@ -59,7 +59,7 @@ json_t *control_status(const struct control *control, const struct control_view 
     if (!is_pod &&
         revision_status(control, view, store_object_by_uid(view->store, workload_uid), status))
         return status;
-    if (is_pod && workload->once.applies) {
+    if (is_pod && workload->runs_once) {
         once_status(view, workload, status);
         return status;
     }

@@ -119,7 +119,7 @@ uint32_t pod_toleration_s(const struct control_workload *workload, uint64_t temp
                           uint64_t mutation)
 {
     const struct pod_profile *profile = profile_find(workload, template_hash, mutation);
-    return profile == NULL || workload->once.applies || workload->controller->standalone
+    return profile == NULL || workload->runs_once || workload->controller->standalone
                ? workload->toleration_s
                : profile->toleration_s;
 }
@@ -320,6 +320,11 @@ bool profiles_update(struct control *control, const struct control_view *view,
     return pass.has_changed;
 }
 
+void profiles_set_relabeled(struct control_workload *workload, uint64_t relabeled)
+{
+    workload->profiles.relabeled = relabeled;
+}
+
 void profiles_sweep(struct control *control, struct control_workload *workload)
 {
     struct profiles *profiles = &workload->profiles;
@@ -358,7 +363,7 @@ void profiles_note_spec(struct control *control, const struct store *store,
 {
     free_pairs(&workload->labels);
     workload->labels = copy_pairs(&workload->spec->template_labels);
-    for (size_t i = 0; i < workload->profiles.count && workload->rescaled; i++)
+    for (size_t i = 0; i < workload->profiles.count && workload->is_outdated; i++)
         profile_take_priority(control, store, workload->profiles.items[i]);
     profiles_note_rules(control, workload);
 }

@@ -63,6 +63,7 @@ bool profiles_have_toleration(const struct control_workload *workload);
  * profile is new or unused. O(assignments of the workload). */
 bool profiles_update(struct control *control, const struct control_view *view,
                      struct control_workload *workload, uint64_t *ret_relabeled);
+void profiles_set_relabeled(struct control_workload *workload, uint64_t relabeled);
 /* Frees the profiles that `profiles_update` found unused. */
 void profiles_sweep(struct control *control, struct control_workload *workload);
 /* Call this after decoding the workload's spec, which also follows a change of a PriorityClass. */

@@ -93,7 +93,7 @@ static struct adoptee adoptee_of(const struct control *control, const struct sto
     const struct control_workload *workload = workload_find(control, object->uid);
     return workload != NULL && workload->spec_valid && workload->hlc == object->version.hlc &&
                    workload->writer == object->version.node
-               ? workload->adoptee
+               ? workload->adoption.adoptee
                : read_adoptee(model_key_kind(object->key), object);
 }
 
@@ -103,7 +103,7 @@ void adopted_recount(struct control *control, const uint8_t uid[static 16], boot
 {
     struct control_workload *workload = workload_find(control, uid);
     if (workload != NULL)
-        workload->adopts_none = false;
+        workload->adoption.has_no_children = false;
     control_assignments_changed(control, uid, now_boot_ms);
 }
 
@@ -111,7 +111,8 @@ void adopted_wake_parent(const struct reconcile_context *ctx,
                          const struct control_workload *workload)
 {
     struct control_workload *parent =
-        workload->has_parent ? workload_find(ctx->control, workload->parent_uid) : NULL;
+        workload->adoption.has_parent ? workload_find(ctx->control, workload->adoption.parent_uid)
+                                      : NULL;
     /* Parents are of a higher kind, so notifications cannot form a cycle. */
     if (parent == NULL || parent->controller->standalone ||
         parent->controller == workload->controller)
@@ -136,12 +137,12 @@ void adopted_note_spec(const struct reconcile_context *ctx, struct control_workl
         const struct store_object *object = store_object_by_uid(ctx->view->store, parent.uid);
         has_parent = workload->is_mirror || object == NULL || string_equal(object->key, parent.key);
     }
-    if (!has_parent || memcmp(workload->parent_uid, parent.uid, sizeof(parent.uid)) != 0)
+    if (!has_parent || memcmp(workload->adoption.parent_uid, parent.uid, sizeof(parent.uid)) != 0)
         adopted_wake_parent(ctx, workload);
-    workload->has_parent = has_parent;
-    workload->adoptee = read_adoptee(model_kind_info(workload->controller->kind), stored);
+    workload->adoption.has_parent = has_parent;
+    workload->adoption.adoptee = read_adoptee(model_kind_info(workload->controller->kind), stored);
     if (has_parent)
-        memcpy(workload->parent_uid, parent.uid, sizeof(parent.uid));
+        memcpy(workload->adoption.parent_uid, parent.uid, sizeof(parent.uid));
 }
 
 /* ---- Children */
@@ -237,7 +238,7 @@ static bool is_child(const struct store *store, const struct control_workload *w
     const struct store_object *object = store_object_by_uid(store, pod->uid);
     struct model_owner owner;
     if (object == NULL)
-        return pod->has_parent && memcmp(pod->parent_uid, workload->uid, 16) == 0;
+        return pod->adoption.has_parent && memcmp(pod->adoption.parent_uid, workload->uid, 16) == 0;
     return model_controller_of(object->body, &owner) && memcmp(owner.uid, workload->uid, 16) == 0 &&
            !model_pod_is_mirror(object->body);
 }
@@ -265,7 +266,7 @@ static size_t each_slot_pod(const struct control *control, const struct store *s
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
     size_t count = 0;
-    if (workload->adopts_none || !adopts_into_slots(workload) ||
+    if (workload->adoption.has_no_children || !adopts_into_slots(workload) ||
         !model_key_parse(workload->key, &key))
         return 0;
     model_key_prefix(&model_kind_pod, key.namespace_name, prefix);
@@ -458,7 +459,7 @@ static struct adopted count(const struct control *control, const struct control_
                             const struct model_workload *spec)
 {
     struct tally tally = tally_of(control, view, spec, workload->key, workload->uid);
-    if (!workload->adopts_none && !adopts_into_slots(workload) &&
+    if (!workload->adoption.has_no_children && !adopts_into_slots(workload) &&
         model_adopted_kind(model_kind_info(spec->kind)) != NULL)
         OWNED_FOREACH (owned, &control->tasks, workload->key)
             count_child(&tally, owned->child);
@@ -472,7 +473,7 @@ uint32_t adopted_limit_slots(const struct reconcile_context *ctx, struct control
     const struct adopted adopted = count(ctx->control, ctx->view, workload, spec);
     uint32_t used_count = 0, last_ordinal = 0;
     uint32_t surge, unavailable;
-    workload->adopts_none =
+    workload->adoption.has_no_children =
         !adopted.any && each_slot_pod(ctx->control, ctx->view->store, workload, NULL, NULL) == 0;
     slots_count = less(slots_count, adopted.current);
     if (adopted.old == 0)

@@ -161,7 +161,7 @@ static void count_restarts(struct control_run *run, const struct wire_assignment
 /* As in Kubernetes, an index that a resize removes runs again if it is added back. */
 static void forget_removed_indexes(const struct control_workload *workload)
 {
-    if (!workload->spec->run.indexed || workload->once.applies)
+    if (!workload->spec->run.indexed || workload->runs_once)
         return;
     for (uint32_t i = workload->spec->run.completions; i < workload->run->slots_count; i++)
         workload->run->slots[i] = (struct slot_outcome){.succeeded = false};
@@ -188,7 +188,7 @@ void run_refresh(const struct control_view *view, struct control_workload *workl
     STORE_BRIEFS_FOREACH (brief, view->store, .workload_uid = workload->uid)
         note_assignment(&merging, brief);
     /* A pod that runs only once waits for its node instead (pods/run_once.h). */
-    merging.node_is_dead = view->may_heal && !workload->once.applies;
+    merging.node_is_dead = view->may_heal && !workload->runs_once;
     STORE_BRIEFS_FOREACH (brief, view->store, .workload_uid = workload->uid, .is_stale = true)
         note_assignment(&merging, brief);
     forget_removed_indexes(workload);

@@ -80,10 +80,13 @@ static void add_existing_pods(const struct reconcile_context *ctx,
                               const struct control_workload *workload,
                               struct effective_plan *effective)
 {
-    STORE_BRIEFS_FOREACH (pod, ctx->view->store, .workload_uid = workload->uid)
-        if (pod->state != WIRE_ASSIGNMENT_STATE_STOPPING &&
-            pod->state != WIRE_ASSIGNMENT_STATE_FAILED)
-            add_pod(workload, &effective->plan, pod->ordinal, pod->template_hash);
+    /* The plan that gave a slot a second pod is on its way. Until then, the old pod counts. */
+    for (int is_current = 0; is_current < 2; is_current++)
+        STORE_BRIEFS_FOREACH (pod, ctx->view->store, .workload_uid = workload->uid)
+            if ((pod->template_hash == workload->template_hash) == is_current &&
+                pod->state != WIRE_ASSIGNMENT_STATE_STOPPING &&
+                pod->state != WIRE_ASSIGNMENT_STATE_FAILED)
+                add_pod(workload, &effective->plan, pod->ordinal, pod->template_hash);
     for (struct pending_pod *pod = pending_from(ctx->control, workload->uid, 0);
          pod != NULL && pod->mirror.slot < effective->replicas; pod = pending_after(pod))
         add_pod(workload, &effective->plan, pod->mirror.slot, pod->mirror.template_hash);

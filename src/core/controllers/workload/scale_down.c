@@ -21,7 +21,7 @@ json_t *scale_down_adopted_pods(const struct reconcile_context *ctx,
 {
     const struct store *store = ctx->view->store;
     json_t *keys = json_array();
-    if (workload->adopts_none || workload->spec->terminating)
+    if (workload->adoption.has_no_children || workload->spec->terminating)
         return keys;
     OWNED_FOREACH (owned, &ctx->control->tasks, workload->key) {
         const struct store_object *pod =

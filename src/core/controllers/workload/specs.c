@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "controllers/priority.h"
 #include "model/object/adoption.h"
 #include "model/object/finalizers.h"
@@ -31,13 +32,9 @@ struct control_workload *workload_ensure(struct control *control, const uint8_t 
     if (workload != NULL)
         return workload;
     workload = MEM_NEW(struct control_workload);
-    memcpy(workload->uid, uid, sizeof(workload->uid));
-    workload->key = mem_strdup(key);
     workload->controller = controller_of(key);
     workload->leased = workload->has_leased_name = workload->controller->leased;
-    workload->due_boot_ms = BOOT_MS_NEVER;
-    RB_INIT(&workload->pods);
-    workload_insert(control, workload);
+    workload_insert(control, workload, uid, key);
     return workload;
 }
 
@@ -76,7 +73,7 @@ void workload_free(struct control *control, struct control_workload *workload)
     mem_free(workload->slots);
     mem_free(workload->once.slots);
     mem_free(workload->vacancies);
-    mem_free(workload->histories);
+    mem_free(workload->histories.items);
     mem_free(workload->offers);
     mem_free(workload->cron_lease);
     mem_free(workload->key);
@@ -95,7 +92,7 @@ static void mirrors_note_spec(struct control_workload *workload, struct bytes bo
 /* Returns what it takes to replace a pod of the workload while its node is silent. */
 static enum silence_action action_on_silence(const struct control_workload *workload)
 {
-    if (workload->once.applies)
+    if (workload->runs_once)
         return SILENCE_FAIL;
     const bool is_task = workload->controller->runs_to_completion ||
                          (workload->controller->standalone &&
@@ -172,8 +169,8 @@ static void decode_spec(const struct reconcile_context *ctx, struct control_work
     workload->resumes = workload->controller->runs_to_completion &&
                         job_disruption_action(&workload->spec->run) == KUBE_FAILURE_ACTION_IGNORE;
     workload->is_gang = workload->spec->run.gang;
-    workload->once.applies = workload->controller->runs_once != NULL && !workload->is_mirror &&
-                             !workload->is_gang && workload->controller->runs_once(workload->spec);
+    workload->runs_once = workload->controller->runs_once != NULL && !workload->is_mirror &&
+                          !workload->is_gang && workload->controller->runs_once(workload->spec);
     workload->toleration_s = silence_toleration_s(workload->spec);
     leases_note_spec(ctx, workload, object);
     workload->on_silence = action_on_silence(workload);
@@ -191,9 +188,9 @@ static bool is_known(const struct control_workload *workload, const struct wire_
 static void take_version(const struct reconcile_context *ctx, struct control_workload *workload,
                          const struct store_object *object)
 {
-    workload->hooks_epoch = 0;
+    admission_forget_match(workload);
     decode_spec(ctx, workload, object);
-    workload->rescaled = false;
+    workload->is_outdated = false;
     workload->hlc = object->version.hlc;
     workload->writer = object->version.node;
     workload->written_wall_ms =
@@ -244,7 +241,7 @@ void workload_refresh(const struct reconcile_context *ctx, struct control_worklo
         free_spec(control, workload);
         workload->spec_valid = false;
         workload->hlc = 0; /* Forces a reload if the object reappears. */
-    } else if (!is_known(workload, &object->version) || workload->rescaled) {
+    } else if (!is_known(workload, &object->version) || workload->is_outdated) {
         take_version(ctx, workload, object);
     } else if (workload->spec_valid &&
                (workload->spec == NULL || admission_refresh(ctx, workload, object->body))) {
@@ -252,6 +249,27 @@ void workload_refresh(const struct reconcile_context *ctx, struct control_worklo
     }
     store_leave(store);
     remove_from_idle(control, workload);
+}
+
+void workload_decode_again(struct control *control, struct control_workload *workload,
+                           boot_ms_t boot_ms)
+{
+    workload->is_outdated = true;
+    workload_schedule(control, workload, boot_ms);
+}
+
+void workloads_rescaled(struct control *control, const char *key, boot_ms_t boot_ms)
+{
+    for (struct control_workload *workload = workloads_from(control, key);
+         workload != NULL && string_equal(workload->key, key); workload = workloads_after(workload))
+        workload_decode_again(control, workload, boot_ms);
+}
+
+void workload_recheck_lease(const struct control_view *view, struct control_workload *workload,
+                            const struct model_workload *spec, uint32_t ordinal)
+{
+    workload->leased =
+        workload->leased || (workload->has_leased_name && !volumes_pin_pod(view, spec, ordinal));
 }
 
 void workload_release_spec(struct control *control, struct control_workload *workload)

@@ -71,6 +71,15 @@ void workload_free(struct control *control, struct control_workload *workload);
 /* Loads the newest version of the workload's object. If the spec is valid, it stays decoded until
  * `workload_release_spec`. */
 void workload_refresh(const struct reconcile_context *ctx, struct control_workload *workload);
+/* Schedules the workload, and has it decoded again although its object is unchanged. Its replica
+ * count or its priority may come from another object. */
+void workload_decode_again(struct control *control, struct control_workload *workload,
+                           boot_ms_t boot_ms);
+/* Reports that an autoscaler's decision for the workload with this key has changed. */
+void workloads_rescaled(struct control *control, const char *key, boot_ms_t boot_ms);
+/* Call this once the PVCs of a pod are bound. It needs a lease unless one pins it to its node. */
+void workload_recheck_lease(const struct control_view *view, struct control_workload *workload,
+                            const struct model_workload *spec, uint32_t ordinal);
 /* Releases the spec loaded by `workload_refresh`. A settled workload's spec stays cached until
  * SPECS_IDLE_MAX other workloads have been reconciled. */
 void workload_release_spec(struct control *control, struct control_workload *workload);
