@@ -267,7 +267,7 @@ START_TEST(a_dead_webhook_does_not_stop_a_replacement)
     ck_assert_uint_eq(count_items(PODS), 1);
     call("DELETE", MUTATING "/a", 200, "%s", "");
     call("DELETE", ADMISSION "validatingadmissionpolicies/p", 200, "%s", "");
-    assert_started(5, 1);
+    assert_started(6, 1); /* As in Kubernetes, the old template is scaled up too. */
 }
 END_TEST
 

@@ -125,7 +125,6 @@ static void add_vacancy(const struct reconcile_context *ctx, struct control_work
                             known->overlaps != vacancy.overlaps;
         vacancy.since_boot_ms = is_new ? ctx->view->now.boot_ms : known->since_boot_ms;
         vacancy.room_boot_ms = is_new ? 0 : known->room_boot_ms;
-        vacancy.placed_boot_ms = is_new ? 0 : known->placed_boot_ms;
         list->has_new |= is_new;
     } else if (vacancy.previous_node == 0) {
         return;

@@ -247,10 +247,6 @@ static void note_room(const struct reconcile_context *ctx, struct vacancy *vacan
         vacancy->room_boot_ms = BOOT_MS_NEVER;
     else if (vacancy->room_boot_ms == BOOT_MS_NEVER)
         vacancy->room_boot_ms = ctx->view->now.boot_ms;
-    if (!has_room || vacancy->entry == 0)
-        vacancy->placed_boot_ms = 0;
-    else if (vacancy->placed_boot_ms == 0)
-        vacancy->placed_boot_ms = ctx->view->now.boot_ms;
 }
 
 /* The places of an entry go to its first vacancies. One without an entry fends for itself. */

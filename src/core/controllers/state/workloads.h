@@ -41,7 +41,6 @@ struct vacancy {
     /* When it got a place after waiting in the queue; BOOT_MS_NEVER while it waits, and 0 if it
      * never has. */
     boot_ms_t room_boot_ms;
-    boot_ms_t placed_boot_ms; /* Since when the queue has had a place for it; 0 if it has none. */
     uint32_t ordinal;
     uint8_t entry;    /* Its entry in the workload's `account`; 0 if it is not in the queue. */
     bool may_preempt; /* No pod of its shape is ahead of it. */
