@@ -13,7 +13,8 @@
 #include "src/core/controllers/state/vacancies.h"
 #include "src/core/controllers/state/workloads.h"
 
-struct plan {
+/* The offers of one reconciliation. */
+struct offer_batch {
     uint64_t *tentative; /* Number of this workload's pods planned for each member. */
     uint64_t *chosen;    /* Per slot: the node to send an offer to, or 0. */
     struct candidates *candidates;
@@ -59,34 +60,35 @@ static bool stays_here(const struct reconcile_context *ctx, const struct control
 
 /* Returns the node for an offer, or 0. A bin-packing workload takes the first one with room. */
 static uint64_t choose(const struct reconcile_context *ctx, const struct control_workload *workload,
-                       uint32_t ordinal, struct plan *plan, struct avoided avoided)
+                       uint32_t ordinal, struct offer_batch *batch, struct avoided avoided)
 {
-    preferences_auto_t preferences = slot_preference_list(ctx, workload, plan->candidates, ordinal);
+    preferences_auto_t preferences =
+        slot_preference_list(ctx, workload, batch->candidates, ordinal);
     const struct place_candidate *first = NULL;
     uint64_t best_node = 0, best_ppm = 0;
     for (size_t i = 0, seen = 0; i < preferences.count && seen < TOP_CANDIDATES; i++) {
         const struct place_candidate *candidate = &preferences.nodes[i];
         size_t index = index_of(ctx->view, candidate->node);
         bool avoid = candidate->node == avoided.node && preferences.count > 1;
-        if ((avoid && avoided.always) || plan->tentative[index] >= candidate->places_count ||
+        if ((avoid && avoided.always) || batch->tentative[index] >= candidate->places_count ||
             slot_declined(ctx, workload, ordinal, candidate->node))
             continue;
         uint64_t ppm = member_load_ppm(&ctx->view->members[index], &workload->spec->requests,
-                                       plan->tentative[index] + 1);
+                                       batch->tentative[index] + 1);
         first = first == NULL ? candidate : first;
         if (!equally_suited(first, candidate))
             break;
         if (avoid)
             continue;
         seen++;
-        if (best_node == 0 || (ppm < best_ppm && !plan->candidates->packs)) {
+        if (best_node == 0 || (ppm < best_ppm && !batch->candidates->packs)) {
             best_node = candidate->node;
             best_ppm = ppm;
         }
     }
-    plan->retry_boot_ms = preferences.count > 1 || (preferences.count == 1 && !avoided.always)
-                              ? ctx->view->now.boot_ms + REFUSAL_HOLD_MS
-                              : preferences.retry_boot_ms;
+    batch->retry_boot_ms = preferences.count > 1 || (preferences.count == 1 && !avoided.always)
+                               ? ctx->view->now.boot_ms + REFUSAL_HOLD_MS
+                               : preferences.retry_boot_ms;
     return best_node == 0 && first != NULL ? first->node : best_node;
 }
 
@@ -96,18 +98,19 @@ static struct control_offer offer_of(const struct control_workload *workload, ui
                                     : (struct control_offer){.offered_boot_ms = BOOT_MS_NEVER};
 }
 
-static void plan_pod(const struct reconcile_context *ctx, struct plan *plan, uint64_t node)
+static void count_offer(const struct reconcile_context *ctx, struct offer_batch *batch,
+                        uint64_t node)
 {
     ASSERT(member_of(ctx->view, node) != NULL); /* proto/placement.md 1: candidates are live. */
-    plan->tentative[index_of(ctx->view, node)]++;
-    candidates_add_replica(plan->candidates, node);
+    batch->tentative[index_of(ctx->view, node)]++;
+    candidates_add_replica(batch->candidates, node);
 }
 
 /* Counts each outstanding offer as load on its node until it is answered or expires. */
 static void count_outstanding(const struct reconcile_context *ctx,
-                              const struct control_workload *workload, struct plan *plan)
+                              const struct control_workload *workload, struct offer_batch *batch)
 {
-    candidates_find(ctx, workload, workload->spec, plan->candidates);
+    candidates_find(ctx, workload, workload->spec, batch->candidates);
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         const struct control_offer offer = offer_of(workload, i);
         size_t index =
@@ -115,7 +118,7 @@ static void count_outstanding(const struct reconcile_context *ctx,
         if (index != SIZE_MAX &&
             ctx->view->now.boot_ms <
                 offer.offered_boot_ms + stretched_ms(ctx->view, OFFER_RETRY_MS))
-            plan_pod(ctx, plan, offer.node);
+            count_offer(ctx, batch, offer.node);
     }
 }
 
@@ -134,14 +137,14 @@ static bool offer_is_outstanding(const struct reconcile_context *ctx,
 }
 
 static void send_to(const struct reconcile_context *ctx, struct control_workload *workload,
-                    const struct plan *plan, uint64_t node)
+                    const struct offer_batch *batch, uint64_t node)
 {
     ASSERT(node != ctx->control->config.node); /* It assigns its own pods directly. */
     MEM_AUTO struct wire_offer *offers = MEM_NEW_ARRAY(struct wire_offer, workload->slots_count);
     size_t offers_count = 0;
     bool again = false;
     for (uint32_t i = 0; i < workload->slots_count; i++) {
-        if (plan->chosen[i] != node)
+        if (batch->chosen[i] != node)
             continue;
         struct wire_offer *offer = &offers[offers_count++];
         memcpy(offer->slot.workload_uid, workload->uid, sizeof(offer->slot.workload_uid));
@@ -182,44 +185,44 @@ static void forget_answered(const struct reconcile_context *ctx, struct control_
         offers_forget(workload);
 }
 
-static void plan_offer(const struct reconcile_context *ctx, struct control_workload *workload,
-                       const struct vacancy *vacancy, struct plan *plan)
+static void prepare_offer(const struct reconcile_context *ctx, struct control_workload *workload,
+                          const struct vacancy *vacancy, struct offer_batch *batch)
 {
     /* proto/placement.md 3: only the proposer offers, and only a pod that has a place (20). */
     ASSERT(vacancy->is_proposed_here && vacancy->room_boot_ms != BOOT_MS_NEVER);
     ASSERT(!workload->controller->per_node);
     const uint64_t self = ctx->control->config.node;
     const uint32_t ordinal = vacancy->ordinal;
-    if (plan->chosen == NULL) {
-        plan->tentative = MEM_NEW_ARRAY(uint64_t, ctx->view->members_count);
-        plan->chosen = MEM_NEW_ARRAY(uint64_t, workload->slots_count);
-        count_outstanding(ctx, workload, plan);
+    if (batch->chosen == NULL) {
+        batch->tentative = MEM_NEW_ARRAY(uint64_t, ctx->view->members_count);
+        batch->chosen = MEM_NEW_ARRAY(uint64_t, workload->slots_count);
+        count_outstanding(ctx, workload, batch);
     }
     /* Skip a node that has ignored two offers. A single offer may just have been lost. */
     const struct control_offer offer = offer_of(workload, ordinal);
     const struct avoided avoided = vacancy->is_optional ? (struct avoided){self, true}
                                                         : (struct avoided){offer.node, offer.again};
     const bool stays = vacancy->previous_node == self && !vacancy->is_optional &&
-                       stays_here(ctx, workload, plan->candidates, ordinal);
+                       stays_here(ctx, workload, batch->candidates, ordinal);
     /* A Job's node may only be slow to respond, and a second pod would repeat its work. */
     const bool repeats =
         place_is_batch(workload->spec) && !offer.again && member_of(ctx->view, offer.node) != NULL;
     const uint64_t node = stays     ? self
                           : repeats ? offer.node
-                                    : choose(ctx, workload, ordinal, plan, avoided);
+                                    : choose(ctx, workload, ordinal, batch, avoided);
     if (node == 0 || (node == self && vacancy->is_optional)) {
-        workload_schedule(ctx->control, workload, plan->retry_boot_ms);
+        workload_schedule(ctx->control, workload, batch->retry_boot_ms);
         return;
     }
     if (!stays) /* Otherwise the node has as many replicas as before. */
-        plan_pod(ctx, plan, node);
-    plan->chosen[ordinal] = node;
+        count_offer(ctx, batch, node);
+    batch->chosen[ordinal] = node;
 }
 
 void offers_send(const struct reconcile_context *ctx, struct control_workload *workload,
                  struct candidates *candidates)
 {
-    struct plan plan = {.candidates = candidates};
+    struct offer_batch batch = {.candidates = candidates};
     const uint64_t self = ctx->control->config.node;
     size_t run_bytes = ctx->control->run_bytes;
     const uint32_t first = workload->next_offered;
@@ -234,20 +237,20 @@ void offers_send(const struct reconcile_context *ctx, struct control_workload *w
             workload->next_offered = (uint16_t)i;
             break;
         }
-        plan_offer(ctx, workload, vacancy, &plan);
+        prepare_offer(ctx, workload, vacancy, &batch);
     }
-    if (plan.chosen == NULL)
+    if (batch.chosen == NULL)
         return;
     for (size_t i = 0; i < ctx->view->members_count; i++)
-        if (plan.tentative[i] > 0 && ctx->view->members[i].node != self)
-            send_to(ctx, workload, &plan, ctx->view->members[i].node);
+        if (batch.tentative[i] > 0 && ctx->view->members[i].node != self)
+            send_to(ctx, workload, &batch, ctx->view->members[i].node);
     run_bytes = ctx->control->run_bytes;
     for (uint32_t i = 0; i < workload->slots_count; i++)
-        if (plan.chosen[i] == self && !workload_must_pause(ctx, workload, run_bytes))
+        if (batch.chosen[i] == self && !workload_must_pause(ctx, workload, run_bytes))
             (void)pod_assign(ctx, workload, i, workload->template_hash,
                              &(struct assign_options){.is_queued = true});
-    mem_free(plan.tentative);
-    mem_free(plan.chosen);
+    mem_free(batch.tentative);
+    mem_free(batch.chosen);
 }
 
 void offer_to(const struct reconcile_context *ctx, struct control_workload *workload,
@@ -267,12 +270,13 @@ void offer_to(const struct reconcile_context *ctx, struct control_workload *work
 void offers_predict(const struct reconcile_context *ctx, struct control_workload *workload,
                     struct candidates *candidates, const bool *vacant, uint64_t *ret_nodes)
 {
-    struct plan plan = {.candidates = candidates,
-                        .tentative = MEM_NEW_ARRAY(uint64_t, ctx->view->members_count)};
+    struct offer_batch batch = {.candidates = candidates,
+                                .tentative = MEM_NEW_ARRAY(uint64_t, ctx->view->members_count)};
     for (uint32_t i = 0; i < workload->slots_count; i++) {
-        ret_nodes[i] = vacant[i] ? choose(ctx, workload, i, &plan, (struct avoided){.node = 0}) : 0;
+        ret_nodes[i] =
+            vacant[i] ? choose(ctx, workload, i, &batch, (struct avoided){.node = 0}) : 0;
         if (ret_nodes[i] != 0)
-            plan_pod(ctx, &plan, ret_nodes[i]);
+            count_offer(ctx, &batch, ret_nodes[i]);
     }
-    mem_free(plan.tentative);
+    mem_free(batch.tentative);
 }

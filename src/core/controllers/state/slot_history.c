@@ -1,8 +1,7 @@
 /* Stores the template of each slot's last pod. Admission needs it to replace that pod while a
- * webhook is down. Nearly all slots share one entry, so they refer to it by number. This saves 1.5
- * MiB of the 25 MiB budget at 100,000 slots (proto/state.md 8). Unreferenced entries are dropped
- * when the list is full. The history of a slot that ran on this node stays on disk (docs/adr/0027).
- */
+ * webhook is down, and a workload's first plan starts from it. Nearly all slots share one entry, so
+ * they refer to it by number. This saves 1.5 MiB at 100,000 slots (proto/state.md 8). The history
+ * of a slot that ran on this node stays on disk (docs/adr/0027). */
 #include <string.h>
 
 #include "base/assert.h"
@@ -114,8 +113,8 @@ void history_persist(const struct reconcile_context *ctx, struct control_workloa
                      const struct wire_assignment *assignment)
 {
     uint32_t ordinal = assignment->slot.ordinal;
-    if (workload->controller
-            ->has_stable_names) /* The pod may have ended before a reconciliation saw it. */
+    /* The pod may have ended before a reconciliation saw it. */
+    if (workload->controller->has_stable_names)
         history_note(workload, assignment);
     if (workload->deleted || ordinal >= workload->slots_allocated_count ||
         slot_history(workload, ordinal).template_hash == 0)

@@ -266,20 +266,22 @@ static uint64_t save_delay_ms(const struct reconcile_context *ctx,
 }
 
 static void save_in_turn(const struct reconcile_context *ctx, struct control_workload *workload,
-                         const char *key, struct saved_template version, boot_ms_t *due_boot_ms)
+                         const char *key, struct old_template *old)
 {
     const struct store *store = ctx->view->store;
     const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
+    const struct saved_template version = copy_in(old);
     /* Without a tombstone of its owner, nothing would ever delete the record. */
     if (would_be_garbage(store, workload, key) ||
         (workload->deleted && !store_is_deleted(store, workload->key, workload->uid)))
         return;
-    if (*due_boot_ms == 0)
-        *due_boot_ms = now_boot_ms + save_delay_ms(ctx, workload, key);
-    if (now_boot_ms >= *due_boot_ms)
-        *due_boot_ms = saved_write(ctx, workload, key, &version) ? 0 : now_boot_ms + SAVE_RETRY_MS;
-    if (*due_boot_ms != 0)
-        workload_schedule(ctx->control, workload, *due_boot_ms);
+    if (old->save_boot_ms == 0)
+        old->save_boot_ms = now_boot_ms + save_delay_ms(ctx, workload, key);
+    if (now_boot_ms >= old->save_boot_ms)
+        old->save_boot_ms =
+            saved_write(ctx, workload, key, &version) ? 0 : now_boot_ms + SAVE_RETRY_MS;
+    if (old->save_boot_ms != 0)
+        workload_schedule(ctx->control, workload, old->save_boot_ms);
 }
 
 static void keep_used(const struct reconcile_context *ctx, struct control_workload *workload,
@@ -299,7 +301,7 @@ static void keep_used(const struct reconcile_context *ctx, struct control_worklo
             old->searched = history_stamp(store, workload);
     }
     if (old->generation > saved_generation)
-        save_in_turn(ctx, workload, key.text, copy_in(old), &old->save_boot_ms);
+        save_in_turn(ctx, workload, key.text, old);
     else
         drop_copy(ctx->control, old);
 }
