@@ -26,6 +26,10 @@ bool core_coordinates_autoscaler(struct core *core, const char *key);
 void core_each_on_demand(const struct core *core, const char *namespace_name,
                          void (*visit)(void *context, const char *key, const char *target_key),
                          void *context);
+/* Returns why the model `target_key` has failed, or NULL. Its requests fail with that text, instead
+ * of waiting, until `ret_until_wall_ms`. The text is valid until the next step. */
+const char *core_model_backoff(const struct core *core, const char *target_key,
+                               wall_ms_t *ret_until_wall_ms);
 
 /* Visits the Services whose connections wake a workload, some of them repeatedly. A NULL
  * `namespace_name` selects all. Report their connections like requests of `counted_uid`. Here and

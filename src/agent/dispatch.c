@@ -36,7 +36,7 @@
 /* For each kind, what this node must update when an object changes. */
 static const struct dependents {
     bool pod, pod_files, pull_credentials, clones, volumes, challenges, autoscalers, backends;
-    bool frontends;
+    bool frontends, backoffs;
     enum ingress_scope ingresses;
 } dependents_by_kind[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_POD] = {.pod = true},
@@ -52,6 +52,7 @@ static const struct dependents {
     [MODEL_KIND_INGRESS] = {.autoscalers = true, .ingresses = INGRESS_SCOPE_OBJECT},
     [MODEL_KIND_SERVICE] = {.backends = true, .ingresses = INGRESS_SCOPE_ON_DEMAND},
     [MODEL_KIND_HORIZONTALPODAUTOSCALER] = {.ingresses = INGRESS_SCOPE_ON_DEMAND},
+    [MODEL_KIND_SCALEDECISION] = {.backoffs = true},
     [MODEL_KIND_CANARYPROGRESS] = {.ingresses = INGRESS_SCOPE_NAMESPACE},
     [MODEL_KIND_ACMEORDER] = {.challenges = true},
     [MODEL_KIND_INGRESSCLASS] = {.ingresses = INGRESS_SCOPE_ALL},
@@ -88,6 +89,8 @@ static void update_dependents(struct agent *agent, const char *text)
         update_challenges(agent, text);
     if (dependents->backends)
         ingress_proxy_service_changed(agent, &key);
+    if (dependents->backoffs)
+        ingress_proxy_object_changed(agent, &key, INGRESS_SCOPE_ON_DEMAND);
     if (dependents->volumes) {
         volume_review_soon(agent);
         filesystems_review_soon(agent);
@@ -140,6 +143,9 @@ static void renew_credentials(struct agent *agent)
 static void execute_effect(struct agent *agent, const struct effect *effect)
 {
     switch (effect->kind) {
+    case EFFECT_POD_FETCH:
+        pod_watch_fetch(agent, effect);
+        return;
     case EFFECT_POD_START:
         pods_start(agent, effect);
         return;

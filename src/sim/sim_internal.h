@@ -7,6 +7,7 @@
 #include "base/intern.h"
 #include "base/prng.h"
 #include "base/tree.h"
+#include "effect/pod_use.h"
 #include "shoal/core.h"
 #include "sim/sim.h"
 
@@ -24,7 +25,8 @@ enum sim_event_kind {
     SIM_WATCH_LOST,
     SIM_REJECTED,
     SIM_PERSISTED,
-    SIM_ADMITTED, /* The webhook's answer to request `number` arrives. */
+    SIM_ADMITTED,    /* The webhook's answer to request `number` arrives. */
+    SIM_POD_FETCHED, /* The agent has checked for the files of a pod. */
     SIM_POD_READY,
     SIM_POD_ENDED, /* A Job's pod exits on its own. */
     SIM_POD_GONE,
@@ -305,6 +307,7 @@ struct sim {
     struct sim_gangs *gangs;               /* NULL without `options.gangs`. */
     struct sim_blips *blips;               /* NULL without `options.blips`. */
     struct sim_edits *edits;               /* NULL without `options.edits`. */
+    struct models *models;                 /* NULL without `options.models`. */
     struct sim_queue *queue;               /* NULL without `options.queue`. */
     struct sim_copy *copy; /* The disk copy being checked (checks/copied_disks.c), or NULL. */
     struct sim_rollout rollout;
@@ -377,6 +380,7 @@ struct sim_pod *sim_pods_first(struct sim_node *node);
 struct sim_pod *sim_pods_next(struct sim_pod *pod);
 /* Returns NULL if the node does not run the pod. */
 struct sim_pod *sim_pods_find(struct sim_node *node, const uint8_t uid[static 16]);
+void sim_pods_fetch(struct sim *sim, struct sim_node *node, const struct effect *effect);
 void sim_pods_start(struct sim *sim, struct sim_node *node, const struct effect *effect);
 void sim_pods_stop(struct sim *sim, struct sim_node *node, const struct effect *effect);
 /* Sets the result of the pod's readiness probe. */
@@ -529,6 +533,8 @@ void on_demand_run(struct sim *sim);
 
 /* ---- workloads/models.c, for `options.models` */
 void models_configure(const struct sim *sim, const struct sim_node *node, struct wire_member *self);
+/* Starts the download that the pod in `use` needs, and reports what is missing. */
+void models_fetch(struct sim *sim, const struct sim_node *node, struct pod_use *use);
 void models_run(struct sim *sim);
 
 /* ---- checks/tolerations.c */

@@ -5,6 +5,8 @@
 
 #include "api/ingress.h"
 #include "base/bytes.h"
+#include "base/json_foreach.h"
+#include "base/json_text.h"
 #include "base/text.h"
 #include "ingress/feed.h"
 #include "routing/routes.h"
@@ -271,10 +273,13 @@ static void note_on_demand(void *context, const char *key, const char *target_ke
         [MODEL_KIND_INGRESS] = "r", [MODEL_KIND_SERVICE] = "b"};
     const char *prefix = prefixes[model_key_kind(key)->kind];
     buf_auto_t name = BUF_INIT;
-    if (prefix != NULL) {
-        buf_printf(&name, "%s%s", prefix, strchr(key, '/'));
-        json_object_set_new(context, buf_text(&name), json_true());
-    }
+    if (prefix == NULL)
+        return;
+    buf_printf(&name, "%s%s", prefix, strchr(key, '/'));
+    /* A request that can wake several workloads does not fail because one of them does. */
+    const json_t *known = json_object_get(context, buf_text(&name));
+    const bool is_shared = known != NULL && !string_equal(json_text(known), target_key);
+    json_object_set_new(context, buf_text(&name), json_string(is_shared ? "" : target_key));
 }
 
 static void note_waiting_service(void *context, const struct service *service,
@@ -282,8 +287,8 @@ static void note_waiting_service(void *context, const struct service *service,
 {
     buf_auto_t name = BUF_INIT;
     buf_printf(&name, "b/%s/%s", service->namespace_name, service->name);
-    if (counted_uid == NULL)
-        json_object_set_new(context, buf_text(&name), json_true());
+    if (counted_uid == NULL && json_object_get(context, buf_text(&name)) == NULL)
+        json_object_set_new(context, buf_text(&name), json_string(target_key));
 }
 
 void table_entries_on_demand(struct core *core, const char *namespace_name, struct buf *frames)
@@ -292,9 +297,17 @@ void table_entries_on_demand(struct core *core, const char *namespace_name, stru
     core_each_on_demand(core, namespace_name, note_on_demand, names);
     core_each_on_demand_service(core, core_services(core), namespace_name, note_waiting_service,
                                 names);
-    for (void *at = json_object_iter(names); at != NULL; at = json_object_iter_next(names, at))
-        ingress_put_frame(frames, INGRESS_ON_DEMAND, bytes_of_string(json_object_iter_key(at)),
-                          bytes_of_string("1"));
+    JSON_OBJECT_FOREACH (name, target_key, names) {
+        buf_auto_t value = BUF_INIT;
+        wall_ms_t until_wall_ms = 0;
+        const char *failure = core_model_backoff(core, json_text(target_key), &until_wall_ms);
+        buf_append_byte(&value, '1');
+        if (failure != NULL) {
+            ingress_put_u64(&value, until_wall_ms);
+            ingress_put_string(&value, failure);
+        }
+        ingress_put_frame(frames, INGRESS_ON_DEMAND, bytes_of_string(name), bytes_of_buf(&value));
+    }
 }
 
 int ingress_proxy_check_certificate(void *context, const char *chain, const char *key,

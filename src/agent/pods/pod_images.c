@@ -114,8 +114,14 @@ static bool has_source(struct agent *agent, struct agent_pod *pod, const char *n
                                               .source = volume->source});
 }
 
+static enum kube_pull_policy policy_of(enum kube_pull_policy policy, bool accepts_stored)
+{
+    return accepts_stored && policy == KUBE_PULL_POLICY_ALWAYS ? KUBE_PULL_POLICY_IF_NOT_PRESENT
+                                                               : policy;
+}
+
 bool pod_images_fetch(struct agent *agent, struct agent_pod *pod, const struct podspec *podspec,
-                      struct pulls_wait *ret_wait)
+                      bool accepts_stored, struct pulls_wait *ret_wait)
 {
     const struct model_pod *spec = &podspec->spec;
     size_t containers_count = spec->all_containers.count;
@@ -125,13 +131,15 @@ bool pod_images_fetch(struct agent *agent, struct agent_pod *pod, const struct p
     pull_secrets_list(agent, spec, &secrets);
     for (size_t i = 0; i < containers_count; i++) {
         const struct kube_container *container = podspec->spec.all_containers.items[i];
-        const struct wanted_image wanted = {container->image, container->image_pull_policy,
+        const struct wanted_image wanted = {container->image,
+                                            policy_of(container->image_pull_policy, accepts_stored),
                                             container->name, spec->namespace_name};
         ready = is_available(agent, pod, &wanted, buf_text(&secrets), &wait) && ready;
     }
     for (size_t i = 0; i < spec->volumes_count; i++) {
         const struct model_volume *volume = &spec->volumes[i];
-        const struct wanted_image wanted = {volume->image, volume->pull_policy, NULL,
+        const struct wanted_image wanted = {volume->image,
+                                            policy_of(volume->pull_policy, accepts_stored), NULL,
                                             spec->namespace_name};
         if (volume->kind == MODEL_VOLUME_IMAGE)
             ready = is_available(agent, pod, &wanted, buf_text(&secrets), &wait) && ready;
@@ -146,7 +154,7 @@ bool pod_images_fetch(struct agent *agent, struct agent_pod *pod, const struct p
 static bool all_are_available(struct agent *agent, struct agent_pod *pod,
                               const struct podspec *podspec, struct pulls_wait *ret_wait)
 {
-    bool ready = pod_images_fetch(agent, pod, podspec, ret_wait);
+    bool ready = pod_images_fetch(agent, pod, podspec, false, ret_wait);
     ready = step_files_are_available(agent, pod, &podspec->spec, ret_wait) && ready;
     if (!ready && ret_wait->reason[0] == '\0')
         pulls_describe(pod, ret_wait);

@@ -18,9 +18,10 @@ void podspec_place_here(const struct agent *agent, const uint8_t uid[static 16],
 int podspec_choose_users(struct agent *agent, const struct podspec *podspec,
                          struct podspec_place *place, struct error *error);
 /* Returns true if the node has all images and sources under their pull policies. Otherwise starts
- * the pulls. `ret_wait` is empty unless one cannot start. */
+ * the pulls. `ret_wait` is empty unless one cannot start. With `accepts_stored`, the policy Always
+ * counts as IfNotPresent. */
 bool pod_images_fetch(struct agent *agent, struct agent_pod *pod, const struct podspec *podspec,
-                      struct pulls_wait *ret_wait);
+                      bool accepts_stored, struct pulls_wait *ret_wait);
 /* Builds a self-contained argument for `runtime_start_pod`. Fails with ERROR_UNAVAILABLE while the
  * pod waits for the image that `wait` names. */
 int podspec_build(struct agent *agent, struct agent_pod *pod, struct podspec **ret_podspec,

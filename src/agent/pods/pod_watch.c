@@ -5,7 +5,6 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "model/pod/finish_requests.h"
 #include "runtime/traffic.h"
 #include "shoal/autoscaling.h"
 #include "src/agent/agent_internal.h"
@@ -22,11 +21,11 @@
 /* A failure stays visible for this much of the next attempt, so that its alert does not flap. */
 #define FAILURE_SHOWN_MS 60000
 
-/* The pulls for the replacement of one pod. */
-struct update_fetch {
-    LIST_ENTRY(update_fetch) link;
-    uint8_t old_uid[16];
-    uint64_t template_hash;
+/* The pulls for a pod that has not started, or for the replacement of one that has. */
+struct pod_fetch {
+    LIST_ENTRY(pod_fetch) link;
+    uint8_t watched_uid[16];
+    uint64_t update_hash;    /* 0 for the pod's own files. */
     struct podspec *podspec; /* NULL if the template is invalid. */
     struct agent_pod pod;    /* It is in no table, and has only a namespace and pulls. */
     struct pulls_wait failure;
@@ -40,67 +39,71 @@ struct watch_pass {
     size_t count, capacity;
 };
 
-static struct update_fetch *update_find(struct agent *agent, const uint8_t old_uid[static 16],
-                                        uint64_t template_hash)
+static struct pod_fetch *fetch_find(struct agent *agent, const uint8_t uid[static 16],
+                                    uint64_t update_hash)
 {
-    struct update_fetch *update = NULL;
-    LIST_FOREACH (update, &agent->pods->updates, link)
-        if (update->template_hash == template_hash && memcmp(update->old_uid, old_uid, 16) == 0)
+    struct pod_fetch *fetch = NULL;
+    LIST_FOREACH (fetch, &agent->pods->fetches, link)
+        if (fetch->update_hash == update_hash && memcmp(fetch->watched_uid, uid, 16) == 0)
             break;
-    return update;
+    return fetch;
 }
 
-static void update_add(struct agent *agent, const struct pod_watch *watch)
+static struct pod_fetch *fetch_add(struct agent *agent, const uint8_t uid[static 16],
+                                   uint64_t update_hash, struct bytes workload)
 {
-    struct update_fetch *update = MEM_NEW(struct update_fetch);
-    const struct store_object *workload = core_get(agent->core, watch->workload_key);
-    memcpy(update->old_uid, watch->pod_uid, sizeof(update->old_uid));
-    update->template_hash = watch->update_hash;
-    if (workload != NULL)
-        update->podspec = podspec_new(workload->body, &ERROR_INIT);
-    if (update->podspec != NULL)
-        update->pod.key = mem_strdup(update->podspec->spec.namespace_name);
-    LIST_INSERT_HEAD(&agent->pods->updates, update, link);
+    struct pod_fetch *fetch = MEM_NEW(struct pod_fetch);
+    memcpy(fetch->watched_uid, uid, sizeof(fetch->watched_uid));
+    fetch->update_hash = update_hash;
+    if (workload.size_bytes > 0)
+        fetch->podspec = podspec_new(workload, &ERROR_INIT);
+    if (fetch->podspec != NULL)
+        fetch->pod.key = mem_strdup(fetch->podspec->spec.namespace_name);
+    LIST_INSERT_HEAD(&agent->pods->fetches, fetch, link);
+    return fetch;
 }
 
-static void update_advance(struct agent *agent, struct update_fetch *update, struct pod_use *use)
+/* A pod that only has to check its tag would otherwise give up its devices on every attempt. */
+static void fetch_advance(struct agent *agent, struct pod_fetch *fetch, struct pod_use *use)
 {
     struct pulls_wait wait;
-    update->is_watched = true;
-    if (update->podspec == NULL || pod_images_fetch(agent, &update->pod, update->podspec, &wait))
+    fetch->is_watched = true;
+    if (fetch->podspec == NULL ||
+        pod_images_fetch(agent, &fetch->pod, fetch->podspec, use->needs_files, &wait))
         return;
     if (wait.reason[0] == '\0')
-        pulls_describe(&update->pod, &wait);
+        pulls_describe(&fetch->pod, &wait);
     const boot_ms_t now_boot_ms = agent_now().boot_ms;
     if (wait.reason[0] != '\0' && !string_equal(wait.reason, "Pulling") &&
         !string_equal(wait.reason, "ContainerCreating")) {
-        update->failure = wait;
-        update->failure_until_boot_ms = now_boot_ms + FAILURE_SHOWN_MS;
+        fetch->failure = wait;
+        fetch->failure_until_boot_ms = now_boot_ms + FAILURE_SHOWN_MS;
     }
-    const bool has_failed = now_boot_ms < update->failure_until_boot_ms;
+    const bool has_failed = now_boot_ms < fetch->failure_until_boot_ms;
     if (has_failed)
-        wait = update->failure;
+        wait = fetch->failure;
+    TEXT_FORMAT(use->reason, "%.63s", wait.reason[0] != '\0' ? wait.reason : "ContainerCreating");
     TEXT_FORMAT(use->missing, "%s%.*s", has_failed ? POD_USE_FETCH_FAILED : "",
                 (int)(sizeof(use->missing) - sizeof(POD_USE_FETCH_FAILED)),
                 wait.message[0] != '\0' ? wait.message : "the download is queued");
 }
 
-/* Frees the updates that were not advanced since the last call. */
-static void updates_sweep(struct agent *agent)
+/* Frees the fetches that were not advanced since the last call. */
+static void fetches_sweep(struct agent *agent)
 {
-    for (struct update_fetch *update = LIST_FIRST(&agent->pods->updates), *next; update != NULL;
-         update = next) {
-        next = LIST_NEXT(update, link);
-        if (update->is_watched) {
-            update->is_watched = false;
+    for (struct pod_fetch *fetch = LIST_FIRST(&agent->pods->fetches), *next; fetch != NULL;
+         fetch = next) {
+        next = LIST_NEXT(fetch, link);
+        if (fetch->is_watched) {
+            fetch->is_watched = false;
             continue;
         }
-        LIST_REMOVE(update, link);
-        pulls_leave(&update->pod);
-        if (update->podspec != NULL)
-            podspec_free(update->podspec);
-        mem_free(update->pod.key);
-        mem_free(update);
+        LIST_REMOVE(fetch, link);
+        pulls_leave(&fetch->pod);
+        if (fetch->podspec != NULL)
+            podspec_free(fetch->podspec);
+        mem_free(fetch->pod.key);
+        mem_free(fetch);
     }
 }
 
@@ -111,17 +114,20 @@ static void measure_watched(void *context, const struct pod_watch *watch)
     char id[RUNTIME_POD_ID_CHARS + 1];
     pod_id_format(watch->pod_uid, id);
     if (watch->needs_traffic)
-        traffic =
-            runtime_pod_traffic(pass->agent->runtime, id,
-                                watch->is_draining ? MODEL_IDLE_CONNECTION_S_DEFAULT * 1000 : 0);
-    if (watch->update_hash != 0 &&
-        update_find(pass->agent, watch->pod_uid, watch->update_hash) == NULL)
-        update_add(pass->agent, watch);
+        traffic = runtime_pod_traffic(pass->agent->runtime, id, watch->silence_ms);
+    if (fetch_find(pass->agent, watch->pod_uid, watch->update_hash) == NULL) {
+        if (watch->needs_files)
+            return; /* Its EFFECT_POD_FETCH is still queued. */
+        const struct store_object *workload = core_get(pass->agent->core, watch->workload_key);
+        if (watch->update_hash != 0 && workload != NULL)
+            (void)fetch_add(pass->agent, watch->pod_uid, watch->update_hash, workload->body);
+    }
     MEM_GROW(pass->uses, pass->count, pass->capacity);
     struct pod_use *use = &pass->uses[pass->count++];
     *use = (struct pod_use){.listens = traffic.listens,
                             .is_busy = traffic.is_busy,
                             .is_draining = watch->is_draining,
+                            .needs_files = watch->needs_files,
                             .update_hash = watch->update_hash};
     memcpy(use->pod_uid, watch->pod_uid, sizeof(use->pod_uid));
 }
@@ -135,14 +141,29 @@ static void on_watch_timer(uv_timer_t *timer)
     core_each_watched_pod(agent->core, measure_watched, &pass);
     for (size_t i = 0; i < pass.count; i++) {
         struct pod_use *use = &pass.uses[i];
-        struct update_fetch *update = update_find(agent, use->pod_uid, use->update_hash);
-        if (update != NULL)
-            update_advance(agent, update, use);
+        struct pod_fetch *fetch = fetch_find(agent, use->pod_uid, use->update_hash);
+        if (fetch != NULL && (use->needs_files || use->update_hash != 0))
+            fetch_advance(agent, fetch, use);
         agent_step(agent, &(struct event){.kind = EVENT_POD_USE, .pod_use = use});
     }
     mem_free(pass.uses);
-    updates_sweep(agent);
-    uv_timer_start(timer, on_watch_timer, pass.count > 0 ? POD_USE_INTERVAL_MS : UNWATCHED_MS, 0);
+    fetches_sweep(agent);
+    if (!uv_is_active((uv_handle_t *)timer)) /* A report may have led to another fetch. */
+        uv_timer_start(timer, on_watch_timer, pass.count > 0 ? POD_USE_INTERVAL_MS : UNWATCHED_MS,
+                       0);
+}
+
+void pod_watch_fetch(struct agent *agent, const struct effect *effect)
+{
+    uv_timer_t *timer = &agent->pods->watch_timer;
+    struct pod_fetch *earlier = fetch_find(agent, effect->pod_uid, 0);
+    if (earlier != NULL) /* A Pending pod keeps its UID when it is assigned again. */
+        memset(earlier->watched_uid, 0, sizeof(earlier->watched_uid));
+    struct pod_fetch *fetch = fetch_add(agent, effect->pod_uid, 0, effect->body);
+    memcpy(fetch->pod.uid, effect->pod_uid, sizeof(fetch->pod.uid)); /* For its pinned digests. */
+    fetch->is_watched = true;
+    if (timer->data != NULL && !agent->closing)
+        uv_timer_start(timer, on_watch_timer, 0, 0);
 }
 
 static void measure_draining(void *context, const struct pod_watch *watch)
@@ -180,5 +201,6 @@ void pod_watch_open(struct agent *agent)
 
 void pod_watch_close(struct agent *agent)
 {
-    updates_sweep(agent);
+    fetches_sweep(agent); /* The first call spares those that have just been added. */
+    fetches_sweep(agent);
 }

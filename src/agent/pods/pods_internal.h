@@ -15,7 +15,7 @@ struct pods {
 
     uv_timer_t watch_timer, drain_timer;
     uint32_t drain_polls_left;
-    LIST_HEAD(, update_fetch) updates;
+    LIST_HEAD(, pod_fetch) fetches;
 
     uv_timer_t configs_timer, renewal_timer;
     struct writing *configs_job; /* The job that is writing a pod's files, or NULL. */

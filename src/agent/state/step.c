@@ -184,6 +184,7 @@ static void execute_effect(struct agent *agent, const struct effect *effect)
         keys_changed(agent, effect);
         enqueue(agent, &(struct effect){.kind = EFFECT_KEYS});
         return;
+    case EFFECT_POD_FETCH:
     case EFFECT_POD_START:
     case EFFECT_POD_STOP:
     case EFFECT_POD_UNTIL:

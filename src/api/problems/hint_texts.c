@@ -122,6 +122,9 @@ static const char *const templates[HINT_FIRST_CONDITION] = {
 
     /* Pods that are on no node, and workloads */
     [HINT_WHY] = "See the verdict of each node with `shoal why {object}`.",
+    [HINT_DEVICES_HELD] =
+        "Give that workload a lower priority than the model, such as with priorityClassName: "
+        "shoal-preemptible, or wait until it ends. `shoal why {object}` shows the queue.",
     [HINT_RESOURCES] = "Add a node, or lower the pod's resource requests {edit}. `shoal why "
                        "{object}` shows what each node lacks.",
     [HINT_CONSTRAINTS] =

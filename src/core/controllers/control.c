@@ -11,6 +11,7 @@
 #include "src/core/controllers/claims/constraints.h"
 #include "src/core/controllers/lifecycle/lease_stops.h"
 #include "src/core/controllers/lifecycle/lifecycle.h"
+#include "src/core/controllers/pods/turns.h"
 #include "src/core/controllers/reconcile/reconcile.h"
 #include "src/core/controllers/scheduling/scheduling.h"
 #include "src/core/controllers/state/members.h"
@@ -111,6 +112,7 @@ void control_assignment_received(struct control *control, const struct wire_assi
             (void)workload_ensure(control, assignment->slot.workload_uid, key);
     }
     lease_stops_observe(control, assignment);
+    turns_observe(control, assignment);
     if (runs_to_completion) /* For its mirror. */
         control_assignments_changed(control, assignment->pod_uid, now_boot_ms);
     control_assignments_changed(control, assignment->slot.workload_uid, now_boot_ms);

@@ -190,6 +190,13 @@ void effects_acme_call(struct effects *effects, uint64_t ticket, const struct ac
     effect->duration_ms = timeout_ms;
 }
 
+void effects_pod_fetch(struct effects *effects, const uint8_t pod_uid[static 16], struct bytes body)
+{
+    struct effect *effect = append(effects, EFFECT_POD_FETCH);
+    memcpy(effect->pod_uid, pod_uid, sizeof(effect->pod_uid));
+    effect->body = copy(effects, body);
+}
+
 void effects_pod_start(struct effects *effects, const uint8_t pod_uid[static 16], const char *key,
                        struct bytes tag, struct bytes body)
 {

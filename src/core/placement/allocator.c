@@ -20,7 +20,8 @@ struct place_entry {
     size_t host_ports_count;
     uint64_t tenant;
     bool yields_ports;
-    bool is_batch;
+    bool is_batch, yields;
+    uint64_t fetching_hash; /* 0 unless the pod is nominated. */
 };
 
 TREE_GENERATE_BY_ARRAY(place_entries, place_entry, link, pod_uid)
@@ -289,6 +290,26 @@ bool place_allocator_holds(const struct place_allocator *allocator,
     return find(allocator, pod_uid) != NULL;
 }
 
+bool place_allocator_set_yielding(struct place_allocator *allocator,
+                                  const uint8_t pod_uid[static 16], bool yields)
+{
+    struct place_entry *entry = find(allocator, pod_uid);
+    if (entry == NULL || entry->yields == yields)
+        return false;
+    entry->yields = yields;
+    return true;
+}
+
+void place_allocator_nominate(struct place_allocator *allocator, const uint8_t pod_uid[static 16],
+                              uint64_t files_hash)
+{
+    char reason[PLACE_REASON_BYTES];
+    place_allocator_release(allocator, pod_uid);
+    (void)place_allocator_admit(allocator, pod_uid, &(struct model_workload){.name = NULL}, true,
+                                reason);
+    find(allocator, pod_uid)->fetching_hash = files_hash;
+}
+
 static bool shares_ports(const struct place_entry *a, const struct place_entry *b)
 {
     for (size_t i = 0; i < a->host_ports_count; i++)
@@ -354,6 +375,15 @@ static void report_device(struct wire_resources *resources, const char *name, ui
             (struct wire_device_count){.name = bytes_of_string(name), .count = (uint32_t)count};
 }
 
+static void report_fetching(struct wire_node_status *status, uint64_t hash)
+{
+    for (size_t i = 0; i < status->fetching_count; i++)
+        if (status->fetching[i] == hash)
+            return;
+    if (status->fetching_count < WIRE_NODE_STATUS_FETCHING_COUNT_MAX)
+        status->fetching[status->fetching_count++] = hash;
+}
+
 void place_allocator_report(const struct place_allocator *allocator, struct place_report *space,
                             struct wire_node_status *status)
 {
@@ -366,8 +396,12 @@ void place_allocator_report(const struct place_allocator *allocator, struct plac
                                                 .pods = allocator->pods,
                                                 .devices = space->allocated};
     status->ending = (struct wire_resources){.devices = space->ending};
+    status->fetching = space->fetching;
+    status->fetching_count = 0;
     RB_FOREACH (entry, place_entries, &entries) {
-        if (!entry->is_batch)
+        if (entry->fetching_hash != 0)
+            report_fetching(status, entry->fetching_hash);
+        if (!entry->is_batch && !entry->yields)
             continue;
         status->ending.pods++;
         status->ending.cpu_milli += entry->cpu_milli;

@@ -11,6 +11,8 @@ bool place_cost_is_less(const struct place_cost *a, const struct place_cost *b)
         return a->protected_count < b->protected_count;
     if (a->highest_priority != b->highest_priority)
         return a->highest_priority < b->highest_priority;
+    if (a->downloads_count != b->downloads_count)
+        return a->downloads_count < b->downloads_count;
     if (a->turn_wall_ms != b->turn_wall_ms)
         return a->turn_wall_ms < b->turn_wall_ms;
     return a->count < b->count;

@@ -206,6 +206,12 @@ void core_each_on_demand(const struct core *core, const char *namespace_name,
     control_each_on_demand(core->store, namespace_name, visit, context);
 }
 
+const char *core_model_backoff(const struct core *core, const char *target_key,
+                               wall_ms_t *ret_until_wall_ms)
+{
+    return control_model_backoff(core->store, target_key, ret_until_wall_ms);
+}
+
 static void visit_on_demand_services(void *context, const char *key, const char *target_key)
 {
     services_each_on_demand(context, key, target_key);

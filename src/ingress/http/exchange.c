@@ -114,7 +114,13 @@ static void give_up(struct downstream *client)
 {
     if (holding_begin(client))
         return;
-    if (client->tries > 0)
+    buf_auto_t failure = BUF_INIT;
+    if (holding_failure(client->target) != NULL)
+        buf_printf(&failure, "The model is unavailable because %s.",
+                   client->target->backoff.reason);
+    if (failure.size_bytes > 0)
+        downstream_respond(client, 503, buf_text(&failure));
+    else if (client->tries > 0)
         downstream_respond(client, 502, "No pod of the Service accepts connections.");
     else if (backend_pods_count(client->backend) == 0)
         downstream_respond(client, 503, "No pod of the Service is ready.");

@@ -3,10 +3,12 @@
  * yet, or may have a short accept queue. The requests are therefore released through a window that
  * grows while connections succeed, and a request that cannot connect waits again. */
 #include <string.h>
+#include <time.h>
 
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "ingress/feed.h"
 #include "src/ingress/http/http_internal.h"
 
 /* Requests that one namespace may have waiting on this node. All namespaces together may use half
@@ -17,6 +19,8 @@
 #define RESERVE_DIVISOR 4
 /* A request waits for as long as its route waits for a response, but no longer than this. */
 #define HELD_MS_MAX 600000
+/* Twice the longest backoff of a model. */
+#define BACKOFF_S_MAX 600
 /* Python's http.server has an accept queue of 5. */
 #define WINDOW_INITIAL 4
 /* The interval at which windows grow. A connection that takes longer suggests a full accept
@@ -26,6 +30,7 @@
 struct on_demand_key {
     RB_ENTRY(on_demand_key) node;
     char *key;
+    struct backoff backoff;
 };
 
 TREE_GENERATE_BY_STRING(on_demand_keys, on_demand_key, node, key)
@@ -45,6 +50,7 @@ void holding_init(struct http *http)
 static void key_free(struct on_demand_key *entry)
 {
     mem_free(entry->key);
+    mem_free(entry->backoff.reason);
     mem_free(entry);
 }
 
@@ -53,6 +59,11 @@ bool http_set_on_demand(void *context, struct bytes key, struct bytes value)
     struct http *http = context;
     struct on_demand_key *entry = MEM_NEW(struct on_demand_key);
     entry->key = mem_strndup((const char *)key.data, key.size_bytes);
+    if (value.size_bytes > 1) {
+        struct ingress_reader reader = {value.data + 1, value.data + value.size_bytes, false};
+        entry->backoff.until_wall_ms = ingress_take_number(&reader, 8);
+        entry->backoff.reason = mem_strdup(ingress_take_string(&reader));
+    }
     struct on_demand_key *old = RB_FIND(on_demand_keys, &http->holding.keys, entry);
     if (old != NULL)
         key_free(RB_REMOVE(on_demand_keys, &http->holding.keys, old));
@@ -64,22 +75,41 @@ bool http_set_on_demand(void *context, struct bytes key, struct bytes value)
     return true;
 }
 
-static bool has_key(struct http *http, const char *prefix, const char *name, size_t name_bytes)
+static const struct on_demand_key *find_key(struct http *http, const char *prefix, const char *name,
+                                            size_t name_bytes)
 {
+    if (RB_EMPTY(&http->holding.keys))
+        return NULL;
     buf_auto_t text = BUF_INIT;
     buf_append_text(&text, prefix);
     buf_append(&text, name, name_bytes);
     buf_append_byte(&text, 0);
-    const bool found = RB_FIND(on_demand_keys, &http->holding.keys,
-                               &(struct on_demand_key){.key = (char *)text.data}) != NULL;
-    return found;
+    return RB_FIND(on_demand_keys, &http->holding.keys,
+                   &(struct on_demand_key){.key = (char *)text.data});
 }
 
-bool holding_is_on_demand(struct http *http, const char *routes_key, const char *backend_key)
+void holding_configure(struct http *http, struct target *target, const char *routes_key,
+                       const char *backend_key)
 {
-    return !RB_EMPTY(&http->holding.keys) &&
-           (has_key(http, "r/", routes_key, strlen(routes_key)) ||
-            has_key(http, "b/", backend_key, strcspn(backend_key, ":")));
+    const struct on_demand_key *entry =
+        find_key(http, "b/", backend_key, strcspn(backend_key, ":"));
+    if (entry == NULL)
+        entry = find_key(http, "r/", routes_key, strlen(routes_key));
+    target->is_on_demand = entry != NULL;
+    mem_free(target->backoff.reason);
+    target->backoff = (struct backoff){.reason = NULL};
+    if (entry != NULL && entry->backoff.reason != NULL)
+        target->backoff =
+            (struct backoff){entry->backoff.until_wall_ms, mem_strdup(entry->backoff.reason)};
+}
+
+/* An end far in the future means that this host's clock is wrong. */
+const char *holding_failure(const struct target *target)
+{
+    return target->backoff.reason != NULL &&
+                   target->backoff.until_wall_ms / 1000 - (uint64_t)time(NULL) <= BACKOFF_S_MAX
+               ? target->backoff.reason
+               : NULL;
 }
 
 /* ---- Queues */
@@ -92,7 +122,8 @@ static uint32_t *owner_count(struct http *http, const struct target *target)
 /* A replaced process gets no more table updates, so it would wait in vain. */
 static bool may_hold(const struct http *http, const struct target *target)
 {
-    return (target->is_on_demand || backend_is_silent(target->backend)) && !http->stopping;
+    return (target->is_on_demand || backend_is_silent(target->backend)) && !http->stopping &&
+           holding_failure(target) == NULL;
 }
 
 /* Moves a request between the lists of its queue. NULL stands for neither. */

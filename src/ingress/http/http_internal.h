@@ -46,6 +46,12 @@ struct hold_queue {
     bool has_progressed; /* A request has left the queue since the last tick. */
 };
 
+/* A model has failed, and is not started again before this time. */
+struct backoff {
+    uint64_t until_wall_ms;
+    char *reason; /* Owned. NULL if the model has not failed. */
+};
+
 struct holding {
     RB_HEAD(on_demand_keys, on_demand_key) keys; /* The INGRESS_ON_DEMAND entries. */
     TAILQ_HEAD(, target) targets;
@@ -86,6 +92,7 @@ struct target {
      * `open_changed_ms`. */
     uint64_t admitted_count, open_count, open_ms, open_changed_ms;
     bool is_on_demand;
+    struct backoff backoff;
     struct hold_queue held;
     uint32_t queued_count; /* Requests that wait because of a concurrency limit. */
     bool reported;         /* The current counters have been sent to the agent. */
@@ -251,7 +258,11 @@ void target_report(struct http *http, struct target *target);
 
 /* holding.c */
 void holding_init(struct http *http);
-bool holding_is_on_demand(struct http *http, const char *routes_key, const char *backend_key);
+/* Sets `is_on_demand` and `backoff`. */
+void holding_configure(struct http *http, struct target *target, const char *routes_key,
+                       const char *backend_key);
+/* Returns why the route's requests must not wait for a pod now, or NULL. */
+const char *holding_failure(const struct target *target);
 /* Makes a request that found no pod wait for one. Returns false if it may not wait. */
 bool holding_begin(struct downstream *client);
 /* Like `holding_begin`, before a pod is chosen. The request waits only if no pod is ready, or if

@@ -163,6 +163,7 @@ void target_release(struct http *http, struct target *target)
         struct target *mirror = clear_filters(&target->filters);
         backend_release(http->backends, target->backend);
         mem_free(target->replacement);
+        mem_free(target->backoff.reason);
         buf_fini(&target->folded_path);
         mem_free(target);
         target = mirror;
@@ -238,7 +239,7 @@ static struct route take_route(struct http *http, const char *set, struct route 
     target->replacement = replacement;
     target->replaces_all = replaces_all;
     target->redirect = redirect;
-    target->is_on_demand = holding_is_on_demand(http, set, backend_key);
+    holding_configure(http, target, set, backend_key);
     target->owner_hash = shared->owner_hash;
     target->pods_speak_h2 = shared->pods_speak_h2;
     target->body_bytes_max = shared->body_bytes_max;

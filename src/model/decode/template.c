@@ -1,8 +1,12 @@
 #include "src/model/decode/template.h"
 
 #include <stdlib.h>
+#include <string.h>
 
+#include "base/hash.h"
+#include "base/minmax.h"
 #include "base/text.h"
+#include "model/pod/finish_requests.h"
 #include "model/pod/volume_type.h"
 #include "src/model/volumes/source.h"
 
@@ -241,6 +245,42 @@ static bool is_left_to_node(const struct kube_pod_spec *spec, const char *invali
     return found;
 }
 
+static uint64_t hash_name(uint64_t hash, const char *name)
+{
+    return name != NULL ? hash64(name, strlen(name), hash) : hash;
+}
+
+static uint64_t hash_files(const struct kube_pod_spec *spec, const struct model_workload *workload)
+{
+    uint64_t hash = hash_name(0, workload->namespace_name);
+    KUBE_FOREACH (container, spec->init_containers)
+        hash = hash_name(hash, container->image);
+    KUBE_FOREACH (container, spec->containers)
+        hash = hash_name(hash, container->image);
+    KUBE_FOREACH (volume, spec->volumes)
+        hash = hash_name(hash, volume->image->reference);
+    KUBE_FOREACH (secret, spec->image_pull_secrets)
+        hash = hash_name(hash, secret->name);
+    for (size_t i = 0; i < workload->sources_count; i++)
+        hash = hash_name(hash, workload->sources[i]);
+    return hash;
+}
+
+static uint32_t annotated_ms(const struct kube_object_meta *meta, const char *name, uint32_t s_max)
+{
+    return 1000 *
+           (uint32_t)min_u64(strtoull(model_pairs_text(&meta->annotations, name), NULL, 10), s_max);
+}
+
+static struct model_turns derive_turns(const struct kube_object_meta *meta)
+{
+    return (struct model_turns){
+        annotated_ms(meta, MODEL_ANNOTATION_TURN, MODEL_TURN_S_MAX),
+        annotated_ms(meta, MODEL_ANNOTATION_IDLE, MODEL_TURN_S_MAX),
+        annotated_ms(meta, MODEL_ANNOTATION_DRAIN, MODEL_DRAIN_S_MAX),
+        annotated_ms(meta, MODEL_ANNOTATION_IDLE_CONNECTION, MODEL_IDLE_CONNECTION_S_MAX)};
+}
+
 void derive_template(struct derivation *decoder, const struct kube_pod_template_spec *template,
                      const char *invalid_field, struct model_strings slot_claims,
                      struct model_workload *workload)
@@ -268,4 +308,6 @@ void derive_template(struct derivation *decoder, const struct kube_pod_template_
     derive_tolerations(&decoder->arena, spec, workload);
     derive_affinity(&decoder->arena, spec, workload);
     derive_volumes(decoder, spec, slot_claims, workload);
+    workload->files_hash = hash_files(spec, workload);
+    workload->turns = derive_turns(template->metadata);
 }

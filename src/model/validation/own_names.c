@@ -29,6 +29,7 @@
 #include "model/pod/seed_volumes.h"
 #include "model/pod/snapshot_hooks.h"
 #include "model/pod/task_template.h"
+#include "model/pod/turns.h"
 #include "model/pod/ulimits.h"
 #include "model/pod/user.h"
 #include "model/schema/limits.h"
@@ -57,16 +58,30 @@ static bool is_number(const char *text)
     return length > 0 && length <= NUMBER_DIGITS_MAX && strspn(text, "0123456789") == length;
 }
 
+static bool is_count(const char *text, unsigned long long count_max)
+{
+    const unsigned long long count = is_number(text) ? strtoull(text, NULL, 10) : 0;
+    return count > 0 && count <= count_max;
+}
+
 static bool is_idle_seconds(const char *text)
 {
-    const unsigned long long seconds = is_number(text) ? strtoull(text, NULL, 10) : 0;
-    return seconds > 0 && seconds <= MODEL_IDLE_CONNECTION_S_MAX;
+    return is_count(text, MODEL_IDLE_CONNECTION_S_MAX);
+}
+
+static bool is_turn_seconds(const char *text)
+{
+    return is_count(text, MODEL_TURN_S_MAX);
+}
+
+static bool is_drain_seconds(const char *text)
+{
+    return is_count(text, MODEL_DRAIN_S_MAX);
 }
 
 static bool is_request_limit(const char *text)
 {
-    const unsigned long long count = is_number(text) ? strtoull(text, NULL, 10) : 0;
-    return count > 0 && count <= MODEL_CONCURRENT_REQUESTS_MAX;
+    return is_count(text, MODEL_CONCURRENT_REQUESTS_MAX);
 }
 
 static bool is_time(const char *text)
@@ -285,8 +300,16 @@ const struct model_own_name model_own_names[] = {
     {MODEL_ANNOTATION_FINISH_REQUESTS, &pods, "Delays SIGTERM until the pod has no open request.",
      FLAG},
     {MODEL_ANNOTATION_IDLE_CONNECTION, &pods,
-     "How long a connection is silent before it counts as idle. The default is 15.",
+     "How long a connection is silent before it counts as idle. The default is 15, or 120 for a "
+     "model.",
      .fits = is_idle_seconds, .expected = "a number of seconds from 1 to 86400"},
+    {MODEL_ANNOTATION_TURN, &pods, "How long a pod keeps its GPUs while requests wait for a model.",
+     .fits = is_turn_seconds, .expected = "a number of seconds from 1 to 300"},
+    {MODEL_ANNOTATION_IDLE, &pods, "How long a model has no request before it yields its GPUs.",
+     .fits = is_turn_seconds, .expected = "a number of seconds from 1 to 300"},
+    {MODEL_ANNOTATION_DRAIN, &pods,
+     "How long a model that stops waits for its open requests. The default is 300.",
+     .fits = is_drain_seconds, .expected = "a number of seconds from 1 to 3600"},
     {MODEL_ANNOTATION_USER, &pods, "Runs a container as a user that is named in its image.",
      .fits = is_user, .expected = "CONTAINER=USER or CONTAINER=USER:GROUP"},
     {MODEL_ANNOTATION_ULIMITS, &pods, "Sets the resource limits of processes. -1 means no limit.",

@@ -105,6 +105,9 @@ static void apply_effect(struct sim *sim, struct sim_node *node, const struct ef
         sim_disk_collect(batch, effect);
         *sequence = node->requested_sequence = effect->sequence;
         return;
+    case EFFECT_POD_FETCH:
+        sim_pods_fetch(sim, node, effect);
+        return;
     case EFFECT_POD_START:
         sim_pods_start(sim, node, effect);
         return;
@@ -263,7 +266,8 @@ void node_boot(struct sim *sim, struct sim_node *node)
 
 static bool is_about_pod(enum sim_event_kind kind)
 {
-    return kind == SIM_POD_READY || kind == SIM_POD_ENDED || kind == SIM_POD_GONE;
+    return kind == SIM_POD_FETCHED || kind == SIM_POD_READY || kind == SIM_POD_ENDED ||
+           kind == SIM_POD_GONE;
 }
 
 void node_kill_agent(struct sim *sim, struct sim_node *node)

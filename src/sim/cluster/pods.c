@@ -54,6 +54,21 @@ static void schedule_pod(struct sim *sim, struct sim_node *node, const uint8_t u
     sim_schedule(sim, &event);
 }
 
+void sim_pods_fetch(struct sim *sim, struct sim_node *node, const struct effect *effect)
+{
+    schedule_pod(sim, node, effect->pod_uid, SIM_POD_FETCHED, 1);
+}
+
+/* Only the `--models` mode has nodes that lack files. */
+static void report_files(struct sim *sim, struct sim_node *node, const uint8_t uid[static 16])
+{
+    struct pod_use use = {.needs_files = true};
+    memcpy(use.pod_uid, uid, sizeof(use.pod_uid));
+    if (sim->models != NULL)
+        models_fetch(sim, node, &use);
+    node_step(sim, node, &(struct event){.kind = EVENT_POD_USE, .pod_use = &use});
+}
+
 void sim_pods_start(struct sim *sim, struct sim_node *node, const struct effect *effect)
 {
     struct wire_arena arena;
@@ -202,6 +217,11 @@ static bool is_broken(const struct sim *sim, const struct sim_pod *pod)
 void sim_pods_deliver(struct sim *sim, struct sim_node *node, const struct sim_event *event)
 {
     struct sim_pod *pod = sim_pods_find(node, event->pod_uid);
+    if (event->kind == SIM_POD_FETCHED) {
+        if (node->core != NULL)
+            report_files(sim, node, event->pod_uid);
+        return;
+    }
     if (event->kind == SIM_POD_ENDED) {
         if (pod != NULL && !pod->stopping && !pod->finished)
             end_pod(sim, node, pod);

@@ -1,6 +1,9 @@
-/* The `--models` mode: eight models and a Job of lower priority share the GPUs of the first three
- * nodes. Two more GPUs belong to pods that must never yield. Invariants 277 to 279. */
+/* The `--models` mode: eight models and Jobs of lower priority share the GPUs of the first three
+ * nodes. Two more GPUs belong to pods that must never yield. models_checks.c has the invariants. */
+#include "src/sim/workloads/models.h"
+
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/array.h"
@@ -9,51 +12,25 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/text.h"
-#include "model/encoding/json_field.h"
 #include "shoal/autoscaling.h"
-#include "src/sim/sim_internal.h"
 
 #define MODELS_GPU       "example.com/gpu"
 #define MODELS_REPORT_MS 15000
 #define MODELS_FETCH_MS  8000
-/* A turn with its start and drain takes up to 25 s, and a Job's turn may come first. */
-#define MODELS_WAIT_MS_MAX (20000 + (MODELS_COUNT - 1) * 25000)
 
-/* The workloads are named "w0", "w1" and so on. */
-enum { MODELS_COUNT = 8, WORK_PINNED = MODELS_COUNT, WORK_ONCE, WORK_TRAINING };
-
-/* The requests for one model at one node. */
-struct model_route {
-    uint64_t waits_ms; /* When the oldest one that has no pod arrived; or 0. */
-    uint64_t open_until_ms, repeat_ms;
-};
-
-struct models {
-    struct sim *sim;
-    struct prng prng;
-    struct model_route (*routes)[MODELS_COUNT];
-    uint32_t percents[MODELS_COUNT]; /* The chance of a request in each tick. */
-    uint64_t ticks_count;
-    bool is_calm;     /* No more faults are injected. */
-    bool is_exact;    /* There are no faults, and only requests start the models now. */
-    bool is_updating; /* No model competes with the one that is updated. */
-};
-
-/* In odd seeds, the first model needs two GPUs, which only the first node has to spare. */
-static uint32_t gpus_of_work(const struct sim *sim, int work)
+/* A request waits for the downloads, for one turn of a Job, and for one of every other model. */
+static uint64_t wait_ms_max(const struct models *models)
 {
-    return work == 0 ? 1 + sim->options.seed % 2 : 1;
-}
-
-static uint32_t gpus_of_node(const struct sim *sim, const struct sim_node *node)
-{
-    return node->index == 0 ? 2 + gpus_of_work(sim, 0) : node->index < 3;
+    uint64_t sum_ms = 3 * MODELS_FETCH_MS + models_turn_ms(models, WORK_TRAINING);
+    for (int model = 0; model < WORK_URGENT; model++)
+        sum_ms += models_turn_ms(models, model) + MODELS_DRAIN_MS;
+    return sum_ms;
 }
 
 void models_configure(const struct sim *sim, const struct sim_node *node, struct wire_member *self)
 {
     static struct wire_device_count counts[5];
-    const uint32_t count = gpus_of_node(sim, node);
+    const uint32_t count = models_gpus_of_node(sim, node);
     if (!sim->options.models || count == 0)
         return;
     counts[count] = (struct wire_device_count){.name = bytes_of_string(MODELS_GPU), .count = count};
@@ -61,16 +38,10 @@ void models_configure(const struct sim *sim, const struct sim_node *node, struct
     self->capacity.devices_count = 1;
 }
 
-static int work_of(const struct sim_pod *pod)
-{
-    return field_text(json_array_get(field_at(pod->template, "spec.containers"), 0), "name")[0] -
-           'a';
-}
-
 static bool has_loaded(const struct sim *sim, const struct sim_pod *pod)
 {
     return pod->ready && !pod->stopping && pod->model.started_ms != 0 &&
-           sim->now_ms >= pod->model.started_ms + (uint64_t)work_of(pod) % 4 * 1500;
+           sim->now_ms >= pod->model.started_ms + models_load_ms(sim, models_work_of(pod));
 }
 
 /* Returns a pod that serves, and has this UID unless that is NULL. */
@@ -79,7 +50,7 @@ static struct sim_pod *serving_pod(struct sim *sim, int work, const uint8_t *uid
     for (uint32_t i = 0; i < sim->options.nodes; i++)
         for (struct sim_pod *pod = sim_pods_first(&sim->nodes[i]); pod != NULL;
              pod = sim_pods_next(pod))
-            if (work_of(pod) == work && has_loaded(sim, pod) &&
+            if (models_work_of(pod) == work && has_loaded(sim, pod) &&
                 (uid == NULL || memcmp(uid, pod->uid, 16) == 0))
                 return pod;
     return NULL;
@@ -87,39 +58,19 @@ static struct sim_pod *serving_pod(struct sim *sim, int work, const uint8_t *uid
 
 /* ---- The pods */
 
-static void check_model_stop(const struct models *models, const struct sim_pod *pod)
+void models_fetch(struct sim *sim, const struct sim_node *node, struct pod_use *use)
 {
-    struct sim *sim = models->sim;
-    const int work = work_of(pod);
-    if (work == WORK_PINNED || work == WORK_ONCE)
-        sim_break(sim, "invariant 279: w%d is displaced", work);
-    else if (work == WORK_TRAINING && sim->now_ms < pod->model.started_ms + 19000)
-        sim_break(sim, "invariant 278: the Job is displaced during its turn");
-    else if (pod->model.must_serve && pod->model.busy_until_ms == 0)
-        sim_break(sim, "invariant 278: w%d stops without having served a request", work);
-    else if (pod->model.busy_until_ms > sim->now_ms)
-        sim_break(sim, "invariant 279: w%d stops with an open request", work);
-    else if (models->is_updating &&
-             (pod->model.fetched_ms == 0 || pod->model.fetched_ms > sim->now_ms))
-        sim_break(sim, "invariant 279: w%d stops before its update is fetched", work);
-}
-
-static void check_model_pods(const struct models *models, struct sim_node *node)
-{
-    struct sim *sim = models->sim;
-    uint32_t used_count = 0;
-    for (struct sim_pod *pod = sim_pods_first(node); pod != NULL; pod = sim_pods_next(pod)) {
-        used_count += pod->finished ? 0 : gpus_of_work(sim, work_of(pod));
-        if (pod->model.started_ms == 0) {
-            pod->model.started_ms = sim->now_ms;
-            pod->model.must_serve = models->is_exact && work_of(pod) < MODELS_COUNT;
-        }
-        if (pod->stopping && !pod->model.has_stopped && models->is_exact)
-            check_model_stop(models, pod);
-        pod->model.has_stopped = pod->stopping;
-    }
-    if (used_count > gpus_of_node(sim, node))
-        sim_break(sim, "invariant 279: a GPU of m%u is held twice", node->index);
+    const struct wire_assignment *pod = core_assignment_of_pod(node->core, use->pod_uid);
+    if (pod == NULL || node->index >= MODELS_NODES)
+        return;
+    const int work = models_work_of_assignment(pod);
+    uint64_t *fetched_ms = &sim->models->fetched_ms[node->index][work];
+    if (*fetched_ms == 0) /* Every third image is there from the start. */
+        *fetched_ms = work == WORK_MISTYPED
+                          ? UINT64_MAX
+                          : sim->now_ms + (uint64_t)work % 3 * MODELS_FETCH_MS / 2;
+    if (sim->now_ms < *fetched_ms)
+        TEXT_FORMAT(use->missing, "%s", work == WORK_MISTYPED ? POD_USE_FETCH_FAILED : "pulling");
 }
 
 struct watched_pods {
@@ -134,6 +85,16 @@ static void add_watched(void *context, const struct pod_watch *watch)
         pods->items[pods->count++] = *watch;
 }
 
+static void measure_use(const struct sim *sim, struct sim_pod *pod, struct pod_use *use)
+{
+    use->listens = has_loaded(sim, pod);
+    use->is_busy = pod->model.busy_until_ms + POD_USE_INTERVAL_MS > sim->now_ms;
+    if (use->update_hash != 0 && pod->model.fetched_ms == 0)
+        pod->model.fetched_ms = sim->now_ms + MODELS_FETCH_MS;
+    if (sim->now_ms < pod->model.fetched_ms)
+        TEXT_FORMAT(use->missing, "not \xff UTF-8");
+}
+
 static void report_uses(struct sim *sim, struct sim_node *node)
 {
     struct watched_pods pods = {.count = 0};
@@ -141,18 +102,16 @@ static void report_uses(struct sim *sim, struct sim_node *node)
     for (size_t i = 0; i < pods.count && node->core != NULL; i++) {
         const struct pod_watch *watch = &pods.items[i];
         struct sim_pod *pod = sim_pods_find(node, watch->pod_uid);
-        if (pod == NULL)
-            continue;
-        struct pod_use use = {.listens = has_loaded(sim, pod),
-                              .is_busy =
-                                  pod->model.busy_until_ms + POD_USE_INTERVAL_MS > sim->now_ms,
-                              .is_draining = watch->is_draining,
+        struct pod_use use = {.is_draining = watch->is_draining,
+                              .needs_files = watch->needs_files,
                               .update_hash = watch->update_hash};
-        memcpy(use.pod_uid, pod->uid, sizeof(use.pod_uid));
-        if (watch->update_hash != 0 && pod->model.fetched_ms == 0)
-            pod->model.fetched_ms = sim->now_ms + MODELS_FETCH_MS;
-        if (sim->now_ms < pod->model.fetched_ms)
-            TEXT_FORMAT(use.missing, "not \xff UTF-8");
+        memcpy(use.pod_uid, watch->pod_uid, sizeof(use.pod_uid));
+        if (watch->needs_files)
+            models_fetch(sim, node, &use);
+        else if (pod != NULL)
+            measure_use(sim, pod, &use);
+        else
+            continue;
         node_step(sim, node, &(struct event){.kind = EVENT_POD_USE, .pod_use = &use});
     }
 }
@@ -200,7 +159,7 @@ static void forward_requests(struct models *models, struct sim_node *node, int m
                   (unsigned)(sim->now_ms - route->waits_ms));
         pod->model.busy_until_ms = max_u64(pod->model.busy_until_ms, end_ms);
         *route = (struct model_route){.open_until_ms = max_u64(route->open_until_ms, end_ms)};
-    } else if (models->is_calm && sim->now_ms > route->waits_ms + MODELS_WAIT_MS_MAX) {
+    } else if (models->is_calm && sim->now_ms > route->waits_ms + wait_ms_max(models)) {
         sim_break(sim, "invariant 277: a request for w%d starves at m%u", model, node->index);
     }
 }
@@ -235,7 +194,8 @@ static bool serve_for(struct models *models, uint64_t duration_ms)
         for (int part = 0; part < 10 && sim_run_until(sim, sim->now_ms + POD_USE_INTERVAL_MS / 10);
              part++)
             for (uint32_t i = 0; i < sim->options.nodes; i++)
-                check_model_pods(models, &sim->nodes[i]);
+                models_check_pods(models, &sim->nodes[i]);
+        models_check_waits(models);
         for (struct sim_node *node = sim->nodes; node < sim->nodes + sim->options.nodes; node++) {
             if (node->core == NULL || node->stalled)
                 continue;
@@ -250,7 +210,7 @@ static bool serve_for(struct models *models, uint64_t duration_ms)
 static void finish_requests(struct models *models)
 {
     struct sim *sim = models->sim;
-    const uint64_t end_ms = sim->now_ms + MODELS_WAIT_MS_MAX + SIM_BACK_OFF_MS_MAX;
+    const uint64_t end_ms = sim->now_ms + wait_ms_max(models) + SIM_BACK_OFF_MS_MAX;
     memset(models->percents, 0, sizeof(models->percents));
     for (uint32_t i = 0; i < sim->options.nodes; i++)
         for (int model = 0; model < MODELS_COUNT; model++)
@@ -263,7 +223,7 @@ static void finish_requests(struct models *models)
 static void send_bursts(struct models *models, uint32_t busy_percent, uint64_t duration_ms)
 {
     for (uint64_t sent_ms = 0; sent_ms < duration_ms; sent_ms += 20000) {
-        for (int model = 0; model < MODELS_COUNT; model++)
+        for (int model = 0; model < WORK_URGENT; model++)
             models->percents[model] = prng_below(&models->prng, 100) < busy_percent
                                           ? 100
                                           : prng_below(&models->prng, 3) == 0;
@@ -271,7 +231,16 @@ static void send_bursts(struct models *models, uint32_t busy_percent, uint64_t d
     }
 }
 
-/* The models have three shapes, so the queue does not order all of them. */
+static const char *placement_of(int work)
+{
+    if (work == WORK_PINNED || work == WORK_ONCE)
+        return "priorityClassName: system-cluster-critical, nodeName: m0, ";
+    if (work == WORK_URGENT)
+        return "priorityClassName: system-cluster-critical, ";
+    return work < MODELS_COUNT ? "" : "priorityClassName: shoal-preemptible, ";
+}
+
+/* The models have three shapes, which compete for the same GPUs. */
 static void write_work(struct sim *sim, int work, int version)
 {
     buf_auto_t key = BUF_INIT, text = BUF_INIT;
@@ -281,19 +250,18 @@ static void write_work(struct sim *sim, int work, int version)
         buf_printf(&text,
                    "apiVersion: batch/v1, kind: Job, spec: {backoffLimit: %d, template: {spec: "
                    "{restartPolicy: Never, ",
-                   work == WORK_TRAINING);
+                   work == WORK_TRAINING || work == WORK_MISTYPED);
     else
         buf_printf(&text,
                    "apiVersion: apps/v1, kind: Deployment, spec: {strategy: {type: %s}, selector: "
                    "{matchLabels: {app: w%d}}, template: {metadata: {labels: {app: w%d}}, spec: {",
                    work % 2 == 1 ? "Recreate" : "RollingUpdate", work, work);
-    buf_printf(&text,
-               "%scontainers: [{name: %c, image: 'i:%d', resources: {limits: {cpu: %dm, " MODELS_GPU
-               ": %u}}}]}}}}",
-               work < MODELS_COUNT    ? "priorityClassName: system-cluster-critical, "
-               : work < WORK_TRAINING ? "nodeName: m0, "
-                                      : "",
-               'a' + work, version, 10 + work % 3, gpus_of_work(sim, work));
+    buf_printf(
+        &text,
+        "%scontainers: [{name: '%c', image: 'i%d:%d', resources: {limits: {cpu: %dm, " MODELS_GPU
+        ": %u}}}]}}}}",
+        placement_of(work), 'a' + work, work < MODELS_COUNT ? work % 3 : work, version,
+        10 + work % 3, models_gpus_of_work(sim, work));
     request_write(sim, &sim->nodes[0], CORE_APPLY, buf_text(&key), buf_text(&text));
 }
 
@@ -326,17 +294,19 @@ static void create_models(struct models *models)
     write_work(sim, WORK_PINNED, 1);
     write_work(sim, WORK_ONCE, 1);
     (void)serve_for(models, 10000);
-    for (int model = 0; model < MODELS_COUNT; model++) {
+    for (int model = 0; model < WORK_URGENT; model++) {
         write_work(sim, model, 1);
         write_autoscaler(sim, model);
     }
+    write_work(sim, WORK_MISTYPED, 1);
     write_work(sim, WORK_TRAINING, 1);
 }
 
 static void expect_training(struct models *models)
 {
     finish_requests(models);
-    if (serve_for(models, 50000) && serving_pod(models->sim, WORK_TRAINING, NULL) == NULL)
+    if (serve_for(models, 50000 + 4 * models_load_ms(models->sim, 3)) &&
+        serving_pod(models->sim, WORK_TRAINING, NULL) == NULL)
         sim_break(models->sim, "invariant 277: the Job waits while the models are idle");
 }
 
@@ -344,14 +314,36 @@ static void update_model(struct models *models)
 {
     struct sim *sim = models->sim;
     models->percents[1] = 100;
-    const struct sim_pod *pod = serve_for(models, 15000) ? serving_pod(sim, 1, NULL) : NULL;
+    const uint64_t start_ms = MODELS_FETCH_MS + models_load_ms(sim, 1);
+    const struct sim_pod *pod = serve_for(models, models_turn_ms(models, WORK_TRAINING) + start_ms)
+                                    ? serving_pod(sim, 1, NULL)
+                                    : NULL;
     const uint64_t old_hash = pod != NULL ? pod->template_hash : 0;
     (void)serve_for(models, 5000);
     models->is_updating = true;
     write_work(sim, 1, 2);
-    if (serve_for(models, 30000) && (old_hash == 0 || (pod = serving_pod(sim, 1, NULL)) == NULL ||
-                                     pod->template_hash == old_hash))
+    if (serve_for(models, 20000 + start_ms) &&
+        (old_hash == 0 || (pod = serving_pod(sim, 1, NULL)) == NULL ||
+         pod->template_hash == old_hash))
         sim_break(sim, "invariant 277: w1 is not started and updated");
+}
+
+/* A model of higher priority arrives while all others are busy. */
+static void send_urgent(struct models *models)
+{
+    models->is_updating = models->is_calm = false;
+    send_bursts(models, 100, 40000);
+    write_work(models->sim, WORK_URGENT, 1);
+    write_autoscaler(models->sim, WORK_URGENT);
+    models->percents[WORK_URGENT] = 100;
+    send_bursts(models, 100, 2 * models_turn_ms(models, 3));
+}
+
+/* A Job without retries gets a GPU that no model holds, and loses it to the next requests. */
+static void add_fragile_job(struct models *models)
+{
+    write_work(models->sim, WORK_FRAGILE, 1);
+    (void)serve_for(models, 30000);
 }
 
 void models_run(struct sim *sim)
@@ -359,21 +351,26 @@ void models_run(struct sim *sim)
     struct models models = {.sim = sim,
                             .routes = mem_alloc(sim->options.nodes, sizeof(*models.routes))};
     prng_seed(&models.prng, hash64_pair(sim->options.seed, 277));
+    sim->models = &models;
     create_models(&models);
     expect_training(&models);
     models.is_exact = sim->options.faults == 0 && sim->options.loss_ppm == 0;
     if (models.is_exact &&
         (serving_pod(sim, WORK_PINNED, NULL) == NULL || serving_pod(sim, WORK_ONCE, NULL) == NULL))
         sim_break(sim, "invariant 279: a new model has displaced a pod that must stay");
+    add_fragile_job(&models);
     if (sim->options.faults != 0)
         sim_schedule(sim, &(struct sim_event){.kind = SIM_FAULT, .at_ms = sim->now_ms});
     send_bursts(&models, 15, sim->options.duration_ms);
     faults_end(sim);
     finish_requests(&models);
     models.is_calm = true;
-    send_bursts(&models, 100, MODELS_WAIT_MS_MAX + 20000);
+    send_bursts(&models, 100, wait_ms_max(&models) + 20000);
     expect_training(&models);
-    if (models.is_exact)
+    if (models.is_exact) {
         update_model(&models);
+        send_urgent(&models);
+    }
+    sim->models = NULL;
     mem_free(models.routes);
 }

@@ -160,6 +160,7 @@ static void step(struct rig *rig, const struct event *event)
             if (rig->on_pod_effect != NULL)
                 rig->on_pod_effect(effect);
             break;
+        case EFFECT_POD_FETCH:
         case EFFECT_POD_UNTIL:
         case EFFECT_WATCH:
         case EFFECT_KEYS:

@@ -14,7 +14,10 @@ struct decision {
     json_t *metrics;             /* The metrics as shown to users; may be NULL. */
     uint64_t node;               /* See `model_decided_node`. */
     wall_ms_t requested_wall_ms; /* See `struct yielding`. */
-    bool is_unused;              /* All metrics that are known are 0. It is not stored. */
+    /* A model's backoff, or NULL for none. Unless `sets_backoff` is true, the stored one stays. */
+    json_t *backoff;
+    bool sets_backoff;
+    bool is_unused; /* All metrics that are known are 0. It is not stored. */
     /* The type of a metric without which the autoscaler cannot work, and a MODEL_CAUSE; or NULL. */
     const char *failed_type, *cause;
 };
@@ -24,16 +27,26 @@ struct decision {
 void decision_write(const struct object_writer *writer, const struct store_object *autoscaler,
                     const struct store_object *target, const struct decision *decision,
                     uint32_t current);
+/* decisions.c: writes a decision on any node. It keeps the metrics that users see. */
+void decision_override(const struct reconcile_context *ctx, const struct store_object *autoscaler,
+                       const struct store_object *target, struct decision decision);
+
+/* models.c: returns the target if the autoscaler may scale it to zero, and no user has done so; or
+ * NULL. */
+const struct store_object *autoscaler_on_demand_target(const struct store *store,
+                                                       const struct store_object *autoscaler);
+/* models.c: notes that requests wait at this node. Returns true if the decision has to say so. */
+bool models_note_request(const struct reconcile_context *ctx, struct control_workload *workload,
+                         const struct store_object *target);
+/* models.c: updates `workload->yielding`, and a model's decision if this node knows better. */
+void models_follow(const struct reconcile_context *ctx, struct control_workload *workload);
+/* models.c: schedules the workloads that the autoscaler at `key` may make models. */
+void autoscaler_changed(struct control *control, const char *key, boot_ms_t now_boot_ms);
 
 /* wake.c: gives `target` a replica if the autoscaler has scaled it to zero. `is_early` is that of
  * the report. */
 void autoscaler_wake(const struct reconcile_context *ctx, const struct store_object *autoscaler,
                      const struct store_object *target, bool is_early);
-/* wake.c: updates `workload->yielding`, and lowers the count of a model that has yielded. */
-void autoscaler_follow_model(const struct reconcile_context *ctx,
-                             struct control_workload *workload);
-/* wake.c: schedules the workloads that the autoscaler at `key` may make models. */
-void autoscaler_changed(struct control *control, const char *key, boot_ms_t now_boot_ms);
 /* wake.c: deletes a decision of 0 that the autoscaler made for an object that it no longer
  * names, because nothing could wake that object. Returns true if it has written. */
 bool autoscaler_release(const struct object_view *view, const struct object_writer *writer);

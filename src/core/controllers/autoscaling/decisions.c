@@ -6,12 +6,14 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
 #include "model/object/scale_decision.h"
 #include "model/validation/canonical.h"
 #include "src/core/controllers/autoscaling/autoscaler.h"
 #include "src/core/controllers/autoscaling/scale_target.h"
 #include "src/core/controllers/state/members.h"
+#include "src/core/controllers/templates/templates.h"
 #include "src/core/controllers/writes/writer.h"
 
 /* Minimum interval between writes that only refresh the displayed metrics. Every write goes to all
@@ -69,13 +71,17 @@ static json_t *decision_spec(const struct decision *decision, struct bytes targe
     const int64_t basis = earlier > known && earlier >= MODEL_BASIS_ORDERED_MIN ? earlier : known;
     TEXT_FORMAT(node, "%016" PRIx64, decision->node);
     return json_pack(
-        "{s:I, s:I, s:s, s:O*, s:s*, s:o*, s:s*, s:o*}", "replicas", (json_int_t)decision->replicas,
-        is_custom ? "fromReplicas" : "basis",
+        "{s:I, s:I, s:s, s:O*, s:s*, s:o*, s:s*, s:o*, s:o*}", "replicas",
+        (json_int_t)decision->replicas, is_custom ? "fromReplicas" : "basis",
         (json_int_t)(is_custom ? decision->from_replicas : basis), "reason", decision->reason,
         "currentMetrics", decision->metrics, "node", decision->node != 0 ? node : NULL, "failure",
         decision_failure(decision, before, now_wall_ms), "limit", decision->limit, "requested",
         decision->requested_wall_ms != 0 ? json_integer((json_int_t)decision->requested_wall_ms)
-                                         : NULL);
+                                         : NULL,
+        "backoff",
+        decision->sets_backoff    ? json_incref(decision->backoff)
+        : before->backoff->is_set ? slice_parse(before->backoff->json)
+                                  : NULL);
 }
 
 /* Returns true if a decision that does not change the count must be written anyway. */
@@ -134,4 +140,18 @@ void decision_write(const struct object_writer *writer, const struct store_objec
         decision_spec(decision, target->body, before, view->now.wall_ms));
     if (after != NULL)
         submit_decision(writer, key, after, is_refresh ? stored : NULL);
+}
+
+void decision_override(const struct reconcile_context *ctx, const struct store_object *autoscaler,
+                       const struct store_object *target, struct decision decision)
+{
+    struct object_outcome outcome = {.failed = false};
+    struct object_writer writer = {
+        .ctx = ctx, .outcome = &outcome, .hidden_count = store_hidden_count(ctx->view->store)};
+    decision.metrics =
+        slice_parse(workload_decision(ctx->view->store, target->key)->spec->current_metrics);
+    memcpy(writer.uid, autoscaler->uid, sizeof(writer.uid));
+    if (model_key_parse(autoscaler->key, &writer.key))
+        decision_write(&writer, autoscaler, target, &decision, UINT32_MAX);
+    json_decref(decision.metrics);
 }

@@ -1,11 +1,13 @@
 #include "src/core/controllers/candidates/room.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "base/bytes.h"
 #include "base/minmax.h"
 #include "controllers/priority.h"
 #include "src/core/controllers/candidates/candidates.h"
+#include "src/core/controllers/state/tenants.h"
 #include "src/core/controllers/state/tracked_volumes.h"
 #include "src/core/controllers/state/vacancies.h"
 #include "src/core/controllers/state/workloads.h"
@@ -34,9 +36,14 @@ static struct place_node read_node(void *context, size_t index)
         status = &space;
     }
     reader->pressure = status->pressure;
-    return (struct place_node){
-        member->node,   member->record->capacity,        status->allocated,
-        status->ending, status->pressure.size_bytes > 0, status->reserved_for};
+    return (struct place_node){.node = member->node,
+                               .capacity = member->record->capacity,
+                               .allocated = status->allocated,
+                               .ending = status->ending,
+                               .has_pressure = status->pressure.size_bytes > 0,
+                               .reserved_for = status->reserved_for,
+                               .fetching = status->fetching,
+                               .fetching_count = status->fetching_count};
 }
 
 size_t room_plan(const struct control *control, const struct control_view *view)
@@ -49,11 +56,13 @@ size_t room_plan(const struct control *control, const struct control_view *view)
                             view->now.boot_ms);
 }
 
-bool room_is_ignored(const struct control_workload *workload, const struct model_workload *spec)
+bool room_is_ignored(const struct control_view *view, const struct control_workload *workload,
+                     const struct model_workload *spec)
 {
     const struct controller *controller = workload->controller;
     return spec->node_name[0] != '\0' && !controller->standalone &&
-           !controller->runs_to_completion && !controller->per_node;
+           !controller->runs_to_completion && !controller->per_node &&
+           !key_has_tenants(view->store, workload->key);
 }
 
 struct place_workload room_workload(const struct control_view *view,
@@ -89,6 +98,24 @@ static bool has_outgrown(const struct control_workload *workload, const struct m
             size.memory_bytes / 2 > old.memory_bytes);
 }
 
+/* A tenant chooses its kinds and its autoscalers, so neither may put it ahead of other namespaces.
+ */
+static enum place_standing standing_in_queue(const struct control_view *view,
+                                             const struct control_workload *workload,
+                                             const struct model_workload *spec, uint32_t ordinal)
+{
+    const bool is_requested = workload->yielding.requested_wall_ms != 0;
+    if ((is_requested || workload->controller->per_node) &&
+        !key_has_tenants(view->store, workload->key))
+        return PLACE_LOST;
+    if (is_requested)
+        return PLACE_AWAITED;
+    return !place_is_batch(spec) && workload->slots[ordinal].was_assigned &&
+                   !has_outgrown(workload, spec)
+               ? PLACE_LOST
+               : PLACE_NEW;
+}
+
 struct place_demand room_demand(const struct control_view *view,
                                 const struct control_workload *workload,
                                 const struct model_workload *spec, uint32_t ordinal)
@@ -97,16 +124,12 @@ struct place_demand room_demand(const struct control_view *view,
         spec == workload->spec
             ? (struct model_priority){.value = workload->priority, .preempts = workload->preempts}
             : control_priority(view->store, spec->priority_class);
-    const bool is_lost = workload->controller->per_node ||
-                         workload->yielding.requested_wall_ms != 0 ||
-                         (!place_is_batch(spec) && workload->slots[ordinal].was_assigned &&
-                          !has_outgrown(workload, spec));
     return (struct place_demand){
         .requests = &spec->requests,
         .ordinal = ordinal,
         .count = 1,
         .priority = priority.value,
-        .standing = is_lost ? PLACE_LOST : PLACE_NEW,
+        .standing = standing_in_queue(view, workload, spec, ordinal),
         .traits = {.has_volumes = spec->claims_count > 0, .may_preempt = priority.preempts}};
 }
 
@@ -157,7 +180,7 @@ void room_filter(const struct reconcile_context *ctx, const struct control_workl
 {
     const struct place_seeker seeker = seeker_of(workload, spec, ordinal);
     const size_t preferred_count = list->preferred_count;
-    const bool is_ignored = room_is_ignored(workload, spec);
+    const bool is_ignored = room_is_ignored(ctx->view, workload, spec);
     list->allowed_count = list->count;
     list->count = list->preferred_count = 0;
     ctx->control->run_bytes += room_plan(ctx->control, ctx->view);
@@ -192,7 +215,7 @@ bool room_is_here(const struct reconcile_context *ctx, const struct control_work
     struct place_seeker seeker = seeker_of(workload, spec, ordinal);
     struct place_account *guest = NULL;
     char reason[PLACE_REASON_BYTES];
-    if (room_is_ignored(workload, spec) ||
+    if (room_is_ignored(ctx->view, workload, spec) ||
         (place_queue_is_empty(control->queue) &&
          place_allocator_fits(&control->allocator, spec, reason)))
         return true;
@@ -268,10 +291,45 @@ bool room_explain(const struct control *control, const struct control_view *view
         return workload->is_gang && vacancy != NULL && vacancy->room_boot_ms == BOOT_MS_NEVER;
     }
     const struct place_node node = read_node(&reader, (size_t)(member - view->members));
-    if (room.ahead != NULL)
+    if (room.lacks_quota)
+        snprintf(ret_reason, PLACE_REASON_BYTES, "the namespace's ResourceQuota is used up");
+    else if (room.is_fetching)
+        snprintf(ret_reason, PLACE_REASON_BYTES,
+                 "the node is still downloading the same files for an earlier pod");
+    else if (room.ahead != NULL)
         explain_precedence(control, workload, &room, ret_reason);
     else if (!place_is_short(&spec->requests, &node.allocated, &node.capacity, ret_reason))
         snprintf(ret_reason, PLACE_REASON_BYTES, "%.*s", (int)reader.pressure.size_bytes,
                  node.has_pressure ? (const char *)reader.pressure.data : "");
     return true;
+}
+
+/* It goes without saying that a Job waits for other Jobs. */
+bool room_has_obstacle(const struct control *control, const struct control_workload *workload)
+{
+    const struct yield_obstacle *obstacle = &workload->yielding.obstacle;
+    return obstacle->time != YIELD_NOW &&
+           (obstacle->time != YIELD_NEVER || workload->yielding.is_model) &&
+           workload_find(control, obstacle->workload_uid) != NULL;
+}
+
+void room_describe_obstacle(const struct control *control, const struct control_workload *workload,
+                            struct buf *text)
+{
+    const struct yield_obstacle *obstacle = &workload->yielding.obstacle;
+    const struct control_workload *other = workload_find(control, obstacle->workload_uid);
+    if (!room_has_obstacle(control, workload))
+        return;
+    buf_append_text(text, text->size_bytes > 0 ? "; " : "");
+    buf_append_text(text,
+                    obstacle->time == YIELD_NEVER ? "the devices belong to " : "waiting for ");
+    if (keys_share_namespace(other->key, workload->key))
+        buf_printf(text, "%s/%s", model_key_kind(other->key)->singular,
+                   strrchr(other->key, '/') + 1);
+    else
+        buf_append_text(text, "a workload of another namespace");
+    buf_append_text(text, obstacle->time == YIELD_AFTER_TURN ? " to finish its turn"
+                          : obstacle->time == YIELD_WHEN_IDLE
+                              ? " to become idle"
+                              : ", which yields only to a higher priority");
 }

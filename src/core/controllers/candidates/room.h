@@ -1,5 +1,5 @@
 /* Which nodes have room for a pod once the pods ahead of it in the queue have theirs
- * (proto/placement.md 20). Every function first brings the plan up to date. */
+ * (proto/queue.md). Every function first brings the plan up to date. */
 #ifndef SHOAL_CONTROLLERS_CANDIDATES_ROOM_H
 #define SHOAL_CONTROLLERS_CANDIDATES_ROOM_H
 
@@ -11,8 +11,10 @@ struct preferences;
 /* Returns the work that it took; see RUN_BYTES_MAX. */
 size_t room_plan(const struct control *control, const struct control_view *view);
 /* Returns true for a replica with a nodeName. It skips the queue, and a full node fails it, as a
- * kubelet does. A Pod or a Job would lose an attempt that way, and waits instead. */
-bool room_is_ignored(const struct control_workload *workload, const struct model_workload *spec);
+ * kubelet does. A Pod or a Job would lose an attempt that way, and waits instead. So does anything
+ * of a tenant. */
+bool room_is_ignored(const struct control_view *view, const struct control_workload *workload,
+                     const struct model_workload *spec);
 /* These describe a workload and one missing pod of it to the queue, except for the nodes. */
 struct place_workload room_workload(const struct control_view *view,
                                     const struct control_workload *workload,
@@ -46,5 +48,10 @@ bool room_explain(const struct control *control, const struct control_view *view
                   const struct control_workload *workload, const struct model_workload *spec,
                   uint32_t ordinal, const struct control_member *member,
                   char ret_reason[static PLACE_REASON_BYTES]);
+/* Returns true if the workload waits for a particular pod to give up its devices. The second
+ * function appends a clause that says so. */
+bool room_has_obstacle(const struct control *control, const struct control_workload *workload);
+void room_describe_obstacle(const struct control *control, const struct control_workload *workload,
+                            struct buf *text);
 
 #endif

@@ -1,5 +1,6 @@
 /* Explains where a slot's pod is or why it has none: each node's verdict in preference order, and
  * what happens next. It uses only replicated state, so every node gives the same explanation. */
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -117,24 +118,46 @@ static const struct verdict *next_of(const struct explanation *explanation)
     return NULL;
 }
 
+static void describe_obstacle(const struct explanation *explanation, struct buf *text)
+{
+    const struct yield_obstacle *obstacle = &explanation->workload->yielding.obstacle;
+    const wall_ms_t now_wall_ms = explanation->ctx->view->now.wall_ms;
+    if (obstacle->time == YIELD_NEVER)
+        buf_append_text(text,
+                        "the pod starts when the devices are free, or its priority is higher");
+    else if (obstacle->time == YIELD_WHEN_IDLE)
+        buf_append_text(text, "the pod starts once a model has been idle for long enough");
+    else
+        buf_append_text(text, "the pod starts when that turn and its open requests have ended");
+    if (obstacle->time == YIELD_AFTER_TURN && obstacle->turn_end_wall_ms != UINT64_MAX &&
+        obstacle->turn_end_wall_ms > now_wall_ms)
+        buf_printf(text, "; the turn has at most %" PRIu64 " s left",
+                   (obstacle->turn_end_wall_ms - now_wall_ms + 999) / 1000);
+}
+
 static const char *describe_wait(const struct explanation *explanation)
 {
     const struct control_workload *workload = explanation->workload;
+    const uint32_t ordinal = explanation->slot.ordinal;
     const struct vacancy *vacancy =
-        vacancy_find(workload, explanation->slot.ordinal, explanation->spec->template_hash);
+        vacancy_find(workload, ordinal, explanation->spec->template_hash);
+    const struct control *control = explanation->ctx->control;
     const struct control_view *view = explanation->ctx->view;
-    if (workload->preempts && workload->priority > explanation->ctx->control->lowest_priority &&
-        wait_end_of_preemption(view, workload, explanation->slot.ordinal) > view->now.boot_ms)
+    if (workload->preempts && workload->priority > control->lowest_priority &&
+        wait_end_of_preemption(view, workload, ordinal) > view->now.boot_ms)
         return "the pod may preempt others when the wait for unreachable nodes ends";
     if (vacancy == NULL || vacancy->entry == 0)
         return "the pod starts as soon as one of the reasons above is resolved";
-    (void)room_plan(explanation->ctx->control, explanation->ctx->view);
-    if (place_account_will_fit(workload->account, vacancy->entry))
-        return workload->is_gang ? "the gang starts in its turn, once all of its pods have room"
-                                 : "the pod starts in its turn, once a node has room";
-    return workload->is_gang
-               ? "the gang needs more capacity than the end of running Jobs would free"
-               : "the pod needs more capacity than the end of running Jobs would free";
+    if (room_on_node(control, view, workload, explanation->spec, ordinal, control->config.node)
+            .lacks_quota)
+        return "the pod starts in its turn, once its ResourceQuota allows it";
+    if (!place_account_will_fit(workload->account, vacancy->entry))
+        return workload->is_gang ? "the gang needs more capacity than Jobs and models would free"
+                                 : "the pod needs more capacity than Jobs and models would free";
+    if (yielding_is_unused(&workload->yielding))
+        return "no request waits for the model, so it starts only on free devices";
+    return workload->is_gang ? "the gang starts in its turn, once all of its pods have room"
+                             : "the pod starts in its turn, once a node has room";
 }
 
 static void describe_next(const struct explanation *explanation, struct buf *text)
@@ -171,6 +194,8 @@ static void describe_next(const struct explanation *explanation, struct buf *tex
     } else if (next != NULL) {
         why_name_node(view, next->member->node, text);
         buf_append_text(text, " will run the pod");
+    } else if (room_has_obstacle(explanation->ctx->control, explanation->workload)) {
+        describe_obstacle(explanation, text);
     } else if (any_fits) {
         buf_append_text(text, describe_wait(explanation));
     } else {

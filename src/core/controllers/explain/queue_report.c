@@ -114,6 +114,9 @@ bool control_awaits_turn(const struct control *control, const struct control_vie
     uint32_t entry = 0;
     if (workload == NULL || workload->vacancies_count == 0)
         return false;
+    /* Requests do not wait for as long as a Job or another tenant may keep the devices. */
+    if (room_has_obstacle(control, workload) && workload->yielding.obstacle.time == YIELD_NEVER)
+        return false;
     (void)room_plan(control, view);
     for (uint32_t i = 0; i < workload->vacancies_count; i++) {
         const struct vacancy *vacancy = &workload->vacancies[i];
@@ -122,7 +125,9 @@ bool control_awaits_turn(const struct control *control, const struct control_vie
         /* If a pod that has a place stays missing, that is not the queue's doing. */
         if (vacancy->entry == 0 || vacancy->room_boot_ms != BOOT_MS_NEVER ||
             (vacancy->entry != entry &&
-             !place_account_awaits_turn(workload->account, vacancy->entry)))
+             !(yielding_is_unused(&workload->yielding)
+                   ? place_account_will_fit(workload->account, vacancy->entry)
+                   : place_account_awaits_turn(workload->account, vacancy->entry))))
             return false;
         entry = vacancy->entry;
     }

@@ -217,6 +217,8 @@ static bool assign(const struct reconcile_context *ctx, struct control_workload 
             bytes_of_string(options->preempts ? "waiting for lower-priority pods to be preempted"
                             : spec->run.gang  ? "waiting for all pods of the gang to be scheduled"
                                               : ""),
+        .files =
+            place_requests_devices(&spec->requests) ? WIRE_FILES_UNCHECKED : WIRE_FILES_PRESENT,
         .has_requests = true,
         .requests = requests_of(spec, devices),
     };
@@ -237,7 +239,7 @@ static bool assign(const struct reconcile_context *ctx, struct control_workload 
     if (!fits && (hold_ms == REFUSAL_HOLD_MS ? options->is_offered : options->is_queued))
         decline_slot(ctx, workload, ordinal, spec->template_hash, reason,
                      may_run ? DECLINE_HOLD_MS : hold_ms);
-    if (!fits && !(may_run && options->is_queued && room_is_ignored(workload, spec) &&
+    if (!fits && !(may_run && options->is_queued && room_is_ignored(ctx->view, workload, spec) &&
                    may_fail(ctx, spec, ordinal)))
         return false;
     buf_auto_t name = BUF_INIT;
@@ -248,6 +250,9 @@ static bool assign(const struct reconcile_context *ctx, struct control_workload 
     room_take(workload, ordinal, spec->template_hash);
     pod->is_new = true;
     pod->preempts = options->preempts;
+    pod->files.is_fetching = fits && assignment.files == WIRE_FILES_UNCHECKED;
+    if (pod->files.is_fetching)
+        effects_pod_fetch(ctx->output->effects, pod->uid, version->body);
     pod->intent_until_boot_ms = ctx->view->now.boot_ms + (options->round ? INTENT_ROUND_MS : 0);
     /* proto/placement.md 2: a pod begins as an intent, and its reservation comes first. */
     ASSERT(pod->state == POD_ASSIGNED && assignment.state == WIRE_ASSIGNMENT_STATE_INTENT);
@@ -271,6 +276,21 @@ bool pod_assign(const struct reconcile_context *ctx, struct control_workload *wo
            admission_allows_pod(ctx, workload, &version, ordinal, &record, &admitted) &&
            assign(ctx, workload, admitted.spec != NULL ? &admitted : &version, &record, ordinal,
                   options);
+}
+
+bool pod_reserve_again(const struct reconcile_context *ctx, const struct control_pod *pod,
+                       const struct model_workload *spec)
+{
+    struct wire_device_count devices[PLACE_DEVICES_MAX];
+    struct wire_assignment assignment = *pod_assignment(ctx, pod);
+    char reason[PLACE_REASON_BYTES];
+    place_allocator_release(&ctx->control->allocator, pod->uid);
+    ctx->control->allocator_changed = true;
+    if (!reserve(ctx, spec, pod->ordinal, pod->uid, false, reason))
+        return false;
+    assignment.requests = requests_of(spec, devices);
+    (void)pod_publish(ctx, &assignment, NULL, 0);
+    return true;
 }
 
 void pod_keep_rank(const struct reconcile_context *ctx, struct control_workload *workload,

@@ -48,6 +48,10 @@ const char *assign_obstacle(const struct reconcile_context *ctx, const struct mo
  * check fails or the disk is stuck. */
 bool pod_assign(const struct reconcile_context *ctx, struct control_workload *workload,
                 uint32_t ordinal, uint64_t template_hash, const struct assign_options *options);
+/* Gives a nominated pod the resources of `spec`. Returns false if they are not free. The caller
+ * must then stop the pod, which has no reservation. */
+bool pod_reserve_again(const struct reconcile_context *ctx, const struct control_pod *pod,
+                       const struct model_workload *spec);
 /* Reserves the slot for the next attempt of its gang, if this node may still run it. Call this in
  * the step that frees the resources of a rank of `attempt`. */
 void pod_keep_rank(const struct reconcile_context *ctx, struct control_workload *workload,

@@ -5,6 +5,7 @@
 #include "src/core/controllers/kinds/gang.h"
 #include "src/core/controllers/kinds/job.h"
 #include "src/core/controllers/lifecycle/lifecycle.h"
+#include "src/core/controllers/pods/files.h"
 #include "src/core/controllers/pods/pods.h"
 #include "src/core/controllers/state/pods.h"
 #include "src/core/controllers/state/workloads.h"
@@ -13,8 +14,6 @@
 
 /* Polling interval while this node has not caught up with its peers. */
 #define CATCH_UP_MS 1000
-/* Part of the protocol, because other nodes compare it. */
-#define DOWNLOADED_MESSAGE "waiting until all pods of the gang have their images and volumes"
 
 static void leave_attempt(const struct reconcile_context *ctx, struct control_pod *pod,
                           struct wire_assignment assignment, struct rank_end ended)
@@ -124,8 +123,8 @@ const char *control_gang_wait(const struct store *store, const uint8_t pod_uid[s
         const struct wire_assignment *rank = store_assignment(store, brief->node, brief->pod_uid);
         /* A pod has no container statuses until it is in its node's runtime. */
         if (rank != NULL && rank->containers_count == 0 &&
-            !bytes_equal_string(rank->message, DOWNLOADED_MESSAGE))
-            return DOWNLOADED_MESSAGE;
+            !bytes_equal_string(rank->message, GANG_DOWNLOAD_MESSAGE))
+            return GANG_DOWNLOAD_MESSAGE;
     }
     return NULL;
 }

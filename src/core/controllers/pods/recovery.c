@@ -212,13 +212,14 @@ void control_resume(struct control *control, const struct control_view *view,
     }
     history_note(workload, assignment);
     bool gives_up =
-        !is_finished(assignment) && (deaths_note_own(&ctx, workload, assignment) ||
-                                     assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING);
+        !is_finished(assignment) &&
+        (deaths_note_own(&ctx, workload, assignment) || assignment->files != WIRE_FILES_PRESENT ||
+         assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING);
     struct control_pod *pod = gives_up ? NULL : reserve_recovered(&ctx, assignment, false);
     if (!is_finished(assignment) || workload->runs_once)
         lease_recall(&ctx, workload, is_finished(assignment) ? NULL : pod, assignment);
-    /* Release the slot to other nodes, because the pod was stopping, no longer fits or is suspected
-     * of crashing this node. */
+    /* Release the slot to other nodes, because the pod was stopping, may lack its files, no longer
+     * fits or is suspected of crashing this node. */
     if (pod == NULL) {
         history_persist(&ctx, workload, assignment);
         phase_release(&ctx, workload, &resumed, may_have_run);

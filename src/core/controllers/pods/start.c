@@ -13,6 +13,7 @@
 #include "src/core/controllers/lifecycle/phase.h"
 #include "src/core/controllers/pods/pods.h"
 #include "src/core/controllers/pods/resize.h"
+#include "src/core/controllers/pods/turns.h"
 #include "src/core/controllers/state/pods.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
@@ -40,7 +41,7 @@ void pod_start(const struct reconcile_context *ctx, struct control_workload *wor
 {
     /* proto/placement.md 2: a pod starts only with a reservation. */
     ASSERT(pod->workload == workload && pod->state == POD_ASSIGNED);
-    ASSERT(place_allocator_holds(&ctx->control->allocator, pod->uid));
+    ASSERT(place_allocator_holds(&ctx->control->allocator, pod->uid) && !pod->files.is_nominated);
     const struct wire_assignment *now = pod_assignment(ctx, pod);
     struct version version;
     if (now == NULL || store_object_by_uid(ctx->view->store, workload->uid) == NULL)
@@ -64,6 +65,8 @@ void pod_start(const struct reconcile_context *ctx, struct control_workload *wor
     struct wire_assignment assignment = *now;
     assignment.state = WIRE_ASSIGNMENT_STATE_STARTING;
     assignment.lease_stops = lease_stops_inherit(ctx->control, &assignment);
+    assignment.files = WIRE_FILES_PRESENT;
+    turn_begin(ctx, pod, &assignment);
     if (workload->controller->standalone)
         phase_inherit(ctx->view->store, &assignment);
     buf_auto_t edited = BUF_INIT, resized = BUF_INIT;

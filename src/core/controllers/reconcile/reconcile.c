@@ -6,6 +6,7 @@
 #include "src/core/controllers/admission/admission.h"
 #include "src/core/controllers/autoscaling/autoscaler.h"
 #include "src/core/controllers/lifecycle/lifecycle.h"
+#include "src/core/controllers/pods/files.h"
 #include "src/core/controllers/pods/mirrors.h"
 #include "src/core/controllers/pods/pending.h"
 #include "src/core/controllers/pods/pods.h"
@@ -121,9 +122,9 @@ static void start_due_pods(const struct reconcile_context *ctx, struct control_w
     for (uint32_t i = 0; i < workload->slots_count; i++)
         for (const struct pod_info *info = slots[i].pods; info != NULL; info = info->next)
             if ((pod = pod_due_to_start(ctx, workload, view, info)) != NULL && pod->sequence == 0 &&
-                !workload_must_pause(ctx, workload, run_bytes) && quota_allows_start(ctx, pod) &&
-                preempt_victims(ctx, workload, pod) && lease_allows(ctx, pod) &&
-                ranks_allow_start(ctx, view, pod))
+                !workload_must_pause(ctx, workload, run_bytes) && files_allow_start(ctx, pod) &&
+                quota_allows_start(ctx, pod) && preempt_victims(ctx, workload, pod) &&
+                lease_allows(ctx, pod) && ranks_allow_start(ctx, view, pod))
                 pod_start(ctx, workload, pod);
 }
 
@@ -352,7 +353,7 @@ void workload_reconcile(const struct reconcile_context *ctx, struct control_work
     placement_await_capacity(workload, false);
     ctx->control->reconciles_count++;
     workload_refresh(ctx, workload);
-    autoscaler_follow_model(ctx, workload);
+    models_follow(ctx, workload);
     affinity_refresh(ctx, workload);
     note_healing(ctx, workload);
     mirrors_reconcile(ctx, workload);

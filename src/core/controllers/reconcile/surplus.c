@@ -152,8 +152,8 @@ static bool awaits_data(const struct surplus_check *check, const struct pod_info
     const struct wire_assignment *assignment = pod_assignment(check->ctx, pod);
     if (assignment == NULL || assignment->mutation != 0)
         return false;
-    pod->update.wanted_hash = workload->template_hash;
-    return pod->update.fetched_hash != workload->template_hash || sibling_awaits_data(check);
+    pod->files.wanted_hash = workload->template_hash;
+    return pod->files.fetched_hash != workload->template_hash || sibling_awaits_data(check);
 }
 
 /* Returns false while an unwanted pod has to stay. */

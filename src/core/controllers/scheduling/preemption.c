@@ -15,6 +15,7 @@
 #include "src/core/controllers/candidates/room.h"
 #include "src/core/controllers/lifecycle/lifecycle.h"
 #include "src/core/controllers/lifecycle/phase.h"
+#include "src/core/controllers/pods/turns.h"
 #include "src/core/controllers/scheduling/budgets.h"
 #include "src/core/controllers/scheduling/scheduling.h"
 #include "src/core/controllers/state/assignment_order.h"
@@ -32,10 +33,6 @@
 #define PREEMPT_DELAY_MS 1000
 /* Interval between searches for the node where preemption costs the least. */
 #define RETRY_MS 2000
-/* The same while requests wait. They have no initial delay. */
-#define REQUESTED_RETRY_MS 200
-/* A requested model that finds victims for this long, but gets no node, holds up no others. */
-#define PRECEDENCE_MS 3000
 /* Only this many nodes of the preference list are compared, at about 30 microseconds each. */
 #define NODES_MAX 64
 /* Polling interval while the victims terminate. */
@@ -108,7 +105,9 @@ struct preemptor {
      * room of a terminating pod may pass straight to another of its size. */
     bool is_provisional;
     struct yield_taker taker;
-    bool can_run_here; /* For a requested model: it would fit here once all turns are over. */
+    bool takes_only_idle;     /* A silent node may yet return with the pod that it replaces. */
+    enum yield_time patience; /* The pods that yield by then count as victims. */
+    struct yield_obstacle obstacle; /* The pod with devices that yields first, but not yet. */
 };
 
 static struct preemptor preemptor_of(const struct reconcile_context *ctx,
@@ -124,10 +123,11 @@ static struct preemptor preemptor_of(const struct reconcile_context *ctx,
                                   .priority =
                                       control_priority(ctx->view->store, spec->priority_class),
                                   .demand = demand_of(&spec->requests)};
-    preemptor.taker = (struct yield_taker){
-        workload, preemptor.priority,
-        .benefits = yielding_benefits(ctx->control, workload) ||
-                    (pod_uid != NULL && workload->yielding.requested_wall_ms != 0)};
+    preemptor.taker = (struct yield_taker){workload, preemptor.priority,
+                                           yielding_benefits(ctx->control, workload)};
+    preemptor.takes_only_idle =
+        workload->yielding.requested_wall_ms != 0 &&
+        ctx->view->now.boot_ms < wait_end_of_preemption(ctx->view, workload, ordinal);
     affinity_find_pod(ctx->control, ctx->view, &pod, false, &preemptor.affinity);
     if (pod_uid == NULL)
         ctx->control->run_bytes +=
@@ -158,6 +158,37 @@ static bool share_host_port(const struct model_workload *a, const struct model_w
     return false;
 }
 
+/* Of the pods that never yield, a Job is the one that users can do something about. */
+static void note_obstacle(struct preemptor *preemptor, const struct control_workload *owner,
+                          const struct wire_assignment *pod, enum yield_time time)
+{
+    struct yield_obstacle *obstacle = &preemptor->obstacle;
+    const bool is_running = pod->turn_end_wall_ms > preemptor->ctx->view->now.wall_ms;
+    const wall_ms_t end_wall_ms = is_running ? pod->turn_end_wall_ms : UINT64_MAX;
+    if (obstacle->time != YIELD_NOW &&
+        (time != obstacle->time ? time > obstacle->time
+         : time == YIELD_NEVER  ? !owner->controller->runs_to_completion
+                                : end_wall_ms >= obstacle->turn_end_wall_ms))
+        return;
+    *obstacle = (struct yield_obstacle){time, .turn_end_wall_ms = end_wall_ms};
+    memcpy(obstacle->workload_uid, owner->uid, sizeof(owner->uid));
+}
+
+static void price_occupant(struct preemptor *preemptor, const struct control_workload *owner,
+                           const struct wire_assignment *pod, struct place_occupant *occupant)
+{
+    const struct yield_terms terms =
+        yielding_terms(preemptor->ctx->view, &preemptor->taker, owner, pod, occupant->priority);
+    const bool is_victim = terms.time <= preemptor->patience &&
+                           (terms.price == YIELD_PRICE_IDLE || !preemptor->takes_only_idle);
+    if (is_victim || occupant->priority < preemptor->priority.value)
+        occupant->priority = is_victim ? terms.price : INT32_MAX;
+    occupant->turn_wall_ms = owner->yielding.is_model ? pod->turn_wall_ms : 0;
+    for (size_t i = DEVICES_AT; i < preemptor->demand.count; i++)
+        if (occupant->amounts[i] > 0 && terms.time != YIELD_NOW && owner != preemptor->workload)
+            note_obstacle(preemptor, owner, pod, terms.time);
+}
+
 /* Collects a possible victim. Skips terminating pods, which free their resources anyway. A gang
  * cannot wait for that, because it needs all of its places at once. It takes such pods first.
  * Any pod first takes what a rank has kept after it succeeded. */
@@ -183,12 +214,12 @@ static void add_occupant(struct preemptor *preemptor, const struct wire_assignme
                                 .created_wall_ms = assignment->created_wall_ms,
                                 .conflicts = profile != NULL && profile->spec != NULL &&
                                              share_host_port(preemptor->spec, profile->spec)};
+    memcpy(occupant->pod_uid, assignment->pod_uid, sizeof(occupant->pod_uid));
+    take_amounts(&preemptor->demand, &assignment->requests, occupant->amounts);
     if ((is_stopping || is_idle) && occupant->priority < preemptor->priority.value)
         occupant->priority = INT32_MIN;
     else if (profile != NULL)
-        yielding_price(preemptor->ctx, &preemptor->taker, workload, assignment, occupant);
-    memcpy(occupant->pod_uid, assignment->pod_uid, sizeof(occupant->pod_uid));
-    take_amounts(&preemptor->demand, &assignment->requests, occupant->amounts);
+        price_occupant(preemptor, workload, assignment, occupant);
 }
 
 enum obstacle { OBSTACLE_NONE, OBSTACLE_ON_NODE, OBSTACLE_ELSEWHERE };
@@ -336,15 +367,6 @@ static bool is_resolvable(struct bytes reason)
            bytes_have_prefix(reason, "host port") || bytes_have_prefix(reason, "podAntiAffinity");
 }
 
-static bool fits_after_turns(struct preemptor *preemptor, const struct control_member *member)
-{
-    struct place_cost price;
-    preemptor->taker.is_patient = true;
-    const bool fits = choose_victims(preemptor, member, &price);
-    preemptor->taker.is_patient = false;
-    return fits;
-}
-
 /* Returns the node where preemption costs the least. Returns 0 if preemption cannot help or is not
  * needed. */
 static uint64_t cheapest_node(struct preemptor *preemptor, struct candidates *candidates,
@@ -367,14 +389,13 @@ static uint64_t cheapest_node(struct preemptor *preemptor, struct candidates *ca
             continue;
         const bool has_declined = !is_resolvable(why_declined(ctx->view, workload, &slot, node));
         preemptor->is_provisional |= has_declined && node == ctx->control->config.node;
-        if (has_declined || is_off_limits(preemptor, node) ||
-            room_on_node(ctx->control, ctx->view, workload, preemptor->spec, ordinal, node)
-                .is_reserved)
+        const struct place_room room =
+            room_on_node(ctx->control, ctx->view, workload, preemptor->spec, ordinal, node);
+        if (has_declined || is_off_limits(preemptor, node) || room.is_reserved ||
+            room.is_fetching || !choose_victims(preemptor, member_of(ctx->view, node), &price))
             continue;
-        if (node == ctx->control->config.node && yielding_is_requested(workload))
-            preemptor->can_run_here = fits_after_turns(preemptor, member_of(ctx->view, node));
-        if (!choose_victims(preemptor, member_of(ctx->view, node), &price))
-            continue;
+        price.downloads_count =
+            (uint32_t)preemptor->spec->sources_count - preferences.nodes[i].sources_count;
         preemptor->is_provisional |= price.count == 0;
         if (price.count == 0)
             return 0;
@@ -413,16 +434,63 @@ static bool victims_help_here(struct preemptor *preemptor)
                : is_resolvable(bytes_of_string(reason));
 }
 
-/* Keeps a requested model ahead of later ones, and has it search again soon. */
-static void note_request(const struct preemptor *preemptor, struct control_workload *workload,
-                         bool has_victims)
+/* Returns true if an earlier pod of the queue would fit on this node once its turns are over. */
+static bool is_rival(void *context, const uint8_t *uid, uint32_t ordinal)
 {
-    const boot_ms_t now_boot_ms = preemptor->ctx->view->now.boot_ms;
-    struct yielding *yielding = &workload->yielding;
-    yielding->can_run_here = preemptor->can_run_here;
-    if (!has_victims || yielding->precedes_until_boot_ms == 0)
-        yielding->precedes_until_boot_ms = now_boot_ms + PRECEDENCE_MS;
-    workload_schedule(preemptor->ctx->control, workload, now_boot_ms + REQUESTED_RETRY_MS);
+    const struct reconcile_context *ctx = context;
+    const struct control_workload *workload = workload_find(ctx->control, uid);
+    const struct vacancy *vacancy = workload != NULL && workload->spec != NULL
+                                        ? vacancy_find(workload, ordinal, workload->template_hash)
+                                        : NULL;
+    if (vacancy == NULL || !vacancy->may_preempt || !workload->has_devices)
+        return false;
+    preemptor_auto_t rival = preemptor_of(ctx, workload, workload->spec, ordinal, NULL);
+    struct place_cost price;
+    rival.patience = YIELD_AFTER_TURN;
+    return (rival.takes_only_idle ||
+            ctx->view->now.boot_ms >= wait_end_of_preemption(ctx->view, workload, ordinal)) &&
+           choose_victims(&rival, member_of(ctx->view, ctx->control->config.node), &price) &&
+           victims_help_here(&rival);
+}
+
+/* Devices change hands in the order of the queue. */
+static bool has_rival(struct reconcile_context ctx, const struct control_workload *workload,
+                      const struct vacancy *vacancy)
+{
+    if (!workload->has_devices || vacancy == NULL || vacancy->entry == 0)
+        return false;
+    (void)room_plan(ctx.control, ctx.view);
+    return place_account_has_rival(workload->account, vacancy->entry, ctx.control->config.node,
+                                   is_rival, &ctx);
+}
+
+/* A model that requests wait for has no delay, and may take idle devices during a silence. */
+static bool is_time_to_preempt(const struct reconcile_context *ctx,
+                               struct control_workload *workload, uint32_t ordinal,
+                               boot_ms_t since_boot_ms)
+{
+    const bool is_requested = workload->yielding.requested_wall_ms != 0;
+    return since_boot_ms != BOOT_MS_NEVER &&
+           workload_has_reached(ctx, workload,
+                                since_boot_ms + (is_requested ? 0 : PREEMPT_DELAY_MS)) &&
+           (workload_has_reached(ctx, workload,
+                                 wait_end_of_preemption(ctx->view, workload, ordinal)) ||
+            (is_requested && !ctx->view->is_minority));
+}
+
+/* The queue reports when the nodes or a model's turn change, but only to the pods that are in it.
+ */
+static void schedule_search(const struct preemptor *preemptor, struct control_workload *workload,
+                            bool needs_retry)
+{
+    const struct reconcile_context *ctx = preemptor->ctx;
+    const struct instant now = ctx->view->now;
+    const struct yield_obstacle *obstacle = &preemptor->obstacle;
+    if (needs_retry || preemptor->is_provisional)
+        workload_schedule(ctx->control, workload, now.boot_ms + RETRY_MS);
+    if (obstacle->time == YIELD_AFTER_TURN && obstacle->turn_end_wall_ms != UINT64_MAX)
+        workload_schedule(ctx->control, workload,
+                          now.boot_ms + (obstacle->turn_end_wall_ms - now.wall_ms));
 }
 
 bool preempt_for(const struct reconcile_context *ctx, struct control_workload *workload,
@@ -436,15 +504,10 @@ bool preempt_for(const struct reconcile_context *ctx, struct control_workload *w
     const bool benefits = yielding_benefits(control, workload);
     const bool may_outrank = benefits || workload->priority > control->lowest_priority ||
                              version->spec != workload->spec || admission_is_required(workload);
-    if (!may_outrank || yielding_is_unused(workload) || !ctx->view->may_heal ||
-        ctx->view->leaving || ctx->view->pressure != NULL || since_boot_ms == BOOT_MS_NEVER ||
-        is_assigned(ctx, workload, version->spec, ordinal))
-        return false;
-    if (!workload_has_reached(ctx, workload,
-                              since_boot_ms +
-                                  (yielding_is_requested(workload) ? 0 : PREEMPT_DELAY_MS)))
-        return false;
-    if (!workload_has_reached(ctx, workload, wait_end_of_preemption(ctx->view, workload, ordinal)))
+    if (!may_outrank || yielding_is_unused(&workload->yielding) || !ctx->view->may_heal ||
+        ctx->view->leaving || ctx->view->pressure != NULL ||
+        is_assigned(ctx, workload, version->spec, ordinal) ||
+        !is_time_to_preempt(ctx, workload, ordinal, since_boot_ms))
         return false;
     if (!admission_allows_pod(ctx, workload, version, ordinal, &record, &admitted))
         return false;
@@ -456,14 +519,13 @@ bool preempt_for(const struct reconcile_context *ctx, struct control_workload *w
     preemptor_auto_t preemptor = preemptor_of(ctx, workload, spec, ordinal, NULL);
     const uint64_t node = cheapest_node(&preemptor, is_own ? &own : candidates, ordinal);
     const struct vacancy *vacancy = vacancy_find(workload, ordinal, version->spec->template_hash);
-    if (yielding_is_requested(workload))
-        note_request(&preemptor, workload, node != 0);
-    /* The queue reports when the nodes change, but only to the pods that are in it. */
-    if (node != 0 || preemptor.is_provisional || preemptor.taker.has_met_turn ||
-        (candidates->count + own.count > 0 && (vacancy == NULL || vacancy->entry == 0)))
-        workload_schedule(control, workload, ctx->view->now.boot_ms + RETRY_MS);
+    if (node == 0)
+        workload->yielding.obstacle = preemptor.obstacle;
+    schedule_search(&preemptor, workload,
+                    node != 0 || (candidates->count + own.count > 0 &&
+                                  (vacancy == NULL || vacancy->entry == 0)));
     if (node == control->config.node && victims_help_here(&preemptor) &&
-        !(benefits && yielding_must_wait(ctx, workload)) &&
+        !has_rival(*ctx, workload, vacancy) &&
         pod_assign(ctx, workload, ordinal, version->spec->template_hash,
                    &(struct assign_options){.round = true, .preempts = true}))
         candidates_add_replica(candidates, control->config.node);
@@ -472,10 +534,17 @@ bool preempt_for(const struct reconcile_context *ctx, struct control_workload *w
 
 /* ---- Preempting local pods */
 
-static void yield_pod(const struct reconcile_context *ctx, struct control_pod *pod)
+static void displace(const struct preemptor *preemptor, struct control_pod *pod, const char *reason)
 {
-    pod->turn.has_yielded = pod->workload->yielding.has_yielded = true;
-    pod_evict(ctx, pod, CAUSE_PREEMPTION, "yielded its devices to another workload");
+    const struct reconcile_context *ctx = preemptor->ctx;
+    if (pod->workload->yielding.is_model) {
+        pod->turn.has_yielded = pod->workload->yielding.has_yielded = true;
+        pod_evict(ctx, pod, CAUSE_PREEMPTION, "yielded its devices to another workload");
+        return;
+    }
+    if (preemptor->workload->yielding.is_model)
+        turn_cut_short(ctx, pod);
+    pod_expel(ctx, pod, CAUSE_PREEMPTION, reason);
 }
 
 /* Returns false if preemption would not help now. */
@@ -493,10 +562,8 @@ static bool stop_victims(struct preemptor *preemptor, const struct control_membe
             occupant->is_victim ? pod_find(ctx->control, occupant->pod_uid) : NULL;
         if (victim != NULL && pod_is_finished(victim))
             pod_release_kept(ctx, victim);
-        else if (victim != NULL && !pod_is_stopping(victim) && victim->workload->yielding.is_model)
-            yield_pod(ctx, victim);
         else if (victim != NULL && !pod_is_stopping(victim))
-            pod_expel(ctx, victim, CAUSE_PREEMPTION, buf_text(&reason));
+            displace(preemptor, victim, buf_text(&reason));
     }
     return true;
 }
@@ -519,8 +586,10 @@ static bool clear_node(const struct reconcile_context *ctx, struct control_pod *
     if (!pod->has_victims && stop_victims(&preemptor, self)) {
         pod->has_victims = true;
         pod->preempts_until_boot_ms = 0;
-    } else if (!pod->has_victims && preemptor.taker.benefits && preemptor.taker.has_met_model) {
-        pod->preempts_until_boot_ms = ctx->view->now.boot_ms; /* The victim is in use again. */
+    } else if (!pod->has_victims &&
+               (pod->workload->yielding.is_model || preemptor.obstacle.time == YIELD_WHEN_IDLE)) {
+        /* The victim is in use again, or nobody waits any longer. */
+        pod->preempts_until_boot_ms = ctx->view->now.boot_ms;
     }
     return false;
 }

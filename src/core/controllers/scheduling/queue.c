@@ -1,5 +1,5 @@
 /* Puts a workload's vacancies in the queue, and wakes the workloads whose turn has come
- * (proto/placement.md 20). A workload that waits has no timer. */
+ * (proto/queue.md). A workload that waits has no timer. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -137,7 +137,7 @@ static uint32_t add_demand(struct queue_pass *pass, struct candidates *candidate
     preferences_auto_t list = slot_allowed_nodes(ctx, workload, candidates, ordinal, &own);
     workload_schedule(ctx->control, workload, list.retry_boot_ms);
     workload->awaits_capacity |= list.retry_boot_ms != BOOT_MS_NEVER;
-    if (list.count == 0 || room_is_ignored(workload, own.spec))
+    if (list.count == 0 || room_is_ignored(ctx->view, workload, own.spec))
         return 0;
     if (has_ample_room(pass, own.spec, ordinal, &list)) {
         for (uint32_t i = 0; i < pass->group_count; i++)
@@ -154,12 +154,13 @@ static uint32_t add_demand(struct queue_pass *pass, struct candidates *candidate
     demand.nodes_count = list.count;
     demand.count = pass->group_count;
     demand.standing = pass->has_lost_pods ? PLACE_LOST : demand.standing;
+    demand.files_hash = place_requests_devices(demand.requests) ? own.spec->files_hash : 0;
+    const bool is_unused = yielding_is_unused(&workload->yielding);
     /* Only this node knows of its own slot of a DaemonSet. */
-    demand.traits.may_reserve = !workload->controller->per_node;
-    demand.traits.may_preempt &=
-        demand.priority > ctx->control->lowest_priority && !yielding_is_unused(workload);
-    demand.traits.takes_idle = yielding_benefits(ctx->control, workload);
-    demand.traits.may_preempt |= demand.traits.takes_idle;
+    demand.traits.may_reserve = !workload->controller->per_node && !is_unused;
+    demand.traits.takes_turns = yielding_benefits(ctx->control, workload);
+    demand.traits.may_preempt &= demand.priority > ctx->control->lowest_priority && !is_unused;
+    demand.traits.may_preempt |= demand.traits.takes_turns;
     /* While silence keeps the pod from preempting, its reservation would block other spares. */
     if (demand.traits.may_preempt &&
         !workload_has_reached(ctx, workload, wait_end_of_preemption(ctx->view, workload, ordinal)))
@@ -267,8 +268,7 @@ static void take_outcomes(const struct queue_pass *pass)
         const struct place_outcome outcome =
             place_account_outcome(workload->account, vacancy->entry);
         const bool has_room = counts[vacancy->entry]++ < outcome.placed_count;
-        vacancy->may_preempt =
-            (outcome.is_next && !pass->is_atomic) || (!has_room && yielding_is_requested(workload));
+        vacancy->may_preempt = outcome.is_next && !pass->is_atomic;
         /* The workload that freed the place may not have lowered its namespace's share yet. */
         if (has_room && vacancy->room_boot_ms == BOOT_MS_NEVER)
             workload_set_contended(workload, true);
@@ -332,6 +332,7 @@ void queue_update(const struct reconcile_context *ctx, struct control_workload *
             pass.has_lost_pods = true;
             break;
         }
+    workload->yielding.obstacle.time = YIELD_NOW;
     place_account_reset(ctx->control->queue, &workload->account, &own);
     if (own.running_count < view->pods.active - view->adopted.pods.active)
         charge_old_pods(ctx->view->store, workload);
@@ -356,6 +357,8 @@ void queue_leave(const struct reconcile_context *ctx, struct control_workload *w
 static void wake_workload(void *context, const uint8_t *uid, bool is_urgent)
 {
     const struct reconcile_context *ctx = context;
+    const struct control_workload *workload = workload_find(ctx->control, uid);
+    is_urgent |= workload != NULL && workload->yielding.requested_wall_ms != 0;
     control_assignments_changed(ctx->control, uid,
                                 ctx->view->now.boot_ms + (is_urgent ? 0 : PREEMPT_COALESCE_MS));
 }

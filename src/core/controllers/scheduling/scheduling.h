@@ -74,27 +74,24 @@ bool preempt_victims(const struct reconcile_context *ctx, struct control_workloa
                      struct control_pod *pod);
 
 /* ---- yielding.c */
-/* Returns true if requests wait for the model, and no node has taken its first pod. */
-bool yielding_is_requested(const struct control_workload *workload);
-/* Returns true for a model that has neither a pod nor a request. It displaces nothing. */
-bool yielding_is_unused(const struct control_workload *workload);
-/* Returns true if models yield to the workload's next pod without having a lower priority. */
+/* Returns true if idle models of its tenant yield to the workload's next pod. */
 bool yielding_benefits(const struct control *control, const struct control_workload *workload);
 /* Who wants a pod's resources. */
 struct yield_taker {
     const struct control_workload *workload;
     struct model_priority priority;
     bool benefits;
-    bool is_patient; /* Counts the pods whose turn has yet to end as victims too. */
-    bool has_met_model, has_met_turn; /* Output. */
 };
-/* Replaces the occupant's priority with its cost as a victim; INT32_MAX if it must stay. */
-void yielding_price(const struct reconcile_context *ctx, struct yield_taker *taker,
-                    const struct control_workload *owner, const struct wire_assignment *pod,
-                    struct place_occupant *occupant);
-/* Returns true if this node's victims go to a model that was requested earlier. O(workloads). */
-bool yielding_must_wait(const struct reconcile_context *ctx,
-                        const struct control_workload *workload);
+/* INT32_MIN is for pods that are gone anyway. */
+#define YIELD_PRICE_IDLE (INT32_MIN + 1)
+struct yield_terms {
+    enum yield_time time;
+    int32_t price; /* It takes the place of the pod's priority. The lowest is the first victim. */
+};
+/* Returns when, and at what price, the taker may displace a pod that has this priority. */
+struct yield_terms yielding_terms(const struct control_view *view, const struct yield_taker *taker,
+                                  const struct control_workload *owner,
+                                  const struct wire_assignment *pod, int32_t priority);
 
 /* ---- rebalance.c */
 /* Records in the pod's assignment whether it is moving to another node. Notifies `node` first,

@@ -2,6 +2,7 @@
 #ifndef SHOAL_CONTROLLERS_STATE_PODS_H
 #define SHOAL_CONTROLLERS_STATE_PODS_H
 
+#include "base/minmax.h"
 #include "src/core/controllers/control_internal.h"
 #include "src/core/controllers/state/workloads.h"
 
@@ -14,9 +15,14 @@ enum control_pod_state {
     POD_REMOVING, /* Both finished and stopping. */
 };
 
-/* See pods/use.c. Each time is 0 until it is known. */
+/* A draining model waits this long for its open requests, unless it has a setting. */
+#define FINISH_MS_DEFAULT 300000
+
+/* See pods/turns.c. Each time is 0 until it is known. */
 struct pod_turn {
-    boot_ms_t started_boot_ms, running_boot_ms, began_boot_ms, used_boot_ms;
+    boot_ms_t started_boot_ms, began_boot_ms, used_boot_ms;
+    uint64_t load_ms;
+    uint32_t crashes_count; /* When it last served. */
     bool has_yielded;
     bool drains_briefly; /* It was idle when it yielded, and all nodes confirm its removal. */
     bool is_drained;     /* It is terminating, and had no open request at the last report. */
@@ -25,9 +31,12 @@ struct pod_turn {
 
 /* The template that must be fetched before the pod stops for it. Its message says so meanwhile. */
 #define UPDATE_MESSAGE "the update waits for its data: "
-struct pod_update {
-    uint64_t wanted_hash, fetched_hash;
-    boot_ms_t shown_boot_ms;
+/* See pods/files.c. */
+struct pod_files {
+    uint64_t wanted_hash, fetched_hash; /* For an update. */
+    boot_ms_t shown_boot_ms;            /* When its message last reported a download; or 0. */
+    bool is_fetching;                   /* The node may lack the pod's own files. */
+    bool is_nominated;                  /* It has given up its resources meanwhile. */
 };
 
 struct control_pod {
@@ -74,7 +83,7 @@ struct control_pod {
     uint64_t selected_hlc;
     struct once_pod once;
     struct pod_turn turn;
-    struct pod_update update;
+    struct pod_files files;
     /* When the pod first ran under a taint that it tolerates only for a while; 0 if there is no
      * such taint. */
     boot_ms_t tainted_boot_ms;
@@ -109,7 +118,11 @@ static inline bool pod_is_active(const struct control_pod *pod)
 /* Returns how long a terminating pod may wait for its open requests before its grace period. */
 static inline uint64_t pod_finish_ms_max(const struct control_pod *pod)
 {
-    return !pod->workload->yielding.hands_over ? 0 : pod->grace_ms > 30000 ? pod->grace_ms : 30000;
+    const struct yielding *yielding = &pod->workload->yielding;
+    if (!yielding->hands_over)
+        return 0;
+    return yielding->settings.drain_ms != 0 ? yielding->settings.drain_ms
+                                            : max_u64(pod->grace_ms, FINISH_MS_DEFAULT);
 }
 
 struct control_pod *pod_find(const struct control *control, const uint8_t uid[static 16]);

@@ -6,6 +6,7 @@
 #include "src/core/controllers/pods/run_once.h"
 #include "src/core/controllers/state/plan.h"
 #include "src/core/controllers/state/silence.h"
+#include "src/core/controllers/state/yielding.h"
 #include "src/core/controllers/templates/profiles.h"
 #include "src/core/controllers/workload/adopted.h"
 
@@ -96,20 +97,6 @@ struct overdue_step {
 struct pod_size {
     bool is_known;
     uint64_t cpu_milli, memory_bytes, extended_count;
-};
-
-/* A *model* requests devices, and an autoscaler scales it to zero and back on requests. Its pods
- * yield their devices (proto/placement.md 10.1). */
-struct yielding {
-    bool is_model;
-    bool hands_over;             /* It is a model, or has devices and the strategy Recreate. */
-    bool has_yielded;            /* A local pod has, and the count is not lowered yet. */
-    uint32_t spare_count;        /* The pods whose devices a Job may take. */
-    wall_ms_t requested_wall_ms; /* Since when requests have waited for its first pod; or 0. */
-    bool has_pod;                /* A pod has a node, but may still wait for its victims. */
-    /* Until then, later requests leave this node's victims to it, if `can_run_here` is set. */
-    boot_ms_t precedes_until_boot_ms;
-    bool can_run_here;
 };
 
 /* The distinct histories of a workload's slots (state/slot_history.c). */

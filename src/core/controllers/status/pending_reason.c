@@ -237,6 +237,7 @@ static void describe_vacancy(const struct control *control, const struct control
             buf_printf(why, " (%lld)", json_integer_value(count));
         separator = ";";
     }
+    room_describe_obstacle(control, workload, why);
     const struct vacancy *vacancy = vacancy_find(workload, slot->ordinal, template_hash);
     if (has_version && workload->has_devices && workload_is_rolling(workload) && vacancy != NULL &&
         vacancy->previous_node != 0 && vacancy->room_boot_ms == BOOT_MS_NEVER &&

@@ -166,6 +166,7 @@ static void decode_spec(const struct reconcile_context *ctx, struct control_work
     mirrors_note_spec(workload, body);
     adopted_note_spec(ctx, workload, object);
     workload->has_devices = place_requests_devices(&workload->spec->requests);
+    workload->yielding.settings = workload->spec->turns;
     workload->resumes = workload->controller->runs_to_completion &&
                         job_disruption_action(&workload->spec->run) == KUBE_FAILURE_ACTION_IGNORE;
     workload->is_gang = workload->spec->run.gang;

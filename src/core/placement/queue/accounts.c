@@ -17,6 +17,10 @@ static int compare_shapes(const struct shape *a, const struct shape *b)
         order = memcmp(&a->traits, &b->traits, sizeof(a->traits));
     if (order == 0)
         order = compare_u64(a->gang_count, b->gang_count);
+    if (order == 0)
+        order = compare_u64(a->files_hash, b->files_hash);
+    if (order == 0)
+        order = memcmp(&a->quota, &b->quota, sizeof(a->quota));
     return order != 0 || a->set == b->set ? order : compare_sets(a->set, b->set);
 }
 
@@ -37,8 +41,7 @@ void place_queue_free(struct place_queue *queue)
     ASSERT(RB_EMPTY(&queue->tenants) && RB_EMPTY(&queue->sets) && LIST_EMPTY(&queue->visited));
     for (size_t i = 0; i < COLUMNS_MAX; i++)
         mem_free(queue->names[i]);
-    mem_free(queue->nodes);
-    mem_free(queue->rows);
+    queue_free_nodes(queue);
     mem_free(queue->allotments);
     mem_free(queue);
 }
@@ -174,6 +177,19 @@ void place_account_charge(struct place_account *account, const struct wire_resou
     set_usage(account, &usage);
 }
 
+static struct amounts quota_amounts(const struct place_queue *queue,
+                                    const struct place_demand *demand)
+{
+    if (demand->quota == NULL)
+        return (struct amounts){.of = {0}};
+    struct amounts quota = queue_amounts(queue, demand->quota);
+    const struct amounts requests = queue_amounts(queue, demand->requests);
+    quota.of[COLUMN_PODS] = saturate_u32(demand->quota_pods_count);
+    for (size_t i = 0; i < COLUMNS_MAX; i++)
+        quota.of[i] = requests.of[i] > 0 ? quota.of[i] + 1 : 0;
+    return quota;
+}
+
 uint32_t place_account_add(struct place_account *account, const struct place_demand *demand)
 {
     struct place_queue *queue = account->queue;
@@ -181,6 +197,8 @@ uint32_t place_account_add(struct place_account *account, const struct place_dem
     queue_add_columns(queue, demand->requests);
     struct shape *shape = hold_shape(
         account, (struct shape){.requests = queue_amounts(queue, demand->requests),
+                                .quota = quota_amounts(queue, demand),
+                                .files_hash = demand->files_hash,
                                 .set = ensure_set(queue, demand->nodes, demand->nodes_count),
                                 .traits = demand->traits});
     for (uint32_t i = 0; i < account->entries_count; i++) {

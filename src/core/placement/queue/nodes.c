@@ -1,4 +1,6 @@
 /* The free capacity of each node, as numbers that are cheap to compare. */
+#include <string.h>
+
 #include "base/bisect.h"
 #include "base/bytes.h"
 #include "base/hash.h"
@@ -116,6 +118,35 @@ uint32_t queue_free_devices(const struct place_queue *queue, const int64_t *row,
     return saturate_u32(count);
 }
 
+uint32_t shape_quota_places(const struct shape *shape, const struct usage *usage)
+{
+    uint64_t count = UINT32_MAX;
+    for (size_t i = 0; i < COLUMNS_MAX; i++) {
+        if (shape->quota.of[i] == 0 || shape->requests.of[i] == 0)
+            continue;
+        const uint64_t limit = (uint64_t)shape->quota.of[i] - 1;
+        count = min_u64(count,
+                        (limit - min_u64(limit, usage->of[i])) / (uint64_t)shape->requests.of[i]);
+    }
+    return (uint32_t)count;
+}
+
+bool queue_node_is_fetching(const struct queue_node *node, const struct shape *shape)
+{
+    for (uint32_t i = 0; i < node->fetching_count; i++)
+        if (shape->files_hash != 0 && node->fetching[i] == shape->files_hash)
+            return true;
+    return false;
+}
+
+void queue_free_nodes(struct place_queue *queue)
+{
+    for (size_t i = 0; i < queue->nodes_count; i++)
+        mem_free(queue->nodes[i].fetching);
+    mem_free(queue->nodes);
+    mem_free(queue->rows);
+}
+
 size_t queue_find_node(const struct place_queue *queue, uint64_t id)
 {
     size_t at;
@@ -137,6 +168,19 @@ void place_queue_victims_changed(struct place_queue *queue)
     queue->epoch++;
 }
 
+/* Returns true if the list has changed. */
+static bool take_fetching(struct queue_node *known, const struct place_node *node)
+{
+    const size_t size_bytes = node->fetching_count * sizeof(node->fetching[0]);
+    if (known->fetching_count == node->fetching_count &&
+        (size_bytes == 0 || memcmp(known->fetching, node->fetching, size_bytes) == 0))
+        return false;
+    mem_free(known->fetching);
+    known->fetching = size_bytes > 0 ? mem_dup(node->fetching, size_bytes) : NULL;
+    known->fetching_count = (uint32_t)node->fetching_count;
+    return true;
+}
+
 static void take_node(struct place_queue *queue, size_t at, const struct place_node *node)
 {
     const struct amounts capacity = amounts_of_resources(queue, &node->capacity),
@@ -145,6 +189,7 @@ static void take_node(struct place_queue *queue, size_t at, const struct place_n
     int64_t *unused = queue_row(queue, at, ROW_FREE),
             *eventual = queue_row(queue, at, ROW_EVENTUAL);
     bool differs = queue->nodes[at].has_pressure != node->has_pressure;
+    differs |= take_fetching(&queue->nodes[at], node);
     for (size_t i = 0; i < queue->columns_count; i++) {
         const int64_t amount = capacity.of[i] - allocated.of[i];
         differs |= unused[i] != amount || eventual[i] != amount + ending.of[i];
@@ -176,8 +221,7 @@ void queue_read_nodes(struct place_queue *queue, const struct place_cluster *clu
     queue->has_stale_nodes = false;
     if (queue->knows_nodes)
         return;
-    mem_free(queue->nodes);
-    mem_free(queue->rows);
+    queue_free_nodes(queue);
     queue->nodes_count = cluster->count;
     queue->nodes = MEM_NEW_ARRAY(struct queue_node, cluster->count);
     queue->rows = MEM_NEW_ARRAY(int64_t, cluster->count *ROWS_COUNT * queue->columns_count);

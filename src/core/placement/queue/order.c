@@ -20,15 +20,19 @@ int compare_ages(const struct place_account *a, const struct place_account *b)
 static uint64_t ticket_of(const struct entry *entry)
 {
     const struct reservation *reservation = &entry->account->tenant->reservation;
-    const bool is_covered = entry->standing == PLACE_NEW && reservation->account != NULL &&
-                            reservation->priority == entry->priority &&
-                            compare_ages(entry->account, reservation->account) <= 0;
+    const bool is_covered =
+        reservation->account != NULL && reservation->priority == entry->priority &&
+        (entry->standing == PLACE_AWAITED ||
+         (entry->standing == PLACE_NEW && compare_ages(entry->account, reservation->account) <= 0));
     return is_covered ? reservation->ticket : 0;
 }
 
+/* Returns the standing that counts between namespaces. */
 static enum place_standing standing_of(const struct entry *entry)
 {
-    return ticket_of(entry) != 0 ? PLACE_BEGUN : entry->standing;
+    if (ticket_of(entry) != 0)
+        return PLACE_BEGUN;
+    return entry->standing == PLACE_AWAITED ? PLACE_NEW : entry->standing;
 }
 
 static int compare_entries(const struct entry *a, const struct entry *b)
@@ -48,6 +52,8 @@ static int compare_tenants(const struct tenant *left, const struct tenant *right
     if (order == 0)
         order = standing_of(a) == PLACE_BEGUN ? compare_u64(ticket_of(a), ticket_of(b))
                                               : compare_u64(left->walk.share, right->walk.share);
+    if (order == 0 && standing_of(a) == PLACE_NEW)
+        order = compare_ages(a->account, b->account);
     return order != 0 && a->priority == b->priority ? order : compare_entries(a, b);
 }
 
@@ -238,6 +244,9 @@ bool place_account_awaits_turn(const struct place_account *account, uint32_t ent
 {
     ASSERT(entry_number >= 1 && entry_number <= account->entries_count);
     const struct entry *entry = account->entries[entry_number - 1];
-    return account->is_batch && (entry != RB_MIN(shape_entries, &entry->shape->entries) ||
-                                 place_account_will_fit(account, entry_number));
+    return (account->is_batch || entry->shape->traits.takes_turns) &&
+           shape_quota_places(entry->shape, &(struct usage){.of = {0}}) >=
+               max_u64(entry->shape->gang_count, 1) &&
+           (entry != RB_MIN(shape_entries, &entry->shape->entries) ||
+            place_account_will_fit(account, entry_number));
 }

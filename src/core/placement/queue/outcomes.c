@@ -1,5 +1,8 @@
 /* What the plan means for one workload. */
+#include <string.h>
+
 #include "base/assert.h"
+#include "base/bisect.h"
 #include "src/core/placement/queue/queue_internal.h"
 
 static void note_reported(struct entry *entry)
@@ -40,6 +43,32 @@ void place_queue_each_changed(struct place_queue *queue,
     }
 }
 
+static bool shape_allows(const struct place_queue *queue, const struct shape *shape, uint64_t node)
+{
+    const size_t index = queue_find_node(queue, node);
+    size_t at;
+    BISECT(at, shape->set->count, shape->set->nodes[at] < node);
+    return at < shape->set->count && shape->set->nodes[at] == node && index != SIZE_MAX &&
+           !queue_node_is_fetching(&queue->nodes[index], shape);
+}
+
+bool place_account_has_rival(const struct place_account *account, uint32_t entry_number,
+                             uint64_t node,
+                             bool (*matches)(void *context, const uint8_t *uid, uint32_t ordinal),
+                             void *context)
+{
+    ASSERT(account->queue->has_plan && entry_number >= 1 && entry_number <= account->entries_count);
+    const uint32_t position = account->entries[entry_number - 1]->plan.position;
+    const struct entry *entry = NULL;
+    LIST_FOREACH (entry, &account->queue->visited, in_visited)
+        if (entry->plan.outcome.is_next && entry->shape->traits.may_preempt &&
+            entry->account != account && (position == 0 || entry->plan.position < position) &&
+            shape_allows(account->queue, entry->shape, node) &&
+            matches(context, entry->account->uid, entry->ordinal))
+            return true;
+    return false;
+}
+
 /* A pod without devices could take the CPU or memory that a free device needs. */
 static uint32_t count_strandable_kinds(const struct place_queue *queue, const int64_t *row,
                                        const struct amounts *requests)
@@ -68,8 +97,11 @@ struct place_room place_queue_room(const struct place_queue *queue,
     const struct allotment *ahead = NULL;
     if (index == SIZE_MAX || (queue->nodes[index].has_pressure && !seeker->has_volumes))
         return room;
+    room.is_fetching = own != NULL && queue_node_is_fetching(&queue->nodes[index], own->shape);
+    room.lacks_quota =
+        own != NULL && own->shape->lacks_quota && own->plan.outcome.placed_count == 0;
     memcpy(left.of, queue_row(queue, index, ROW_FREE), queue->columns_count * sizeof(left.of[0]));
-    if (!queue_fits(queue, left.of, &requests))
+    if (room.is_fetching || room.lacks_quota || !queue_fits(queue, left.of, &requests))
         return room;
     for (uint32_t at = queue->nodes[index].last_allotment; at != 0;
          at = queue->allotments[at - 1].previous) {

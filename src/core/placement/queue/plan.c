@@ -26,6 +26,7 @@ struct planner {
     uint32_t *nodes;                         /* Those that the current entry may use. */
     size_t nodes_count;
     size_t comparisons_count, reservations_count;
+    uint32_t steps_count;
     bool has_placed;
 };
 
@@ -76,7 +77,8 @@ static void select_nodes(struct planner *planner, const struct shape *shape)
         while (at < set->count && set->nodes[at] < node->id)
             at++;
         if (at < set->count && set->nodes[at] == node->id &&
-            (!node->has_pressure || shape->traits.has_volumes))
+            (!node->has_pressure || shape->traits.has_volumes) &&
+            !queue_node_is_fetching(node, shape))
             planner->nodes[planner->nodes_count++] = i;
     }
     planner->comparisons_count += queue->nodes_count;
@@ -255,12 +257,19 @@ static uint32_t plan_step(void *context, struct entry *entry, uint32_t placed_co
         LIST_INSERT_HEAD(&queue->visited, entry, in_visited);
     entry->is_visited = true;
     entry->plan.horizon = queue->allotments_count + 1;
+    entry->plan.position = ++planner->steps_count;
+    const uint32_t allowed_count =
+        shape_quota_places(entry->shape, &entry->account->tenant->walk.usage);
+    entry->shape->lacks_quota = allowed_count < (traits->is_gang ? missing_count : 1);
+    if (entry->shape->lacks_quota)
+        return 0;
     const bool reserves = may_reserve(planner, entry);
     planner->nodes_count = 0;
     if (reserves || queue_places(queue, planner->most_free.of, &entry->shape->requests) > 0)
         select_nodes(planner, entry->shape);
-    const uint32_t count = traits->is_gang ? place_gang(planner, entry, missing_count)
-                                           : place_pod(planner, entry, placed_count);
+    const uint32_t count =
+        traits->is_gang ? place_gang(planner, entry, missing_count)
+                        : (uint32_t)min_u64(place_pod(planner, entry, placed_count), allowed_count);
     entry->plan.outcome = (struct place_outcome){placed_count + count, .is_next = count == 0};
     planner->has_placed |= count > 0;
     if (count == 0)

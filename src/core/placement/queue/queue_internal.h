@@ -42,6 +42,7 @@ struct entry {
     struct entry_plan {
         struct place_outcome outcome;
         uint32_t horizon; /* One more than the number of allotments that precede it; 0 if all do. */
+        uint32_t position;   /* In the order of the visits, from 1. */
         uint64_t nodes_hash; /* Of its places. */
         uint64_t shortfall;  /* What its reservation lacks; see `struct option`. */
         bool keeps_idle;     /* Its reservation denies a later pod a place. */
@@ -54,9 +55,12 @@ struct entry {
 struct shape {
     RB_ENTRY(shape) link;
     struct amounts requests;
+    struct amounts quota; /* One more than the namespace may use; 0 for no limit. */
+    uint64_t files_hash;
     struct node_set *set;
     struct place_traits traits;
     uint32_t gang_count;
+    bool lacks_quota; /* The last plan stopped at one of its pods for that reason. */
     size_t users_count;
     RB_HEAD(shape_entries, entry) entries;
 };
@@ -125,14 +129,15 @@ struct allotment {
 /* Each node has these amounts. The last two can be negative. */
 enum row {
     ROW_FREE,
-    ROW_EVENTUAL,   /* Free once the batch pods have ended. */
+    ROW_EVENTUAL,   /* Free once the batch pods and models have ended. */
     ROW_UNPLANNED,  /* Free beside the pods that have a place. */
     ROW_UNALLOTTED, /* Also beside the reservations. */
     ROWS_COUNT
 };
 struct queue_node {
     uint64_t id, holder_hash;
-    uint32_t last_allotment;
+    uint64_t *fetching; /* Owned. */
+    uint32_t fetching_count, last_allotment;
     bool has_pressure, is_stale;
 };
 
@@ -177,6 +182,10 @@ uint32_t queue_places(const struct place_queue *queue, const int64_t *row,
                       const struct amounts *requests);
 uint32_t queue_free_devices(const struct place_queue *queue, const int64_t *row,
                             const struct amounts *requests);
+/* Returns how many pods of the shape its quota allows beside `usage`. */
+uint32_t shape_quota_places(const struct shape *shape, const struct usage *usage);
+bool queue_node_is_fetching(const struct queue_node *node, const struct shape *shape);
+void queue_free_nodes(struct place_queue *queue);
 /* Returns the node's index, or SIZE_MAX. */
 size_t queue_find_node(const struct place_queue *queue, uint64_t id);
 /* Reads the nodes that are stale, and discards the plan if one has changed. */

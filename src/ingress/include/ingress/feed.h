@@ -74,7 +74,9 @@ enum ingress_frame_kind {
      * connections with a PROXY protocol header. */
     INGRESS_PROXY_PROTOCOL,
     /* Key: "r/" and the key of some routes, or "b/" and the key of a backend without its ":PORT".
-     * Value: any byte. The pods of these routes start on demand, so requests wait for them. */
+     * Value: any byte. The pods of these routes start on demand, so requests wait for them.
+     * If a u64 time in Unix milliseconds and a string follow, they fail with that reason until
+     * then. */
     INGRESS_ON_DEMAND,
     /* Key: that of a backend. Value: u32 concurrent requests per pod. Backends whose keys are equal
      * up to the colon count together. */

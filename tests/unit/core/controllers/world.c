@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 #include "base/text.h"
+#include "controllers/pod_use.h"
 #include "model/load.h"
 #include "model/object/owner.h"
 #include "src/core/controllers/state/workloads.h"
@@ -716,12 +717,25 @@ static void pod_started(struct world *world, struct world_node *node, const stru
     ck_abort_msg("more than %d pods on a node", WORLD_PODS_MAX);
 }
 
+/* A node has all images. The report causes no effect. */
+static void report_files(struct world *world, struct world_node *node, const uint8_t uid[static 16])
+{
+    struct port port = {.world = world, .node = node};
+    const struct control_output output = output_of(&port);
+    const struct control_view view = view_of(world, node);
+    struct pod_use use = {.needs_files = true};
+    memcpy(use.pod_uid, uid, sizeof(use.pod_uid));
+    control_report_pod_use(node->control, &view, &use, &output);
+}
+
 static void take_effects(struct world *world, struct world_node *node)
 {
     for (size_t i = 0; i < node->effects.count; i++) {
         const struct effect *effect = &node->effects.items[i];
         if (effect->kind == EFFECT_POD_START) {
             pod_started(world, node, effect);
+        } else if (effect->kind == EFFECT_POD_FETCH) {
+            report_files(world, node, effect->pod_uid);
         } else if (effect->kind == EFFECT_POD_STOP) {
             struct world_pod *pod = pod_of(node, effect->pod_uid);
             if (pod == NULL)

@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "shoal/autoscaling.h"
 
 static struct address address_of(size_t peer)
 {
@@ -95,6 +96,24 @@ static void note_pod(struct peer *peer, const struct effect *effect)
     for (size_t i = 0; i < peer->pods_count && effect->kind == EFFECT_POD_STOP; i++)
         if (memcmp(peer->pods[i].uid, effect->pod_uid, sizeof(peer->pods[i].uid)) == 0)
             peer->pods[i].stopped = true;
+}
+
+/* Answers the EFFECT_POD_FETCH of one pod. */
+static void note_fetching(void *context, const struct pod_watch *watch)
+{
+    struct pod_use *use = context;
+    if (watch->needs_files)
+        memcpy(use->pod_uid, watch->pod_uid, sizeof(use->pod_uid));
+    use->needs_files |= watch->needs_files;
+}
+
+static void tell_files(struct cluster *cluster, size_t index)
+{
+    struct pod_use use = {.needs_files = false};
+    if (cluster->peers[index].has_gpu && !cluster->lacks_files)
+        core_each_watched_pod(cluster->peers[index].core, note_fetching, &use);
+    if (use.needs_files)
+        cluster_step(cluster, index, &(struct event){.kind = EVENT_POD_USE, .pod_use = &use});
 }
 
 static void tell_pods(struct cluster *cluster, size_t index)
@@ -306,6 +325,7 @@ static void tick(struct cluster *cluster)
         if (peer->core == NULL || peer->is_paused)
             continue;
         persist(cluster, peer);
+        tell_files(cluster, i);
         tell_pods(cluster, i);
         if (peer->persisted_due_ms != 0 && peer->persisted_due_ms <= cluster->now_ms) {
             peer->persisted_due_ms = 0;

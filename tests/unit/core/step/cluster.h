@@ -87,8 +87,9 @@ struct cluster {
     bool has_hostname_labels;            /* Applies from the next start. */
     bool keeps_disks;                    /* A peer that restarts finds all that it has written. */
     bool pods_run;                       /* Each pod becomes Ready 1 ms after it starts. */
-    bool pods_stay_unready;              /* Pods that start now run, but never become Ready. */
-    bool pods_linger;                    /* Pods that are told to stop do not exit. */
+    bool lacks_files;       /* The test itself reports on the files of pods with devices. */
+    bool pods_stay_unready; /* Pods that start now run, but never become Ready. */
+    bool pods_linger;       /* Pods that are told to stop do not exit. */
     uint64_t requests;
     struct response responses[64]; /* Indexed by request number. */
     struct effects effects;

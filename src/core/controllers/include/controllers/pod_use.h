@@ -13,5 +13,8 @@ void control_report_pod_use(struct control *control, const struct control_view *
 /* Maximum members that confirm that a pod has left their endpoints. The remaining members learn by
  * gossip, which takes less than half of the pod's drain time. */
 #define WITHDRAWAL_QUERIED_MAX 64
+/* Implements `core_model_backoff` (shoal/autoscaling.h). */
+const char *control_model_backoff(const struct store *store, const char *key,
+                                  wall_ms_t *ret_until_wall_ms);
 
 #endif

@@ -25,6 +25,9 @@ enum effect_kind {
     /* Write `payload` under `key` in `table`; an empty payload deletes. EVENT_PERSISTED confirms
      * `sequence`. */
     EFFECT_PERSIST,
+    /* Get the images and sources of `pod_uid`, whose workload is `body`. EVENT_POD_USE reports at
+     * once whether any are missing, and again for as long as the pod is watched for its files. */
+    EFFECT_POD_FETCH,
     /* Start `pod_uid`. `key` is "namespace/name", `payload` is the encoded assignment to store with
      * the pod, and `body` is the workload's JSON. */
     EFFECT_POD_START,
@@ -175,6 +178,8 @@ void effects_alert_post(struct effects *effects, uint64_t ticket, const char *ke
                         struct bytes body);
 void effects_acme_call(struct effects *effects, uint64_t ticket, const struct acme_step *step,
                        uint64_t timeout_ms);
+void effects_pod_fetch(struct effects *effects, const uint8_t pod_uid[static 16],
+                       struct bytes body);
 void effects_pod_start(struct effects *effects, const uint8_t pod_uid[static 16], const char *key,
                        struct bytes tag, struct bytes body);
 void effects_pod_resize(struct effects *effects, const uint8_t pod_uid[static 16], const char *key,

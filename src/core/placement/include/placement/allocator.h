@@ -74,6 +74,12 @@ enum place_resize place_allocator_resize(struct place_allocator *allocator,
 void place_allocator_release(struct place_allocator *allocator, const uint8_t pod_uid[static 16]);
 bool place_allocator_holds(const struct place_allocator *allocator,
                            const uint8_t pod_uid[static 16]);
+/* Counts a pod as ending although it is no batch pod. Returns true if that is a change. */
+bool place_allocator_set_yielding(struct place_allocator *allocator,
+                                  const uint8_t pod_uid[static 16], bool yields);
+/* Replaces a pod's reservation with one of no resources, and reports that it waits for files. */
+void place_allocator_nominate(struct place_allocator *allocator, const uint8_t pod_uid[static 16],
+                              uint64_t files_hash);
 /* While a pod yields, its host ports exclude only pods of its own namespace. Returns true if that
  * has freed any. */
 bool place_allocator_yield_ports(struct place_allocator *allocator,
@@ -92,8 +98,9 @@ static inline bool place_is_batch(const struct model_workload *workload)
 
 struct place_report {
     struct wire_device_count allocated[PLACE_DEVICES_MAX], ending[PLACE_DEVICES_MAX];
+    uint64_t fetching[WIRE_NODE_STATUS_FETCHING_COUNT_MAX];
 };
-/* Sets `allocated` and `ending` in a node status. Their devices point into `space` and the
+/* Sets `allocated`, `ending` and `fetching` in a node status. They point into `space` and the
  * allocator. O(pods). */
 void place_allocator_report(const struct place_allocator *allocator, struct place_report *space,
                             struct wire_node_status *status);

@@ -23,6 +23,7 @@ struct place_occupant {
 struct place_cost {
     uint32_t protected_count;
     int32_t highest_priority; /* Highest priority of any preempted pod. */
+    uint32_t downloads_count; /* The sources that the node lacks. The caller sets it. */
     uint64_t turn_wall_ms;    /* The latest among those of that priority. */
     uint32_t count;
 };

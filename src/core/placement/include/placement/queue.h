@@ -1,10 +1,10 @@
-/* The queue of the pods that have no node (proto/placement.md 20, docs/adr/0263). Every node keeps
+/* The queue of the pods that have no node (proto/queue.md, docs/adr/0263). Every node keeps
  * one, and fills it from replicated state.
  *
  * The *plan* visits the queue in order, and gives each pod a place in the capacity that is free. A
- * pod that finds none may *reserve* the capacity that running Jobs will free. Later pods have only
- * the rest. Pods of one *shape* are examined once, so the cost of a plan does not depend on how
- * many of them wait (Borg's equivalence classes; Verma et al., EuroSys 2015, section 3.4). */
+ * pod that finds none may *reserve* the capacity that Jobs and models will free. Later pods have
+ * only the rest. Pods of one *shape* are examined once, so the cost of a plan does not depend on
+ * how many of them wait (Borg's equivalence classes; Verma et al., EuroSys 2015, section 3.4). */
 #ifndef SHOAL_PLACEMENT_QUEUE_H
 #define SHOAL_PLACEMENT_QUEUE_H
 
@@ -25,9 +25,10 @@ struct place_account;
 
 /* The order at equal priority. */
 enum place_standing {
-    PLACE_LOST,  /* A replica of a service that has had a pod. */
-    PLACE_BEGUN, /* A gang that has some of its nodes, or a pod for which capacity stays idle. */
-    PLACE_NEW,   /* By the namespace's dominant share (Ghodsi et al., NSDI 2011), then by age. */
+    PLACE_LOST,    /* A replica of a service that has had a pod. */
+    PLACE_BEGUN,   /* A gang that has some of its nodes, or a pod for which capacity stays idle. */
+    PLACE_AWAITED, /* Requests wait for it. It is new, but precedes the rest of its namespace. */
+    PLACE_NEW,     /* By the namespace's dominant share (Ghodsi et al., NSDI 2011), then by age. */
 };
 
 /* Missing pods of one workload that are alike. It is one entry of the queue. */
@@ -35,6 +36,11 @@ struct place_demand {
     const struct model_requests *requests;
     const uint64_t *nodes; /* Those that would run such a pod if they had room; ascending. */
     size_t nodes_count;
+    uint64_t files_hash; /* A node that is fetching these files has no room for it; or 0. */
+    /* What its namespace may use of each resource in `requests`, and how many pods it may have.
+     * NULL if there is no quota. */
+    const struct model_requests *quota;
+    uint64_t quota_pods_count;
     uint32_t ordinal, count; /* The first pod's slot, and the number of pods; at least 1. */
     int32_t priority;
     enum place_standing standing;
@@ -44,8 +50,7 @@ struct place_demand {
         bool is_exclusive; /* A node can run only one pod of the gang. */
         bool has_volumes;  /* A node under pressure may accept it. */
         bool may_reserve, may_preempt;
-        bool takes_idle; /* Models yield to it, so it must not wait behind a pod that only looks
-                            alike. */
+        bool takes_turns; /* Models yield to it, but not to a pod that only looks alike. */
     } traits;
 };
 
@@ -87,10 +92,12 @@ void place_account_take(struct place_account *account, uint32_t entry_number);
 
 struct place_node {
     uint64_t node;
-    /* `ending` is the part of `allocated` that belongs to batch pods. */
+    /* `ending` is the part of `allocated` that belongs to batch pods and models. */
     struct wire_resources capacity, allocated, ending;
     bool has_pressure;
     struct bytes reserved_for; /* From its status. A change only wakes workloads. */
+    const uint64_t *fetching;  /* See `place_demand.files_hash`. */
+    size_t fetching_count;
 };
 
 /* The nodes, by ascending ID. A result of `read` need only last until the next call. */
@@ -122,6 +129,12 @@ struct place_outcome place_account_outcome(struct place_account *account, uint32
 void place_queue_each_changed(struct place_queue *queue,
                               void (*visit)(void *context, const uint8_t *uid, bool is_urgent),
                               void *context);
+/* Returns true if `matches` accepts an earlier entry that may preempt on the node, and is the next
+ * of its shape. It must not use the queue. O(shapes * log nodes). */
+bool place_account_has_rival(const struct place_account *account, uint32_t entry_number,
+                             uint64_t node,
+                             bool (*matches)(void *context, const uint8_t *uid, uint32_t ordinal),
+                             void *context);
 
 /* A pod that looks for a node. Without an entry, it comes after the whole queue. */
 struct place_seeker {
@@ -137,6 +150,7 @@ struct place_room {
     uint32_t free_devices;  /* Of the kinds that the pod requests, or else the number of kinds. */
     const uint8_t *ahead;   /* If it has no place, a workload that takes the capacity; or NULL. */
     bool is_reserved;       /* That workload has only reserved it. */
+    bool is_fetching, lacks_quota; /* The other reasons why it has no place; see `place_demand`. */
 };
 struct place_room place_queue_room(const struct place_queue *queue,
                                    const struct place_seeker *seeker, uint64_t node);
@@ -164,10 +178,11 @@ struct place_listing {
 void place_queue_list(struct place_queue *queue,
                       bool (*visit)(void *context, const struct place_listing *listing),
                       void *context);
-/* Returns true if the entry's next pod, or its whole gang, would fit once all batch pods have
- * ended. O(nodes * log nodes). */
+/* Returns true if the entry's next pod, or its whole gang, would fit once all batch pods and models
+ * have ended. O(nodes * log nodes). */
 bool place_account_will_fit(const struct place_account *account, uint32_t entry_number);
-/* Returns true for batch pods that will fit, or that are behind others of their shape. */
+/* Returns true for batch pods and for those that take turns, if they will fit or are behind others
+ * of their shape. */
 bool place_account_awaits_turn(const struct place_account *account, uint32_t entry_number);
 
 #endif

@@ -8,6 +8,7 @@
 #include "base/buf.h"
 #include "base/error.h"
 #include "model/kind.h"
+#include "model/pod/turns.h"
 #include "model/types.h"
 
 /* Workload annotations that control placement. */
@@ -133,6 +134,8 @@ struct model_workload {
     size_t claims_count;
     const char *const *sources; /* The descriptions of its source volumes. */
     size_t sources_count;
+    uint64_t files_hash; /* Of the namespace, and of the images and sources that the pods need. */
+    struct model_turns turns;
     bool persists_data; /* Has PVCs, or can write to another volume that may outlive the pod. */
     bool has_data;      /* Has volumes with data, such as emptyDir or hostPath. */
     bool packs;         /* Fill one node before using the next. */

@@ -1,0 +1,27 @@
+#include "src/core/controllers/state/tenants.h"
+
+#include "base/bytes.h"
+#include "model/admission/grants.h"
+#include "model/encoding/json_slice.h"
+#include "model/kind.h"
+#include "src/core/controllers/state/tracked_volumes.h"
+
+/* A quarantine must not make the namespace forget its tenants. */
+bool key_has_tenants(const struct store *store, const char *key)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key parsed, namespace_key;
+    if (!model_key_parse(key, &parsed) ||
+        !model_key_set(&namespace_key, MODEL_KIND_NAMESPACE, NULL, parsed.namespace_name))
+        return false;
+    const struct store_object *object =
+        store_raw_object(store, model_key_format(&namespace_key, text));
+    return object != NULL &&
+           bytes_equal_string(slice_annotation(object->body, MODEL_ANNOTATION_USED_BY),
+                              "\"tenants\"");
+}
+
+bool keys_share_tenant(const struct store *store, const char *a, const char *b)
+{
+    return keys_share_namespace(a, b) || (!key_has_tenants(store, a) && !key_has_tenants(store, b));
+}
