@@ -10,6 +10,9 @@
 #include "model/encoding/json_parser.h"
 #include "model/pod/huge_pages.h"
 #include "model/pod/sizes.h"
+#include "src/core/controllers/candidates/candidates.h"
+#include "src/core/controllers/candidates/quota_limits.h"
+#include "src/core/controllers/lifecycle/lifecycle.h"
 #include "src/core/controllers/state/pods.h"
 #include "src/core/controllers/state/workloads.h"
 #include "store/count.h"
@@ -17,6 +20,10 @@
 /* A waiting pod is checked again after RETRY_MS, and later if the check was expensive. */
 #define RETRY_MS           1000
 #define RETRY_BYTES_PER_MS 256
+/* Time for the assignment of a Job's pod to reach the nodes that start others. */
+#define ROUND_MS 100
+/* Freed resources would void a shorter decline, and the pod frees its own. */
+#define QUOTA_HOLD_MS (DECLINE_HOLD_MS + 1)
 /* The cost of visiting one pod; see RUN_BYTES_MAX. */
 #define POD_BYTES 64
 
@@ -27,6 +34,8 @@ struct start_check {
     struct bytes resized; /* The Pod with the sizes that it wants; empty for a start. */
     const struct control_workload *starting; /* The pod's workload; NULL for a resize. */
     bool has_uncounted;
+    bool has_queued;    /* The namespace has a pod that admission has left to this check. */
+    bool awaits_others; /* It is not enough that terminating or outdated pods end. */
     struct buf message; /* Why the pod waits; empty if it does not. */
 };
 
@@ -149,11 +158,26 @@ static uint64_t estimate(const struct wire_resources *requests, const char *reso
     return request > wanted ? request : wanted;
 }
 
+/* Of two pods that nodes are about to start at once, the earlier one gets the quota. */
+static bool starts_first(const struct start_check *check, const struct wire_assignment *other)
+{
+    const struct control_workload *owner =
+        workload_find(check->ctx->control, other->slot.workload_uid);
+    if (check->starting == NULL || owner == NULL || !workload_queues_for_quota(owner) ||
+        other->requests.devices_count == 0)
+        return false;
+    const wall_ms_t own_wall_ms = own_assignment(check)->created_wall_ms;
+    return other->created_wall_ms != own_wall_ms
+               ? other->created_wall_ms < own_wall_ms
+               : memcmp(other->pod_uid, check->pod->uid, sizeof(other->pod_uid)) < 0;
+}
+
 static bool add_pod(void *context, const struct wire_assignment *assignment)
 {
     struct usage *usage = context;
     usage->ctx->control->run_bytes += POD_BYTES;
-    if (assignment->state == WIRE_ASSIGNMENT_STATE_INTENT ||
+    if ((assignment->state == WIRE_ASSIGNMENT_STATE_INTENT &&
+         !starts_first(usage->check, assignment)) ||
         assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
         assignment->state == WIRE_ASSIGNMENT_STATE_FAILED ||
         store_assignment_is_awaited(usage->ctx->view->store, assignment->node, assignment->pod_uid))
@@ -218,14 +242,16 @@ static void check_quota(struct start_check *check, const struct store_object *st
     each_counted_pod(check, add_pod, &usage);
     KUBE_FOREACH (limit, usage.quota->spec->hard) {
         const char *resource = limit.key;
-        if (check->message.size_bytes == 0 &&
-            amount_of(usage.wanted, resource) > (grown != NULL ? amount_of(own, resource) : 0) &&
-            amount_of(usage.uncounted, resource) > 0 &&
-            amount_of(usage.used, resource) > model_amount_milli(limit.value))
-            buf_printf(
-                &check->message,
-                "waiting for terminating or outdated pods to free %.63s in ResourceQuota %.63s",
-                resource, usage.quota->metadata->name);
+        if (check->message.size_bytes > 0 ||
+            amount_of(usage.wanted, resource) <= (grown != NULL ? amount_of(own, resource) : 0) ||
+            amount_of(usage.used, resource) <= model_amount_milli(limit.value))
+            continue;
+        const uint64_t excess = amount_of(usage.used, resource) - model_amount_milli(limit.value);
+        check->awaits_others = check->has_queued && amount_of(usage.uncounted, resource) < excess;
+        if (check->awaits_others || amount_of(usage.uncounted, resource) > 0)
+            buf_printf(&check->message, "waiting for %s pods to free %.63s in ResourceQuota %.63s",
+                       check->awaits_others ? "other" : "terminating or outdated", resource,
+                       usage.quota->metadata->name);
     }
     json_decref(usage.templates);
     json_decref(usage.used);
@@ -240,6 +266,8 @@ static bool note_uncounted(void *context, const struct wire_assignment *assignme
     check->ctx->control->run_bytes += POD_BYTES;
     check->has_uncounted |= assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING ||
                             other_rollout(check->ctx->control, check->starting, assignment) != NULL;
+    check->has_queued |= workload_queues_for_quota(
+        workload_find(check->ctx->control, assignment->slot.workload_uid));
     return !check->has_uncounted;
 }
 
@@ -313,7 +341,7 @@ static boot_ms_t check_quotas(struct start_check *check)
     const struct store *store = ctx->view->store;
     const size_t run_bytes = ctx->control->run_bytes;
     each_counted_pod(check, note_uncounted, check);
-    if (check->has_uncounted)
+    if (check->has_uncounted || check->has_queued)
         STORE_OBJECTS_FOREACH (
             quota, store, model_key_prefix(&model_kind_resourcequota, check->namespace_name, text))
             if (check->message.size_bytes == 0)
@@ -333,10 +361,20 @@ bool quota_allows_start(const struct reconcile_context *ctx, struct control_pod 
                                 .namespace_name = pod->workload->spec->namespace_name,
                                 .starting = pod->workload,
                                 .message = BUF_INIT};
-    const boot_ms_t retry_boot_ms =
-        has_quotas(&check) && !replaces_lost_pod(&check) ? check_quotas(&check) : 0;
-    if (retry_boot_ms != 0)
+    const bool is_queued = workload_queues_for_quota(pod->workload);
+    if (!has_quotas(&check) || replaces_lost_pod(&check))
+        return true;
+    if (is_queued &&
+        !workload_has_reached(ctx, pod->workload,
+                              pod->intent_until_boot_ms + stretched_ms(ctx->view, ROUND_MS)))
+        return false;
+    const boot_ms_t retry_boot_ms = check_quotas(&check);
+    if (retry_boot_ms != 0 && is_queued && check.awaits_others) { /* It must not hold devices. */
+        decline_pod(ctx, pod, bytes_of_buf(&check.message), QUOTA_HOLD_MS);
+        pod_stop(ctx, pod, buf_text(&check.message));
+    } else if (retry_boot_ms != 0) {
         postpone(&check, pod, retry_boot_ms);
+    }
     buf_fini(&check.message);
     return retry_boot_ms == 0;
 }

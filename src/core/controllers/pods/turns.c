@@ -139,8 +139,11 @@ static void note_loaded(const struct reconcile_context *ctx, struct control_pod 
     pod->turn.load_ms = now.boot_ms - pod->turn.started_boot_ms;
     if (assignment->adopted && assignment->ready_wall_ms > assignment->turn_wall_ms)
         pod->turn.load_ms = assignment->ready_wall_ms - assignment->turn_wall_ms;
+    /* Against a higher priority, the load counts toward the limit. */
+    const uint32_t setting_ms = pod->workload->yielding.settings.turn_ms;
+    const uint64_t limit_ms = setting_ms != 0 ? setting_ms : TURN_MS_MAX;
     assignment->turn_end_wall_ms =
-        min_u64(assignment->turn_end_wall_ms, now.wall_ms + turn_ms_of(pod));
+        now.wall_ms + min_u64(turn_ms_of(pod), limit_ms - min_u64(limit_ms, pod->turn.load_ms));
     workload_schedule(ctx->control, pod->workload, now.boot_ms); /* Its backoff ends. */
 }
 

@@ -6,6 +6,7 @@
 #include "base/integer.h"
 #include "base/memory.h"
 #include "src/core/controllers/admission/admission.h"
+#include "src/core/controllers/candidates/quota_limits.h"
 #include "src/core/controllers/candidates/room.h"
 #include "src/core/controllers/scheduling/scheduling.h"
 #include "src/core/controllers/state/members.h"
@@ -126,6 +127,24 @@ static bool has_ample_room(const struct queue_pass *pass, const struct model_wor
     return room_is_on_nodes(pass->ctx, workload, spec, ordinal, list, count);
 }
 
+/* Decides whether the pods may reserve capacity, and displace others. */
+static void describe_rights(const struct reconcile_context *ctx, struct control_workload *workload,
+                            struct place_demand *demand)
+{
+    struct place_traits *traits = &demand->traits;
+    const bool is_unused = yielding_is_unused(&workload->yielding);
+    /* Only this node knows of its own slot of a DaemonSet. */
+    traits->may_reserve = !workload->controller->per_node && !is_unused;
+    traits->takes_turns = yielding_benefits(ctx->control, workload);
+    traits->may_preempt &= demand->priority > ctx->control->lowest_priority && !is_unused;
+    traits->may_preempt |= traits->takes_turns;
+    /* While silence keeps the pod from preempting, its reservation would block other spares. */
+    if (traits->may_preempt &&
+        !workload_has_reached(ctx, workload,
+                              wait_end_of_preemption(ctx->view, workload, demand->ordinal)))
+        traits->may_reserve = false;
+}
+
 /* Returns the entry of the current group, or 0 if its pods need none or no node may run them. */
 static uint32_t add_demand(struct queue_pass *pass, struct candidates *candidates,
                            struct vacancy **group)
@@ -155,16 +174,13 @@ static uint32_t add_demand(struct queue_pass *pass, struct candidates *candidate
     demand.count = pass->group_count;
     demand.standing = pass->has_lost_pods ? PLACE_LOST : demand.standing;
     demand.files_hash = place_requests_devices(demand.requests) ? own.spec->files_hash : 0;
-    const bool is_unused = yielding_is_unused(&workload->yielding);
-    /* Only this node knows of its own slot of a DaemonSet. */
-    demand.traits.may_reserve = !workload->controller->per_node && !is_unused;
-    demand.traits.takes_turns = yielding_benefits(ctx->control, workload);
-    demand.traits.may_preempt &= demand.priority > ctx->control->lowest_priority && !is_unused;
-    demand.traits.may_preempt |= demand.traits.takes_turns;
-    /* While silence keeps the pod from preempting, its reservation would block other spares. */
-    if (demand.traits.may_preempt &&
-        !workload_has_reached(ctx, workload, wait_end_of_preemption(ctx->view, workload, ordinal)))
-        demand.traits.may_reserve = false;
+    struct quota_limits quota;
+    if (workload_queues_for_quota(workload) &&
+        quota_limits_find(ctx->view->store, own.spec, &quota)) {
+        demand.quota = &quota.requests;
+        demand.quota_pods_count = quota.pods_count;
+    }
+    describe_rights(ctx, workload, &demand);
     if (workload->is_gang)
         describe_gang(pass, &candidates->affinity, &demand);
     return place_account_add(workload->account, &demand);

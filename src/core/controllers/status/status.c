@@ -5,6 +5,7 @@
 #include "controllers/finished.h"
 #include "src/core/controllers/admission/admission.h"
 #include "src/core/controllers/state/assignment_order.h"
+#include "src/core/controllers/state/vacancies.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/status/pending_counts.h"
 #include "src/core/controllers/status/pending_reason.h"
@@ -20,7 +21,7 @@ static bool is_pending(const struct pod_info *pod, const struct slot_action *act
 }
 
 /* Adds the slots without a Ready pod to `status`, each with a reason. Its "placed" field is true if
- * the slot is assigned. */
+ * the slot is assigned, and "queued" is set if a Job's pod waits in the queue. */
 static void add_pending(const struct control *control, const struct control_view *view,
                         const struct control_workload *workload,
                         const struct workload_view *workload_view, json_t *status)
@@ -37,10 +38,13 @@ static void add_pending(const struct control *control, const struct control_view
         if (!is_pending(&pod, &actions[i]) ||
             !controller_wants(workload->controller, workload_view->spec, i))
             continue;
+        const struct vacancy *vacancy = vacancy_find(workload, i, workload->template_hash);
+        const bool is_queued = vacancy != NULL && vacancy->room_boot_ms == BOOT_MS_NEVER &&
+                               workload->controller->runs_to_completion;
         json_array_append_new(
             pending,
-            json_pack("{s:I, s:b, s:s}", "ordinal", node != 0 ? 0 : (json_int_t)i, "placed",
-                      (int)pod.present, "reason",
+            json_pack("{s:I, s:b, s:o*, s:s}", "ordinal", node != 0 ? 0 : (json_int_t)i, "placed",
+                      (int)pod.present, "queued", is_queued ? json_true() : NULL, "reason",
                       node != 0 ? why_node(control, view, workload, &pod, node, why, sizeof(why))
                                 : control_why(control, view, workload->uid, i, why, sizeof(why))));
     }

@@ -131,6 +131,25 @@ static bool is_finished(const struct tally *tally, const struct store_object *st
            string_equal(pod->phase, "Failed") || model_job_result(job) != NULL;
 }
 
+/* Returns true for a Job whose pods wait for the quota; see candidates/quota_limits.h. */
+static bool queues_for_quota(const struct tally *tally, const struct store_object *object)
+{
+    const struct model_workload *spec =
+        tally->info == &model_kind_job ? MODEL_WORKLOAD_OF(object) : NULL;
+    return spec != NULL && place_requests_devices(&spec->requests);
+}
+
+static uint32_t count_started(const struct store *store, const struct store_object *stored)
+{
+    uint32_t count = 0;
+    if (stored != NULL)
+        STORE_BRIEFS_FOREACH (pod, store, .workload_uid = stored->uid)
+            count += pod->state != WIRE_ASSIGNMENT_STATE_INTENT &&
+                     pod->state != WIRE_ASSIGNMENT_STATE_SUCCEEDED &&
+                     pod->state != WIRE_ASSIGNMENT_STATE_FAILED;
+    return count;
+}
+
 static uint32_t pods_count(const struct tally *tally, const struct store_object *object,
                            json_t *json, const struct store_object *stored)
 {
@@ -138,6 +157,8 @@ static uint32_t pods_count(const struct tally *tally, const struct store_object 
     uint32_t count = model_quota_pods(tally->info, json, (uint32_t)tally->view->members_count);
     if (count == 0 || counts_toward_owner(tally, object, json, stored))
         return 0;
+    if (queues_for_quota(tally, object))
+        return count_started(tally->view->store, stored);
     buf_printf(&target, "%s/%s", tally->info->name, strrchr(object->key, '/') + 1);
     int64_t scaled = json_integer_value(json_object_get(tally->scaled, buf_text(&target)));
     /* A decision stays when its autoscaler is deleted or gets another target. */

@@ -364,15 +364,26 @@ static void decode(struct derivation *decoder, struct bytes text, struct model_w
 
 /* ---- Columns */
 
+/* Returns true if all pods of the Job wait in the queue. Kubernetes shows it as running. */
+static bool is_queued(const json_t *object)
+{
+    const json_t *slots = field_at(object, "status.pendingSlots");
+    JSON_ARRAY_FOREACH (slot, slots)
+        if (!field_true(slot, "queued"))
+            return false;
+    return json_array_size(slots) > 0 && field_number(object, "status.ready", 0) == 0;
+}
+
 static void fill_status(const json_t *object, struct model_cell *cell)
 {
     bool failed = string_equal(field_condition(object, "Failed"), "True");
     bool complete = string_equal(field_condition(object, "Complete"), "True");
     bool suspended = string_equal(field_condition(object, "Suspended"), "True");
-    buf_append_text(&cell->text, failed      ? "Failed"
-                                 : complete  ? "Complete"
-                                 : suspended ? "Suspended"
-                                             : "Running");
+    buf_append_text(&cell->text, failed              ? "Failed"
+                                 : complete          ? "Complete"
+                                 : suspended         ? "Suspended"
+                                 : is_queued(object) ? "Queued"
+                                                     : "Running");
     cell->tone = failed ? TONE_BAD : complete ? TONE_GOOD : TONE_NONE;
 }
 

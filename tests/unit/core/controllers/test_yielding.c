@@ -1,6 +1,7 @@
 /* Tests whose GPU a request or a Job takes. The simulator's `--models` mode tests the rest. */
 #include <check.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/array.h"
 #include "src/core/controllers/scheduling/scheduling.h"
@@ -9,11 +10,11 @@
 #define NOW_WALL_MS 1000000
 
 /* A taker has priority 1. It is a requested model ('R'), one that may not preempt ('N'), a model
- * without a request ('M'), a Job ('J') or another Deployment ('D').
+ * without a request ('M'), a Job ('J'), one without retries ('O') or another Deployment ('D').
  *
- * Each pod is a letter, its priority, and its age in tens of seconds. It is a model whose turn is
- * held, over, idle or spare, a Job ('j'), one without retries ('n'), or another Deployment ('d').
- */
+ * Each pod is a letter, its priority, and its age in tens of seconds. Its turn ends after 20 s. It
+ * is a model that is held, over, idle, spare or failed, a Job ('j'), one without retries ('n'), or
+ * another Deployment ('d'). */
 static const struct {
     char taker;
     const char *pods;
@@ -22,44 +23,48 @@ static const struct {
     {'R', "i11 s15 s03 j09 o19", 1},
     {'R', "o09 j09 o19", 1},
     {'R', "o12 o15 o13 j01", 1},
-    {'R', "h01 h19 s29 j19 j01 n09 d09", -1},
+    {'R', "h01 h19 s29 j19 j01 n01 d01", -1},
+    {'R', "j19 n09", 1},
+    {'R', "j19 d09", 1},
     {'R', "h19 h02", 1},
+    {'R', "s29 f21", 1},
     {'N', "h09", -1},
     {'N', "o19 j09", -1},
     {'N', "o19 i11", 1},
-    {'M', "s19 n09 h09", -1},
+    {'M', "s19 n01 h01", -1},
     {'J', "j09 s22 s25", 2},
     {'J', "i19 o19 h19", -1},
+    {'O', "s29 i19", -1},
+    {'O', "s29 s11", 1},
     {'D', "s19 d19", -1},
     {'D', "s19 n01", 1},
 };
 
-static struct place_occupant occupant_of(struct yield_taker *taker, const char *text)
+static char key[] = "deployments.apps/default/a";
+
+static struct place_occupant occupant_of(const struct yield_taker *taker, const char *text)
 {
-    static const char turns[] = "hois";
+    static const char turns[] = "hoisf";
     const struct control_view view = {.now.wall_ms = NOW_WALL_MS};
     const char *turn = strchr(turns, text[0]);
     const wall_ms_t wall_ms = NOW_WALL_MS - (wall_ms_t)(text[2] - '0') * 10000;
-    const struct controller controller = {.runs_to_completion = strchr("jn", text[0]) != NULL};
-    const struct control_workload owner = {.controller = &controller,
-                                           .yielding.is_model = turn != NULL,
-                                           .has_devices = true,
-                                           .resumes = text[0] == 'j'};
+    const struct control_workload owner = {.key = key, .yielding.is_model = turn != NULL};
     const struct wire_assignment pod = {.turn = turn != NULL ? (enum wire_turn)(turn - turns)
                                                              : WIRE_TURN_HELD,
-                                        .turn_wall_ms = wall_ms,
-                                        .created_wall_ms = wall_ms};
-    struct place_occupant occupant = {.priority = text[1] - '0', .amounts = {1}};
-    yielding_price(&(struct reconcile_context){.view = &view}, taker, &owner, &pod, &occupant);
-    return occupant;
+                                        .turn_end_wall_ms = wall_ms + 20000};
+    const struct yield_terms terms = yielding_terms(&view, taker, &owner, &pod, text[1] - '0');
+    return (struct place_occupant){.priority = terms.time == YIELD_NOW ? terms.price : INT32_MAX,
+                                   .turn_wall_ms = turn != NULL ? wall_ms : 0,
+                                   .amounts = {1}};
 }
 
 START_TEST(the_victim_is_the_same_on_one_node_and_on_many)
 {
     const char kind = cases[_i].taker;
-    const struct control_workload workload = {.yielding.is_model = strchr("RNM", kind) != NULL};
+    const struct control_workload workload = {
+        .key = key, .yielding.is_model = strchr("RNM", kind) != NULL, .resumes = kind == 'J'};
     struct yield_taker taker = {
-        &workload, {.value = 1, .preempts = kind != 'N'}, .benefits = strchr("RNJ", kind) != NULL};
+        &workload, {.value = 1, .preempts = kind != 'N'}, .benefits = strchr("RNJO", kind) != NULL};
     const uint64_t one = 1, count = (strlen(cases[_i].pods) + 1) / 4;
     struct place_occupant occupants[8];
     struct place_cost best = {.count = 0}, cost;

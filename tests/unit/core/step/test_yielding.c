@@ -4,10 +4,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/validation/canonical.h"
 #include "shoal/autoscaling.h"
+#include "shoal/queue.h"
+#include "store/loops.h"
 #include "tests/unit/core/existing_object.h"
 #include "tests/unit/core/step/cluster.h"
 
@@ -16,6 +19,9 @@
 #define RECREATE "'strategy':{'type':'Recreate'},"
 
 static struct cluster c;
+
+/* The namespace of the objects that are written next. */
+static const char *space;
 
 /* The format has single quotes in place of double quotes, and a "@" for each use of the name. */
 static void put(const char *resource, char name, const char *format)
@@ -26,8 +32,11 @@ static void put(const char *resource, char name, const char *format)
     for (size_t i = 0; format[i] != '\0'; i++)
         text[i] = (char)(format[i] == '\'' ? '"' : format[i] == '@' ? name : format[i]);
     json_auto_t *json = json_loads(text, 0, NULL);
-    TEXT_FORMAT(key, "%s/default/%s", resource,
-                json_string_value(json_object_get(json_object_get(json, "metadata"), "name")));
+    json_t *metadata = json_object_get(json, "metadata");
+    if (space[0] != '\0')
+        json_object_set_new(metadata, "namespace", json_string(space));
+    TEXT_FORMAT(key, "%s/%s/%s", resource, space,
+                json_string_value(json_object_get(metadata, "name")));
     ck_assert_msg(model_canonicalize(json, &body, &size_bytes, &error) == 0, "%s", error.message);
     cluster_write(&c, 0, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 1000);
@@ -51,17 +60,79 @@ static void put_server(char name, const char *fields, const char *resource, int 
     put("deployments.apps", name, text);
 }
 
+static void put_model(char name)
+{
+    put_server(name, "'progressDeadlineSeconds':40,", "example.com/gpu", 1);
+    put("horizontalpodautoscalers.autoscaling", name,
+        "{'apiVersion':'autoscaling/v2','kind':'HorizontalPodAutoscaler','metadata':{"
+        "'name':'@'},'spec':{'scaleTargetRef':{'kind':'Deployment','name':'@'},"
+        "'minReplicas':0,'maxReplicas':1,'metrics':[{'type':'Object','object':{"
+        "'describedObject':{'kind':'Service','name':'@'},'metric':{'name':"
+        "'concurrent-requests'},'target':{'type':'AverageValue','averageValue':'1'}}}]}}");
+}
+
 static void put_models(void)
 {
-    for (char name = 'a'; name <= 'b'; name++) {
-        put_server(name, "'progressDeadlineSeconds':40,", "example.com/gpu", 1);
-        put("horizontalpodautoscalers.autoscaling", name,
-            "{'apiVersion':'autoscaling/v2','kind':'HorizontalPodAutoscaler','metadata':{"
-            "'name':'@'},'spec':{'scaleTargetRef':{'kind':'Deployment','name':'@'},"
-            "'minReplicas':0,'maxReplicas':1,'metrics':[{'type':'Object','object':{"
-            "'describedObject':{'kind':'Service','name':'@'},'metric':{'name':"
-            "'concurrent-requests'},'target':{'type':'AverageValue','averageValue':'1'}}}]}}");
-    }
+    put_model('a');
+    put_model('b');
+}
+
+static void put_job(char name, const char *pod_fields)
+{
+    char text[600];
+    TEXT_FORMAT(text,
+                "{'apiVersion':'batch/v1','kind':'Job','metadata':{'name':'@'},'spec':{'template':{"
+                "'spec':{%s'restartPolicy':'Never','containers':[{'name':'c','image':'a/b:1',"
+                "'resources':{'limits':{'cpu':'10m','example.com/gpu':'1'}}}]}}}}",
+                pod_fields);
+    put("jobs.batch", name, text);
+}
+
+/* Creates the namespace "t" and a letter, and writes the next objects there. */
+static void enter_tenant(char name)
+{
+    static char text[3] = "t";
+    space = "";
+    put("namespaces", name,
+        "{'apiVersion':'v1','kind':'Namespace','metadata':{'name':'t@','annotations':{"
+        "'shoal.dev/used-by':'tenants'}}}");
+    text[1] = name;
+    space = text;
+}
+
+static void delete_object(const char *key)
+{
+    cluster_write(&c, 0, CORE_DELETE, key, "", CORE_ACK_LOCAL, 0);
+}
+
+/* Returns the workload's pod that is not stopping, or NULL. */
+static const struct wire_assignment *pod_of(const char *key)
+{
+    const struct store_object workload = existing_object(c.peers[2].core, key);
+    const struct store *store = core_store(c.peers[2].core);
+    STORE_BRIEFS_FOREACH (pod, store, .workload_uid = workload.uid)
+        if (pod->state != WIRE_ASSIGNMENT_STATE_STOPPING)
+            return store_assignment(store, pod->node, pod->pod_uid);
+    return NULL;
+}
+
+static bool runs(const char *key)
+{
+    return pod_of(key) != NULL && pod_of(key)->state == WIRE_ASSIGNMENT_STATE_RUNNING;
+}
+
+static void expect_why(const char *key, const char *field, const char *part)
+{
+    const struct store_object workload = existing_object(c.peers[2].core, key);
+    json_auto_t *slots = core_explain(c.peers[2].core, workload.uid, NULL);
+    const char *text = json_string_value(json_object_get(json_array_get(slots, 0), field));
+    ck_assert_msg(text != NULL && strstr(text, part) != NULL, "%s", text);
+}
+
+static bool awaits_turn(const char *key)
+{
+    const struct store_object workload = existing_object(c.peers[2].core, key);
+    return core_awaits_turn(c.peers[2].core, workload.uid);
 }
 
 static void request_model(const char *key)
@@ -73,32 +144,60 @@ static void request_model(const char *key)
     cluster_step(&c, 0, &(struct event){.kind = EVENT_USAGE, .usage = &usage});
 }
 
+struct uses {
+    struct pod_use items[8];
+    size_t count;
+};
+
 static void note_watch(void *context, const struct pod_watch *watch)
 {
-    struct pod_use *use = context;
+    struct uses *uses = context;
+    struct pod_use *use = &uses->items[uses->count++];
+    *use = (struct pod_use){.is_draining = watch->is_draining,
+                            .needs_files = watch->needs_files,
+                            .update_hash = watch->update_hash};
     memcpy(use->pod_uid, watch->pod_uid, sizeof(use->pod_uid));
-    use->is_draining = watch->is_draining;
-    use->update_hash = watch->update_hash;
+    if (watch->needs_files && c.lacks_files)
+        TEXT_FORMAT(use->missing, "1 of 2 MB");
 }
 
-/* Reports the use of the pod for a while. Returns true if a pod has stopped. */
+static bool is_loading;
+
+/* Reports the use of the pods for a while. Returns true if a pod has stopped. */
 static bool survey(uint64_t duration_ms, bool is_busy)
 {
     for (uint64_t ms = 0; ms < duration_ms; ms += TICK_MS) {
         for (size_t i = 0; c.peers[i].has_gpu; i++) {
-            struct pod_use use = {.listens = true, .is_busy = is_busy};
-            core_each_watched_pod(c.peers[i].core, note_watch, &use);
-            cluster_step(&c, i, &(struct event){.kind = EVENT_POD_USE, .pod_use = &use});
+            struct uses uses = {.count = 0};
+            if (c.peers[i].core != NULL)
+                core_each_watched_pod(c.peers[i].core, note_watch, &uses);
+            for (struct pod_use *use = uses.items; use < uses.items + uses.count; use++) {
+                use->listens = !is_loading;
+                use->is_busy = is_busy;
+                cluster_step(&c, i, &(struct event){.kind = EVENT_POD_USE, .pod_use = use});
+            }
         }
         cluster_run(&c, TICK_MS);
     }
     return c.peers[0].pods_stopped > 0;
 }
 
+/* Has requests wait for a Service until a pod stops. Returns the seconds that this took. */
+static int wait_for_stop(const char *key, int seconds_max, bool is_busy)
+{
+    const size_t stopped_count = c.peers[0].pods_stopped;
+    int seconds = 0;
+    for (; seconds < seconds_max && c.peers[0].pods_stopped == stopped_count; seconds++) {
+        request_model(key);
+        (void)survey(1000, is_busy);
+    }
+    return seconds;
+}
+
 static void displace_idle_model(void)
 {
     put_models();
-    ck_assert(!survey(100, true) && !survey(3000, false));
+    ck_assert(!survey(100, true) && !survey(6000, false)); /* It took 5 s to load. */
     request_model("services/default/b");
 }
 
@@ -125,10 +224,159 @@ START_TEST(a_model_that_is_never_ready_yields_after_its_progress_deadline)
 {
     c.pods_stay_unready = true;
     put_models();
-    for (int second = 0; second <= 40; second++) {
-        request_model("services/default/b");
-        ck_assert(survey(1000, false) == (second == 40));
+    ck_assert_int_eq(wait_for_stop("services/default/b", 60, false), 36); /* It has run for 5 s. */
+}
+END_TEST
+
+START_TEST(the_idle_time_follows_the_load_time)
+{
+    is_loading = true;
+    put_models();
+    (void)survey(15000, false);
+    is_loading = false;
+    (void)survey(100, true);
+    ck_assert_int_eq(wait_for_stop("services/default/b", 10, false), 10);
+    expect_why("deployments.apps/default/b", "reason",
+               "waiting for deployment/a to finish its turn");
+    expect_why("deployments.apps/default/b", "next", "the turn has at most 31 s left");
+    ck_assert(awaits_turn("deployments.apps/default/b"));
+    ck_assert_int_eq(wait_for_stop("services/default/b", 60, false), 11);
+}
+END_TEST
+
+START_TEST(a_request_that_was_abandoned_displaces_nothing)
+{
+    put_models();
+    (void)wait_for_stop("services/default/b", 2, true);
+    ck_assert(!survey(8000, true) && pod_of("deployments.apps/default/b") == NULL);
+    ck_assert(!survey(20000, false));
+}
+END_TEST
+
+START_TEST(nothing_is_displaced_or_reserved_during_a_download)
+{
+    put_models();
+    c.lacks_files = true;
+    ck_assert_int_eq(wait_for_stop("services/default/b", 30, false), 30);
+    ck_assert_uint_eq(pod_of("deployments.apps/default/b")->requests.devices_count, 0);
+    expect_why("deployments.apps/default/b", "reason", "1 of 2 MB");
+    c.lacks_files = false;
+    ck_assert_int_eq(wait_for_stop("services/default/b", 30, false), 1);
+    ck_assert(runs("deployments.apps/default/b"));
+}
+END_TEST
+
+START_TEST(one_pod_downloads_for_all_that_need_the_same_files_and_keeps_its_name)
+{
+    uint8_t uid[16];
+    c.lacks_files = true;
+    put_job('i', "");
+    put_job('j', "");
+    (void)survey(5000, false);
+    memcpy(uid, pod_of("jobs.batch/default/i")->pod_uid, sizeof(uid));
+    expect_why("jobs.batch/default/j", "reason", "still downloading the same files");
+    c.lacks_files = false;
+    (void)survey(3000, false);
+    ck_assert(runs("jobs.batch/default/i") && pod_of("jobs.batch/default/j") == NULL);
+    ck_assert_mem_eq(pod_of("jobs.batch/default/i")->pod_uid, uid, sizeof(uid));
+}
+END_TEST
+
+START_TEST(the_turn_of_a_job_doubles_when_it_is_cut_short)
+{
+    put_model('a');
+    put_job('j', "'priorityClassName':'shoal-preemptible',");
+    for (int turn_s = 20; turn_s <= 80; turn_s *= 2) {
+        for (int tick = 0; tick < 2000 && !runs("jobs.batch/default/j"); tick++)
+            (void)survey(TICK_MS, false);
+        const int seconds = wait_for_stop("services/default/a", 100, false);
+        ck_assert(seconds > turn_s && seconds <= turn_s + 2); /* The pod drains for a second. */
     }
+}
+END_TEST
+
+START_TEST(a_job_of_equal_priority_is_named_as_a_problem)
+{
+    put_job('j', "");
+    put_model('a');
+    ck_assert_int_eq(wait_for_stop("services/default/a", 30, false), 30);
+    expect_why("deployments.apps/default/a", "reason", "job/j, which yields only to a higher");
+    ck_assert(!awaits_turn("deployments.apps/default/a"));
+}
+END_TEST
+
+static void crash_twice(const char *key)
+{
+    struct wire_container_status container = {.name = bytes_of_string("c"),
+                                              .restarts = 1,
+                                              .last_reason = bytes_of_string("Error"),
+                                              .last_exit_code = 7};
+    struct event event = {.kind = EVENT_POD_STATUS,
+                          .pod = {.state = WIRE_ASSIGNMENT_STATE_WAITING,
+                                  .containers = &container,
+                                  .containers_count = 1}};
+    memcpy(event.pod.pod_uid, pod_of(key)->pod_uid, sizeof(event.pod.pod_uid));
+    cluster_step(&c, 0, &event);
+    (void)survey(1000, false);
+}
+
+START_TEST(a_model_that_crashes_backs_off_without_a_pod)
+{
+    wall_ms_t until_wall_ms = 0;
+    is_loading = true;
+    put_models();
+    crash_twice("deployments.apps/default/a");
+    is_loading = false;
+    ck_assert_int_eq(wait_for_stop("services/default/b", 5, false), 1);
+    ck_assert_str_eq(
+        core_model_backoff(c.peers[2].core, "deployments.apps/default/a", &until_wall_ms),
+        "it crashes with exit code 7 (Error)");
+    ck_assert_int_ge(wait_for_stop("services/default/a", 70, false), 58);
+    (void)survey(2000, false);
+    ck_assert(runs("deployments.apps/default/a"));
+    ck_assert_ptr_null(
+        core_model_backoff(c.peers[2].core, "deployments.apps/default/a", &until_wall_ms));
+}
+END_TEST
+
+START_TEST(an_idle_model_yields_to_other_namespaces_unless_either_has_tenants)
+{
+    if (_i == 1)
+        enter_tenant('a');
+    put_model('a');
+    space = "kube-public";
+    if (_i == 2)
+        enter_tenant('b');
+    put_model('b');
+    const int seconds =
+        wait_for_stop(_i == 2 ? "services/tb/b" : "services/kube-public/b", 20, false);
+    ck_assert_int_eq(seconds == 20, _i > 0);
+}
+END_TEST
+
+START_TEST(a_tenant_does_not_skip_the_queue)
+{
+    static const char *const rivals[] = {"deployments.apps", "daemonsets.apps"};
+    char text[600];
+    put_job('i', "");
+    put_job('j', "");
+    enter_tenant('b');
+    TEXT_FORMAT(
+        text,
+        "{'apiVersion':'apps/v1','kind':'%s','metadata':{'name':'@'},'spec':{'selector':{"
+        "'matchLabels':{'app':'@'}},'template':{'metadata':{'labels':{'app':'@'}},'spec':{%s"
+        "'containers':[{'name':'c','image':'a/b:1','resources':{'limits':{"
+        "'example.com/gpu':'1'}}}]}}}}",
+        _i == 0 ? "Deployment" : "DaemonSet", _i == 0 ? "'nodeName':'p0'," : "");
+    if (_i < 2) {
+        put(rivals[_i], 'b', text);
+    } else {
+        put_model('b');
+        request_model("services/tb/b");
+    }
+    delete_object("jobs.batch/default/i");
+    (void)survey(5000, false);
+    ck_assert(runs("jobs.batch/default/j"));
 }
 END_TEST
 
@@ -214,8 +462,48 @@ START_TEST(a_gang_with_a_volume_per_rank_gives_up_both_gpus_and_gets_them_back)
 }
 END_TEST
 
+/* The plan knows the first quota, and only the check before a start knows the second. */
+START_TEST(jobs_wait_for_their_quota)
+{
+    cluster_fini(&c);
+    start_cluster(true);
+    put("resourcequotas", 'q',
+        _i == 0 ? "{'apiVersion':'v1','kind':'ResourceQuota','metadata':{'name':'q'},'spec':{"
+                  "'hard':{'requests.example.com/gpu':'1'}}}"
+                : "{'apiVersion':'v1','kind':'ResourceQuota','metadata':{'name':'q'},'spec':{"
+                  "'hard':{'limits.cpu':'10m'}}}");
+    put_job('i', "");
+    put_job('j', "");
+    (void)survey(5000, false);
+    ck_assert(count_starts() == 1 && pod_of("jobs.batch/default/j") == NULL);
+    expect_why("jobs.batch/default/j", "reason", "ResourceQuota");
+    put_job('k', "");
+    delete_object("jobs.batch/default/i");
+    (void)survey(20000, false);
+    ck_assert(count_starts() == 2 && (_i == 1 || runs("jobs.batch/default/j")));
+    delete_object("resourcequotas/default/q");
+    (void)survey(20000, false);
+    ck_assert_uint_eq(count_starts(), 3);
+}
+END_TEST
+
+START_TEST(a_model_that_lost_its_node_takes_an_idle_gpu_at_once)
+{
+    cluster_fini(&c);
+    start_cluster(true);
+    put_models();
+    const bool has_a = pod_of("deployments.apps/default/a")->node == c.peers[1].node;
+    (void)survey(100, true);
+    cluster_kill(&c, 1);
+    ck_assert_int_lt(wait_for_stop(has_a ? "services/default/a" : "services/default/b", 60, false),
+                     15);
+}
+END_TEST
+
 static void setup(void)
 {
+    space = "default";
+    is_loading = false;
     start_cluster(false);
 }
 
@@ -233,6 +521,18 @@ int main(void)
     tcase_add_test(tcase, an_idle_model_is_replaced_within_200_ms);
     tcase_add_test(tcase, a_request_that_arrives_during_the_drain_finishes);
     tcase_add_test(tcase, a_model_that_is_never_ready_yields_after_its_progress_deadline);
+    tcase_add_test(tcase, the_idle_time_follows_the_load_time);
+    tcase_add_test(tcase, a_request_that_was_abandoned_displaces_nothing);
+    tcase_add_test(tcase, nothing_is_displaced_or_reserved_during_a_download);
+    tcase_add_test(tcase, one_pod_downloads_for_all_that_need_the_same_files_and_keeps_its_name);
+    tcase_add_test(tcase, the_turn_of_a_job_doubles_when_it_is_cut_short);
+    tcase_add_test(tcase, a_job_of_equal_priority_is_named_as_a_problem);
+    tcase_add_test(tcase, a_model_that_crashes_backs_off_without_a_pod);
+    tcase_add_test(tcase, a_model_that_lost_its_node_takes_an_idle_gpu_at_once);
+    tcase_add_loop_test(tcase, an_idle_model_yields_to_other_namespaces_unless_either_has_tenants,
+                        0, 3);
+    tcase_add_loop_test(tcase, a_tenant_does_not_skip_the_queue, 0, 3);
+    tcase_add_loop_test(tcase, jobs_wait_for_their_quota, 0, 2);
     tcase_add_test(tcase, recreate_fetches_and_finishes_requests_without_an_autoscaler);
     tcase_add_test(tcase, requests_wait_only_for_recreate_with_devices);
     tcase_add_test(tcase, a_gang_with_a_volume_per_rank_gives_up_both_gpus_and_gets_them_back);
