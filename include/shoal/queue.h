@@ -16,8 +16,9 @@ struct core_queue_query {
  * O(entries * log entries + nodes). */
 json_t *core_queue(const struct core *core, const struct core_queue_query *query);
 
-/* Returns true for a Job or batch Pod whose missing pods merely wait their turn. Of Jobs that are
- * alike, and would not fit even if all others ended, it is false only for the first. */
+/* Returns true for a Job, batch Pod or model whose missing pods merely wait their turn, and for a
+ * model whose first pod is starting. Of Jobs that are alike, and would not fit even if all others
+ * ended, it is false only for the first. */
 bool core_awaits_turn(const struct core *core, const uint8_t workload_uid[static 16]);
 
 #endif

@@ -6,6 +6,7 @@
 #include "model/encoding/json_slice.h"
 #include "model/object/annotation.h"
 #include "model/object/scale_decision.h"
+#include "shoal/queue.h"
 #include "src/api/kinds/autoscalers.h"
 #include "src/api/kinds/kinds.h"
 
@@ -59,9 +60,9 @@ static bool selects_template(const struct model_pairs *selector, struct bytes wo
 bool autoscaled_service_is_idle(struct api *api, const struct service *service, size_t *spent_bytes)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX], key[MODEL_KEY_TEXT_BYTES_MAX];
+    bool has_pods = false;
     for (size_t i = 0; i < service->endpoints_count; i++)
-        if (!service->endpoints[i].terminating)
-            return false;
+        has_pods |= !service->endpoints[i].terminating;
     CORE_OBJECTS_FOREACH (
         decision, api->host.core,
         model_key_prefix(&model_kind_scaledecision, service->namespace_name, prefix)) {
@@ -74,7 +75,8 @@ bool autoscaled_service_is_idle(struct api *api, const struct service *service, 
             continue;
         *spent_bytes += target->body.size_bytes;
         if (selects_template(&service->spec->selector, target->body) &&
-            autoscaled_is_idle(api, key))
+            ((!has_pods && autoscaled_is_idle(api, key)) ||
+             core_awaits_turn(api->host.core, target->uid)))
             return !service->over_budget;
     }
     return false;

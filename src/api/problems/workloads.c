@@ -376,7 +376,8 @@ void diagnose_workload(struct problem_scan *scan, const struct store_object *obj
     struct model_owner owners[MODEL_OWNERS_MAX];
     if (kind->revision_label != NULL && model_owners_of(object->body, owners) > 0)
         return; /* A Deployment has adopted it. */
-    if (kind->runs_to_completion && try_skip(scan, object, base.namespace_name))
+    if (kind->runs_to_completion ? try_skip(scan, object, base.namespace_name)
+                                 : core_awaits_turn(scan->api->host.core, object->uid))
         return;
     json_auto_t *workload = present_folded(scan->api, object, kind);
     TEXT_FORMAT(title, "%s%s%s/%s", kind->singular, kind->group[0] != '\0' ? "." : "", kind->group,

@@ -107,13 +107,24 @@ json_t *control_queue_report(const struct control *control, const struct control
                      report.reservations);
 }
 
+/* Returns true while a model's first pod waits for its victims or loads. */
+static bool is_swapping_in(const struct store *store, const struct control_workload *workload)
+{
+    bool is_routine = workload->yielding.is_model && workload->yielding.has_pod;
+    if (is_routine)
+        STORE_ASSIGNMENTS_FOREACH (pod, store, .workload_uid = workload->uid)
+            is_routine &= !pod->ready && pod->turn == WIRE_TURN_HELD &&
+                          pod->state < WIRE_ASSIGNMENT_STATE_WAITING;
+    return is_routine;
+}
+
 bool control_awaits_turn(const struct control *control, const struct control_view *view,
                          const uint8_t workload_uid[static 16])
 {
     const struct control_workload *workload = workload_find(control, workload_uid);
     uint32_t entry = 0;
     if (workload == NULL || workload->vacancies_count == 0)
-        return false;
+        return workload != NULL && is_swapping_in(view->store, workload);
     /* Requests do not wait for as long as a Job or another tenant may keep the devices. */
     if (room_has_obstacle(control, workload) && workload->yielding.obstacle.time == YIELD_NEVER)
         return false;

@@ -36,11 +36,6 @@ struct place_demand {
     const struct model_requests *requests;
     const uint64_t *nodes; /* Those that would run such a pod if they had room; ascending. */
     size_t nodes_count;
-    uint64_t files_hash; /* A node that is fetching these files has no room for it; or 0. */
-    /* What its namespace may use of each resource in `requests`, and how many pods it may have.
-     * NULL if there is no quota. */
-    const struct model_requests *quota;
-    uint64_t quota_pods_count;
     uint32_t ordinal, count; /* The first pod's slot, and the number of pods; at least 1. */
     int32_t priority;
     enum place_standing standing;
@@ -52,6 +47,11 @@ struct place_demand {
         bool may_reserve, may_preempt;
         bool takes_turns; /* Models yield to it, but not to a pod that only looks alike. */
     } traits;
+    uint64_t files_hash; /* A node that is fetching these files has no room for it; or 0. */
+    /* What its namespace may use of each resource in `requests`, and how many pods it may have.
+     * NULL if there is no quota. */
+    const struct model_requests *quota;
+    uint64_t quota_pods_count;
 };
 
 struct place_workload {
