@@ -153,6 +153,14 @@ bool room_is_on_nodes(const struct reconcile_context *ctx, const struct control_
     return count == 0;
 }
 
+bool room_is_spare(const struct reconcile_context *ctx, const struct model_workload *spec,
+                   uint64_t node)
+{
+    const struct place_seeker seeker = {.requests = &spec->requests};
+    ctx->control->run_bytes += room_plan(ctx->control, ctx->view);
+    return place_queue_room(ctx->control->queue, &seeker, node).places_count > 0;
+}
+
 struct place_room room_on_node(const struct control *control, const struct control_view *view,
                                const struct control_workload *workload,
                                const struct model_workload *spec, uint32_t ordinal, uint64_t node)

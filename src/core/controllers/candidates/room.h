@@ -28,6 +28,9 @@ struct pod_size room_size(const struct model_workload *spec);
 struct place_room room_on_node(const struct control *control, const struct control_view *view,
                                const struct control_workload *workload,
                                const struct model_workload *spec, uint32_t ordinal, uint64_t node);
+/* Returns true if the node has room for a pod beside the whole queue. */
+bool room_is_spare(const struct reconcile_context *ctx, const struct model_workload *spec,
+                   uint64_t node);
 /* Returns true if at least `count` nodes of the list have room for the pod. */
 bool room_is_on_nodes(const struct reconcile_context *ctx, const struct control_workload *workload,
                       const struct model_workload *spec, uint32_t ordinal,

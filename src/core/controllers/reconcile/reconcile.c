@@ -22,6 +22,7 @@
 #include "src/core/controllers/status/revision_status.h"
 #include "src/core/controllers/templates/retention.h"
 #include "src/core/controllers/templates/templates.h"
+#include "src/core/controllers/volumes/job_volumes.h"
 #include "src/core/controllers/workload/waits.h"
 #include "src/core/controllers/workload/workload.h"
 
@@ -308,6 +309,7 @@ static void reconcile_slots(const struct reconcile_context *ctx, struct control_
     for (uint32_t i = 0; i < workload->slots_count && !controller->per_node; i++)
         rejection_move(ctx, workload, &candidates, &slots[i]);
     placement_run(ctx, workload, &candidates, slots);
+    job_volumes_attract(ctx, workload, &candidates);
     respread_check(ctx, workload);
 
     note_steady(ctx, workload, &view);

@@ -23,6 +23,7 @@ struct replication *replication_new(void)
     struct replication *replication = MEM_NEW(struct replication);
     replication->due_boot_ms = replication->changes_due_boot_ms = BOOT_MS_NEVER;
     replication->expiry.due_boot_ms = replication->restore.due_boot_ms = BOOT_MS_NEVER;
+    replication->job_move.due_boot_ms = BOOT_MS_NEVER;
     TAILQ_INIT(&replication->changes);
     return replication;
 }
@@ -47,6 +48,8 @@ void replication_free(struct replication *replication)
 boot_ms_t replication_deadline(const struct replication *replication)
 {
     boot_ms_t due_boot_ms = replication->due_boot_ms;
+    if (replication->job_move.due_boot_ms < due_boot_ms)
+        due_boot_ms = replication->job_move.due_boot_ms;
     if (replication->expiry.due_boot_ms < due_boot_ms)
         due_boot_ms = replication->expiry.due_boot_ms;
     if (replication->restore.due_boot_ms < due_boot_ms)

@@ -162,6 +162,12 @@ struct move_expiry {
     char problem[WIRE_PROBLEM_MESSAGE_BYTES_MAX + 1];
 };
 
+struct job_volume_move {
+    boot_ms_t due_boot_ms;
+    struct binding_change *change; /* The step in progress, or NULL. */
+    boot_ms_t next_boot_ms;        /* When the next move may begin. */
+};
+
 struct register_restore {
     boot_ms_t due_boot_ms;
     struct binding_change *change;        /* The read in progress, or NULL. */
@@ -181,6 +187,7 @@ struct replication {
     size_t changes_count;
     boot_ms_t changes_due_boot_ms;
     struct move_expiry expiry;
+    struct job_volume_move job_move;
     struct register_restore restore;
 };
 

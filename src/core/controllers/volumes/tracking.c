@@ -7,6 +7,7 @@
 #include "src/core/controllers/claims/constraints.h"
 #include "src/core/controllers/volumes/binding_changes.h"
 #include "src/core/controllers/volumes/csi.h"
+#include "src/core/controllers/volumes/job_volumes.h"
 #include "src/core/controllers/volumes/replication.h"
 
 /* The cost of reading a volume's objects; see RUN_BYTES_MAX. */
@@ -208,6 +209,7 @@ void replication_run(const struct reconcile_context *ctx)
     struct control *control = ctx->control;
     struct replication *replication = control->replication;
     boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
+    job_volumes_run(ctx);
     move_expiry_run(ctx);
     register_restore_run(ctx);
     if (replication->due_boot_ms > now_boot_ms)

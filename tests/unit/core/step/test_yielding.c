@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "effect/replica_task.h"
 #include "model/validation/canonical.h"
 #include "shoal/autoscaling.h"
 #include "shoal/queue.h"
@@ -500,6 +501,56 @@ START_TEST(a_model_that_lost_its_node_takes_an_idle_gpu_at_once)
 }
 END_TEST
 
+static struct replica_report copied;
+
+static void note_copy(const struct effects *effects)
+{
+    for (const struct effect *effect = effects->items; effect < effects->items + effects->count;
+         effect++)
+        if (effect->kind == EFFECT_REPLICA_TASK &&
+            effect->replica_task->verb == REPLICA_LAST_COPY) {
+            copied.number = effect->replica_task->number;
+            memcpy(copied.claim_uid, effect->replica_task->claim_uid, sizeof(copied.claim_uid));
+        }
+}
+
+/* In the second run, the volume belongs to another Job. In the third, its node is down. */
+START_TEST(the_volume_of_a_displaced_job_moves_to_a_free_gpu)
+{
+    cluster_fini(&c);
+    start_cluster(true);
+    for (size_t i = 0; i < 2; i++)
+        cluster_step(
+            &c, i,
+            &(struct event){.kind = EVENT_VOLUME,
+                            .volume = &(struct volume_event){.kind = VOLUME_REPLICAS_LOADED}});
+    put("persistentvolumeclaims", _i == 1 ? 'x' : 'j',
+        "{'apiVersion':'v1','kind':'PersistentVolumeClaim','metadata':{'name':'v','labels':{"
+        "'job-name':'@'}},'spec':{'accessModes':['ReadWriteOnce'],'resources':{'requests':{"
+        "'storage':'1Mi'}}}}");
+    put_job('j', "'volumes':[{'name':'v','persistentVolumeClaim':{'claimName':'v'}}],");
+    cluster_run(&c, 5000);
+    const size_t first = pod_of("jobs.batch/default/j")->node == c.peers[1].node;
+    copied = (struct replica_report){.claim_key = "persistentvolumeclaims/default/v", .volume = ""};
+    c.watched = 1 - first;
+    c.step_ended = note_copy;
+    if (_i == 2)
+        cluster_kill(&c, first);
+    else
+        put_job('k', first == 0 ? "'nodeName':'p0','priorityClassName':'system-node-critical',"
+                                : "'nodeName':'p1','priorityClassName':'system-node-critical',");
+    cluster_run(&c, _i == 2 ? 120000 : 8000);
+    ck_assert_int_eq(copied.number != 0, _i == 0);
+    if (_i > 0)
+        return;
+    const struct volume_event event = {.kind = VOLUME_REPLICA_REPORTED, .replica = &copied};
+    cluster_step(&c, 1 - first, &(struct event){.kind = EVENT_VOLUME, .volume = &event});
+    cluster_run(&c, 5000);
+    ck_assert(runs("jobs.batch/default/j"));
+    ck_assert_uint_eq(pod_of("jobs.batch/default/j")->node, c.peers[1 - first].node);
+}
+END_TEST
+
 static void setup(void)
 {
     space = "default";
@@ -533,6 +584,7 @@ int main(void)
                         0, 3);
     tcase_add_loop_test(tcase, a_tenant_does_not_skip_the_queue, 0, 3);
     tcase_add_loop_test(tcase, jobs_wait_for_their_quota, 0, 2);
+    tcase_add_loop_test(tcase, the_volume_of_a_displaced_job_moves_to_a_free_gpu, 0, 3);
     tcase_add_test(tcase, recreate_fetches_and_finishes_requests_without_an_autoscaler);
     tcase_add_test(tcase, requests_wait_only_for_recreate_with_devices);
     tcase_add_test(tcase, a_gang_with_a_volume_per_rank_gives_up_both_gpus_and_gets_them_back);
