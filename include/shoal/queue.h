@@ -1,4 +1,4 @@
-/* What users see of the queue of waiting pods (proto/placement.md 20). */
+/* What users see of the queue of waiting pods (proto/queue.md). */
 #ifndef SHOAL_QUEUE_H
 #define SHOAL_QUEUE_H
 

@@ -1,5 +1,5 @@
 /* The invariants of the queue, except for starvation. They compute no plan, and demand only what
- * holds for every plan that proto/placement.md 20 allows. */
+ * holds for every plan that proto/queue.md allows. */
 #include <stdio.h>
 #include <string.h>
 

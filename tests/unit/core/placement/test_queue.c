@@ -1,4 +1,4 @@
-/* Tests the order of the queue, its plan and its reservations (proto/placement.md 20). */
+/* Tests the order of the queue, its plan and its reservations (proto/queue.md). */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
