@@ -141,6 +141,21 @@ class Holding(unittest.TestCase):
         self.edge.feed(frame(ON_DEMAND, b"b/red/web", b""))
         self.assertEqual(statuses(clients), {200: 1})
 
+    def test_requests_fail_with_the_reason_until_a_backoff_ends(self):
+        def back_off(seconds):
+            until = int((time.time() + seconds) * 1000).to_bytes(8, "big")
+            self.edge.feed(frame(ON_DEMAND, b"b/red/web", b"1" + until + b"it crashes\0"))
+
+        self.feed()
+        clients = self.send()
+        self.await_load(1, 1, 1)
+        back_off(60)
+        for client in clients + self.send():
+            self.assertRegex(client.recv(4096), rb"(?s)^HTTP/1.1 503 .*unavailable because it crashes")
+        back_off(-2)
+        self.send()
+        self.await_load(3, 1, 1)
+
     def test_a_request_waits_again_if_its_pod_terminates_while_it_connects(self):
         self.feed()
         self.pod.listen(0)

@@ -172,7 +172,8 @@ void resize_follow(const struct reconcile_context *ctx, struct control_pod *pod,
 {
     const struct wire_assignment *now = pod_assignment(ctx, pod);
     const uint64_t generation = model_pod_generation(object->body, object->generation);
-    if (now == NULL || !pod_is_active(pod) || (generation <= 1 && !now->has_resize))
+    if (now == NULL || !pod_is_active(pod) || pod->files.is_fetching || pod->files.is_nominated ||
+        (generation <= 1 && !now->has_resize))
         return;
     const bool is_new = pod->followed_hlc != object->version.hlc;
     /* The agent may have exited before its runtime got the last sizes. */

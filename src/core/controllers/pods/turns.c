@@ -79,7 +79,7 @@ static uint32_t count_crashes(const struct wire_assignment *assignment)
     return count;
 }
 
-static bool cannot_start(const struct wire_assignment *assignment)
+bool turn_cannot_start(const struct wire_assignment *assignment)
 {
     return bytes_equal_string(assignment->reason, "FailedMount") ||
            bytes_equal_string(assignment->reason, "ImagePullBackOff") ||
@@ -92,8 +92,9 @@ static bool has_failed(const struct control_pod *pod, const struct wire_assignme
 {
     const struct model_workload *spec = pod->workload->spec;
     const uint64_t seconds = spec != NULL ? spec->progress_deadline_seconds : 0;
-    const uint64_t limit_ms =
-        cannot_start(assignment) ? TURN_MS_MIN : (seconds > 0 ? seconds : LOAD_S_DEFAULT) * 1000;
+    const uint64_t limit_ms = turn_cannot_start(assignment)
+                                  ? TURN_MS_MIN
+                                  : (seconds > 0 ? seconds : LOAD_S_DEFAULT) * 1000;
     return count_crashes(assignment) >= pod->turn.crashes_count + CRASHES_MAX ||
            (pod->turn.began_boot_ms == 0 && now_boot_ms >= pod->turn.started_boot_ms + limit_ms);
 }
@@ -109,7 +110,7 @@ void turn_describe_failure(const struct wire_assignment *assignment, struct buf 
                    (const char *)container->last_reason.data);
         return;
     }
-    if (cannot_start(assignment))
+    if (turn_cannot_start(assignment))
         buf_printf(text, "it cannot start (%.*s)", (int)assignment->reason.size_bytes,
                    (const char *)assignment->reason.data);
     else

@@ -17,6 +17,8 @@ void turn_follow(const struct reconcile_context *ctx, struct control_pod *pod,
 void turn_cut_short(const struct reconcile_context *ctx, const struct control_pod *pod);
 /* Has a workload remember the short turns of its pods on other nodes. */
 void turns_observe(struct control *control, const struct wire_assignment *assignment);
+/* Returns true if something other than a crash keeps the pod from starting its containers. */
+bool turn_cannot_start(const struct wire_assignment *assignment);
 /* Appends why a model's pod has the turn WIRE_TURN_FAILED. Any client may read the text. */
 void turn_describe_failure(const struct wire_assignment *assignment, struct buf *text);
 

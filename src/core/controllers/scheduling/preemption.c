@@ -464,6 +464,18 @@ static bool has_rival(struct reconcile_context ctx, const struct control_workloa
                                    is_rival, &ctx);
 }
 
+/* A pod that only this node knows it cannot take would remain a rival on all others. */
+static void decline_if_barred(const struct preemptor *preemptor, struct control_workload *workload,
+                              uint32_t ordinal)
+{
+    char reason[PLACE_REASON_BYTES];
+    if (workload->has_devices &&
+        !place_allocator_fits(&preemptor->ctx->control->allocator, preemptor->spec, reason) &&
+        !is_resolvable(bytes_of_string(reason)))
+        decline_slot(preemptor->ctx, workload, ordinal, preemptor->spec->template_hash, reason,
+                     DECLINE_HOLD_MS);
+}
+
 /* A model that requests wait for has no delay, and may take idle devices during a silence. */
 static bool is_time_to_preempt(const struct reconcile_context *ctx,
                                struct control_workload *workload, uint32_t ordinal,
@@ -524,6 +536,8 @@ bool preempt_for(const struct reconcile_context *ctx, struct control_workload *w
     schedule_search(&preemptor, workload,
                     node != 0 || (candidates->count + own.count > 0 &&
                                   (vacancy == NULL || vacancy->entry == 0)));
+    if (node == control->config.node)
+        decline_if_barred(&preemptor, workload, ordinal);
     if (node == control->config.node && victims_help_here(&preemptor) &&
         !has_rival(*ctx, workload, vacancy) &&
         pod_assign(ctx, workload, ordinal, version->spec->template_hash,

@@ -30,7 +30,7 @@ struct queue_pass {
     const struct workload_view *view;
     struct candidates *candidates;
     size_t lookups_count, run_bytes;
-    bool has_lost_pods;
+    bool has_lost_pods, awaits_model;
     bool is_atomic;
     /* The vacancies in the order in which they get places. The last `group_count` of them are
      * alike, and have not been added yet. */
@@ -294,7 +294,8 @@ static void take_outcomes(const struct queue_pass *pass)
 }
 
 /* An incomplete gang stops keeping its places once a higher priority has reserved one of their
- * nodes. Each would otherwise wait for the other. */
+ * nodes, because each would wait for the other. It also does so while it waits for a model that is
+ * in use, which may take any time. */
 static void yield_kept_places(const struct queue_pass *pass)
 {
     const struct reconcile_context *ctx = pass->ctx;
@@ -309,6 +310,8 @@ static void yield_kept_places(const struct queue_pass *pass)
         if (holder != NULL && holder->priority > pass->workload->priority)
             *until_boot_ms = now_boot_ms;
     }
+    if (pass->awaits_model)
+        *until_boot_ms = now_boot_ms;
     workload_schedule(ctx->control, pass->workload, *until_boot_ms);
 }
 
@@ -348,6 +351,7 @@ void queue_update(const struct reconcile_context *ctx, struct control_workload *
             pass.has_lost_pods = true;
             break;
         }
+    pass.awaits_model = workload->yielding.obstacle.time == YIELD_WHEN_IDLE;
     workload->yielding.obstacle.time = YIELD_NOW;
     place_account_reset(ctx->control->queue, &workload->account, &own);
     if (own.running_count < view->pods.active - view->adopted.pods.active)

@@ -1,5 +1,6 @@
 /* Decides which pod may displace which, and when (proto/queue.md 6). The queue decides who goes
  * first, and preemption.c chooses among the victims. */
+#include "src/core/controllers/pods/turns.h"
 #include "src/core/controllers/scheduling/scheduling.h"
 #include "src/core/controllers/state/tenants.h"
 #include "src/core/controllers/state/workloads.h"
@@ -28,6 +29,13 @@ static bool lends(const struct control_view *view, const struct yield_taker *tak
            keys_share_tenant(view->store, owner->key, taker->workload->key);
 }
 
+/* A Job that has run no container, such as for lack of a Secret, has no work to lose. */
+static bool is_stuck(const struct control_workload *owner, const struct wire_assignment *pod)
+{
+    return pod->containers_count == 0 && turn_cannot_start(pod) &&
+           owner->controller->runs_to_completion;
+}
+
 struct yield_terms yielding_terms(const struct control_view *view, const struct yield_taker *taker,
                                   const struct control_workload *owner,
                                   const struct wire_assignment *pod, int32_t priority)
@@ -37,6 +45,8 @@ struct yield_terms yielding_terms(const struct control_view *view, const struct 
     /* Any client can start a model, so only a model has to respect turns. */
     const bool takes_turns = taker->workload->yielding.is_model;
     const bool is_due = outranks && !(takes_turns && has_turn(view, pod));
+    if (takes_turns && is_stuck(owner, pod) && lends(view, taker, owner, pod, priority))
+        return (struct yield_terms){YIELD_NOW, YIELD_PRICE_IDLE};
     if (!owner->yielding.is_model || owner == taker->workload)
         return (struct yield_terms){is_due     ? YIELD_NOW
                                     : outranks ? YIELD_AFTER_TURN

@@ -33,14 +33,13 @@ static void set(uint16_t number, struct job job)
     place_account_reset(queue, &accounts[number],
                         &(struct place_workload){uid, job.tenant, number, 0, !job.is_service,
                                                  &requests, job.running, false});
-    const struct place_demand demand = {&requests,
-                                        nodes,
-                                        NODES_COUNT,
-                                        0,
-                                        job.waiting,
-                                        job.priority,
-                                        job.is_lost ? PLACE_LOST : PLACE_NEW,
-                                        {job.is_gang, job.is_gang, .may_reserve = true}};
+    const struct place_demand demand = {.requests = &requests,
+                                        .nodes = nodes,
+                                        .nodes_count = NODES_COUNT,
+                                        .count = job.waiting,
+                                        .priority = job.priority,
+                                        .standing = job.is_lost ? PLACE_LOST : PLACE_NEW,
+                                        .traits = {job.is_gang, job.is_gang, .may_reserve = true}};
     if (job.waiting > 0)
         (void)place_account_add(accounts[number], &demand);
     place_account_commit(&accounts[number]);

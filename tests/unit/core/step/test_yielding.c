@@ -306,6 +306,20 @@ START_TEST(a_job_of_equal_priority_is_named_as_a_problem)
 }
 END_TEST
 
+START_TEST(a_job_that_cannot_start_yields_to_equal_priority)
+{
+    put_job('j', "");
+    put_model('a');
+    struct event event = {.kind = EVENT_POD_STATUS,
+                          .pod = {.state = WIRE_ASSIGNMENT_STATE_WAITING,
+                                  .reason = bytes_of_string("CreateContainerConfigError")}};
+    memcpy(event.pod.pod_uid, pod_of("jobs.batch/default/j")->pod_uid, sizeof(event.pod.pod_uid));
+    cluster_step(&c, 0, &event);
+    cluster_run(&c, 500);
+    ck_assert_int_le(wait_for_stop("services/default/a", 30, false), 2);
+}
+END_TEST
+
 static void crash_twice(const char *key)
 {
     struct wire_container_status container = {.name = bytes_of_string("c"),
@@ -463,6 +477,21 @@ START_TEST(a_gang_with_a_volume_per_rank_gives_up_both_gpus_and_gets_them_back)
 }
 END_TEST
 
+START_TEST(a_displaced_gang_frees_its_other_gpu)
+{
+    cluster_fini(&c);
+    start_cluster(true);
+    put_model('a');
+    put_gang();
+    (void)survey(45000, false);
+    request_model("services/default/a");
+    (void)survey(4000, true);
+    put_job('j', "'priorityClassName':'shoal-preemptible',");
+    (void)survey(20000, true);
+    ck_assert(runs("jobs.batch/default/j"));
+}
+END_TEST
+
 /* The plan knows the first quota, and only the check before a start knows the second. */
 START_TEST(jobs_wait_for_their_quota)
 {
@@ -585,6 +614,8 @@ int main(void)
     tcase_add_loop_test(tcase, a_tenant_does_not_skip_the_queue, 0, 3);
     tcase_add_loop_test(tcase, jobs_wait_for_their_quota, 0, 2);
     tcase_add_loop_test(tcase, the_volume_of_a_displaced_job_moves_to_a_free_gpu, 0, 3);
+    tcase_add_test(tcase, a_job_that_cannot_start_yields_to_equal_priority);
+    tcase_add_test(tcase, a_displaced_gang_frees_its_other_gpu);
     tcase_add_test(tcase, recreate_fetches_and_finishes_requests_without_an_autoscaler);
     tcase_add_test(tcase, requests_wait_only_for_recreate_with_devices);
     tcase_add_test(tcase, a_gang_with_a_volume_per_rank_gives_up_both_gpus_and_gets_them_back);
