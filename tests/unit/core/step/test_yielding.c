@@ -310,9 +310,9 @@ START_TEST(a_job_that_cannot_start_yields_to_equal_priority)
 {
     put_job('j', "");
     put_model('a');
-    struct event event = {.kind = EVENT_POD_STATUS,
-                          .pod = {.state = WIRE_ASSIGNMENT_STATE_WAITING,
-                                  .reason = bytes_of_string("CreateContainerConfigError")}};
+    struct event event = {
+        .kind = EVENT_POD_STATUS,
+        .pod = {.state = WIRE_ASSIGNMENT_STATE_WAITING, .reason = "CreateContainerConfigError"}};
     memcpy(event.pod.pod_uid, pod_of("jobs.batch/default/j")->pod_uid, sizeof(event.pod.pod_uid));
     cluster_step(&c, 0, &event);
     cluster_run(&c, 500);
