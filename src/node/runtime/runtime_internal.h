@@ -116,6 +116,7 @@ struct managed_container {
     uint64_t stop_deadline_ms; /* In event loop time. */
     struct action_run *hook;   /* The postStart or preStop hook in flight. */
     struct probe_state probes[PROBE_KINDS];
+    uint64_t delays_begin_ms; /* Initial delays count from this event loop time. */
     char probe_warning[PROBE_MESSAGE_BYTES_MAX]; /* The first one of this run, or "". */
     bool startup_passed;
     bool ready;
@@ -429,9 +430,9 @@ void job_exec(struct action_run *run);
 void exec_prepared(struct action_run *run, struct buf *launch, const struct error *error);
 
 /* exec/probes.c */
-/* Starts a container's probes. `fresh` is true for a newly started container, whose postStart hook
- * must run, and false for an adopted one. */
-void probes_start(struct managed_container *container, bool fresh);
+/* Runs a container's postStart hook, and then starts its probes. An adopted container repeats a
+ * hook that the previous agent did not see succeed. */
+void probes_start(struct managed_container *container);
 void probes_stop(struct managed_container *container);
 /* Excuses a failure of the probes that are in flight. */
 void probes_note_freeze(struct managed_container *container);

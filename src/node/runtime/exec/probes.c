@@ -1,4 +1,5 @@
-/* Runs a container's startup, readiness and liveness probes, and its postStart hook. */
+/* Takes a running container through the stages of its start: the postStart hook, the startup probe,
+ * and then the readiness and liveness probes. */
 #include <stdio.h>
 #include <string.h>
 
@@ -54,11 +55,13 @@ static void stop_after_failure(struct managed_container *container, uint32_t gra
  * starts as passing and without the initial delay. */
 static void begin_probe(struct probe_state *probe, bool passed)
 {
-    uint32_t delay_ms = passed ? 0 : spec_of(probe)->initial_delay_ms;
+    const uint64_t now_ms = now_ms_of(probe);
+    const uint64_t due_ms = probe->container->delays_begin_ms + spec_of(probe)->initial_delay_ms;
+    const uint64_t delay_ms = passed || due_ms < now_ms ? 0 : due_ms - now_ms;
     probe->count = (struct probe_count){.verdict = passed ? PROBE_PASSED : PROBE_UNKNOWN};
     probe->inconclusive_count = 0;
     probe->wants_retries = !passed && probe->kind != PROBE_LIVENESS;
-    probe->first_ms = probe->due_ms = now_ms_of(probe) + delay_ms;
+    probe->first_ms = probe->due_ms = now_ms + delay_ms;
     deadline_set(deadlines_of(probe->container), &probe->timer, delay_ms);
 }
 
@@ -191,6 +194,7 @@ static void on_round_done(void *user, const struct action_result *result)
                         spec->failure_threshold ? spec->failure_threshold : FAILURES_DEFAULT);
     if (probe->kind == PROBE_STARTUP && verdict == PROBE_PASSED) {
         keep_verdict(container, &container_record(container)->startup_passed, true);
+        container->delays_begin_ms = now_ms_of(probe);
         begin_service(container);
         return;
     }
@@ -228,6 +232,15 @@ static void on_round(void *user)
                                 on_round_done, probe);
 }
 
+static void begin_startup(struct managed_container *container)
+{
+    if (container_spec(container)->startup_probe.action.kind == RUNTIME_ACTION_NONE ||
+        container_record(container)->startup_passed)
+        begin_service(container);
+    else
+        begin_probe(&container->probes[PROBE_STARTUP], false);
+}
+
 static void on_post_start_done(void *user, const struct action_result *result)
 {
     struct managed_container *container = user;
@@ -235,14 +248,20 @@ static void on_post_start_done(void *user, const struct action_result *result)
     /* As under the kubelet, any HTTP status will do. Without TLS, a worker fails only after the pod
      * has responded. */
     if (!result->success && result->http_status == 0 &&
-        (!result->is_inconclusive || container_spec(container)->post_start.tls))
+        (!result->is_inconclusive || container_spec(container)->post_start.tls)) {
         stop_after_failure(container, container->pod->spec.grace_ms, "postStart hook",
                            result->message);
+        return;
+    }
+    keep_verdict(container, &container_record(container)->awaits_post_start, false);
+    container->message[0] = 0;
+    begin_startup(container);
+    managed_pod_check(container->pod); /* The next container waits for the hook. */
 }
 
-void probes_start(struct managed_container *container, bool fresh)
+void probes_start(struct managed_container *container)
 {
-    const struct runtime_container *spec = container_spec(container);
+    container->delays_begin_ms = uv_now(container->pod->runtime->loop);
     container->probe_warning[0] = 0;
     for (int kind = 0; kind < PROBE_KINDS; kind++) {
         struct probe_state *probe = &container->probes[kind];
@@ -250,14 +269,14 @@ void probes_start(struct managed_container *container, bool fresh)
         probe->kind = (enum probe_kind)kind;
         deadline_init(&probe->timer, on_round, probe);
     }
-    if (spec->post_start.kind != RUNTIME_ACTION_NONE && fresh)
-        container->hook = action_start(container, "postStart", &spec->post_start, 0,
-                                       on_post_start_done, container);
-    if (spec->startup_probe.action.kind == RUNTIME_ACTION_NONE ||
-        container_record(container)->startup_passed)
-        begin_service(container);
-    else
-        begin_probe(&container->probes[PROBE_STARTUP], false);
+    if (!container_record(container)->awaits_post_start) {
+        begin_startup(container);
+    } else if (container->stop == STOP_NOT) {
+        TEXT_FORMAT(container->message, "waiting for the postStart hook");
+        container->hook =
+            action_start(container, "postStart", &container_spec(container)->post_start, 0,
+                         on_post_start_done, container);
+    }
 }
 
 void probes_note_freeze(struct managed_container *container)

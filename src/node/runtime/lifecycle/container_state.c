@@ -118,6 +118,7 @@ void container_start(struct managed_container *container)
     record->begun = true;
     record->ended = false;
     record->final = false;
+    record->awaits_post_start = container_spec(container)->post_start.kind != RUNTIME_ACTION_NONE;
     record->startup_passed = record->ready = false;
     record->size = CONTAINER_SIZE_OF(container_spec(container)->resources);
     container->reason[0] = 0;
@@ -166,7 +167,7 @@ void container_set_running(struct managed_container *container, pid_t pid,
         container->started_wall_ms = started_wall_ms;
     if (container->stop == STOP_NOT)
         deadline_cancel(&runtime_of(container)->deadlines, &container->timer);
-    probes_start(container, pid == 0 && container->stop == STOP_NOT);
+    probes_start(container);
     container_stop_launched(container);
     managed_pod_mark_dirty(container->pod);
     resize_check(container->pod);

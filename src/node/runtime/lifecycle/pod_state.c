@@ -231,6 +231,24 @@ static bool start_init_containers(struct managed_pod *pod)
     return true;
 }
 
+/* As under the kubelet, a container starts only after the postStart hooks of those before it have
+ * returned, whether or not they succeeded. An ephemeral container does not wait. */
+static void start_main_containers(struct managed_pod *pod)
+{
+    bool awaits_hook = false;
+    for (size_t i = 0; i < pod->spec.containers_count; i++) {
+        struct managed_container *container = pod->containers[i];
+        const struct container_record *record = container_record(container);
+        if (pod->spec.containers[i].init_container)
+            continue;
+        if (container->stage == CONTAINER_WAIT &&
+            (!awaits_hook || pod->spec.containers[i].ephemeral != NULL))
+            container_start(container);
+        awaits_hook |=
+            record->awaits_post_start && !record->has_last && !container_is_settled(container);
+    }
+}
+
 bool managed_pod_main_finished(const struct managed_pod *pod)
 {
     for (size_t i = 0; i < pod->spec.containers_count; i++) {
@@ -316,10 +334,7 @@ void managed_pod_check(struct managed_pod *pod)
     }
     resize_check(pod);
     if (start_init_containers(pod))
-        for (size_t i = 0; i < pod->spec.containers_count; i++)
-            if (!pod->spec.containers[i].init_container &&
-                pod->containers[i]->stage == CONTAINER_WAIT)
-                container_start(pod->containers[i]);
+        start_main_containers(pod);
     if (managed_pod_main_finished(pod))
         stop_sidecars(pod, pod->spec.grace_ms);
     if (managed_pod_is_finished(pod))

@@ -13,10 +13,11 @@
 /* A container's persistent state. Invariant: `ended` implies `begun` and `has_last`; `final`
  * implies `ended`, unless the container will never start. */
 struct container_record {
-    uint32_t attempt; /* The current or last attempt, counted from 0. */
-    bool begun;       /* A request to start this attempt may have reached the shim. */
-    bool ended;       /* This attempt has exited; see `last`. */
-    bool final;       /* The container will not run again. */
+    uint32_t attempt;       /* The current or last attempt, counted from 0. */
+    bool begun;             /* A request to start this attempt may have reached the shim. */
+    bool ended;             /* This attempt has exited; see `last`. */
+    bool final;             /* The container will not run again. */
+    bool awaits_post_start; /* This attempt's postStart hook has yet to succeed. */
     /* Probe results for this attempt; false if the probe is not configured. */
     bool startup_passed, ready;
     uint32_t restart_count;

@@ -769,6 +769,76 @@ START_TEST(a_failed_post_start_kills_the_container)
 }
 END_TEST
 
+static bool hook_is_waiting(struct rig *state, void *user)
+{
+    const struct runtime_container_status *first = &rig_pod(state, 1)->containers[0];
+    if (first->state != RUNTIME_CONTAINER_RUNNING)
+        return false;
+    MEM_AUTO char *log = rig_log(state, 1, first->name);
+    return strstr(log, "waiting") != NULL;
+}
+
+static bool later_container_runs(struct rig *state, void *user)
+{
+    return rig_pod(state, 1)->containers[1].state == RUNTIME_CONTAINER_RUNNING;
+}
+
+/* The hook returns once the container has seen that it is alone. The liveness probe fails until
+ * then. The second run restarts the agent meanwhile. */
+START_TEST(post_start_holds_back_probes_and_later_containers)
+{
+    static const char *const hook[] = {
+        "/bin/sh", "-c",
+        ": >/dev/shm/begun; until test -e /dev/shm/go; do sleep 0.02; done; : >/dev/shm/done"};
+    static const char *const check[] = {"/bin/sh", "-c", "test -e /dev/shm/done"};
+    struct rig_spec spec;
+    rig_script(&rig, &spec, 1,
+               "trap ': >/dev/shm/go' USR1; until test -e /dev/shm/begun; do sleep 0.02; done; "
+               "sleep 0.3; echo waiting; while :; do sleep 0.02; done");
+    spec.containers[1] = spec.containers[0];
+    spec.containers[1].name = "later";
+    spec.containers[1].argv =
+        (const char *const[]){"/bin/sh", "-c", "test -e /dev/shm/done && sleep 1000"};
+    spec.pod.containers_count = 2;
+    spec.containers[0].post_start =
+        (struct runtime_action){.kind = RUNTIME_ACTION_EXEC, .argv = hook, .argv_count = 3};
+    spec.containers[0].liveness_probe = (struct runtime_probe){
+        .action = {.kind = RUNTIME_ACTION_EXEC, .argv = check, .argv_count = 3},
+        .timeout_ms = RIG_WAIT_MS,
+        .failure_threshold = 1};
+    rig_start(&rig, &spec);
+    rig_wait(&rig, hook_is_waiting, NULL, "the hook runs");
+    if (_i == 1) {
+        rig_close(&rig);
+        rig_open(&rig);
+        rig_wait(&rig, hook_is_waiting, NULL, "the hook runs again");
+    }
+    const struct rig_pod *pod = rig_pod(&rig, 1);
+    ck_assert(!pod->containers[0].ready && !pod->containers[0].started);
+    ck_assert_int_eq(pod->containers[1].state, RUNTIME_CONTAINER_WAITING);
+    ck_assert_int_eq(kill(pod->containers[0].pid, SIGUSR1), 0);
+    wait_ready(1);
+    ck_assert(!pod->containers[0].has_terminated && !pod->containers[1].has_terminated);
+}
+END_TEST
+
+START_TEST(a_failed_post_start_lets_later_containers_start)
+{
+    static const char *const hook[] = {"/bin/false"};
+    struct rig_spec spec;
+    rig_script(&rig, &spec, 1, "trap 'exit 0' TERM; while :; do sleep 0.02; done");
+    spec.pod.restart_policy = RUNTIME_RESTART_ALWAYS;
+    spec.containers[1] = spec.containers[0];
+    spec.containers[1].name = "later";
+    spec.pod.containers_count = 2;
+    spec.containers[0].post_start =
+        (struct runtime_action){.kind = RUNTIME_ACTION_EXEC, .argv = hook, .argv_count = 1};
+    rig_start(&rig, &spec);
+    rig_wait(&rig, later_container_runs, NULL, "the later container runs");
+    ck_assert(rig_pod(&rig, 1)->containers[0].has_terminated && !rig_pod(&rig, 1)->was_ready);
+}
+END_TEST
+
 /* ---- many pods */
 
 #define MANY 50
@@ -885,6 +955,8 @@ static Suite *suite(void)
     tcase_add_test(c, a_hanging_exec_probe_is_killed);
     tcase_add_test(c, hooks_run_in_the_container);
     tcase_add_test(c, a_failed_post_start_kills_the_container);
+    tcase_add_loop_test(c, post_start_holds_back_probes_and_later_containers, 0, 2);
+    tcase_add_test(c, a_failed_post_start_lets_later_containers_start);
     tcase_add_test(c, fifty_pods);
     tcase_add_loop_test(c, a_stop_waits_for_an_open_request, 0, 3);
     suite_add_tcase(s, c);
