@@ -1,4 +1,4 @@
-"""The pods that tests/release/kubelet runs. Each has one container, which prints KEY=VALUE lines and exits."""
+"""The pods that tests/release/kubelet runs. The container `main` of each prints KEY=VALUE lines and exits."""
 
 HOST = '/tmp/host'  # observe.py creates a directory with `file`, `link` and `socket` here.
 LABELS = {'downwardAPI': {'items': [{'path': 'name', 'fieldRef': {'fieldPath': 'metadata.namespace'}}]}}
@@ -27,15 +27,42 @@ def host(path, kind=''):
 
 def stopped(image, grace_s=20, **more):
     """A container that fails its liveness probe once it has set its traps, and prints the signal that it gets."""
-    probe = {'exec': {'command': ['/bin/test', '!', '-e', '/tmp/ready']}, 'periodSeconds': 1, 'failureThreshold': 1, 'timeoutSeconds': 60}
+    check = {'exec': {'command': ['/bin/test', '!', '-e', '/tmp/ready']}, 'periodSeconds': 1, 'failureThreshold': 1, 'timeoutSeconds': 60}
     return shell('for i in 14 15 62; do trap "echo signal=$i; cat /tmp/hook; exit" $i; done; touch /tmp/hook /tmp/ready; '
-                 'while :; do sleep 0.2; done', image=image, livenessProbe=probe, spec={'terminationGracePeriodSeconds': grace_s}, **more)
+                 'while :; do sleep 0.2; done', image=image, livenessProbe=check, spec={'terminationGracePeriodSeconds': grace_s}, **more)
 
 
 def variables(**values):
     return [{'name': name, 'value': value} for name, value in values.items()]
 
 
+def note(event, before=':', after=':'):
+    """A command that appends an event to the pod's list, unless it is there already."""
+    return ['/bin/sh', '-c', f'{before}; grep -qx {event} /v/events || echo {event} >>/v/events; {after}']
+
+
+def run(*arguments, **more):
+    return {'exec': {'command': note(*arguments, **more)}}
+
+
+def helper(name, after='until grep -qx end /v/events; do sleep 0.2; done', **more):
+    """A container that notes its start. By default, it exits with the main container."""
+    return {'name': name, 'image': 'shoal.example/plain:1', 'imagePullPolicy': 'Never', 'command': note(name, after=after),
+            'volumeMounts': [{'name': 'v0', 'mountPath': '/v'}], **more}
+
+
+def ordered(last, earlier=(), init=(), **more):
+    """A pod whose main container prints the events once `last` has happened."""
+    script = f'until grep -qx {last} /v/events; do sleep 0.2; done; echo "events=$(xargs </v/events)"; echo end >>/v/events'
+    spec = pod(note('main', after=script), mounts=[('/v', EMPTY)], spec={'initContainers': list(init), 'terminationGracePeriodSeconds': 2}, **more)
+    return spec | {'containers': [*earlier, *spec['containers']]}
+
+
+def probe(event, before=':'):
+    return run(event, before) | {'periodSeconds': 1, 'timeoutSeconds': 60}
+
+
+SLOW_HOOK = {'postStart': run('hook', 'sleep 4')}
 READ_ONLY_ROOT = {'readOnlyRootFilesystem': True}
 
 CASES = {
@@ -117,6 +144,13 @@ CASES = {
     'stop-realtime': stopped('realtime'),
     'stop-lowercase': stopped('lowercase'),
     'stop-slow-hook': stopped('plain', 3, lifecycle={'preStop': {'exec': {'command': ['/bin/sleep', '60']}}}),
+
+    'order-hook-and-probes': ordered('ready', lifecycle=SLOW_HOOK, startupProbe=probe('started', 'sleep 2'), readinessProbe=probe('ready')),
+    'order-hook-and-liveness': ordered('alive', lifecycle=SLOW_HOOK, livenessProbe=probe('alive')),
+    'order-hook-and-next': ordered('main', [helper('first', lifecycle=SLOW_HOOK)]),
+    'order-failed-hook': ordered('main', [helper('first', lifecycle={'postStart': run('hook', 'sleep 4', 'false')})]),
+    'order-sidecar': ordered('main', init=[helper('sidecar', 'sleep 600', restartPolicy='Always', lifecycle=SLOW_HOOK, startupProbe=probe('started')),
+                                           helper('init', ':')]),
 
     'logs-return': shell(r"printf 'one\r\n'"),
     'logs': shell(r"echo one; printf 'two\n\n'; head -c 40000 /dev/zero | tr '\0' x; printf '\nunfinished'"),

@@ -62,8 +62,8 @@ def prepare_host():
 
 def read_states(system):
     pods = json.loads(system.pods() or '{}').get('items') or []
-    return {pod['metadata']['name'].removesuffix(system.suffix): (pod['status'].get('containerStatuses') or [{}])[0].get('state', {})
-            for pod in pods}
+    return {pod['metadata']['name'].removesuffix(system.suffix): status.get('state', {})
+            for pod in pods for status in pod['status'].get('containerStatuses') or [{'name': 'main'}] if status['name'] == 'main'}
 
 
 def is_settled(state):
