@@ -7,7 +7,7 @@ huggingface_hub accepts this Hub. A path with "private" in it needs the bearer t
 AUTHORIZATION STATUS CLIENT_PORT" for each response. The file DIRECTORY/fault selects a fault for the contents of files:
 
     lie       changes the last byte
-    cut       closes the connection halfway, unless a range was requested
+    cut       closes the connection halfway, unless the request resumes the file
     change    like cut, and the range has another ETag
     rclone    like cut, and the range has status 200
     die       closes the connection halfway, and ignores ranges
@@ -16,6 +16,8 @@ AUTHORIZATION STATUS CLIENT_PORT" for each response. The file DIRECTORY/fault se
     plain     redirects to http://
     down      responds with status 503, and interrupts running responses
     whole     ignores ranges
+    ranged    responds with status 400 to a request for a large file without a range
+    short     ends each range after a third of the file
     untagged  sends no ETag
     gated     masks the checksums of large files in listings
 
@@ -106,7 +108,11 @@ class Handler(http.server.BaseHTTPRequestHandler):
         start, stop = (int(wanted[1]), min(size, int(wanted[2] or size) + 1)) if wanted else (0, size)
         if wanted and start >= size:
             return self.respond(416, Content_Range=f"bytes */{size}")
-        end = size // 2 if fault in ("cut", "rclone", "change", "die") and not wanted and size >= LARGE_BYTES else stop
+        if fault == "ranged" and not wanted and size >= LARGE_BYTES:
+            return self.respond(400)
+        if fault == "short" and wanted:
+            stop = min(stop, start + size // 3 + 1)
+        end = size // 2 if fault in ("cut", "rclone", "change", "die") and stop - start == size >= LARGE_BYTES else stop
         etag = None if fault == "untagged" else '"changed"' if fault == "change" and start else f'"{etag_of(path)}"'
         self.close_connection |= end < stop or fault == "unsized"
         self.respond(206 if wanted and fault != "rclone" else 200, **{

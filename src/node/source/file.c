@@ -72,13 +72,13 @@ static int fail_with_size(const struct source_file *file, struct error *error)
 
 /* Without a checksum, only a strong ETag shows that all parts are of the listed file. */
 static int check_response(const struct source_file *file, const struct http_exchange *exchange,
-                          const char *range, struct error *error)
+                          uint64_t at_bytes, struct error *error)
 {
     char etag[SOURCE_ETAG_BYTES], expected[48];
     source_parse_etag(source_header(exchange, "etag"), etag);
-    TEXT_FORMAT(expected, "bytes %s", range != NULL ? range : "0-");
+    TEXT_FORMAT(expected, "bytes %" PRIu64 "-", at_bytes);
     if (file->checksum[0] == '\0' &&
-        (file->etag[0] != '\0' ? !string_equal(etag, file->etag) : range != NULL))
+        (file->etag[0] != '\0' ? !string_equal(etag, file->etag) : at_bytes > 0))
         return error_set(error, ERROR_CORRUPT, "the file may have changed during the download");
     if (size_of_file(exchange) >= 0 && size_of_file(exchange) != file->size_bytes)
         return fail_with_size(file, error);
@@ -88,7 +88,9 @@ static int check_response(const struct source_file *file, const struct http_exch
                : error_set(error, ERROR_CORRUPT, "the server sent another range");
 }
 
-/* Skips what the client has, because a server may ignore the range, and none can be empty. */
+/* Asks for a range even at offset 0, because the Hub's CDN serves its largest files only in ranges.
+ * Skips what the client has, because a server may ignore the range, and none can be empty. Returns
+ * 1 if the server has sent a shorter range. */
 static int send_rest(struct source_lane *lane, const struct source_file *file, uint64_t *sent_bytes,
                      struct http_exchange **ret_exchange, struct error *error)
 {
@@ -97,15 +99,21 @@ static int send_rest(struct source_lane *lane, const struct source_file *file, u
     uint64_t at_bytes = min_u64(*sent_bytes, (uint64_t)file->size_bytes - 1);
     source_file_url(lane->source, file, &url);
     buf_printf(&text, "%" PRIu64 "-", at_bytes);
-    const char *range = at_bytes > 0 ? buf_text(&text) : NULL;
+    const char *range = file->size_bytes > 0 ? buf_text(&text) : NULL;
+    const uint64_t before_bytes = *sent_bytes;
     if (source_get(lane, buf_text(&url), range, ret_exchange, error) < 0 ||
-        check_response(file, *ret_exchange, range, error) < 0)
+        check_response(file, *ret_exchange, at_bytes, error) < 0)
         return -1;
     if (is_whole(*ret_exchange))
         at_bytes = 0;
     while (http_read(*ret_exchange, &piece, error) == 0) {
+        if (piece.size_bytes == 0 && at_bytes == (uint64_t)file->size_bytes)
+            return 0;
         if (piece.size_bytes == 0)
-            return at_bytes == (uint64_t)file->size_bytes ? 0 : fail_with_size(file, error);
+            return !is_whole(*ret_exchange) && *sent_bytes > before_bytes &&
+                           at_bytes < (uint64_t)file->size_bytes
+                       ? 1
+                       : fail_with_size(file, error);
         const size_t skipped_bytes = min_u64(*sent_bytes - at_bytes, piece.size_bytes);
         const struct bytes rest = {piece.data + skipped_bytes, piece.size_bytes - skipped_bytes};
         if (channel_send(lane->fd, CHANNEL_DATA, rest, error) < 0)
@@ -130,11 +138,12 @@ int source_send_file(struct source_lane *lane, const struct source_file *file,
     struct source_attempts attempts = {0};
     struct http_exchange *exchange = NULL;
     buf_auto_t checksum = BUF_INIT;
-    for (uint64_t before_bytes = offset_bytes;
-         send_rest(lane, file, &offset_bytes, &exchange, error) < 0; before_bytes = offset_bytes) {
+    for (int result = 1; result != 0;) {
+        const uint64_t before_bytes = offset_bytes;
+        result = send_rest(lane, file, &offset_bytes, &exchange, error);
         if (offset_bytes - before_bytes >= PROGRESS_BYTES_MIN)
             attempts = (struct source_attempts){0};
-        if (!source_retries(lane, error, &attempts))
+        if (result < 0 && !source_retries(lane, error, &attempts))
             return -1;
     }
     if (lane->source->region[0] != '\0' && is_md5(file->etag, exchange))

@@ -185,6 +185,12 @@ class Download(unittest.TestCase):
         self.set("fault", "whole")
         self.expect_files(WEIGHTS, self.file, sha256=SHA256)
 
+    def test_a_server_may_require_ranges_or_shorten_them(self):
+        for fault in ("ranged", "short"):
+            self.set("fault", fault)
+            self.store = self.new_store()
+            self.expect_files(WEIGHTS, self.file)
+
     def test_unusable_responses(self):
         self.set("fault", "unsized")
         self.expect_error("Content-Length", self.file)
