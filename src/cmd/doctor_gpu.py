@@ -49,7 +49,9 @@ def check_files():
 
 def check_locked_memory():
     limit = resource.getrlimit(resource.RLIMIT_MEMLOCK)[0]
-    if limit != resource.RLIM_INFINITY:
+    with open("/proc/self/status") as status:
+        capabilities = int(next(line for line in status if line.startswith("CapEff:")).split()[1], 16)
+    if limit != resource.RLIM_INFINITY and not capabilities >> 14 & 1:  # CAP_IPC_LOCK
         raise RuntimeError(f"locked memory is limited to {limit >> 10} KiB, which RDMA may exceed")
     return "unlimited"
 

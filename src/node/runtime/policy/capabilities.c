@@ -53,7 +53,8 @@ static int apply(const char *const *names, size_t count, bool all, bool set, uin
 
 int caps_resolve(const struct runtime_container *container, uint64_t *ret_mask, struct error *error)
 {
-    uint64_t mask = caps_default;
+    /* The capability also works where the node may not raise RLIMIT_MEMLOCK. */
+    uint64_t mask = caps_default | (container->locks_memory ? BIT(CAP_IPC_LOCK) : 0);
     const char *const *add = container->caps_add;
     const char *const *drop = container->caps_drop;
     if (apply(add, container->caps_add_count, true, true, &mask, error) < 0 ||

@@ -246,18 +246,19 @@ START_TEST(locked_memory_is_not_limited)
 {
     struct rig_spec spec;
     struct rlimit limit = {RLIM_INFINITY, RLIM_INFINITY};
-    char expected[32] = "unlimited\n";
+    char expected[32] = "unlimited\n1\n";
     if (setrlimit(RLIMIT_MEMLOCK, &limit) < 0 && getrlimit(RLIMIT_MEMLOCK, &limit) == 0)
-        TEXT_FORMAT(expected, "%lu\n", limit.rlim_max >> 10);
+        TEXT_FORMAT(expected, "%lu\n1\n", limit.rlim_max >> 10);
     rig_script(&rig, &spec, 2, "true");
     rig_start(&rig, &spec); /* Starts the shim. */
     rig_wait_terminated(&rig, 2);
     const struct rlimit low = {65536, limit.rlim_max == RLIM_INFINITY ? 65536 : limit.rlim_max};
     ck_assert_int_eq(prlimit(rig_shim_pid(&rig), RLIMIT_MEMLOCK, &low, NULL), 0);
-    rig_script(&rig, &spec, 1, "ulimit -l");
+    rig_script(&rig, &spec, 1,
+               "ulimit -l; set -- $(grep CapEff /proc/self/status); echo $((0x$2 >> 14 & 1))");
     spec.containers[0].locks_memory = _i == 1;
     (void)run_to_end(&spec);
-    assert_log(_i == 1 ? expected : "64\n");
+    assert_log(_i == 1 ? expected : "64\n0\n"); /* The second line is CAP_IPC_LOCK. */
 }
 END_TEST
 
