@@ -32,6 +32,7 @@ fuzz_harnesses = [
   ['proxy', [ingress_dep, http1_dep, htpasswd_dep]],
   ['http1', [http1_dep, routing_dep, api_dep]],
   ['proxy_protocol', [http1_dep]],
+  ['openai', [routing_dep, jansson_dep]],
   ['path_probe', [network_dep]],
   ['dockerfile', [dockerfile_dep]],
   ['tar', [tar_dep]],

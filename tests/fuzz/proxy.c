@@ -42,11 +42,14 @@ static const struct fuzzed_route {
     const char *path, *replacement;
     enum server server;
     bool needs_password, needs_subrequest;
+    const char *model; /* NULL for a route with cookie affinity. */
 } routes[] = {
-    {"/", "", POD, false, false},           {"/h2", "", H2_POD, false, false},
-    {"/strip", "/new/", POD, false, false}, {"/password", "", POD, true, false},
-    {"/auth", "", POD, false, true},        {"/closed", "", CLOSED_POD, false, false},
-    {"/none", "", PROXY, false, false},     {"/limited", "", LIMITED_POD, false, false},
+    {"/", "", POD, false, false, NULL},           {"/h2", "", H2_POD, false, false, NULL},
+    {"/strip", "/new/", POD, false, false, NULL}, {"/password", "", POD, true, false, NULL},
+    {"/auth", "", POD, false, true, NULL},        {"/closed", "", CLOSED_POD, false, false, NULL},
+    {"/none", "", PROXY, false, false, NULL},     {"/limited", "", LIMITED_POD, false, false, NULL},
+    {"/v1", "", POD, false, false, "a"},          {"/v1", "", H2_POD, true, false, "b"},
+    {"/v2", "", POD, false, true, "c"},           {"/v2", "", LIMITED_POD, false, true, "d"},
 };
 
 static uv_loop_t loop;
@@ -80,6 +83,9 @@ static void add_route(const struct fuzzed_route *route)
     ingress_put_u64(&value, 60000);
     ingress_put_string(&value, "owner");
     put_zeros(&value, 12); /* No canary. */
+    ingress_put_string(&value, route->model != NULL ? route->model : "");
+    ingress_put_string(&value, route->model != NULL ? "" : "pod");
+    put_zeros(&value, 2); /* The cookie has no attributes. */
     ingress_put_u8(&value, route->server == CLOSED_POD);
     put_zeros(&value, 8); /* No address ranges. */
     ingress_put_u8(&value, route->needs_password);
@@ -94,7 +100,8 @@ static void add_route(const struct fuzzed_route *route)
     ingress_put_string(&value, backends[route->server]);
     ingress_put_string(&value, route->replacement);
     put_zeros(&value, 2);
-    ASSERT(http_set_routes(http, bytes_of_string(route->path), bytes_of_buf(&value)));
+    ASSERT(http_set_routes(http, bytes_of_string(route->model != NULL ? route->model : route->path),
+                           bytes_of_buf(&value)));
 }
 
 /* Removes the pods first, so that the proxy forgets their failures. */

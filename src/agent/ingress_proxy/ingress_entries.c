@@ -9,6 +9,7 @@
 #include "base/json_text.h"
 #include "base/text.h"
 #include "ingress/feed.h"
+#include "routing/openai.h"
 #include "routing/routes.h"
 #include "service/ingress.h"
 #include "shoal/autoscaling.h"
@@ -20,6 +21,9 @@
 /* An admitted Ingress and up to 32 KiB of certificates or users must fit in one frame. */
 _Static_assert(INGRESS_BYTES_MAX + (64 << 10) <= INGRESS_FRAME_BYTES_MAX,
                "an Ingress must fit in a frame");
+
+_Static_assert(MODEL_SERVED_MODEL_CHARS_MAX <= OPENAI_NAME_CHARS_MAX,
+               "requests can name every model");
 
 static const uint8_t redirects[] = {[MODEL_INGRESS_REDIRECT_TLS_HOSTS] = INGRESS_REDIRECT_TLS_HOSTS,
                                     [MODEL_INGRESS_REDIRECT_NONE] = INGRESS_REDIRECT_NONE,
@@ -157,6 +161,10 @@ static void put_routes(struct agent *agent, const struct services *services,
     ingress_put_string(&value, ingress->canary.header);
     ingress_put_string(&value, ingress->canary.header_value);
     ingress_put_string(&value, ingress->canary.cookie);
+    ingress_put_string(&value, ingress->served_model);
+    ingress_put_string(&value, ingress->affinity.cookie);
+    ingress_put_string(&value, ingress->affinity.path);
+    ingress_put_string(&value, ingress->affinity.attributes);
     put_access(agent, ingress, &value);
     for (size_t i = 0; i < ingress->routes_count; i++)
         put_route(services, ingress, &ingress->routes[i], &value);

@@ -29,7 +29,7 @@ static void on_login_done(void *user, bool matches)
     struct downstream *client = user;
     client->login = NULL;
     if (matches) {
-        exchange_begin(client);
+        downstream_admit(client);
         return;
     }
     exchange_choose(client, client->target); /* A canary must not count this request. */
@@ -93,6 +93,11 @@ static bool is_within_limits(struct downstream *client, const struct access_poli
     struct http *http = client->http;
     if (!rate_limits_exist(&policy->limits) || access_ranges_contain(policy->unlimited, ip))
         return true;
+    if (client->rate != NULL && client->rate_zone == policy->limits.zone)
+        return true; /* The request was counted before its model was known. */
+    if (client->rate != NULL)
+        rate_limiter_end(http->limiter, client->rate);
+    client->rate_zone = policy->limits.zone;
     client->rate = rate_limiter_begin(http->limiter, &policy->limits, ip, uv_now(http->loop));
     return client->rate != NULL;
 }
@@ -103,12 +108,24 @@ static bool reject(struct downstream *client, unsigned status, const char *text)
     return false;
 }
 
+static void end_login(struct downstream *client)
+{
+    if (client->login != NULL)
+        logins_cancel(client->http->logins, client->login);
+    subrequest_free(client->subrequest);
+    mem_free(client->realm);
+    client->subrequest = NULL;
+    client->login = NULL;
+    client->realm = NULL;
+}
+
 bool access_control_begin(struct downstream *client, const struct route *route,
                           const struct http1_head *head, const struct http1_client *from)
 {
     const struct access_policy *policy = route->access;
     struct address peer;
     struct error ignored = ERROR_INIT;
+    end_login(client); /* That of the endpoint, if this is the route of a model. */
     if (policy == NULL)
         return true;
     if (policy->is_closed || address_parse(client->address, 0, &peer, &ignored) < 0)
@@ -129,14 +146,8 @@ bool access_control_begin(struct downstream *client, const struct route *route,
 
 void access_control_end(struct downstream *client)
 {
-    if (client->login != NULL)
-        logins_cancel(client->http->logins, client->login);
+    end_login(client);
     if (client->rate != NULL)
         rate_limiter_end(client->http->limiter, client->rate);
-    subrequest_free(client->subrequest);
-    mem_free(client->realm);
-    client->subrequest = NULL;
-    client->login = NULL;
     client->rate = NULL;
-    client->realm = NULL;
 }

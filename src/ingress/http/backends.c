@@ -5,6 +5,7 @@
 #include <bsd/sys/queue.h>
 
 #include "base/assert.h"
+#include "base/hash.h"
 #include "base/memory.h"
 #include "base/tree.h"
 #include "ingress/feed.h"
@@ -329,16 +330,42 @@ static struct pod *pod_enter(struct pod *pod, uint32_t request)
     return pod;
 }
 
-struct pod *backend_choose(struct backends *backends, struct backend *backend, uint32_t request)
+uint64_t pod_hash(const struct pod *pod)
 {
+    return hash64_pair(pod->ip, pod->port) | 1;
+}
+
+static struct pod *find_hashed(const struct backend *backend, uint64_t hash)
+{
+    for (size_t i = 0; hash != 0 && i < backend->pods_count; i++)
+        if (pod_hash(pod_at(backend, i)) == hash)
+            return pod_at(backend, i);
+    return NULL;
+}
+
+bool backend_has_pod(const struct backend *backend, uint64_t hash)
+{
+    return find_hashed(backend, hash) != NULL;
+}
+
+struct pod *backend_choose(struct backends *backends, struct backend *backend, uint32_t request,
+                           uint64_t affinity)
+{
+    struct pod *preferred = find_hashed(backend, affinity);
+    if (preferred != NULL && preferred->balance.tried != request &&
+        preferred->balance.open_count < OPEN_MAX)
+        return pod_enter(preferred, request);
     size_t index = balance_choose(backend->pods, backend->pods_count, OPEN_MAX, request,
                                   backend->next++, uv_now(backends->loop));
     return index != BALANCE_NONE ? pod_enter(pod_at(backend, index), request) : NULL;
 }
 
-void backend_list_pods(const struct backend *backend, uint32_t request, uint64_t time_ms,
-                       struct buf *ips)
+void backend_list_pods(const struct backend *backend, uint32_t request, uint64_t affinity,
+                       uint64_t time_ms, struct buf *ips)
 {
+    const struct pod *preferred = find_hashed(backend, affinity);
+    if (preferred != NULL && preferred->balance.tried != request)
+        ingress_put_u32(ips, preferred->ip);
     for (int pass = 0; pass < 2 && ips->size_bytes == 0; pass++)
         for (size_t i = 0; i < backend->pods_count && ips->size_bytes / 4 < CANDIDATES_MAX; i++) {
             const struct pod *pod = pod_at(backend, request + i);

@@ -30,16 +30,22 @@ size_t backend_ready_count(const struct backend *backend);
 /* Returns true if those pods are on unreachable nodes. */
 bool backend_is_silent(const struct backend *backend);
 /* Chooses a pod and counts the request as open there until `pod_leave`. Returns NULL if there is no
- * pod, or all are busy or were already tried. `request` must not be 0. */
-struct pod *backend_choose(struct backends *backends, struct backend *backend, uint32_t request);
+ * pod, or all are busy or were already tried. `request` must not be 0. `affinity` is the `pod_hash`
+ * of the pod to prefer, or 0. */
+struct pod *backend_choose(struct backends *backends, struct backend *backend, uint32_t request,
+                           uint64_t affinity);
+/* Returns true if a pod with this hash gets new requests. */
+bool backend_has_pod(const struct backend *backend, uint64_t hash);
 /* Appends the IPs of the pods that `request` has not tried. Those that are deprioritized at
- * `time_ms` are listed only if there are no others. */
-void backend_list_pods(const struct backend *backend, uint32_t request, uint64_t time_ms,
-                       struct buf *ips);
+ * `time_ms` are listed only if there are no others. A preferred pod is listed alone. */
+void backend_list_pods(const struct backend *backend, uint32_t request, uint64_t affinity,
+                       uint64_t time_ms, struct buf *ips);
 /* Like `backend_choose`, for the pod with this IP. */
 struct pod *backend_take_pod(struct backend *backend, uint32_t ip, uint32_t request);
 /* Returns where tickets.c keeps the backend's concurrency limit, which is NULL at first. */
 struct pod_limit **backend_limit(struct backend *backend);
+/* Returns a hash of the pod's address that is the same on every node, and never 0. */
+uint64_t pod_hash(const struct pod *pod);
 void pod_leave(struct backends *backends, struct pod *pod);
 /* Returns true if the pod is removed, terminating, not Ready or on an unreachable node. */
 bool pod_is_leaving(const struct pod *pod);

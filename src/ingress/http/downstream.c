@@ -6,6 +6,8 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "http1/names.h"
+#include "routing/openai.h"
 #include "src/ingress/http/api_dispatch.h"
 #include "src/ingress/http/h2_downstream.h"
 #include "src/ingress/http/http_internal.h"
@@ -73,10 +75,28 @@ static void send_response(struct downstream *client, unsigned status, struct buf
     downstream_next(client);
 }
 
+void downstream_respond_json(struct downstream *client, unsigned status, const char *json,
+                             const char *fields)
+{
+    struct buf response = BUF_INIT;
+    buf_printf(
+        &response,
+        "HTTP/1.1 %u %s\r\n%sContent-Type: application/json\r\nContent-Length: %zu\r\n%s\r\n%s",
+        status, http1_reason(status), fields, strlen(json),
+        must_close(client) ? "Connection: close\r\n" : "", client->head_only ? "" : json);
+    send_response(client, status, &response);
+}
+
 void downstream_respond_with(struct downstream *client, unsigned status, const char *text,
                              const char *fields)
 {
     struct buf response = BUF_INIT;
+    if (client->target != NULL && client->target->speaks_openai) {
+        buf_auto_t json = BUF_INIT;
+        openai_write_error(status, text, status == 401 ? "invalid_api_key" : NULL, &json);
+        downstream_respond_json(client, status, buf_text(&json), fields);
+        return;
+    }
     http1_write_response_with(status, text, fields, must_close(client), !client->head_only,
                               &response);
     send_response(client, status, &response);
@@ -138,7 +158,7 @@ static void note_request(struct downstream *client, const struct http1_head *hea
     client->idempotent = is_idempotent(head->method);
     client->closes = head->closes;
     client->upgrades = head->upgrades;
-    client->expects_continue = head->expects_continue;
+    client->expects_continue = head->expects_continue && client->state != CLIENT_MODEL;
     client->responded = client->pod_closes = client->was_sent = false;
     client->held_ms = client->limit_ms = 0;
     client->status = 0;
@@ -179,13 +199,26 @@ static void respond_to_challenge(struct downstream *client, const char *text)
     send_response(client, 200, &response);
 }
 
+/* A client with an affinity cookie stays with its version, unless the canary has been stopped. */
+static bool wants_canary(const struct downstream *client, const struct route *canary,
+                         const struct http1_head *head)
+{
+    const struct target *target = canary->target;
+    if (canary->rules->weight > 0 && !canary->rules->mirrors) {
+        if (backend_has_pod(client->target->backend, client->affinity))
+            return false;
+        if (backend_has_pod(target->backend, client->affinity))
+            return true;
+    }
+    return canary_selects(canary->rules, head, hash64_pair(client->request, client->http->seed));
+}
+
 static struct target *choose_version(struct downstream *client, const struct route *route,
                                      const struct http1_head *head)
 {
     const struct route *canary = route->canary;
-    uint64_t draw = hash64_pair(client->request, client->http->seed);
     /* Only the main route's access rules are applied, so they must cover those of the canary. */
-    if (canary == NULL || !canary_selects(canary->rules, head, draw) ||
+    if (canary == NULL || !wants_canary(client, canary, head) ||
         !access_implies(route->access, canary->access))
         return route->target;
     if (!canary->rules->mirrors)
@@ -208,13 +241,21 @@ static bool needs_https(const struct downstream *client, const struct route *rou
                               route->host[0] == '\0');
 }
 
+void downstream_admit(struct downstream *client)
+{
+    if (!models_begin(client))
+        exchange_begin(client);
+}
+
 static void follow_route(struct downstream *client, const struct route *route,
                          const struct http1_head *head, const struct http1_client *from,
                          struct bytes normal)
 {
     struct target *target = route->target;
-    client->target = target;
     target->references++;
+    target_release(client->http, client->target); /* That of the endpoint, for a model's route. */
+    client->target = target;
+    client->affinity = affinity_read(target, head);
     exchange_choose(client, target);
     if (!from->secure && needs_https(client, route, head)) {
         redirect(client, from->host, head->target);
@@ -224,6 +265,10 @@ static void follow_route(struct downstream *client, const struct route *route,
         send_response(client, target->filters.status, &response);
     } else if (http1_equals_nocase(head->method, "TRACE")) {
         downstream_respond(client, 405, "TRACE requests are not forwarded.");
+    } else if (route->model != NULL && client->lookup == NULL) {
+        models_prepare(client, head);
+        if (access_control_begin(client, route, head, from) && client->state != CLIENT_LOGIN)
+            downstream_admit(client);
     } else if (head->body_bytes > target->body_bytes_max) {
         downstream_respond(client, 413, "The request body is larger than the Ingress allows.");
     } else if (!filters_begin(client)) {
@@ -254,8 +299,7 @@ static bool may_leave_route(const struct route *route, struct bytes target)
            !routes_fold(target, &folded);
 }
 
-/* Responds to the request or forwards it. `head` is at the start of `input`. */
-static void route_request(struct downstream *client, const struct http1_head *head)
+void downstream_route(struct downstream *client, const struct http1_head *head)
 {
     struct http *http = client->http;
     char address[ADDRESS_TEXT_BYTES_MAX], id[33];
@@ -274,12 +318,10 @@ static void route_request(struct downstream *client, const struct http1_head *he
                       routes_is_evasive(routes, count, head->host, target, route);
     if (route != NULL)
         route = routes_draw(routes, count, route, hash64_pair(http->ids_count, ~http->seed));
+    if (client->state == CLIENT_MODEL && route != NULL && route->model != NULL &&
+        (route = models_choose(client, routes, count, route)) == NULL)
+        return;
     note_request(client, head, from, route, target);
-    buf_auto_t input = client->input; /* Keep the old buffer, because `head` points into it. */
-    buf_init(&client->input, CLIENT_INPUT_BYTES_MAX);
-    if (input.size_bytes > head->size_bytes)
-        buf_append(&client->input, input.data + head->size_bytes,
-                   input.size_bytes - head->size_bytes);
     if (http->dispatch != NULL)
         dispatch_begin(client, head);
     else if (challenge != NULL)
@@ -320,7 +362,12 @@ void downstream_take_request(struct downstream *client)
         return;
     set_idle(client, false);
     stream_note_progress(client->connection);
-    route_request(client, &head);
+    buf_auto_t input = client->input; /* Keep the old buffer, because `head` points into it. */
+    buf_init(&client->input, CLIENT_INPUT_BYTES_MAX);
+    if (input.size_bytes > head.size_bytes)
+        buf_append(&client->input, input.data + head.size_bytes,
+                   input.size_bytes - head.size_bytes);
+    downstream_route(client, &head);
 }
 
 void downstream_resume(struct downstream *client)
@@ -356,8 +403,9 @@ static bool buffer_input(struct downstream *client, struct bytes data)
         downstream_free(client);
         return false;
     }
-    if (client->input.size_bytes >
-        (client->state == CLIENT_HELD ? HELD_INPUT_BYTES : CLIENT_INPUT_BYTES_MAX / 2))
+    if (client->state != CLIENT_MODEL &&
+        client->input.size_bytes >
+            (client->state == CLIENT_HELD ? HELD_INPUT_BYTES : CLIENT_INPUT_BYTES_MAX / 2))
         stream_pause(client->stream);
     return true;
 }
@@ -375,6 +423,10 @@ static void on_received(void *user, struct bytes data)
             client->deadline_ms = now_ms(client) + HEAD_MS;
         if (buffer_input(client, data) && !client->is_ready)
             downstream_take_request(client);
+        return;
+    case CLIENT_MODEL:
+        if (buffer_input(client, data))
+            models_scan(client);
         return;
     case CLIENT_LOGIN:
     case CLIENT_HELD:

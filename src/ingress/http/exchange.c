@@ -93,6 +93,7 @@ void exchange_end(struct downstream *client, bool finished)
         dispatch_end(client, finished);
     leave_pod(client, finished);
     access_control_end(client);
+    models_end(client);
     if (client->target == NULL)
         return;
     holding_end(client);
@@ -145,13 +146,17 @@ static void forget_sent(struct downstream *client)
     buf_fini(&client->sent);
 }
 
+void exchange_invite_body(struct downstream *client)
+{
+    if (client->expects_continue)
+        stream_write(client->stream, bytes_of_string("HTTP/1.1 100 Continue\r\n\r\n"));
+    client->expects_continue = false;
+}
+
 static void send_body(struct downstream *client)
 {
-    static const char continue_line[] = "HTTP/1.1 100 Continue\r\n\r\n";
-    if (client->expects_continue)
-        stream_write(client->stream,
-                     (struct bytes){(const uint8_t *)continue_line, sizeof(continue_line) - 1});
-    client->expects_continue = false;
+    exchange_invite_body(client);
+    models_release_body(client);
     downstream_resume(client);
     if (!client->request_body.done && client->input.size_bytes > 0)
         send_input(client);
@@ -220,7 +225,8 @@ static bool try_version(struct downstream *client)
         return false;
     if (ticket_begin(client))
         return true;
-    client->pod = backend_choose(client->http->backends, client->backend, client->request);
+    client->pod = backend_choose(client->http->backends, client->backend, client->request,
+                                 affinity_of(client));
     if (client->pod == NULL)
         return false;
     exchange_connect(client);
@@ -393,6 +399,7 @@ static bool write_response_head(const struct downstream *client, const struct ht
                            : client->is_1_0 ? HTTP1_KEEP_ALIVE
                                             : HTTP1_PERSIST,
                            out);
+    affinity_set_cookie(client, out);
     if (client->subrequest != NULL)
         http1_add_fields(out, bytes_of_buf(&client->subrequest->cookies));
     return edits == NULL || http1_edit_fields(out, edits);
@@ -537,16 +544,20 @@ static struct stream_events events_of(struct downstream *client)
                                   .ended = on_ended};
 }
 
+uint64_t exchange_body_ms_max(const struct target *target, uint64_t received_bytes)
+{
+    return (target->timeout_ms < BODY_MS ? target->timeout_ms : BODY_MS) +
+           received_bytes / BODY_BYTES_PER_SECOND_MIN * 1000;
+}
+
 bool exchange_is_too_slow(const struct downstream *client)
 {
     ASSERT(client->state == CLIENT_EXCHANGE);
     if (client->request_body.done || client->request_body.body != HTTP1_BODY_SIZED ||
         client->responded || stream_is_full(client->upstream))
         return false;
-    uint64_t timeout_ms = client->target->timeout_ms;
-    uint64_t allowed_ms = (timeout_ms < BODY_MS ? timeout_ms : BODY_MS) +
-                          client->request_body.data_bytes / BODY_BYTES_PER_SECOND_MIN * 1000;
-    return now_ms(client) - client->started_ms - client->held_ms > allowed_ms;
+    return now_ms(client) - client->started_ms - client->held_ms >
+           exchange_body_ms_max(client->target, client->request_body.data_bytes);
 }
 
 /* A pod also leaves the table when a selector changes, and then finishes its requests. A dead node

@@ -29,6 +29,8 @@ static void on_ready(uv_idle_t *idle)
     downstream_unready(client);
     if (client->state == CLIENT_LOGIN && client->subrequest != NULL)
         subrequest_conclude(client);
+    else if (client->state == CLIENT_MODEL)
+        models_scan(client);
     else
         downstream_take_request(client);
 }

@@ -1,8 +1,8 @@
 /* State shared by the files of the HTTP proxy.
  *
  *   client: [PROXY_HEADER] -> HEAD -> [LOGIN] -> CONNECT -> EXCHANGE -> HEAD | closed
- *                                                 ^v           `------> TUNNEL -> closed
- *                                                HELD
+ *                                       ^v        ^v           `------> TUNNEL -> closed
+ *                                      MODEL     HELD
  *
  * A client has a pod if and only if it is in CONNECT, EXCHANGE or TUNNEL. The request is kept in
  * `sent` until the pod responds, unless it is too large. */
@@ -84,6 +84,8 @@ struct target {
     struct buf folded_path; /* See `struct route`. */
     enum ingress_redirect redirect;
     bool pods_speak_h2;
+    bool speaks_openai; /* The route names a model, so the proxy's errors have OpenAI's format. */
+    char *cookie_name, *cookie_attributes; /* For cookie affinity, or NULL. */
     uint64_t body_bytes_max;
     uint64_t timeout_ms; /* Idle timeout for the pod or client during a request. */
     struct filters filters;
@@ -105,6 +107,7 @@ enum client_state {
     CLIENT_PROXY_HEADER,
     CLIENT_HEAD,
     CLIENT_LOGIN,
+    CLIENT_MODEL, /* Reading the body to find the model that it names. */
     CLIENT_HELD,
     CLIENT_CONNECT,
     CLIENT_EXCHANGE,
@@ -174,6 +177,9 @@ struct downstream {
     struct login *login;           /* Not NULL while the password is being verified. */
     char *realm;                   /* For the response if that password is wrong. */
     struct subrequest *subrequest; /* NULL unless an auth-url applies. */
+    uint64_t rate_zone;            /* Of the limits that `rate` belongs to. */
+    uint64_t affinity;             /* The hash of the pod that the request's cookie names, or 0. */
+    struct model_lookup *lookup;   /* NULL unless the route names a model. */
 
     /* Only in the API proxy (api_dispatch.h), where `upstream` is a channel and there is no pod. */
     struct channel_user channel_user;
@@ -215,6 +221,7 @@ struct http {
     struct h2_list h2s;
     size_t clients_count, clients_max;
     size_t mirrors_bytes, mirrors_bytes_by_owner[OWNER_BUCKETS_COUNT];
+    size_t spooled_bytes, spooled_bytes_by_owner[OWNER_BUCKETS_COUNT]; /* See models.c. */
     size_t shed_count; /* Connections closed since the last log line. */
     uint64_t next_log_ms;
     uint32_t requests_count;
@@ -291,8 +298,35 @@ bool ticket_begin(struct downstream *client);
 /* Gives up the request's place in the queue or at its pod, if it has one. */
 void ticket_end(struct downstream *client);
 
-/* http.c: schedules `downstream_take_request`, or `subrequest_conclude` in CLIENT_LOGIN, for the
- * next loop iteration, so that thousands of pipelined requests do not recurse. */
+/* affinity.c */
+/* Sets or, if `name` is "", removes the target's cookie. */
+void affinity_configure(struct target *target, const char *name, const char *path,
+                        const char *attributes);
+/* Returns the hash of the pod that the request's cookie names, or 0. */
+uint64_t affinity_read(const struct target *target, const struct http1_head *head);
+/* Returns that hash until the request has tried a pod, and then 0. */
+uint64_t affinity_of(const struct downstream *client);
+/* Adds a cookie to the head of the response, unless the client has that of its pod. */
+void affinity_set_cookie(const struct downstream *client, struct buf *head);
+
+/* models.c */
+/* Notes that the request needs a model, before the access rules of its endpoint are applied. */
+void models_prepare(struct downstream *client, const struct http1_head *head);
+/* Enters CLIENT_MODEL. Returns false if the request needs no model, or has one. */
+bool models_begin(struct downstream *client);
+/* Scans new input, and calls `downstream_route` once the model is known. May free the client. */
+void models_scan(struct downstream *client);
+/* Returns the route of the request's model. `first` is the match among `routes`. Returns NULL if it
+ * has sent a response, and the client may be freed. */
+const struct route *models_choose(struct downstream *client, const struct route *routes,
+                                  size_t count, const struct route *first);
+/* Stops counting the buffered body toward its namespace's share. */
+void models_release_body(struct downstream *client);
+void models_end(struct downstream *client);
+
+/* http.c: schedules `downstream_take_request`, `subrequest_conclude` in CLIENT_LOGIN, or
+ * `models_scan` in CLIENT_MODEL, for the next loop iteration, so that thousands of pipelined
+ * requests do not recurse. */
 void downstream_ready(struct downstream *client);
 void downstream_unready(struct downstream *client);
 
@@ -303,6 +337,10 @@ void shed_connections(void *context);
 /* downstream.c */
 /* Parses and starts the next request, if its head is complete. */
 void downstream_take_request(struct downstream *client);
+/* Responds to the request or forwards it. `input` starts with its body. May free the client. */
+void downstream_route(struct downstream *client, const struct http1_head *head);
+/* Continues a request that has passed its route's access rules. May free the client. */
+void downstream_admit(struct downstream *client);
 void downstream_accept(struct http *http, uv_stream_t *listener, bool secure);
 /* Creates a client on the stream. Returns NULL if there are too many. */
 struct downstream *downstream_begin(struct http *http, struct stream *stream, bool secure,
@@ -317,6 +355,9 @@ void downstream_check_time(struct downstream *client, uint64_t now_ms);
 void downstream_respond(struct downstream *client, unsigned status, const char *text);
 /* Like `downstream_respond`, with further `fields`, which are complete lines. */
 void downstream_respond_with(struct downstream *client, unsigned status, const char *text,
+                             const char *fields);
+/* Like `downstream_respond_with`, with a body of JSON. */
+void downstream_respond_json(struct downstream *client, unsigned status, const char *json,
                              const char *fields);
 /* Moves on to the next request after a response, or closes the connection. */
 void downstream_next(struct downstream *client);
@@ -343,8 +384,8 @@ void forwarding_describe(const struct downstream *client, const struct http1_hea
 
 /* access_control.c */
 /* Applies the route's access rules. Returns false if it has sent a response, and the client may be
- * freed. If the client is left in CLIENT_LOGIN, `exchange_begin` follows once its credentials have
- * been verified. */
+ * freed. If the client is left in CLIENT_LOGIN, `downstream_admit` follows once its credentials
+ * have been verified. */
 bool access_control_begin(struct downstream *client, const struct route *route,
                           const struct http1_head *head, const struct http1_client *from);
 /* Rejects a request whose credentials cannot be verified in time. */
@@ -375,9 +416,13 @@ void exchange_begin(struct downstream *client);
 void exchange_connect(struct downstream *client); /* Continues it once it has a pod. */
 /* Sends the request over a channel to the agent instead of to a pod. Takes the channel. */
 void exchange_attach(struct downstream *client, struct stream *channel);
+/* Sends "100 Continue" if the client waits for it. */
+void exchange_invite_body(struct downstream *client);
 /* Forwards more body or tunnel data. */
 void exchange_send(struct downstream *client, struct bytes data);
 void exchange_drained(struct downstream *client);
+/* Returns the time that a client may have taken for this much of a body. */
+uint64_t exchange_body_ms_max(const struct target *target, uint64_t received_bytes);
 /* Returns true if the client sends a body of known size so slowly that it only ties up the pod. */
 bool exchange_is_too_slow(const struct downstream *client);
 /* Repeats the request, if that is safe, when its pod is leaving and unreachable. */

@@ -146,5 +146,5 @@ void subrequest_conclude(struct downstream *client)
     http1_add_fields(&client->sent, bytes_of_buf(&fields));
     buf_fini(&subrequest->signin);
     buf_fini(&subrequest->response);
-    exchange_begin(client);
+    downstream_admit(client);
 }

@@ -164,6 +164,7 @@ void target_release(struct http *http, struct target *target)
         backend_release(http->backends, target->backend);
         mem_free(target->replacement);
         mem_free(target->backoff.reason);
+        affinity_configure(target, "", "", "");
         buf_fini(&target->folded_path);
         mem_free(target);
         target = mirror;
@@ -242,6 +243,7 @@ static struct route take_route(struct http *http, const char *set, struct route 
     holding_configure(http, target, set, backend_key);
     target->owner_hash = shared->owner_hash;
     target->pods_speak_h2 = shared->pods_speak_h2;
+    target->speaks_openai = shared->speaks_openai;
     target->body_bytes_max = shared->body_bytes_max;
     target->timeout_ms = shared->timeout_ms;
     target->references++;
@@ -320,12 +322,20 @@ static void take_set(struct http *http, struct route_set *set)
     set->canary.header = ingress_take_string(&reader);
     set->canary.header_value = ingress_take_string(&reader);
     set->canary.cookie = ingress_take_string(&reader);
+    const char *model = ingress_take_string(&reader);
+    const char *cookie = ingress_take_string(&reader);
+    const char *cookie_path = ingress_take_string(&reader);
+    const char *cookie_attributes = ingress_take_string(&reader);
+    options.speaks_openai = model[0] != '\0';
     const struct access_policy *access = take_access(http, set, &reader);
     while (ingress_has_more(&reader)) {
         struct route route = take_route(
             http, set->key, (struct route){.order = order, .owner = owner, .source = set->key},
             &options, &reader);
         route.rules = set->canary.weight_total > 0 ? &set->canary : NULL;
+        route.model = options.speaks_openai ? model : NULL;
+        affinity_configure(route.target, cookie, cookie_path[0] != '\0' ? cookie_path : route.path,
+                           cookie_attributes);
         route.is_guest = !string_equal(route.owner, owner);
         if (access != NULL || is_closed_route(&route))
             protect_route(http, &route, access);

@@ -141,7 +141,7 @@ static bool list_candidates(const struct downstream *client, const struct pod_li
     /* A broken pod is always free, and would use up the tries of a request that waits long. */
     const uint64_t time_ms = client->tries > 0 ? client->started_ms : uv_now(client->http->loop);
     if (limit->requests_max > 0)
-        backend_list_pods(client->backend, client->request, time_ms, pods);
+        backend_list_pods(client->backend, client->request, affinity_of(client), time_ms, pods);
     return pods->size_bytes > 0;
 }
 

@@ -73,6 +73,12 @@ static void merge_added(struct route *routes, size_t sorted_count, size_t added_
     }
 }
 
+static bool has_same_model(const struct route *a, const struct route *b)
+{
+    return a->model != NULL && b->model != NULL ? string_equal(a->model, b->model)
+                                                : a->model == b->model;
+}
+
 size_t routes_sort(struct route *routes, size_t sorted_count, size_t count)
 {
     size_t found_count = count, route;
@@ -84,8 +90,13 @@ size_t routes_sort(struct route *routes, size_t sorted_count, size_t count)
         found_count--;
     for (size_t i = found_count; i < count; i++) {
         BISECT(route, found_count, compare_places(&routes[route], &routes[i]) < 0);
+        while (route < found_count && routes[route].model != NULL &&
+               compare_places(&routes[route], &routes[i]) == 0 &&
+               !has_same_model(&routes[route], &routes[i]))
+            route++;
         if (route < found_count && compare_places(&routes[route], &routes[i]) == 0 &&
-            routes[route].canary == NULL && string_equal(routes[route].owner, routes[i].owner))
+            has_same_model(&routes[route], &routes[i]) && routes[route].canary == NULL &&
+            string_equal(routes[route].owner, routes[i].owner))
             routes[route].canary = &routes[i];
     }
     return found_count;
@@ -231,6 +242,15 @@ const struct route *routes_find(const struct route *routes, size_t count, struct
         fallback = fallback != NULL ? fallback : route;
     }
     return fallback;
+}
+
+size_t routes_count_alike(const struct route *routes, size_t count, const struct route *found)
+{
+    const struct route *end = found + 1;
+    while (end < routes + count && compare_places(found, end) == 0 &&
+           string_equal(found->owner, end->owner))
+        end++;
+    return (size_t)(end - found);
 }
 
 const struct route *routes_draw(const struct route *routes, size_t count, const struct route *found,

@@ -120,6 +120,37 @@ static void decode_options(const struct model_pairs *annotations, struct model_i
     ingress->backend_h2 = protocol != NULL && string_equal(protocol, "GRPC");
 }
 
+/* Browsers prefer Max-Age to Expires, and ingress-nginx takes seconds for both. */
+static struct model_ingress_affinity decode_affinity(struct derivation *decoder,
+                                                     const struct model_pairs *annotations)
+{
+    const char *name = annotation(annotations, "session-cookie-name");
+    const char *age = annotation(annotations, "session-cookie-max-age");
+    const char *domain = annotation(annotations, "session-cookie-domain");
+    const char *same_site = annotation(annotations, "session-cookie-samesite");
+    buf_auto_t attributes = BUF_INIT;
+    if (annotation(annotations, "affinity") == NULL)
+        return (struct model_ingress_affinity){"", "", ""};
+    age = age != NULL ? age : annotation(annotations, "session-cookie-expires");
+    if (age != NULL)
+        buf_printf(&attributes, "; Max-Age=%s", age);
+    if (domain != NULL)
+        buf_printf(&attributes, "; Domain=%s", domain);
+    if (same_site != NULL)
+        buf_printf(&attributes, "; SameSite=%s", same_site);
+    if (is_true(annotation(annotations, "session-cookie-secure")))
+        buf_append_text(&attributes, "; Secure");
+    const struct model_ingress_affinity affinity = {
+        .cookie = name != NULL ? derive_text(decoder, name) : "INGRESSCOOKIE",
+        .path = derive_text(decoder, annotation(annotations, "session-cookie-path")),
+        .attributes = derive_text(decoder, buf_text(&attributes))};
+    /* An earlier version stored these annotations without checking them. */
+    if (strpbrk(affinity.cookie, "\r\n") != NULL || strpbrk(affinity.path, "\r\n") != NULL ||
+        strpbrk(affinity.attributes, "\r\n") != NULL)
+        derive_fail(decoder, "annotations");
+    return affinity;
+}
+
 static struct model_ingress_canary decode_canary(struct derivation *decoder,
                                                  const struct model_pairs *annotations)
 {
@@ -273,6 +304,8 @@ struct model_ingress model_ingress_empty(const char *namespace_name, const char 
         .unenforced = "",
         .body_bytes_max = UINT64_MAX,
         .idle_timeout_ms = 1000 * IDLE_TIMEOUT_S_DEFAULT,
+        .served_model = "",
+        .affinity = {"", "", ""},
         .canary = decode_canary(NULL, &(struct model_pairs){.count = 0}),
         .access = {.secret = "",
                    .realm = "",
@@ -308,6 +341,9 @@ int model_ingress_decode(struct bytes canonical, struct model_ingress *ret_ingre
     list_hosts(&decoder, &ingress);
     decode_options(&annotations, &ingress);
     decode_protection(&decoder, &annotations, &ingress);
+    ingress.served_model =
+        derive_text(&decoder, model_pairs_get(&annotations, MODEL_ANNOTATION_SERVED_MODEL));
+    ingress.affinity = decode_affinity(&decoder, &annotations);
     ingress.canary = decode_canary(&decoder, &annotations);
     ingress.access = model_decode_access(&decoder, root->metadata);
     if (derive_end(&decoder, &ingress.memory, error) < 0)

@@ -164,6 +164,14 @@ static bool is_port_list(const char *value)
     return false;
 }
 
+static bool is_served_model(const char *text)
+{
+    size_t length = 0;
+    while (text[length] > ' ' && text[length] <= '~' && strchr("\"\\", text[length]) == NULL)
+        length++;
+    return text[length] == '\0' && length > 0 && length <= MODEL_SERVED_MODEL_CHARS_MAX;
+}
+
 static bool is_ulimits(const char *text)
 {
     struct model_ulimits limits;
@@ -356,6 +364,11 @@ const struct model_own_name model_own_names[] = {
     {MODEL_ANNOTATION_FLOATING_ADDRESS, &balancers,
      "The address from an AddressPool. Set it to auto to get one.", .fits = is_floating_address,
      .expected = "an IPv4 address or \"" MODEL_FLOATING_ADDRESS_AUTO "\""},
+    {MODEL_ANNOTATION_SERVED_MODEL, &ingresses,
+     "Gets the OpenAI requests for this model. Ingresses for other models can share its host and "
+     "path.",
+     .fits = is_served_model,
+     .expected = "at most 255 ASCII characters, without spaces, quotes and backslashes"},
     {MODEL_ANNOTATION_CANARY_STEPS, &ingresses, "Raises a canary's weight over time.",
      .fits = is_canary_steps,
      .expected = "at most 20 increasing weights, each but the last with a pause, such as \"5:10m, "

@@ -12,10 +12,10 @@ class Pod(http.server.ThreadingHTTPServer):
     daemon_threads = True
     request_queue_size = 128
 
-    def __init__(self, name):
+    def __init__(self, name, ip="127.0.0.1"):
         self.name, self.requests = name, 0
         self.holding, self.release = threading.Semaphore(0), threading.Event()
-        super().__init__(("127.0.0.1", 0), Handler)
+        super().__init__((ip, 0), Handler)
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
 
     def handle_error(self, request, client_address):

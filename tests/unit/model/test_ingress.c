@@ -56,6 +56,26 @@ START_TEST(each_host_has_the_default_backend_and_is_listed_once)
 }
 END_TEST
 
+START_TEST(affinity_has_the_defaults_of_ingress_nginx)
+{
+    struct model_ingress off = decode(NGINX "session-cookie-name: a");
+    struct model_ingress plain = decode(NGINX "affinity: cookie");
+    struct model_ingress full =
+        decode(NGINX "affinity: cookie, " NGINX "session-cookie-name: a.b, " NGINX
+                     "session-cookie-path: /p, " NGINX "session-cookie-expires: '31536000', " NGINX
+                     "session-cookie-samesite: Lax, " NGINX "session-cookie-secure: 'true'");
+    ck_assert_str_eq(off.affinity.cookie, "");
+    ck_assert_str_eq(plain.affinity.cookie, "INGRESSCOOKIE");
+    ck_assert_str_eq(plain.affinity.attributes, "");
+    ck_assert_str_eq(full.affinity.cookie, "a.b");
+    ck_assert_str_eq(full.affinity.path, "/p");
+    ck_assert_str_eq(full.affinity.attributes, "; Max-Age=31536000; SameSite=Lax; Secure");
+    model_ingress_fini(&off);
+    model_ingress_fini(&plain);
+    model_ingress_fini(&full);
+}
+END_TEST
+
 static const struct {
     const char *annotations;
     uint64_t silence_ms_max;
@@ -264,6 +284,7 @@ int main(void)
     Suite *suite = suite_create("model/ingress");
     TCase *tcase = tcase_create("ingress");
     tcase_add_test(tcase, each_host_has_the_default_backend_and_is_listed_once);
+    tcase_add_test(tcase, affinity_has_the_defaults_of_ingress_nginx);
     tcase_add_loop_test(tcase, the_longer_timeout_wins, 0, ARRAY_LENGTH(timeouts));
     tcase_add_loop_test(tcase, tls_hosts_redirect_by_default, 0, ARRAY_LENGTH(redirects));
     tcase_add_loop_test(tcase, recognizes_the_protection_of_other_controllers, 0,

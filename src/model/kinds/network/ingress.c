@@ -67,6 +67,38 @@ static bool is_header_value(const char *text)
     return length > 0 && length <= 1024 && text[0] != ' ' && text[length - 1] != ' ';
 }
 
+static bool is_cookie_attribute(const char *text)
+{
+    return is_header_value(text) && strchr(text, ';') == NULL;
+}
+
+static bool is_cookie_age(const char *text)
+{
+    size_t length = strlen(text);
+    return length > 0 && length < 11 && strspn(text, "0123456789") == length;
+}
+
+static bool is_same_site(const char *text)
+{
+    return string_in_list(
+        text, (const char *const[]){"None", "Lax", "Strict", "none", "lax", "strict", NULL});
+}
+
+static bool is_affinity(const char *text)
+{
+    return string_equal(text, "cookie");
+}
+
+static bool is_affinity_mode(const char *text)
+{
+    return string_equal(text, "balanced") || string_equal(text, "persistent");
+}
+
+static bool is_cookie_name(const char *text)
+{
+    return is_cookie_attribute(text) && strpbrk(text, " \"(),/:<=>?@[\\]{}") == NULL;
+}
+
 #define FLAG    is_flag, "must be \"true\" or \"false\""
 #define SECONDS is_number, "must be a number of seconds, such as \"60\""
 #define NAME    is_name, "must consist of letters, digits, '-' and '_'"
@@ -88,6 +120,15 @@ static const struct {
     {"proxy-body-size", is_size, "must be a size, such as \"8m\""},
     {"proxy-read-timeout", SECONDS},
     {"proxy-send-timeout", SECONDS},
+    {"affinity", is_affinity, "must be \"cookie\""},
+    {"affinity-mode", is_affinity_mode, "must be \"balanced\" or \"persistent\""},
+    {"session-cookie-name", is_cookie_name, "must be a cookie name, such as \"route\""},
+    {"session-cookie-path", is_cookie_attribute, "must be a path without ';'"},
+    {"session-cookie-domain", is_cookie_attribute, "must be a domain, such as \"example.com\""},
+    {"session-cookie-max-age", is_cookie_age, "must be a number of seconds, such as \"3600\""},
+    {"session-cookie-expires", is_cookie_age, "must be a number of seconds, such as \"3600\""},
+    {"session-cookie-samesite", is_same_site, "must be \"None\", \"Lax\" or \"Strict\""},
+    {"session-cookie-secure", FLAG},
     {"canary", FLAG},
     {"canary-weight", is_number, "must be an integer, such as \"20\""},
     {"canary-weight-total", is_total, "must be an integer from 100 to 999999"},

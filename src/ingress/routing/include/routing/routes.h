@@ -25,6 +25,9 @@ struct route {
     const struct canary *rules;
     const struct route *canary;         /* This route's canary, or NULL. Set by `routes_sort`. */
     const struct access_policy *access; /* NULL if the route serves every request. */
+    /* The model whose OpenAI requests it gets, or NULL. Routes for different models can have the
+     * same host and path. A canary must have the model of its route. */
+    const char *model;
     /* `routes_fold` of the path, if the route has `access` or refuses all requests. Else NULL. */
     const char *folded_path;
     bool spans_labels; /* A wildcard also matches several labels. */
@@ -61,6 +64,8 @@ const char *routes_owner(const struct route *routes, size_t count, struct bytes 
  * through to another owner's wildcard. If `request` is NULL, no route with conditions matches. */
 const struct route *routes_find(const struct route *routes, size_t count, struct bytes host,
                                 struct bytes target, struct route_request *request);
+/* Returns the number of routes from `found` on that have its host, path and owner. */
+size_t routes_count_alike(const struct route *routes, size_t count, const struct route *found);
 /* Returns `found`, or one of the routes that share its requests. `draw` is a random number. */
 const struct route *routes_draw(const struct route *routes, size_t count, const struct route *found,
                                 uint64_t draw);

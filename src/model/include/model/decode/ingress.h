@@ -116,6 +116,13 @@ struct model_ingress_canary {
     struct model_canary_steps steps;
 };
 
+/* Cookie affinity, which keeps a client with one pod. No string is NULL. */
+struct model_ingress_affinity {
+    const char *cookie;     /* Its name; "" for no affinity. */
+    const char *path;       /* "" for that of the route. */
+    const char *attributes; /* The others, each after "; ". */
+};
+
 struct model_ingress {
     const char *namespace_name, *name; /* See `model_ingress_name`. */
     const char *class_name;            /* "" if there is none. */
@@ -131,6 +138,9 @@ struct model_ingress {
     bool backend_h2;         /* The backends use HTTP/2, as gRPC servers do. */
     uint64_t body_bytes_max; /* UINT64_MAX if unlimited. */
     uint64_t idle_timeout_ms;
+    /* Its routes get only the OpenAI requests for this model. "" if they get all requests. */
+    const char *served_model;
+    struct model_ingress_affinity affinity;
     struct model_ingress_canary canary;
     struct model_ingress_access access;
 
@@ -167,6 +177,9 @@ bool model_ingress_size(const char *text, uint64_t *ret_bytes);
 #define MODEL_ANNOTATION_CANARY_ERRORS  "shoal.dev/canary-max-errors"
 #define MODEL_ANNOTATION_CANARY_STOPPED "shoal.dev/canary-stopped"
 #define MODEL_ANNOTATION_CANARY_MIRROR  "shoal.dev/canary-mirror" /* "true" or "false". */
+
+#define MODEL_ANNOTATION_SERVED_MODEL "shoal.dev/model"
+#define MODEL_SERVED_MODEL_CHARS_MAX  255
 
 #define MODEL_INGRESS_ANNOTATION "nginx.ingress.kubernetes.io/"
 

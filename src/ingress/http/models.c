@@ -1,0 +1,219 @@
+/* Serves several models at one OpenAI-compatible endpoint (docs/adr/0320). The routes of an
+ * endpoint have the same host and path, and each names a model. A request is routed twice:
+ *
+ * 1. It must pass the access rules of the oldest route. Nothing is read, listed or woken before.
+ * 2. Its body is buffered and scanned for the model. Then it takes that model's route like any
+ * other request, with the current table. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/bytes.h"
+#include "base/memory.h"
+#include "base/minmax.h"
+#include "base/share.h"
+#include "base/text.h"
+#include "routing/openai.h"
+#include "src/ingress/http/http_internal.h"
+
+/* OpenAI's Python client sends the model after the messages, which can contain images. With one
+ * more read, the buffer still takes only half of a connection's budget (load_shedding.c). */
+#define SPOOL_MIB_MAX 7
+/* A body up to this size is checked completely, so that a malformed one wakes no model. */
+#define CHECKED_BYTES_MIN ((size_t)64 << 10)
+/* The budget for buffered bodies. One namespace gets half. Small bodies do not count, so that the
+ * requests that wait for one model cannot block those for another. */
+#define SPOOLED_BYTES_MAX   ((size_t)40 << 20)
+#define UNCOUNTED_BYTES_MAX (2 * HELD_INPUT_BYTES)
+
+struct model_lookup {
+    struct buf head; /* As received. Empty once the model is known. */
+    struct http1_framing framing;
+    struct openai_request request;
+    size_t scanned_bytes; /* Of the client's `input`. */
+    size_t counted_bytes, *owner_bytes;
+};
+
+void models_prepare(struct downstream *client, const struct http1_head *head)
+{
+    struct http *http = client->http;
+    struct model_lookup *lookup = client->lookup = MEM_NEW(struct model_lookup);
+    buf_append(&lookup->head, head->method.data, head->size_bytes);
+    http1_framing_init(&lookup->framing, head);
+    openai_request_init(&lookup->request, head);
+    lookup->owner_bytes =
+        &http->spooled_bytes_by_owner[client->target->owner_hash % OWNER_BUCKETS_COUNT];
+}
+
+void models_release_body(struct downstream *client)
+{
+    struct model_lookup *lookup = client->lookup;
+    if (lookup == NULL)
+        return;
+    *lookup->owner_bytes -= lookup->counted_bytes;
+    client->http->spooled_bytes -= lookup->counted_bytes;
+    lookup->counted_bytes = 0;
+}
+
+void models_end(struct downstream *client)
+{
+    if (client->lookup == NULL)
+        return;
+    models_release_body(client);
+    buf_fini(&client->lookup->head);
+    mem_free(client->lookup);
+    client->lookup = NULL;
+}
+
+/* ---- Reading the body */
+
+static void renew_body_deadline(struct downstream *client)
+{
+    client->deadline_ms = min_u64(
+        uv_now(client->http->loop) + client->target->timeout_ms,
+        client->started_ms + exchange_body_ms_max(client->target, client->input.size_bytes));
+}
+
+bool models_begin(struct downstream *client)
+{
+    if (client->lookup == NULL || client->lookup->head.size_bytes == 0)
+        return false;
+    client->state = CLIENT_MODEL;
+    if (!client->request_body.done)
+        client->input.limit_bytes = ((size_t)SPOOL_MIB_MAX << 20) + CLIENT_INPUT_BYTES_MAX;
+    renew_body_deadline(client);
+    exchange_invite_body(client);
+    downstream_ready(client);
+    downstream_resume(client);
+    return true;
+}
+
+/* Returns false if the namespace has used up its share. */
+static bool count_body(struct downstream *client)
+{
+    struct http *http = client->http;
+    struct model_lookup *lookup = client->lookup;
+    const size_t size_bytes = client->input.capacity_bytes;
+    models_release_body(client);
+    if (size_bytes <= UNCOUNTED_BYTES_MAX)
+        return true;
+    /* The rule compares what is held with what stays free. */
+    const struct share_usage usage = {*lookup->owner_bytes, http->spooled_bytes + size_bytes};
+    if (!share_fits(SPOOLED_BYTES_MAX, usage, size_bytes))
+        return false;
+    lookup->counted_bytes = size_bytes;
+    *lookup->owner_bytes += size_bytes;
+    http->spooled_bytes += size_bytes;
+    return true;
+}
+
+/* Returns false if the body is malformed. */
+static bool scan_input(struct model_lookup *lookup, struct bytes input)
+{
+    buf_auto_t decoded = BUF_INIT;
+    size_t size_bytes = 0;
+    if (lookup->framing.done || input.size_bytes == lookup->scanned_bytes)
+        return true;
+    const struct bytes rest = {input.data + lookup->scanned_bytes,
+                               input.size_bytes - lookup->scanned_bytes};
+    if (!http1_framing_decode(&lookup->framing, rest, &decoded, NULL, &size_bytes))
+        return false;
+    lookup->scanned_bytes += size_bytes;
+    return openai_request_scan(&lookup->request, bytes_of_buf(&decoded), lookup->framing.done);
+}
+
+static void route_again(struct downstream *client)
+{
+    static struct http1_head head; /* Static because it is large; never used reentrantly. */
+    buf_auto_t text = client->lookup->head;
+    unsigned status = 0;
+    client->lookup->head = BUF_INIT;
+    ASSERT(http1_read_request(bytes_of_buf(&text), &head, &status) == HTTP1_COMPLETE);
+    downstream_route(client, &head);
+}
+
+void models_scan(struct downstream *client)
+{
+    struct model_lookup *lookup = client->lookup;
+    downstream_unready(client);
+    if (!scan_input(lookup, bytes_of_buf(&client->input)))
+        downstream_respond(client, 400,
+                           "The request body is not a JSON object or a form with one model.");
+    else if (!count_body(client))
+        downstream_respond(client, 503, "Too many large requests are waiting.");
+    else if (lookup->framing.done ||
+             (lookup->request.has_name && lookup->scanned_bytes >= CHECKED_BYTES_MIN))
+        route_again(client);
+    else if (lookup->scanned_bytes > (size_t)SPOOL_MIB_MAX << 20)
+        downstream_respond(client, 413,
+                           "The model must be in the first 7 MiB of the request body.");
+    else
+        renew_body_deadline(client);
+}
+
+/* ---- Choosing the route */
+
+static int compare_models(const void *left, const void *right)
+{
+    const struct route *const *a = left, *const *b = right;
+    const int order = strcmp((*a)->model, (*b)->model);
+    return order != 0 ? order : *a < *b ? -1 : *a > *b;
+}
+
+/* The client has passed only the rules of `first`, so it does not learn of models with others. */
+static void write_list(const struct route *first, size_t count, struct buf *json)
+{
+    MEM_AUTO const struct route **sorted = MEM_NEW_ARRAY(const struct route *, count);
+    size_t models_count = 0;
+    const char *separator = "";
+    for (size_t i = 0; i < count; i++)
+        if (first[i].model != NULL)
+            sorted[models_count++] = &first[i];
+    qsort(sorted, models_count, sizeof(sorted[0]), compare_models);
+    buf_append_text(json, "{\"object\":\"list\",\"data\":[");
+    for (size_t i = 0; i < models_count; i++) {
+        if ((i > 0 && string_equal(sorted[i]->model, sorted[i - 1]->model)) ||
+            !access_implies(first->access, sorted[i]->access))
+            continue;
+        buf_append_text(json, separator);
+        openai_write_model(sorted[i]->model, sorted[i]->owner, sorted[i]->order / 1000, json);
+        separator = ",";
+    }
+    buf_append_text(json, "]}");
+}
+
+static const struct route *find_model(const struct route *first, size_t count, const char *name)
+{
+    for (size_t i = 0; i < count; i++)
+        if (first[i].model != NULL && string_equal(first[i].model, name))
+            return &first[i];
+    return NULL;
+}
+
+const struct route *models_choose(struct downstream *client, const struct route *routes,
+                                  size_t count, const struct route *first)
+{
+    const struct openai_request *request = &client->lookup->request;
+    const size_t alike_count = routes_count_alike(routes, count, first);
+    const struct route *route =
+        request->has_name ? find_model(first, alike_count, request->name) : NULL;
+    buf_auto_t json = BUF_INIT, message = BUF_INIT;
+    unsigned status = 200;
+    if (route != NULL && !request->is_catalog)
+        return route;
+    if (route != NULL && access_implies(first->access, route->access)) {
+        openai_write_model(route->model, route->owner, route->order / 1000, &json);
+    } else if (request->has_name) {
+        buf_printf(&message, "The model '%s' does not exist. GET /v1/models lists the models.",
+                   request->name);
+        openai_write_error(status = 404, buf_text(&message), "model_not_found", &json);
+    } else if (request->is_catalog) {
+        write_list(first, alike_count, &json);
+    } else {
+        status = client->request_body.done ? 404 : 400;
+        openai_write_error(status, "The request must name a model. GET /v1/models lists them.",
+                           NULL, &json);
+    }
+    downstream_respond_json(client, status, buf_text(&json), "");
+    return NULL;
+}

@@ -1,0 +1,162 @@
+#!/usr/bin/env python3
+"""The ingress proxy routes OpenAI requests by the model that they name."""
+
+import http.client
+import json
+import socket
+import subprocess
+import sys
+import unittest
+
+from access_rig import Pod
+from rig import BEGIN, END, ON_DEMAND, Edge, access, backend, counts, frame, routes
+
+EXE = sys.argv.pop(1)
+TOKEN = access(users="Bearer:{PLAIN}key\n")
+FORM = {"Content-Type": 'multipart/form-data; charset=utf-8; boundary="x-1"'}
+MIB = 1 << 20
+
+
+def model(name, order, to=None, rules=TOKEN, **options):
+    return routes(f"me/{name}{order}", ("llm", "/", False, to or name), order=order * 1000, model=name, rules_of_access=rules, **options)
+
+
+def chat(name, size=5):
+    """The model comes last, as from OpenAI's Python client."""
+    return json.dumps({"messages": [{"model": "decoy", "content": "x" * size}], "model": name})
+
+
+def form(*parts):
+    return "".join(f"--x-1\r\nContent-Disposition: form-data; {name}\r\n\r\n{data}\r\n" for name, data in parts) + "--x-1--\r\n"
+
+
+class Models(unittest.TestCase):
+    def setUp(self):
+        self.edge = Edge(EXE)
+        self.edge.agent.settimeout(30)
+        self.addCleanup(self.edge.close)
+        self.pods = {name: Pod(name) for name in ("chat", "org/code", "other")}
+        for pod in self.pods.values():
+            self.addCleanup(pod.server_close)
+            self.addCleanup(pod.shutdown)
+        self.edge.feed(frame(BEGIN), *(backend(name, pod.server_address) for name, pod in self.pods.items()), model("chat", 1),
+                       model("org/code", 2), model("asleep", 3), frame(ON_DEMAND, b"b/asleep", b"1"), frame(END))
+
+    def tearDown(self):
+        self.assertIsNone(self.edge.process.poll())
+
+    def send(self, body=None, path="/v1/chat/completions", token="key", headers={}):
+        client = http.client.HTTPConnection("127.0.0.1", self.edge.http, timeout=30)
+        self.addCleanup(client.close)
+        client.request("GET" if body is None else "POST", path, body, {"Host": "llm", "Authorization": f"Bearer {token}", **headers})
+        return client
+
+    def ask(self, *arguments, **options):
+        """Returns the status, and the proxy's JSON or else the pod's response."""
+        response = self.send(*arguments, **options).getresponse()
+        text = response.read().decode()
+        return response.status, json.loads(text) if response.getheader("Content-Type") == "application/json" else text
+
+    def error(self, *arguments, **options):
+        status, body = self.ask(*arguments, **options)
+        self.assertEqual(set(body["error"]), {"message", "type", "param", "code"})
+        return status, body["error"]["code"]
+
+    def listed(self, **options):
+        return [item["id"] for item in self.ask(path="/v1/models", **options)[1]["data"]]
+
+    def await_admitted(self, route):
+        """Returns the number of requests that could wake the route's model, once there is one."""
+        while not (count := counts(self.edge).get(route, (0, 0, 0))[-3]):
+            pass
+        return count
+
+    def test_the_body_reaches_its_model_unchanged(self):
+        for name in "chat", "org/code":
+            for size in 5, 100_000, 6 * MIB:
+                self.assertEqual(self.ask(chat(name, size)), (200, f"{name} {len(chat(name, size))} None"))
+        self.assertEqual(self.ask(r'{"mod\u0065l": "org\/code"}')[1].split()[0], "org/code")
+        self.assertEqual(self.ask(path="/v1/realtime?a=b&model=org%2Fcode"), (200, "org/code 0 None"))
+
+    def test_only_the_start_of_a_large_body_is_buffered(self):
+        body = json.dumps({"model": "chat", "input": "x" * 30 * MIB})
+        self.assertEqual(self.ask(body), (200, f"chat {len(body)} None"))
+        self.assertEqual(self.error(chat("chat", 7 * MIB + 300_000)), (413, None))
+
+    def test_forms(self):
+        file = ('name="file"; filename="a;name=model"', "\r\n--x-\r\r\n--x" * 20_000)
+        for body in form(file, ('name="model"', "org/code")), form(("name=model", "org/code"), file):
+            self.assertEqual(self.ask(body, headers=FORM), (200, f"org/code {len(body)} None"))
+        self.assertEqual(self.error(form(file), headers=FORM), (400, None))
+        self.assertEqual(self.error(form(('name="model"', "chat"))[:-12], headers=FORM), (400, None))
+
+    def test_chunks_continue_and_pipelining(self):
+        body = chat("org/code").encode()
+        head = b"POST /v1/x HTTP/1.1\r\nHost: llm\r\nAuthorization: Bearer key\r\n"
+        with socket.create_connection(("127.0.0.1", self.edge.http), 30) as client:
+            client.sendall(head + b"Expect: 100-continue\r\nContent-Length: %d\r\n\r\n" % len(body))
+            self.assertEqual(client.recv(99), b"HTTP/1.1 100 Continue\r\n\r\n")
+            client.sendall(body + head + b"Transfer-Encoding: chunked\r\n\r\n" + b"".join(b"1\r\n%c\r\n" % byte for byte in chat("absent").encode())
+                           + b"0\r\n\r\n")
+            self.assertRegex(client.makefile("rb").read(), rb"(?s)^HTTP/1.1 200 .*org/code \d+ NoneHTTP/1.1 404 .*'absent'")
+
+    def test_http2(self):
+        body = chat("org/code", 2 * MIB)
+        command = ["curl", "-s", "--http2-prior-knowledge", "-HHost: llm", "--oauth2-bearer", "key", "--data-binary", "@-", f"127.0.0.1:{self.edge.http}/"]
+        self.assertEqual(subprocess.run(command, input=body, text=True, capture_output=True, timeout=60).stdout, f"org/code {len(body)} None")
+
+    def test_lists_and_errors_wake_nothing(self):
+        self.edge.feed(model("asleep", 0))
+        self.assertEqual(self.listed(), ["asleep", "chat", "org/code"])
+        self.assertEqual(self.ask(path="/v1/models/org%2Fcode"), (200, {"id": "org/code", "object": "model", "created": 2, "owned_by": "me"}))
+        self.assertEqual(self.error(path="/v1/models/absent"), (404, "model_not_found"))
+        self.assertEqual(self.error(chat('ab"\\\nsent\u00e9' * 50)), (404, "model_not_found"))
+        self.assertEqual(self.error(path="/health"), (404, None))
+        for body in ("{}", "[]", "model=asleep", '{"model": 1}', '{"model": "asleep"', '{"model": "asleep"}}', '{"model": "asleep", "a": [}',
+                     '{"model": "asleep", "model": "chat"}', '{"a": {"model": "asleep"}}', '{"model": "asleep", "a":' + "[" * 9999):
+            self.assertEqual(self.error(body), (400, None), body)
+        for options in {"body": chat("asleep")}, {"body": chat("absent")}, {"body": "{"}, {"path": "/v1/models"}:
+            self.assertEqual(self.error(token="wrong", **options), (401, "invalid_api_key"))
+        self.assertEqual(self.ask(chat("chat"))[0], 200)
+        self.send(chat("asleep"), path="/")
+        self.assertEqual(self.await_admitted("me/asleep0 llm / asleep"), 1)
+
+    def test_a_request_waits_for_its_model(self):
+        client = self.send(chat("asleep", MIB))
+        self.await_admitted("me/asleep3 llm / asleep")
+        self.edge.feed(backend("asleep", self.pods["other"].server_address))
+        self.assertEqual(client.getresponse().read().split()[0], b"other")
+
+    def test_waiting_bodies_have_a_budget(self):
+        clients = [self.send(chat("asleep", 6 * MIB)) for _ in range(2)]
+        self.assertEqual(self.error(chat("asleep", 6 * MIB)), (503, None))
+        self.assertEqual(self.ask(chat("chat"))[0], 200)
+        self.edge.feed(backend("asleep", self.pods["other"].server_address))
+        self.assertEqual([client.getresponse().status for client in clients], [200, 200])
+        self.assertEqual(self.ask(chat("asleep", 6 * MIB))[0], 200)
+
+    def test_a_model_keeps_its_own_rules(self):
+        self.edge.feed(model("open", 0, "other", access()))
+        self.assertEqual(self.listed(token=""), ["open"])
+        self.assertEqual(self.ask(chat("open"), token="wrong")[0], 200)
+        self.assertEqual(self.error(chat("chat"), token="wrong"), (401, "invalid_api_key"))
+        self.assertEqual(self.error(path="/v1/models/chat", token="wrong"), (404, "model_not_found"))
+        self.assertEqual(self.ask(chat("chat"))[0], 200)
+
+    def test_a_request_counts_once_toward_a_rate_limit(self):
+        self.edge.feed(model("limited", 0, "other", access(rpm=1, burst=1)))
+        self.assertEqual([self.ask(chat("limited"))[0] for _ in range(3)], [200, 200, 503])
+
+    def test_another_namespace_adds_no_model(self):
+        self.edge.feed(model("foreign", 9, "other", owner="them"))
+        self.assertNotIn("foreign", self.listed())
+        self.assertEqual(self.error(chat("foreign")), (404, "model_not_found"))
+
+    def test_a_canary_gets_only_its_model(self):
+        everything = (100, 100, "", "", "")
+        self.edge.feed(model("org/code", 9, "other", canary=everything), routes("me/any", ("llm", "/", False, "other"), canary=everything))
+        self.assertEqual([self.ask(chat(name))[1].split()[0] for name in ("chat", "org/code")], ["chat", "other"])
+
+
+if __name__ == "__main__":
+    unittest.main()
