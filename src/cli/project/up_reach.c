@@ -6,6 +6,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
+#include "model/decode/ingress.h"
 #include "model/encoding/json_field.h"
 #include "model/object/local_ports.h"
 #include "src/cli/project/up_reach.h"
@@ -95,6 +96,11 @@ void reach_check_port(const struct reach_view *view, const json_t *workload,
 
 static bool has_route(const json_t *ingress, const struct compose_endpoint *endpoint)
 {
+    const json_t *model =
+        json_object_get(field_at(ingress, "metadata.annotations"), MODEL_ANNOTATION_SERVED_MODEL);
+    if (model != NULL && endpoint->model != NULL &&
+        !string_equal(json_text(model), endpoint->model))
+        return false;
     JSON_ARRAY_FOREACH (rule, field_at(ingress, "spec.rules")) {
         if (string_equal(field_text(rule, "host"), endpoint->host) &&
             field_find(field_at(rule, "http.paths"), "path", endpoint->path) != NULL)

@@ -234,6 +234,7 @@ json_t *copies_encode(struct bytes data);
 #define SOURCE_DRIVER "source.shoal.dev"
 
 spec_converter serving_priority, serving_require_route, serving_sources, serving_toleration;
+const char *serving_route_path(const json_t *route);
 /* `settings` has the attributes of a source volume, and may name a `secret`. */
 void serving_mount_source(struct service *service, const json_t *settings, struct mount mount);
 /* Adds to the annotations of a route's Ingress, and emits the Secret with its token. */

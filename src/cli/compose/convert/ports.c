@@ -184,7 +184,8 @@ static void emit_ingress(struct service *service, const json_t *route, const cha
 {
     char name[NAME_BYTES_MAX];
     const char *host = field_text(route, "host");
-    const char *prefix = has_key(route, "path") ? field_text(route, "path") : "/";
+    const char *prefix = serving_route_path(route);
+    const char *model = json_string_value(json_object_get(route, "model"));
     /* A canary has the URL and the certificate of the primary route. */
     const bool is_canary = has_key(route, "canary");
     json_t *annotations = json_object(), *tls = is_canary ? NULL : tls_of(route, annotations);
@@ -195,10 +196,12 @@ static void emit_ingress(struct service *service, const json_t *route, const cha
     if (!is_canary)
         add_endpoint(service, (struct compose_endpoint){.host = host,
                                                         .path = prefix,
+                                                        .model = model,
                                                         .port = tls != NULL ? 443 : 80,
                                                         .container_port = (uint16_t)port,
                                                         .https = tls != NULL});
-    convert_name(name, "%s%s%s", is_canary ? "canary-" : "", host, prefix);
+    convert_name(name, "%s%s%s%s%s", is_canary ? "canary-" : "", host, prefix,
+                 model != NULL && strlen(prefix) > 1 ? "/" : "", field_text(route, "model"));
     const struct manifest ingress = {
         .kind = "Ingress",
         .name = name,

@@ -1,6 +1,8 @@
 /* Converts the settings for model servers: sources, tokens and autoscaling (docs/adr/0279). */
 #include "base/bytes.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
+#include "model/decode/ingress.h"
 #include "model/object/canary.h"
 #include "src/cli/compose/convert/convert.h"
 #include "src/cli/compose/load/load.h"
@@ -76,13 +78,38 @@ static void require_token(struct service *service, const char *token,
     put(ingress->annotations, COMPOSE_ANNOTATION_AUTH_SECRET, json_string(name));
 }
 
+const char *serving_route_path(const json_t *route)
+{
+    return has_key(route, "path") ? field_text(route, "path") : "/";
+}
+
+/* The oldest Ingress of an endpoint decides whether it has models, and who may use it. */
+static void check_endpoint_routes(struct service *service, const json_t *route,
+                                  const struct model_path *path)
+{
+    JSON_OBJECT_FOREACH (name, other_service, service->conversion->services)
+        JSON_ARRAY_FOREACH (other, field_at(other_service, "x-shoal.ingress")) {
+            if (has_key(route, "canary") || has_key(other, "canary") ||
+                !text_is(other, "host", field_text(route, "host")) ||
+                !string_equal(serving_route_path(other), serving_route_path(route)) ||
+                (has_key(other, "model") &&
+                 string_equal(field_text(other, "token"), field_text(route, "token"))))
+                continue;
+            source_error(service->source, path,
+                         "shares its host and path with service %.63s, so both need a `model` and "
+                         "the same `token`",
+                         name);
+            return;
+        }
+}
+
 static bool has_primary_route(const struct conversion *conversion, const json_t *canary)
 {
-    const char *prefix = has_key(canary, "path") ? field_text(canary, "path") : "/";
+    const char *prefix = serving_route_path(canary);
     JSON_OBJECT_FOREACH (name, other, conversion->services)
         JSON_ARRAY_FOREACH (route, field_at(other, "x-shoal.ingress"))
             if (!has_key(route, "canary") && text_is(route, "host", field_text(canary, "host")) &&
-                string_equal(has_key(route, "path") ? field_text(route, "path") : "/", prefix))
+                string_equal(serving_route_path(route), prefix))
                 return true;
     return false;
 }
@@ -117,6 +144,11 @@ void serving_annotate_route(struct service *service, const json_t *route,
         make_canary(service, route, ingress->annotations, MODEL_PATH_KEY(path, "canary"));
     if (has_key(route, "token"))
         require_token(service, field_text(route, "token"), ingress, MODEL_PATH_KEY(path, "token"));
+    if (has_key(route, "model")) {
+        check_endpoint_routes(service, route, path);
+        put(ingress->annotations, MODEL_ANNOTATION_SERVED_MODEL,
+            json_string(field_text(route, "model")));
+    }
     /* Requests wait for a pod for as long as the proxy allows. */
     if (field_number(service->model, "x-shoal.autoscale.min", 1) == 0 ||
         field_at(service->model, "x-shoal.concurrency") != NULL)

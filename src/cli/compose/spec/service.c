@@ -214,6 +214,7 @@ static const struct spec_field ingress[] = {
     {IS("canary", SCALAR, ZERO), HONORED(NULL, "the [share of another service's requests](../how-to/canary.md) that this one gets, such as `10%`")},
     {IS("host", TEXT, REQUIRED), HONORED(NULL, "the host name that every node serves")},
     {IS("issuer", TEXT, 0), HONORED(NULL, "the ACMEIssuer of the certificate")},
+    {IS("model", TEXT, 0), HONORED(NULL, "the model whose OpenAI requests the route gets; other models can share its host")},
     {IS("path", TEXT, 0), HONORED(NULL, "a path prefix; the default is `/`")},
     {IS("port", INTEGER, 0), HONORED(NULL, "the container's port; optional if the service declares only one")},
     {IS("tls", BOOLEAN, OPT_OUT), HONORED(NULL, "`false` serves plain HTTP, as does a `.localhost` name without an issuer or a Secret")},

@@ -82,6 +82,7 @@ struct compose_dependency {
 struct compose_endpoint {
     const char *host;    /* The host name of an Ingress, or NULL for a port on every node. */
     const char *path;    /* The path prefix of an Ingress, or NULL. */
+    const char *model;   /* The model of an Ingress, or NULL. */
     const char *address; /* The loopback address of a port on the pod's node, or NULL. */
     uint16_t port;       /* 443 or 80 for an Ingress. */
     uint16_t container_port;
