@@ -17,8 +17,8 @@ import openai
 
 CYCLE_S, BUSY_S, TIMEOUT_S = 120, 50, 120
 seconds, seed, addresses, models = int(sys.argv[1]), sys.argv[2], sys.argv[3].split(","), sys.argv[4:]
-clients = {(model, address): openai.OpenAI(base_url=f"https://{model}.example.com/v1", max_retries=0, timeout=TIMEOUT_S).chat.completions
-           for model in models for address in addresses}
+clients = {address: openai.OpenAI(base_url="https://llm.example.com/v1", max_retries=0, timeout=TIMEOUT_S) for address in addresses}
+completions = {address: client.chat.completions for address, client in clients.items()}
 
 # Each request chooses the node that its host name resolves to.
 current, resolve, output = threading.local(), socket.getaddrinfo, threading.Lock()
@@ -34,8 +34,8 @@ def request(number, model, address, tokens, stream):
     current.address, error = address, None
     report(id=number, model=model, address=address, start=time.time(), error="no response")
     try:
-        response = clients[model, address].create(model=model, messages=[{"role": "user", "content": "Hello"}],
-                                                  max_tokens=tokens, temperature=0, stream=stream)
+        response = completions[address].create(model=model, messages=[{"role": "user", "content": "Hello"}],
+                                               max_tokens=tokens, temperature=0, stream=stream)
         parts = [choice.delta for chunk in response for choice in chunk.choices] if stream else [response.choices[0].message]
         text = "".join(part.content or "" for part in parts)
         if text != chr(ord("a") + models.index(model)) * tokens:
