@@ -298,7 +298,7 @@ bool ticket_begin(struct downstream *client);
 /* Gives up the request's place in the queue or at its pod, if it has one. */
 void ticket_end(struct downstream *client);
 
-/* affinity.c */
+/* selection/affinity.c */
 /* Sets or, if `name` is "", removes the target's cookie. */
 void affinity_configure(struct target *target, const char *name, const char *path,
                         const char *attributes);
@@ -309,7 +309,7 @@ uint64_t affinity_of(const struct downstream *client);
 /* Adds a cookie to the head of the response, unless the client has that of its pod. */
 void affinity_set_cookie(const struct downstream *client, struct buf *head);
 
-/* models.c */
+/* selection/models.c */
 /* Notes that the request needs a model, before the access rules of its endpoint are applied. */
 void models_prepare(struct downstream *client, const struct http1_head *head);
 /* Enters CLIENT_MODEL. Returns false if the request needs no model, or has one. */
