@@ -3,8 +3,11 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/assert.h"
+#include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "base/text.h"
 #include "http1/names.h"
 #include "routing/openai.h"
@@ -75,8 +78,8 @@ static void send_response(struct downstream *client, unsigned status, struct buf
     downstream_next(client);
 }
 
-void downstream_respond_json(struct downstream *client, unsigned status, const char *json,
-                             const char *fields)
+static void respond_json(struct downstream *client, unsigned status, const char *json,
+                         const char *fields)
 {
     struct buf response = BUF_INIT;
     buf_printf(
@@ -94,7 +97,7 @@ void downstream_respond_with(struct downstream *client, unsigned status, const c
     if (client->target != NULL && client->target->speaks_openai) {
         buf_auto_t json = BUF_INIT;
         openai_write_error(status, text, status == 401 ? "invalid_api_key" : NULL, &json);
-        downstream_respond_json(client, status, buf_text(&json), fields);
+        respond_json(client, status, buf_text(&json), fields);
         return;
     }
     http1_write_response_with(status, text, fields, must_close(client), !client->head_only,
@@ -241,10 +244,36 @@ static bool needs_https(const struct downstream *client, const struct route *rou
                               route->host[0] == '\0');
 }
 
+static void await_more_body(struct downstream *client)
+{
+    client->deadline_ms = min_u64(
+        now_ms(client) + client->target->timeout_ms,
+        client->started_ms + exchange_body_ms_max(client->target, client->input.size_bytes));
+}
+
 void downstream_admit(struct downstream *client)
 {
-    if (!models_begin(client))
+    if (!models_begin_scan(client)) {
         exchange_begin(client);
+        return;
+    }
+    client->state = CLIENT_MODEL;
+    await_more_body(client);
+    exchange_invite_body(client);
+    downstream_ready(client);
+    downstream_resume(client);
+}
+
+/* Returns NULL if it has sent a response. */
+static const struct route *choose_model(struct downstream *client, const struct route *first,
+                                        size_t count)
+{
+    buf_auto_t json = BUF_INIT;
+    unsigned status = 0;
+    const struct route *route = models_choose(client, first, count, &status, &json);
+    if (route == NULL)
+        respond_json(client, status, buf_text(&json), "");
+    return route;
 }
 
 static void follow_route(struct downstream *client, const struct route *route,
@@ -299,7 +328,8 @@ static bool may_leave_route(const struct route *route, struct bytes target)
            !routes_fold(target, &folded);
 }
 
-void downstream_route(struct downstream *client, const struct http1_head *head)
+/* Responds to the request or forwards it. `input` starts with its body. */
+static void route_request(struct downstream *client, const struct http1_head *head)
 {
     struct http *http = client->http;
     char address[ADDRESS_TEXT_BYTES_MAX], id[33];
@@ -319,7 +349,7 @@ void downstream_route(struct downstream *client, const struct http1_head *head)
     if (route != NULL)
         route = routes_draw(routes, count, route, hash64_pair(http->ids_count, ~http->seed));
     if (client->state == CLIENT_MODEL && route != NULL && route->model != NULL &&
-        (route = models_choose(client, routes, count, route)) == NULL)
+        (route = choose_model(client, route, routes_count_alike(routes, count, route))) == NULL)
         return;
     note_request(client, head, from, route, target);
     if (http->dispatch != NULL)
@@ -336,6 +366,23 @@ void downstream_route(struct downstream *client, const struct http1_head *head)
         follow_route(client, route, head, &from, target);
     else
         downstream_respond(client, 404, "No Ingress has a route for this host and path.");
+}
+
+void downstream_find_model(struct downstream *client)
+{
+    static struct http1_head head; /* Static because it is large; never used reentrantly. */
+    buf_auto_t text = BUF_INIT;
+    unsigned status = 0;
+    const struct rejection rejection = models_scan(client, &text);
+    downstream_unready(client);
+    if (rejection.status != 0) {
+        downstream_respond(client, rejection.status, rejection.text);
+    } else if (text.size_bytes == 0) {
+        await_more_body(client);
+    } else {
+        ASSERT(http1_read_request(bytes_of_buf(&text), &head, &status) == HTTP1_COMPLETE);
+        route_request(client, &head);
+    }
 }
 
 void downstream_take_request(struct downstream *client)
@@ -367,7 +414,7 @@ void downstream_take_request(struct downstream *client)
     if (input.size_bytes > head.size_bytes)
         buf_append(&client->input, input.data + head.size_bytes,
                    input.size_bytes - head.size_bytes);
-    downstream_route(client, &head);
+    route_request(client, &head);
 }
 
 void downstream_resume(struct downstream *client)
@@ -426,7 +473,7 @@ static void on_received(void *user, struct bytes data)
         return;
     case CLIENT_MODEL:
         if (buffer_input(client, data))
-            models_scan(client);
+            downstream_find_model(client);
         return;
     case CLIENT_LOGIN:
     case CLIENT_HELD:

@@ -30,7 +30,7 @@ static void on_ready(uv_idle_t *idle)
     if (client->state == CLIENT_LOGIN && client->subrequest != NULL)
         subrequest_conclude(client);
     else if (client->state == CLIENT_MODEL)
-        models_scan(client);
+        downstream_find_model(client);
     else
         downstream_take_request(client);
 }

@@ -312,21 +312,25 @@ void affinity_set_cookie(const struct downstream *client, struct buf *head);
 /* selection/models.c */
 /* Notes that the request needs a model, before the access rules of its endpoint are applied. */
 void models_prepare(struct downstream *client, const struct http1_head *head);
-/* Enters CLIENT_MODEL. Returns false if the request needs no model, or has one. */
-bool models_begin(struct downstream *client);
-/* Scans new input, and calls `downstream_route` once the model is known. May free the client. */
-void models_scan(struct downstream *client);
-/* Returns the route of the request's model. `first` is the match among `routes`. Returns NULL if it
- * has sent a response, and the client may be freed. */
-const struct route *models_choose(struct downstream *client, const struct route *routes,
-                                  size_t count, const struct route *first);
+/* Makes room for the body in `input`. Returns false if the request needs no model, or has one. */
+bool models_begin_scan(struct downstream *client);
+struct rejection {
+    unsigned status; /* 0 for none. */
+    const char *text;
+};
+/* Scans new input. Once that has ended, moves the request's head to `ret_head`. */
+struct rejection models_scan(struct downstream *client, struct buf *ret_head);
+/* Returns the route of the request's model among the `count` routes of its endpoint. Returns NULL
+ * if the proxy responds itself, with `ret_status` and what it has appended to `json`. */
+const struct route *models_choose(const struct downstream *client, const struct route *first,
+                                  size_t count, unsigned *ret_status, struct buf *json);
 /* Stops counting the buffered body toward its namespace's share. */
 void models_release_body(struct downstream *client);
 void models_end(struct downstream *client);
 
 /* http.c: schedules `downstream_take_request`, `subrequest_conclude` in CLIENT_LOGIN, or
- * `models_scan` in CLIENT_MODEL, for the next loop iteration, so that thousands of pipelined
- * requests do not recurse. */
+ * `downstream_find_model` in CLIENT_MODEL, for the next loop iteration, so that thousands of
+ * pipelined requests do not recurse. */
 void downstream_ready(struct downstream *client);
 void downstream_unready(struct downstream *client);
 
@@ -337,8 +341,8 @@ void shed_connections(void *context);
 /* downstream.c */
 /* Parses and starts the next request, if its head is complete. */
 void downstream_take_request(struct downstream *client);
-/* Responds to the request or forwards it. `input` starts with its body. May free the client. */
-void downstream_route(struct downstream *client, const struct http1_head *head);
+/* Scans the input in CLIENT_MODEL, and routes the request once it can. May free the client. */
+void downstream_find_model(struct downstream *client);
 /* Continues a request that has passed its route's access rules. May free the client. */
 void downstream_admit(struct downstream *client);
 void downstream_accept(struct http *http, uv_stream_t *listener, bool secure);
@@ -355,9 +359,6 @@ void downstream_check_time(struct downstream *client, uint64_t now_ms);
 void downstream_respond(struct downstream *client, unsigned status, const char *text);
 /* Like `downstream_respond`, with further `fields`, which are complete lines. */
 void downstream_respond_with(struct downstream *client, unsigned status, const char *text,
-                             const char *fields);
-/* Like `downstream_respond_with`, with a body of JSON. */
-void downstream_respond_json(struct downstream *client, unsigned status, const char *json,
                              const char *fields);
 /* Moves on to the next request after a response, or closes the connection. */
 void downstream_next(struct downstream *client);

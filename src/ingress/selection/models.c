@@ -7,10 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
-#include "base/minmax.h"
 #include "base/share.h"
 #include "base/text.h"
 #include "routing/openai.h"
@@ -18,7 +16,7 @@
 
 /* OpenAI's Python client sends the model after the messages, which can contain images. With one
  * more read, the buffer still takes only half of a connection's budget (load_shedding.c). */
-#define SPOOL_MIB_MAX 7
+#define SPOOL_BYTES_MAX ((size_t)7 << 20)
 /* A body up to this size is checked completely, so that a malformed one wakes no model. */
 #define CHECKED_BYTES_MIN ((size_t)64 << 10)
 /* The budget for buffered bodies. One namespace gets half. Small bodies do not count, so that the
@@ -67,24 +65,12 @@ void models_end(struct downstream *client)
 
 /* ---- Reading the body */
 
-static void renew_body_deadline(struct downstream *client)
-{
-    client->deadline_ms = min_u64(
-        uv_now(client->http->loop) + client->target->timeout_ms,
-        client->started_ms + exchange_body_ms_max(client->target, client->input.size_bytes));
-}
-
-bool models_begin(struct downstream *client)
+bool models_begin_scan(struct downstream *client)
 {
     if (client->lookup == NULL || client->lookup->head.size_bytes == 0)
         return false;
-    client->state = CLIENT_MODEL;
     if (!client->request_body.done)
-        client->input.limit_bytes = ((size_t)SPOOL_MIB_MAX << 20) + CLIENT_INPUT_BYTES_MAX;
-    renew_body_deadline(client);
-    exchange_invite_body(client);
-    downstream_ready(client);
-    downstream_resume(client);
+        client->input.limit_bytes = SPOOL_BYTES_MAX + CLIENT_INPUT_BYTES_MAX;
     return true;
 }
 
@@ -122,33 +108,22 @@ static bool scan_input(struct model_lookup *lookup, struct bytes input)
     return openai_request_scan(&lookup->request, bytes_of_buf(&decoded), lookup->framing.done);
 }
 
-static void route_again(struct downstream *client)
-{
-    static struct http1_head head; /* Static because it is large; never used reentrantly. */
-    buf_auto_t text = client->lookup->head;
-    unsigned status = 0;
-    client->lookup->head = BUF_INIT;
-    ASSERT(http1_read_request(bytes_of_buf(&text), &head, &status) == HTTP1_COMPLETE);
-    downstream_route(client, &head);
-}
-
-void models_scan(struct downstream *client)
+struct rejection models_scan(struct downstream *client, struct buf *ret_head)
 {
     struct model_lookup *lookup = client->lookup;
-    downstream_unready(client);
     if (!scan_input(lookup, bytes_of_buf(&client->input)))
-        downstream_respond(client, 400,
-                           "The request body is not a JSON object or a form with one model.");
-    else if (!count_body(client))
-        downstream_respond(client, 503, "Too many large requests are waiting.");
-    else if (lookup->framing.done ||
-             (lookup->request.has_name && lookup->scanned_bytes >= CHECKED_BYTES_MIN))
-        route_again(client);
-    else if (lookup->scanned_bytes > (size_t)SPOOL_MIB_MAX << 20)
-        downstream_respond(client, 413,
-                           "The model must be in the first 7 MiB of the request body.");
-    else
-        renew_body_deadline(client);
+        return (struct rejection){
+            400, "The request body is not a JSON object or a form with one model."};
+    if (!count_body(client))
+        return (struct rejection){503, "Too many large requests are waiting."};
+    if (lookup->framing.done ||
+        (lookup->request.has_name && lookup->scanned_bytes >= CHECKED_BYTES_MIN)) {
+        *ret_head = lookup->head;
+        lookup->head = BUF_INIT;
+    } else if (lookup->scanned_bytes > SPOOL_BYTES_MAX) {
+        return (struct rejection){413, "The model must be in the first 7 MiB of the request body."};
+    }
+    return (struct rejection){.status = 0};
 }
 
 /* ---- Choosing the route */
@@ -190,30 +165,28 @@ static const struct route *find_model(const struct route *first, size_t count, c
     return NULL;
 }
 
-const struct route *models_choose(struct downstream *client, const struct route *routes,
-                                  size_t count, const struct route *first)
+const struct route *models_choose(const struct downstream *client, const struct route *first,
+                                  size_t count, unsigned *ret_status, struct buf *json)
 {
     const struct openai_request *request = &client->lookup->request;
-    const size_t alike_count = routes_count_alike(routes, count, first);
-    const struct route *route =
-        request->has_name ? find_model(first, alike_count, request->name) : NULL;
-    buf_auto_t json = BUF_INIT, message = BUF_INIT;
-    unsigned status = 200;
+    const struct route *route = request->has_name ? find_model(first, count, request->name) : NULL;
+    buf_auto_t message = BUF_INIT;
+    *ret_status = 200;
     if (route != NULL && !request->is_catalog)
         return route;
     if (route != NULL && access_implies(first->access, route->access)) {
-        openai_write_model(route->model, route->owner, route->order / 1000, &json);
+        openai_write_model(route->model, route->owner, route->order / 1000, json);
     } else if (request->has_name) {
+        *ret_status = 404;
         buf_printf(&message, "The model '%s' does not exist. GET /v1/models lists the models.",
                    request->name);
-        openai_write_error(status = 404, buf_text(&message), "model_not_found", &json);
+        openai_write_error(*ret_status, buf_text(&message), "model_not_found", json);
     } else if (request->is_catalog) {
-        write_list(first, alike_count, &json);
+        write_list(first, count, json);
     } else {
-        status = client->request_body.done ? 404 : 400;
-        openai_write_error(status, "The request must name a model. GET /v1/models lists them.",
-                           NULL, &json);
+        *ret_status = client->request_body.done ? 404 : 400;
+        openai_write_error(*ret_status, "The request must name a model. GET /v1/models lists them.",
+                           NULL, json);
     }
-    downstream_respond_json(client, status, buf_text(&json), "");
     return NULL;
 }
