@@ -188,6 +188,53 @@ case_gpus_keep_their_holders_through_changes() {
     gpu_uninstall m2
 }
 
+# small_pod NAME GIB [NAMESPACE]
+small_pod() {
+    machine_exec m1 shoal apply -n "${3:-default}" -f - <<YAML
+apiVersion: v1
+kind: Pod
+metadata: {name: $1}
+spec:
+  terminationGracePeriodSeconds: 0
+  containers:
+  - name: main
+    image: shoal.example/busybox:1
+    command: [sh, -c, 'echo \$NVIDIA_VISIBLE_DEVICES; exec sleep 3600']
+    resources: {limits: {nvidia.com/gpu: 1, shoal.dev/gpu-memory: $2Gi}}
+YAML
+}
+expect_gpu() { expect_soon_equal 30 "the GPU of $1" "$2" machine_exec m1 shoal logs "$1"; }
+
+case_small_pods_share_a_gpu_by_memory() {
+    given_cluster
+    gpu_install m2
+    gpu_plug m2 3b 0
+    gpu_plug m2 4c 1
+    machine_exec m2 sh -c 'printf "00000000:%s:00.0, 0, 0, 24576, Disabled\n" 3B 4C >/run/gpu/smi'
+    gpu_rescan m2
+    small_pod a 14
+    expect_gpu a GPU-3b
+    small_pod b 16
+    expect_gpu b GPU-4c
+    gpu_rescan m2
+    small_pod c 8
+    expect_gpu c GPU-4c
+    # The node has 10 GiB left, but on a GPU that belongs to another namespace.
+    small_pod d 1 kube-public
+    small_pod e 10
+    expect_gpu e GPU-3b
+    machine_exec m1 shoal delete pod a c
+    small_pod f 15
+    expect_soon 10 "the reason of the pod that fits on neither GPU" status_mentions "not enough nvidia.com/gpu"
+    expect_equal "the pods that wait" $'pod/f\npod/d' "$(machine_exec m1 shoal get pods -A -o name --field-selector status.phase=Pending)"
+    machine_exec m1 shoal delete pod f e
+    expect_soon_equal 30 "the GPU of d" GPU-3b machine_exec m1 shoal logs -n kube-public d
+    machine_exec m1 shoal delete pod -n kube-public d
+    machine_exec m1 shoal delete pod b
+    then_clean
+    gpu_uninstall m2
+}
+
 case_a_reboot_may_renumber_the_gpus() {
     # shellcheck disable=SC2034 # Used in a condition.
     local expected=$'/dev/nvidia0 GPU-4c\n/dev/nvidia1 GPU-3b'

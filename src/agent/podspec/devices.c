@@ -8,10 +8,12 @@
 #include "base/bytes.h"
 #include "base/integer.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "base/text.h"
 #include "device/gpu_labels.h"
 #include "device/plugins.h"
 #include "device/shares.h"
+#include "model/pod/gpu_sharing.h"
 #include "model/pod/huge_pages.h"
 #include "model/units/quantity.h"
 #include "runtime/active_pods.h"
@@ -35,6 +37,27 @@ static uint32_t shares_of(const struct agent_options *options, const char *kind)
     return shares;
 }
 
+/* Returns the GPU memory that pods can request. Slices of a GPU have none that could be counted. */
+static uint32_t count_gpu_memory(const struct agent *agent)
+{
+    struct devices *devices = agent->devices;
+    const struct device_kind *kind = device_table_get(&devices->table, MODEL_GPU);
+    uint32_t least_mib = UINT32_MAX;
+    bool is_sliced = shares_of(agent->options, MODEL_GPU) > 1;
+    for (size_t i = 0; i < devices->table.gpus_count; i++) {
+        const struct device_gpu *gpu = &devices->table.gpus[i];
+        is_sliced = is_sliced || gpu->has_mig;
+        if (gpu->memory_total_bytes > 0)
+            least_mib = (uint32_t)min_u64(least_mib, (uint64_t)gpu->memory_total_bytes /
+                                                         MODEL_GPU_MEMORY_UNIT_BYTES);
+    }
+    if (least_mib != UINT32_MAX)
+        devices->card_mib = least_mib;
+    return kind == NULL || is_sliced
+               ? 0
+               : saturate_u32(device_kind_offered_count(kind) * devices->card_mib);
+}
+
 static void count_devices(const struct agent *agent)
 {
     struct devices *devices = agent->devices;
@@ -47,6 +70,10 @@ static void count_devices(const struct agent *agent)
                                            .count = (uint32_t)device_kind_offered_count(kind) *
                                                     shares_of(agent->options, kind->name)};
     }
+    const uint32_t memory_mib = count_gpu_memory(agent);
+    if (memory_mib > 0 && devices->counts_count < DEVICE_KINDS_MAX)
+        devices->counts[devices->counts_count++] = (struct wire_device_count){
+            .name = bytes_of_string(MODEL_GPU_MEMORY), .count = memory_mib};
     for (size_t i = 0; i < devices->huge_pages_count && devices->counts_count < DEVICE_KINDS_MAX;
          i++)
         devices->counts[devices->counts_count++] =
@@ -279,7 +306,8 @@ static int grant_shares(const struct agent *agent, struct podspec *podspec,
     return 0;
 }
 
-static int grant_kind(const struct agent *agent, const struct device_kind *kind,
+/* `card` is the shared GPU that the core has chosen, or 0. */
+static int grant_kind(const struct agent *agent, const struct device_kind *kind, uint64_t card,
                       struct podspec *podspec, struct pulls_wait *wait, struct error *error)
 {
     size_t begins[RUNTIME_CONTAINERS_MAX];
@@ -295,7 +323,11 @@ static int grant_kind(const struct agent *agent, const struct device_kind *kind,
     }
     const struct held held = find_held(agent, podspec->id);
     const size_t free_count =
-        device_choose(kind, shares, held.holders, held.count, needed, &podspec->arena, &chosen);
+        card != 0 && needed == 1 && string_equal(kind->name, MODEL_GPU)
+            ? device_choose_shared(kind, shares, held.holders, held.count, card, podspec->id,
+                                   &podspec->arena, &chosen)
+            : device_choose(kind, shares, held.holders, held.count, needed, &podspec->arena,
+                            &chosen);
     mem_free(held.holders);
     if (needed > offered_count)
         return error_set(error, ERROR_UNAVAILABLE,
@@ -341,13 +373,15 @@ int devices_grant(struct agent *agent, const uint8_t pod_uid[static 16], struct 
                   struct pulls_wait *wait, struct error *error)
 {
     const struct device_table *table = &agent->devices->table;
+    const struct wire_assignment *assignment = core_assignment_of_pod(agent->core, pod_uid);
+    const uint64_t card = assignment != NULL ? assignment->gpu_card : 0;
     pod_id_format(pod_uid, podspec->id);
     for (size_t i = 0; i < podspec->images_count; i++)
         if (check_resources_exist(agent, podspec->spec.all_containers.items[i], error) < 0)
             return -1;
     for (size_t i = 0; i < table->kinds_count; i++)
         if (device_table_get(table, table->kinds[i].name) == &table->kinds[i] &&
-            grant_kind(agent, &table->kinds[i], podspec, wait, error) < 0)
+            grant_kind(agent, &table->kinds[i], card, podspec, wait, error) < 0)
             return -1;
     return 0;
 }

@@ -11,6 +11,7 @@ struct devices {
         uint32_t count;
     } huge_pages[RUNTIME_PAGE_SIZES_MAX];
     size_t huge_pages_count;
+    uint32_t card_mib; /* The memory of the smallest GPU, as last reported; 0 if it never was. */
     /* What the kinds that are in effect offer, and the huge pages. */
     struct wire_device_count counts[DEVICE_KINDS_MAX];
     size_t counts_count;

@@ -6,6 +6,7 @@
 #include "base/array.h"
 #include "base/text.h"
 #include "base/utf8.h"
+#include "device/shares.h"
 #include "image/shared_digest.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/podspec/pod_table.h"
@@ -171,8 +172,9 @@ static void name_devices(const struct runtime_container_status *from, struct pod
     to->devices.data = (const uint8_t *)report->devices + report->devices_bytes;
     for (size_t i = 0; i < from->allocated_devices_count; i++) {
         size_t space_bytes = sizeof(report->devices) - report->devices_bytes;
-        int chars = snprintf(report->devices + report->devices_bytes, space_bytes, "%s%s",
-                             i > 0 ? "," : "", from->allocated_devices[i]);
+        int chars = snprintf(
+            report->devices + report->devices_bytes, space_bytes, "%s%.*s", i > 0 ? "," : "",
+            (int)device_share_shown_chars(from->allocated_devices[i]), from->allocated_devices[i]);
         if (chars < 0 || (size_t)chars >= space_bytes)
             return;
         report->devices_bytes += (size_t)chars;

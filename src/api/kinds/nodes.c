@@ -34,7 +34,7 @@ static json_t *resources(const struct wire_resources *amounts)
         char count[MODEL_QUANTITY_TEXT_BYTES_MAX];
         json_auto_t *name = present_text(amounts->devices[i].name);
         const uint64_t amount = model_extended_amount(json_text(name), amounts->devices[i].count);
-        if (model_huge_page_bytes(json_text(name)) != 0)
+        if (model_extended_unit_bytes(json_text(name)) != 0)
             (void)model_quantity_format_whole(amount, count);
         else
             TEXT_FORMAT(count, "%" PRIu64, amount);

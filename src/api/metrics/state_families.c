@@ -202,7 +202,7 @@ static void put_resource(const struct sample *sample, const char *name, const ch
 {
     const bool is_cpu = string_equal(name, "cpu");
     const bool is_size = string_in_list(name, LABELS("memory", "ephemeral-storage")) ||
-                         model_huge_page_bytes(name) != 0;
+                         model_extended_unit_bytes(name) != 0;
     MEM_AUTO char *label = mem_strdup(name);
     uint64_t amount = 0;
     for (char *c = label; (c = strpbrk(c, "-./")) != NULL;)

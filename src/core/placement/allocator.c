@@ -9,20 +9,9 @@
 #include "base/share.h"
 #include "base/text.h"
 #include "model/admission/pod_security.h"
+#include "model/pod/gpu_sharing.h"
+#include "src/core/placement/allocator_internal.h"
 #include "src/core/placement/shortage.h"
-
-struct place_entry {
-    RB_ENTRY(place_entry) link;
-    uint8_t pod_uid[16];
-    uint64_t cpu_milli, memory_bytes, ephemeral_bytes;
-    uint64_t devices[PLACE_DEVICES_MAX];
-    struct model_host_port *host_ports; /* Owned, including each `host_ip`. */
-    size_t host_ports_count;
-    uint64_t tenant;
-    bool yields_ports;
-    bool is_batch, yields;
-    uint64_t fetching_hash; /* 0 unless the pod is nominated. */
-};
 
 TREE_GENERATE_BY_ARRAY(place_entries, place_entry, link, pod_uid)
 
@@ -73,6 +62,7 @@ void place_allocator_set_devices(struct place_allocator *allocator,
         if (at < PLACE_DEVICES_MAX)
             allocator->devices[at].capacity = capacity->devices[i].count;
     }
+    shared_gpus_settle(allocator);
 }
 
 void place_allocator_fini(struct place_allocator *allocator)
@@ -170,6 +160,9 @@ bool place_allocator_fits(const struct place_allocator *allocator,
         return false;
     for (size_t i = 0; i < requests->extended_count; i++) {
         const struct place_device *device = device_of(allocator, requests->extended[i].name);
+        if (string_equal(requests->extended[i].name, MODEL_GPU) &&
+            shared_gpus_have_room(allocator, requests))
+            continue;
         if (is_short_of(requests->extended[i].name, AMOUNT_COUNT, requests->extended[i].count,
                         device ? device->used : 0, device ? device->capacity : 0, reason))
             return false;
@@ -207,6 +200,10 @@ static void reserve(struct place_allocator *allocator, struct place_entry *entry
         entry->host_ports_count++;
     }
     ASSERT(RB_INSERT(place_entries, &allocator->entries, entry) == NULL);
+    entry->gpu_group = requests->gpu_group;
+    entry->gpu_memory_mib = model_requests_count(requests, MODEL_GPU_MEMORY);
+    if (entry->gpu_group != 0)
+        shared_gpus_add(allocator, entry, 0);
 }
 
 bool place_allocator_admit(struct place_allocator *allocator, const uint8_t pod_uid[static 16],
@@ -272,6 +269,7 @@ void place_allocator_release(struct place_allocator *allocator, const uint8_t po
     if (entry == NULL)
         return;
     ASSERT(allocator->pods > 0);
+    shared_gpus_remove(allocator, entry);
     allocator->pods--;
     allocator->cpu_milli -= entry->cpu_milli;
     allocator->memory_bytes -= entry->memory_bytes;
@@ -280,6 +278,7 @@ void place_allocator_release(struct place_allocator *allocator, const uint8_t po
         allocator->devices[i].used -= entry->devices[i];
     RB_REMOVE(place_entries, &allocator->entries, entry);
     entry_free(entry);
+    shared_gpus_settle(allocator);
     ASSERT(allocator->pods > 0 || (allocator->cpu_milli == 0 && allocator->memory_bytes == 0 &&
                                    allocator->ephemeral_bytes == 0));
 }
@@ -310,6 +309,29 @@ void place_allocator_nominate(struct place_allocator *allocator, const uint8_t p
     find(allocator, pod_uid)->fetching_hash = files_hash;
 }
 
+void place_allocator_save_card(const struct place_allocator *allocator,
+                               struct wire_assignment *assignment)
+{
+    const struct place_entry *entry =
+        allocator->sharing != NULL ? find(allocator, assignment->pod_uid) : NULL;
+    if (entry == NULL)
+        return;
+    assignment->gpu_card = entry->gpu_card;
+    assignment->gpu_group = entry->gpu_group;
+}
+
+void place_allocator_restore_card(struct place_allocator *allocator,
+                                  const struct wire_assignment *assignment)
+{
+    struct place_entry *entry =
+        assignment->gpu_card != 0 ? find(allocator, assignment->pod_uid) : NULL;
+    if (entry == NULL || assignment->gpu_group == 0)
+        return;
+    shared_gpus_remove(allocator, entry);
+    entry->gpu_group = assignment->gpu_group;
+    shared_gpus_add(allocator, entry, assignment->gpu_card);
+}
+
 static bool shares_ports(const struct place_entry *a, const struct place_entry *b)
 {
     for (size_t i = 0; i < a->host_ports_count; i++)
@@ -327,8 +349,8 @@ bool place_allocator_is_clear(const struct place_allocator *allocator,
     struct place_entry *entry = NULL;
     struct place_allocator *mutable = NULL;
     memcpy(&mutable, &allocator, sizeof(mutable)); /* Drops const; RB_FOREACH does not write. */
-    if (own == NULL || allocator->pods > capacity->pods ||
-        allocator->cpu_milli > capacity->cpu_milli ||
+    if (own == NULL || (own->gpu_group != 0 && own->gpu_card == 0) ||
+        allocator->pods > capacity->pods || allocator->cpu_milli > capacity->cpu_milli ||
         allocator->memory_bytes > capacity->memory_bytes ||
         allocator->ephemeral_bytes > capacity->ephemeral_bytes)
         return false;
@@ -401,7 +423,7 @@ void place_allocator_report(const struct place_allocator *allocator, struct plac
     RB_FOREACH (entry, place_entries, &entries) {
         if (entry->fetching_hash != 0)
             report_fetching(status, entry->fetching_hash);
-        if (!entry->is_batch && !entry->yields)
+        if (!place_entry_is_ending(entry))
             continue;
         status->ending.pods++;
         status->ending.cpu_milli += entry->cpu_milli;
@@ -411,7 +433,12 @@ void place_allocator_report(const struct place_allocator *allocator, struct plac
             devices[i] += entry->devices[i];
     }
     status->has_ending = status->ending.pods > 0;
+    status->shared_gpus = space->shared_gpus;
+    status->shared_gpus_count = 0;
+    const uint64_t staying_count = shared_gpus_report(allocator, status);
     for (size_t i = 0; i < allocator->devices_count; i++) {
+        if (staying_count > 0 && string_equal(allocator->devices[i].name, MODEL_GPU))
+            devices[i] -= staying_count;
         report_device(&status->allocated, allocator->devices[i].name, allocator->devices[i].used);
         report_device(&status->ending, allocator->devices[i].name, devices[i]);
     }

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/text.h"
+#include "model/pod/gpu_sharing.h"
 #include "model/pod/qos.h"
 #include "src/core/placement/shortage.h"
 
@@ -159,6 +160,13 @@ bool place_is_short(const struct model_requests *requests, const struct wire_res
                     capacity->memory_bytes, reason) ||
         is_short_of("ephemeral storage", AMOUNT_BYTES, requests->ephemeral_bytes,
                     used->ephemeral_bytes, capacity->ephemeral_bytes, reason))
+        return true;
+    if (requests->gpu_group != 0 &&
+        is_short_of(MODEL_GPU_MEMORY, AMOUNT_COUNT,
+                    model_requests_count(requests, MODEL_GPU_MEMORY), 0,
+                    place_card_mib(count_devices(capacity, MODEL_GPU_MEMORY),
+                                   count_devices(capacity, MODEL_GPU)),
+                    reason))
         return true;
     for (size_t i = 0; i < requests->extended_count; i++) {
         const char *name = requests->extended[i].name;

@@ -11,6 +11,7 @@ placement_lib = static_library('placement', files(
     'queue/outcomes.c',
     'queue/plan.c',
     'queue/reservations.c',
+    'shared_gpus.c',
     'shortage.c',
     'source_queue.c',
     'topology.c',

@@ -33,7 +33,7 @@ bool is_short_of(const char *resource, enum amount_unit unit, uint64_t requested
         return false;
     if (reason == NULL)
         return true;
-    if (model_huge_page_bytes(resource) != 0) { /* They are counted in pages, but shown in bytes. */
+    if (model_extended_unit_bytes(resource) != 0) {
         unit = AMOUNT_BYTES;
         requested = model_extended_amount(resource, requested);
         free = model_extended_amount(resource, free);

@@ -7,6 +7,7 @@
 #include "base/minmax.h"
 #include "base/text.h"
 #include "model/pod/finish_requests.h"
+#include "model/pod/gpu_sharing.h"
 #include "model/pod/volume_type.h"
 #include "src/model/volumes/source.h"
 
@@ -281,6 +282,16 @@ static struct model_turns derive_turns(const struct kube_object_meta *meta)
         annotated_ms(meta, MODEL_ANNOTATION_IDLE_CONNECTION, MODEL_IDLE_CONNECTION_S_MAX)};
 }
 
+static uint64_t gpu_group_of(const struct kube_object_meta *meta,
+                             const struct model_workload *workload)
+{
+    const char *group = model_pairs_text(&meta->annotations, MODEL_ANNOTATION_GPU_GROUP);
+    if (model_requests_count(&workload->requests, MODEL_GPU) != 1 ||
+        (group[0] == '\0' && model_requests_count(&workload->requests, MODEL_GPU_MEMORY) == 0))
+        return 0;
+    return hash_name(hash_name(0, workload->namespace_name), group) | 1;
+}
+
 void derive_template(struct derivation *decoder, const struct kube_pod_template_spec *template,
                      const char *invalid_field, struct model_strings slot_claims,
                      struct model_workload *workload)
@@ -304,6 +315,7 @@ void derive_template(struct derivation *decoder, const struct kube_pod_template_
         : spec->restart_policy == KUBE_RESTART_POLICY_ON_FAILURE ? MODEL_RESTART_ON_FAILURE
                                                                  : MODEL_RESTART_ALWAYS;
     add_pod_requests(decoder, spec, &workload->requests);
+    workload->requests.gpu_group = gpu_group_of(template->metadata, workload);
     derive_host_ports(decoder, spec, workload);
     derive_tolerations(&decoder->arena, spec, workload);
     derive_affinity(&decoder->arena, spec, workload);

@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
+#include "model/pod/gpu_sharing.h"
 #include "model/units/quantity.h"
 #include "src/model/validation/formats.h"
 
@@ -54,7 +55,8 @@ bool model_status_subject(struct bytes body, char ret_key[static MODEL_KEY_TEXT_
 
 bool model_is_extended_resource(const char *name)
 {
-    return strchr(name, '/') != NULL && model_format_fits(MODEL_FORMAT_RESOURCE, name);
+    return strchr(name, '/') != NULL && !string_equal(name, MODEL_GPU_MEMORY) &&
+           model_format_fits(MODEL_FORMAT_RESOURCE, name);
 }
 
 bool model_extended_resource_count(const char *quantity, uint32_t *ret_count)

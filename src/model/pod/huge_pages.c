@@ -4,6 +4,7 @@
 
 #include "base/array.h"
 #include "base/text.h"
+#include "model/pod/gpu_sharing.h"
 #include "model/units/quantity.h"
 
 #define HUGE_MEDIUM "HugePages"
@@ -52,10 +53,16 @@ uint64_t model_huge_page_bytes_of_medium(const struct kube_pod_spec *spec, const
     return found_bytes;
 }
 
+uint64_t model_extended_unit_bytes(const char *resource)
+{
+    return string_equal(resource, MODEL_GPU_MEMORY) ? MODEL_GPU_MEMORY_UNIT_BYTES
+                                                    : model_huge_page_bytes(resource);
+}
+
 uint64_t model_extended_amount(const char *resource, uint64_t count)
 {
-    const uint64_t page_bytes = model_huge_page_bytes(resource);
-    return page_bytes == 0                  ? count
-           : count > INT64_MAX / page_bytes ? INT64_MAX
-                                            : count * page_bytes;
+    const uint64_t unit_bytes = model_extended_unit_bytes(resource);
+    return unit_bytes == 0                  ? count
+           : count > INT64_MAX / unit_bytes ? INT64_MAX
+                                            : count * unit_bytes;
 }

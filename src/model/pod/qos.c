@@ -46,11 +46,19 @@ struct container_size model_size_of(const struct kube_resource_requirements *res
 
 uint64_t model_units_of(const struct kube_resource_requirements *resources, const char *name)
 {
-    const uint64_t page_bytes = model_huge_page_bytes(name),
+    const uint64_t unit_bytes = model_extended_unit_bytes(name),
                    limit = model_limit_of(resources, name);
-    return page_bytes != 0                                     ? limit / page_bytes
+    return unit_bytes != 0 ? limit / unit_bytes + (limit % unit_bytes != 0)
            : model_resource_kind(name) == MODEL_RESOURCE_COUNT ? limit
                                                                : 0;
+}
+
+uint64_t model_requests_count(const struct model_requests *requests, const char *name)
+{
+    for (size_t i = 0; i < requests->extended_count; i++)
+        if (string_equal(requests->extended[i].name, name))
+            return requests->extended[i].count;
+    return 0;
 }
 
 static bool is_best_effort(struct container_size size)

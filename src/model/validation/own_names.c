@@ -26,6 +26,7 @@
 #include "model/pipeline/pipeline.h"
 #include "model/pod/compose_settings.h"
 #include "model/pod/finish_requests.h"
+#include "model/pod/gpu_sharing.h"
 #include "model/pod/seed_volumes.h"
 #include "model/pod/snapshot_hooks.h"
 #include "model/pod/task_template.h"
@@ -323,6 +324,9 @@ const struct model_own_name model_own_names[] = {
     {MODEL_ANNOTATION_ULIMITS, &pods, "Sets the resource limits of processes. -1 means no limit.",
      .fits = is_ulimits,
      .expected = "a list of NAME=SOFT:HARD, such as \"nofile=1024:4096,memlock=-1:-1\""},
+    {MODEL_ANNOTATION_GPU_GROUP, &pods,
+     "Pods that request one GPU share it with the namespace's pods that have the same value.",
+     TEXT},
     {MODEL_ANNOTATION_IMAGE_HEALTH_CHECK, &pods,
      "Uses the image's HEALTHCHECK if there is no readiness probe.", FLAG},
     {MODEL_ANNOTATION_AWAIT_PORTS, &pods,

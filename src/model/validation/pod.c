@@ -8,10 +8,12 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/defaults.h"
+#include "model/pod/gpu_sharing.h"
 #include "model/pod/huge_pages.h"
 #include "model/pod/scheduling.h"
 #include "model/pod/status.h"
 #include "model/schema/limits.h"
+#include "model/units/quantity.h"
 #include "src/model/admission/resource_amounts.h"
 #include "src/model/encoding/json/json.h"
 #include "src/model/pod/pvc_templates.h"
@@ -341,6 +343,34 @@ static void check_huge_volumes(struct model_checker *checker, const json_t *spec
     }
 }
 
+/* The memory is that of the pod's only GPU. */
+static void check_gpu_memory(struct model_checker *checker, const json_t *spec,
+                             const struct model_path *path)
+{
+    size_t gpus_count = 0, shared_count = 0;
+    bool is_valid = true;
+    for (size_t l = 0; l < ARRAY_LENGTH(container_lists); l++)
+        JSON_ARRAY_FOREACH (container, json_object_get(spec, container_lists[l])) {
+            const json_t *limits = field_at(container, "resources.limits");
+            const char *gpus = model_json_text(limits, MODEL_GPU),
+                       *memory = model_json_text(limits, MODEL_GPU_MEMORY);
+            uint64_t bytes = 0;
+            gpus_count += gpus != NULL && !string_equal(gpus, "0");
+            if (memory == NULL)
+                continue;
+            shared_count++;
+            (void)model_quantity_parse_whole(memory, &bytes);
+            is_valid = is_valid && bytes >= MODEL_GPU_MEMORY_UNIT_BYTES && gpus != NULL &&
+                       string_equal(gpus, "1");
+        }
+    if (shared_count > 0 && (!is_valid || gpus_count > 1))
+        model_check_report(
+            checker, MODEL_PATH_KEY(path, "containers"), MODEL_REASON_INVALID,
+            MODEL_GPU_MEMORY
+            " must be a size such as 8Gi, in the only container that has a GPU, beside " MODEL_GPU
+            ": 1");
+}
+
 void model_check_pod_spec(struct model_checker *checker, json_t *object,
                           const struct model_path *path)
 {
@@ -373,6 +403,7 @@ void model_check_pod_spec(struct model_checker *checker, json_t *object,
     check_claims(checker, object, path);
     model_check_pod_resources(checker, object, path);
     check_huge_volumes(checker, object, path);
+    check_gpu_memory(checker, object, path);
     check_rules(checker, object, path);
     check_host_ports(checker, object, path);
     check_namespaces(checker, object, path);

@@ -1,5 +1,6 @@
 #include "device/shares.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -137,6 +138,52 @@ size_t device_choose(const struct device_kind *kind, uint32_t shares,
     }
     *ret_chosen = chosen;
     return count;
+}
+
+/* Returns the name of a holder's share that contains `mark`, or NULL. */
+static const char *find_marked(const struct device_holder *holders, size_t holders_count,
+                               const char *mark)
+{
+    for (size_t i = 0; i < holders_count; i++)
+        for (size_t j = 0; j < holders[i].names_count; j++)
+            if (strstr(holders[i].names[j], mark) != NULL)
+                return holders[i].names[j];
+    return NULL;
+}
+
+size_t device_choose_shared(const struct device_kind *kind, uint32_t shares,
+                            const struct device_holder *holders, size_t holders_count,
+                            uint64_t card, const char *pod_id, struct arena *arena,
+                            struct device_share **ret_chosen)
+{
+    char mark[32];
+    buf_auto_t name = BUF_INIT;
+    TEXT_FORMAT(mark, SHARE_SEPARATOR "%016" PRIx64 "-", card);
+    const char *held = find_marked(holders, holders_count, mark);
+    if (held == NULL) {
+        if (device_choose(kind, shares, holders, holders_count, 1, arena, ret_chosen) == 0)
+            return 0;
+        buf_printf(&name, "%s%s", (*ret_chosen)->name, shares > 1 ? "" : SHARE_SEPARATOR "0");
+    } else {
+        *ret_chosen = arena_alloc(arena, 1, sizeof(**ret_chosen));
+        for (const struct device *device = kind->items; device < kind->items + kind->count;
+             device++)
+            if (device_is_offered(device) && is_part_of(held, name_of(kind, device, 1, 0, arena)))
+                (*ret_chosen)->device = device;
+        if ((*ret_chosen)->device == NULL)
+            return 0;
+        buf_append(&name, held, (size_t)(strstr(held, mark) - held));
+    }
+    buf_printf(&name, "%s%s", mark, pod_id);
+    (*ret_chosen)->name = (const char *)arena_copy(arena, name.data, name.size_bytes).data;
+    return 1;
+}
+
+size_t device_share_shown_chars(const char *name)
+{
+    const char *number = strstr(name, SHARE_SEPARATOR);
+    const char *card = number != NULL ? strstr(number + 1, SHARE_SEPARATOR) : NULL;
+    return card != NULL ? (size_t)(card - name) : strlen(name);
 }
 
 void device_shares_edits(const struct device_kind *kind, const struct device_share *shares,

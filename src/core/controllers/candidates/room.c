@@ -42,6 +42,8 @@ static struct place_node read_node(void *context, size_t index)
                                .ending = status->ending,
                                .has_pressure = status->pressure.size_bytes > 0,
                                .reserved_for = status->reserved_for,
+                               .shared_gpus = status->shared_gpus,
+                               .shared_gpus_count = status->shared_gpus_count,
                                .fetching = status->fetching,
                                .fetching_count = status->fetching_count};
 }

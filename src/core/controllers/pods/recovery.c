@@ -94,6 +94,7 @@ static struct control_pod *reserve_recovered(const struct reconcile_context *ctx
     if ((is_finished(assignment) && !keeps) ||
         place_allocator_admit(&control->allocator, assignment->pod_uid, spec,
                               is_running || preempts || keeps, reason)) {
+        place_allocator_restore_card(&control->allocator, assignment);
         control->allocator_changed = true;
         pod = pod_find(control, assignment->pod_uid);
         if (pod == NULL)

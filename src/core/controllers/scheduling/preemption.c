@@ -212,6 +212,8 @@ static void add_occupant(struct preemptor *preemptor, const struct wire_assignme
     *occupant =
         (struct place_occupant){.priority = profile != NULL ? profile->priority : INT32_MAX,
                                 .created_wall_ms = assignment->created_wall_ms,
+                                .gpu_card = assignment->gpu_card,
+                                .gpu_group = assignment->gpu_group,
                                 .conflicts = profile != NULL && profile->spec != NULL &&
                                              share_host_port(preemptor->spec, profile->spec)};
     memcpy(occupant->pod_uid, assignment->pod_uid, sizeof(occupant->pod_uid));
@@ -315,8 +317,9 @@ static bool choose_victims(struct preemptor *preemptor, const struct control_mem
                             (size_t)(member - preemptor->ctx->view->members));
     mark_protected(preemptor, member->node);
     take_amounts(demand, &member->record->capacity, capacity);
-    return place_choose_victims(capacity, demand->amounts, demand->count, preemptor->priority.value,
-                                preemptor->occupants, preemptor->count, ret_price);
+    return place_choose_gpu_victims(demand->requests, DEVICES_AT, capacity, demand->amounts,
+                                    demand->count, preemptor->priority.value, preemptor->occupants,
+                                    preemptor->count, ret_price);
 }
 
 /* Returns true if the node is under pressure, or reserved for a higher priority. */

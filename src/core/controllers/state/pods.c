@@ -165,6 +165,7 @@ uint64_t pod_publish(const struct reconcile_context *ctx, struct wire_assignment
 {
     const struct control_member *self = member_of(ctx->view, ctx->control->config.node);
     assignment->node_incarnation = self != NULL ? self->record->incarnation : 0;
+    place_allocator_save_card(&ctx->control->allocator, assignment);
     assignment->running_wall_ms = 0;
     for (size_t i = 0; i < assignment->containers_count; i++)
         if (assignment->containers[i].state == WIRE_CONTAINER_STATE_RUNNING)

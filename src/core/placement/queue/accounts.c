@@ -20,6 +20,8 @@ static int compare_shapes(const struct shape *a, const struct shape *b)
     if (order == 0)
         order = compare_u64(a->files_hash, b->files_hash);
     if (order == 0)
+        order = compare_u64(a->gpu_group, b->gpu_group);
+    if (order == 0)
         order = memcmp(&a->quota, &b->quota, sizeof(a->quota));
     return order != 0 || a->set == b->set ? order : compare_sets(a->set, b->set);
 }
@@ -199,6 +201,7 @@ uint32_t place_account_add(struct place_account *account, const struct place_dem
         account, (struct shape){.requests = queue_amounts(queue, demand->requests),
                                 .quota = quota_amounts(queue, demand),
                                 .files_hash = demand->files_hash,
+                                .gpu_group = demand->requests->gpu_group,
                                 .set = ensure_set(queue, demand->nodes, demand->nodes_count),
                                 .traits = demand->traits});
     for (uint32_t i = 0; i < account->entries_count; i++) {

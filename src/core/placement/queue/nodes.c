@@ -7,6 +7,7 @@
 #include "base/integer.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "model/pod/gpu_sharing.h"
 #include "model/pod/huge_pages.h"
 #include "src/core/placement/queue/queue_internal.h"
 
@@ -27,7 +28,7 @@ static void add_column(struct place_queue *queue, struct bytes name)
     if (queue->columns_count == COLUMNS_MAX || column_of(queue, name) < queue->columns_count)
         return;
     char *text = mem_strndup((const char *)name.data, name.size_bytes);
-    queue->is_device[queue->columns_count] = model_huge_page_bytes(text) == 0;
+    queue->is_device[queue->columns_count] = model_extended_unit_bytes(text) == 0;
     queue->names[queue->columns_count++] = text;
     queue->knows_nodes = false;
 }
@@ -131,6 +132,24 @@ uint32_t shape_quota_places(const struct shape *shape, const struct usage *usage
     return (uint32_t)count;
 }
 
+bool queue_add_shared_gpu(const struct place_queue *queue, size_t node, uint64_t group,
+                          const struct amounts *requests, struct amounts *row)
+{
+    const struct queue_node *known = &queue->nodes[node];
+    for (size_t i = 0; i < known->shared_gpus_count && group != 0; i++) {
+        if (known->shared_gpus[i].group != group)
+            continue;
+        const size_t gpus = column_of(queue, bytes_of_string(MODEL_GPU)),
+                     memory = column_of(queue, bytes_of_string(MODEL_GPU_MEMORY));
+        if (gpus == queue->columns_count || (memory < queue->columns_count &&
+                                             requests->of[memory] > known->shared_gpus[i].free_mib))
+            return false;
+        row->of[gpus]++;
+        return true;
+    }
+    return false;
+}
+
 bool queue_node_is_fetching(const struct queue_node *node, const struct shape *shape)
 {
     for (uint32_t i = 0; i < node->fetching_count; i++)
@@ -141,8 +160,10 @@ bool queue_node_is_fetching(const struct queue_node *node, const struct shape *s
 
 void queue_free_nodes(struct place_queue *queue)
 {
-    for (size_t i = 0; i < queue->nodes_count; i++)
+    for (size_t i = 0; i < queue->nodes_count; i++) {
         mem_free(queue->nodes[i].fetching);
+        mem_free(queue->nodes[i].shared_gpus);
+    }
     mem_free(queue->nodes);
     mem_free(queue->rows);
 }
@@ -181,6 +202,22 @@ static bool take_fetching(struct queue_node *known, const struct place_node *nod
     return true;
 }
 
+static bool take_shared_gpus(struct queue_node *known, const struct place_node *node)
+{
+    const size_t count = node->shared_gpus_count;
+    bool differs = known->shared_gpus_count != count;
+    for (size_t i = 0; i < count && !differs; i++)
+        differs = known->shared_gpus[i].group != node->shared_gpus[i].group ||
+                  known->shared_gpus[i].free_mib != node->shared_gpus[i].free_mib;
+    if (!differs)
+        return false;
+    mem_free(known->shared_gpus);
+    known->shared_gpus =
+        count > 0 ? mem_dup(node->shared_gpus, count * sizeof(node->shared_gpus[0])) : NULL;
+    known->shared_gpus_count = count;
+    return true;
+}
+
 static void take_node(struct place_queue *queue, size_t at, const struct place_node *node)
 {
     const struct amounts capacity = amounts_of_resources(queue, &node->capacity),
@@ -190,6 +227,7 @@ static void take_node(struct place_queue *queue, size_t at, const struct place_n
             *eventual = queue_row(queue, at, ROW_EVENTUAL);
     bool differs = queue->nodes[at].has_pressure != node->has_pressure;
     differs |= take_fetching(&queue->nodes[at], node);
+    differs |= take_shared_gpus(&queue->nodes[at], node);
     for (size_t i = 0; i < queue->columns_count; i++) {
         const int64_t amount = capacity.of[i] - allocated.of[i];
         differs |= unused[i] != amount || eventual[i] != amount + ending.of[i];

@@ -101,6 +101,8 @@ struct place_room place_queue_room(const struct place_queue *queue,
     room.lacks_quota =
         own != NULL && own->shape->lacks_quota && own->plan.outcome.placed_count == 0;
     memcpy(left.of, queue_row(queue, index, ROW_FREE), queue->columns_count * sizeof(left.of[0]));
+    const bool joins =
+        queue_add_shared_gpu(queue, index, seeker->requests->gpu_group, &requests, &left);
     if (room.is_fetching || room.lacks_quota || !queue_fits(queue, left.of, &requests))
         return room;
     for (uint32_t at = queue->nodes[index].last_allotment; at != 0;
@@ -123,6 +125,8 @@ struct place_room place_queue_room(const struct place_queue *queue,
         room.planned_count = 0; /* The load is a better guide while nobody competes. */
     if (own == NULL || !own->account->has_waited)
         room.free_devices += count_strandable_kinds(queue, left.of, &requests);
+    if (joins)
+        room.free_devices = 0; /* No other node packs better. */
     if (room.places_count == 0 && ahead != NULL) {
         room.ahead = ahead->entry->account->uid;
         room.is_reserved = ahead->is_reservation;

@@ -1,5 +1,6 @@
 /* Divides the free capacity among the first pods of the queue. */
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/assert.h"
 #include "base/hash.h"
@@ -51,11 +52,25 @@ static uint64_t seed_of(const struct entry *entry, uint32_t placed_count)
     return hash64(entry->account->uid, sizeof(entry->account->uid), entry->ordinal + placed_count);
 }
 
-static struct option option_of(const struct place_queue *queue, const struct amounts *requests,
+/* Returns `space` instead of the node's row if the shape can join a shared GPU there. */
+static const int64_t *row_for(const struct place_queue *queue, const struct shape *shape,
+                              uint32_t node, enum row row, struct amounts *space)
+{
+    const int64_t *plain = queue_row(queue, node, row);
+    if (shape->gpu_group == 0)
+        return plain;
+    memcpy(space->of, plain, queue->columns_count * sizeof(plain[0]));
+    return queue_add_shared_gpu(queue, node, shape->gpu_group, &shape->requests, space) ? space->of
+                                                                                        : plain;
+}
+
+static struct option option_of(const struct place_queue *queue, const struct shape *shape,
                                uint32_t node, uint32_t earlier_count, uint64_t seed)
 {
-    const int64_t *row = queue_row(queue, node, ROW_UNALLOTTED);
-    const uint32_t devices = queue_free_devices(queue, row, requests);
+    const struct amounts *requests = &shape->requests;
+    struct amounts space;
+    const int64_t *row = row_for(queue, shape, node, ROW_UNALLOTTED, &space);
+    const uint32_t devices = row == space.of ? 0 : queue_free_devices(queue, row, requests);
     struct option option = {.order = devices > 0 ? devices : earlier_count,
                             .hash = hash64_pair(seed, queue->nodes[node].id),
                             .node = node};
@@ -87,7 +102,9 @@ static void select_nodes(struct planner *planner, const struct shape *shape)
 static uint32_t places_on(const struct place_queue *queue, const struct shape *shape, uint32_t node,
                           enum row row)
 {
-    const uint32_t count = queue_places(queue, queue_row(queue, node, row), &shape->requests);
+    struct amounts space;
+    const uint32_t count =
+        queue_places(queue, row_for(queue, shape, node, row, &space), &shape->requests);
     return shape->traits.is_exclusive && count > 1 ? 1 : count;
 }
 
@@ -133,8 +150,7 @@ static void allot_best(struct planner *planner, struct entry *entry, enum row ro
         const uint32_t places = places_on(planner->queue, entry->shape, node, row);
         for (uint32_t j = 0; j < places && j < count; j++) {
             MEM_GROW(options, options_count, capacity);
-            options[options_count++] =
-                option_of(planner->queue, &entry->shape->requests, node, j, seed);
+            options[options_count++] = option_of(planner->queue, entry->shape, node, j, seed);
         }
     }
     ASSERT(count > 0 && options_count >= count);
@@ -167,8 +183,7 @@ static uint32_t place_pod(struct planner *planner, struct entry *entry, uint32_t
         const uint32_t node = planner->nodes[i];
         if (places_on(planner->queue, entry->shape, node, ROW_UNALLOTTED) == 0)
             continue;
-        const struct option option =
-            option_of(planner->queue, &entry->shape->requests, node, 0, seed);
+        const struct option option = option_of(planner->queue, entry->shape, node, 0, seed);
         if (found_count++ == 0 || compare_options(&option, &best) < 0)
             best = option;
         if (found_count > AMPLE_NODES && option.order == 0 && !entry->account->has_waited)
@@ -265,7 +280,8 @@ static uint32_t plan_step(void *context, struct entry *entry, uint32_t placed_co
         return 0;
     const bool reserves = may_reserve(planner, entry);
     planner->nodes_count = 0;
-    if (reserves || queue_places(queue, planner->most_free.of, &entry->shape->requests) > 0)
+    if (reserves || entry->shape->gpu_group != 0 ||
+        queue_places(queue, planner->most_free.of, &entry->shape->requests) > 0)
         select_nodes(planner, entry->shape);
     const uint32_t count =
         traits->is_gang ? place_gang(planner, entry, missing_count)

@@ -56,7 +56,7 @@ struct shape {
     RB_ENTRY(shape) link;
     struct amounts requests;
     struct amounts quota; /* One more than the namespace may use; 0 for no limit. */
-    uint64_t files_hash;
+    uint64_t files_hash, gpu_group;
     struct node_set *set;
     struct place_traits traits;
     uint32_t gang_count;
@@ -136,6 +136,8 @@ enum row {
 };
 struct queue_node {
     uint64_t id, holder_hash;
+    struct wire_shared_gpu *shared_gpus; /* Owned. */
+    size_t shared_gpus_count;
     uint64_t *fetching; /* Owned. */
     uint32_t fetching_count, last_allotment;
     bool has_pressure, is_stale;
@@ -184,6 +186,10 @@ uint32_t queue_free_devices(const struct place_queue *queue, const int64_t *row,
                             const struct amounts *requests);
 /* Returns how many pods of the shape its quota allows beside `usage`. */
 uint32_t shape_quota_places(const struct shape *shape, const struct usage *usage);
+/* If the pod can join a shared GPU of the node, adds that to `row` as a free one and returns true.
+ */
+bool queue_add_shared_gpu(const struct place_queue *queue, size_t node, uint64_t group,
+                          const struct amounts *requests, struct amounts *row);
 bool queue_node_is_fetching(const struct queue_node *node, const struct shape *shape);
 void queue_free_nodes(struct place_queue *queue);
 /* Returns the node's index, or SIZE_MAX. */

@@ -68,6 +68,11 @@ struct model_requests {
     uint64_t ephemeral_bytes;
     const struct model_resource *extended; /* Sorted by name; counts are positive. */
     size_t extended_count;
+    /* A hash of the pods with which its one GPU may be shared (model/pod/gpu_sharing.h), or 0. */
+    uint64_t gpu_group;
 };
+
+/* Returns the count of an extended resource, which may be 0. */
+uint64_t model_requests_count(const struct model_requests *requests, const char *name);
 
 #endif

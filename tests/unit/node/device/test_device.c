@@ -622,6 +622,35 @@ START_TEST(a_plugin_offers_nothing_that_an_earlier_holder_may_have)
 }
 END_TEST
 
+/* The second run has time slicing. */
+START_TEST(the_pods_of_a_card_get_one_device)
+{
+    struct device items[] = {{.name = "a"}, {.name = "ab"}};
+    const struct device_kind kind = {.name = "x/gpu", .items = items, .count = 2};
+    static const uint64_t cards[] = {7, 9, 7, 9};
+    const uint32_t shares = 1 + (uint32_t)_i;
+    struct device_holder holders[ARRAY_LENGTH(cards)];
+    struct device_share *chosen = NULL;
+    struct arena arena;
+    arena_init(&arena, 0);
+    for (size_t i = 0; i < ARRAY_LENGTH(cards); i++) {
+        const char pod_id[] = {(char)('0' + i), '\0'};
+        ck_assert_uint_eq(
+            device_choose_shared(&kind, shares, holders, i, cards[i], pod_id, &arena, &chosen), 1);
+        ck_assert_ptr_eq(chosen->device, &items[i % 2]);
+        for (size_t j = 0; j < i; j++)
+            ck_assert(!device_holder_overlaps(&holders[j], chosen->name));
+        holders[i] = (struct device_holder){.names = &chosen->name, .names_count = 1};
+    }
+    ck_assert_uint_eq(device_share_shown_chars(holders[2].names[0]), strlen("x/gpu=a::0"));
+    ck_assert_uint_eq(device_choose(&kind, shares, holders + 2, 2, 4, &arena, &chosen),
+                      2 * shares - 2);
+    items[0].problem = "failed";
+    ck_assert_uint_eq(device_choose_shared(&kind, shares, holders, 4, 7, "4", &arena, &chosen), 0);
+    arena_fini(&arena);
+}
+END_TEST
+
 START_TEST(a_device_overlaps_its_shares)
 {
     const struct device_holder holder = {(const char *[]){"x/gpu=a", "x/gpu=b::1"}, 2, NULL, 0};
@@ -652,6 +681,7 @@ int main(void)
     tcase_add_test(cases, cdi_edits_are_read);
     tcase_add_loop_test(cases, a_plugin_offers_nothing_that_an_earlier_holder_may_have, 0, 2);
     tcase_add_test(cases, a_device_overlaps_its_shares);
+    tcase_add_loop_test(cases, the_pods_of_a_card_get_one_device, 0, 2);
     tcase_add_loop_test(cases, a_bad_file_affects_only_its_own_devices, 0,
                         (int)ARRAY_LENGTH(bad_files));
     tcase_add_test(cases, a_fifo_does_not_block_the_scan);

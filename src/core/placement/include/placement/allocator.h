@@ -38,7 +38,14 @@ struct place_allocator {
     struct place_device devices[PLACE_DEVICES_MAX];
     size_t devices_count;
     struct place_entries entries;
+    struct place_entry *sharing; /* A list of the entries that share GPUs. */
 };
+
+/* Returns the memory of one GPU, from a node's capacity. */
+static inline uint64_t place_card_mib(uint64_t memory_mib, uint64_t gpus_count)
+{
+    return gpus_count > 0 ? memory_mib / gpus_count : 0;
+}
 
 void place_allocator_init(struct place_allocator *allocator, const struct wire_resources *capacity);
 /* Replaces the node's device capacity. Existing reservations stay, and device kinds that
@@ -80,6 +87,11 @@ bool place_allocator_set_yielding(struct place_allocator *allocator,
 /* Replaces a pod's reservation with one of no resources, and reports that it waits for files. */
 void place_allocator_nominate(struct place_allocator *allocator, const uint8_t pod_uid[static 16],
                               uint64_t files_hash);
+/* Copies a pod's shared GPU to its assignment, or after a restart back from there. */
+void place_allocator_save_card(const struct place_allocator *allocator,
+                               struct wire_assignment *assignment);
+void place_allocator_restore_card(struct place_allocator *allocator,
+                                  const struct wire_assignment *assignment);
 /* While a pod yields, its host ports exclude only pods of its own namespace. Returns true if that
  * has freed any. */
 bool place_allocator_yield_ports(struct place_allocator *allocator,
@@ -98,10 +110,11 @@ static inline bool place_is_batch(const struct model_workload *workload)
 
 struct place_report {
     struct wire_device_count allocated[PLACE_DEVICES_MAX], ending[PLACE_DEVICES_MAX];
+    struct wire_shared_gpu shared_gpus[WIRE_NODE_STATUS_SHARED_GPUS_COUNT_MAX];
     uint64_t fetching[WIRE_NODE_STATUS_FETCHING_COUNT_MAX];
 };
-/* Sets `allocated`, `ending` and `fetching` in a node status. They point into `space` and the
- * allocator. O(pods). */
+/* Sets `allocated`, `ending`, `fetching` and `shared_gpus` in a node status. They point into
+ * `space` and the allocator. O(pods). */
 void place_allocator_report(const struct place_allocator *allocator, struct place_report *space,
                             struct wire_node_status *status);
 

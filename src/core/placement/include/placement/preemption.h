@@ -6,6 +6,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "model/types.h"
+
 #define PLACE_AMOUNTS_MAX 16
 
 struct place_occupant {
@@ -14,9 +16,10 @@ struct place_occupant {
     int32_t priority;
     uint64_t created_wall_ms;
     uint64_t turn_wall_ms; /* Of a pod that yields, or 0. The earlier one is the cheaper victim. */
-    bool conflicts;        /* The new pod cannot run beside this one, whatever their resources. */
-    bool is_protected;     /* Preempting it would violate a PodDisruptionBudget. */
-    bool is_victim;        /* Output: the pod is a victim. */
+    uint64_t gpu_card, gpu_group; /* See `wire_assignment`. */
+    bool conflicts;    /* The new pod cannot run beside this one, whatever their resources. */
+    bool is_protected; /* Preempting it would violate a PodDisruptionBudget. */
+    bool is_victim;    /* Output: the pod is a victim. */
 };
 
 /* The cost of a preemption. Fields are compared in order, and lower is better. */
@@ -37,5 +40,13 @@ void place_sort_occupants(struct place_occupant *occupants, size_t count);
 bool place_choose_victims(const uint64_t *capacity, const uint64_t *requested, size_t amounts_count,
                           int32_t priority, struct place_occupant *occupants, size_t count,
                           struct place_cost *ret_cost);
+/* The same, but counts a shared GPU once, and lets a pod that shares take the place of some pods on
+ * a card of its group. The extended resources of `requests` are the amounts from `extended_at` on.
+ */
+bool place_choose_gpu_victims(const struct model_requests *requests, size_t extended_at,
+                              const uint64_t *capacity, const uint64_t *requested,
+                              size_t amounts_count, int32_t priority,
+                              struct place_occupant *occupants, size_t count,
+                              struct place_cost *ret_cost);
 
 #endif

@@ -98,6 +98,8 @@ struct place_node {
     struct bytes reserved_for; /* From its status. A change only wakes workloads. */
     const uint64_t *fetching;  /* See `place_demand.files_hash`. */
     size_t fetching_count;
+    const struct wire_shared_gpu *shared_gpus;
+    size_t shared_gpus_count;
 };
 
 /* The nodes, by ascending ID. A result of `read` need only last until the next call. */

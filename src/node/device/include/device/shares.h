@@ -29,6 +29,17 @@ size_t device_choose(const struct device_kind *kind, uint32_t shares,
                      const struct device_holder *holders, size_t holders_count, size_t needed,
                      struct arena *arena, struct device_share **ret_chosen);
 
+/* Chooses the share for a pod on a shared card (docs/adr/0321): the one that other holders of
+ * `card` have, or else a free one. Its name is "KIND=DEVICE::N::CARD-POD". Returns 1, or 0 if there
+ * is none. */
+size_t device_choose_shared(const struct device_kind *kind, uint32_t shares,
+                            const struct device_holder *holders, size_t holders_count,
+                            uint64_t card, const char *pod_id, struct arena *arena,
+                            struct device_share **ret_chosen);
+
+/* Returns the length of a share's name without its card and pod. */
+size_t device_share_shown_chars(const char *name);
+
 /* Returns true if the holder has the share `name`, a part of it, or the device that contains it. */
 bool device_holder_overlaps(const struct device_holder *holder, const char *name);
 
