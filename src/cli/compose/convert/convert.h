@@ -229,6 +229,11 @@ bool copies_content(struct compose_source *source, const json_t *resource,
 /* Returns `data` as a new base64 string. */
 json_t *copies_encode(struct bytes data);
 
+/* ---- gpu_sharing.c */
+
+/* Call it after the fields that request GPUs have been converted. */
+void gpu_sharing_finish(struct service *service, const struct model_path *path);
+
 /* ---- serving.c */
 
 #define SOURCE_DRIVER "source.shoal.dev"

@@ -1,10 +1,10 @@
 /* Converts the `deploy` section and its equivalents in the service: resources, placement and
  * updates. */
 #include "base/text.h"
+#include "model/pod/gpu_sharing.h"
 #include "model/units/quantity.h"
 #include "src/cli/compose/convert/convert.h"
 
-#define GPU           "nvidia.com/gpu"
 #define CPU_PERIOD_US 100000 /* The kernel's default. */
 #define CPUS_MAX      1e6
 
@@ -84,13 +84,13 @@ void deploy_gpus(struct service *service, json_t *value, const struct model_path
     int64_t count = 0;
     for (size_t i = 0; i < json_array_size(value); i++)
         count += count_gpus(service, json_array_get(value, i), MODEL_PATH_INDEX(path, i));
-    put(resources_of(service, "limits"), GPU, json_sprintf("%lld", (long long)count));
+    put(resources_of(service, "limits"), MODEL_GPU, json_sprintf("%lld", (long long)count));
 }
 
 void deploy_runtime(struct service *service, json_t *value, const struct model_path *path)
 {
     if (string_equal(json_text(value), "nvidia"))
-        put_default(resources_of(service, "limits"), GPU, json_string("1"));
+        put_default(resources_of(service, "limits"), MODEL_GPU, json_string("1"));
     else if (!string_equal(json_text(value), "runc"))
         source_note(service->source, path, "ignored: nodes have one container runtime");
 }

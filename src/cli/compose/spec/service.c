@@ -246,6 +246,7 @@ static const struct spec_field source_volume[] = {
 static const struct spec_field extension[] = {
     {MAP("autoscale", autoscale, 0), HONORED(serving_require_route, "an autoscaler that counts the open requests of `ingress`")},
     {IS("concurrency", INTEGER, 0), HONORED(serving_require_route, "the most requests that a pod gets at once; others wait")},
+    {IS("gpu_memory", BYTES, 0), HONORED(NULL, "the memory that the service needs of a [shared GPU](../how-to/share-gpus.md); not enforced")},
     {MAP("ingress", ingress, SINGLE), .short_key = "host", .identify = identify_route,
      HONORED(ports_ingress, "one HTTP route or a list, which become Ingresses")},
     {IS("priority_class", TEXT, 0), HONORED(serving_priority, "the PriorityClass of the pods")},
