@@ -43,6 +43,7 @@ static const char usage[] =
     "  --linger            a quarter of the pods ignore SIGTERM for up to 6 s\n"
     "  --csi               run workloads whose volumes belong to CSI drivers\n"
     "  --on-demand         send requests to a Deployment that scales to zero\n"
+    "  --cards             pack pods of two namespaces onto shared GPUs\n"
     "  --models            send requests to more models than there are GPUs\n"
     "  --gangs             run gangs of several priorities, and make their ranks fail\n"
     "  --blips             check that short disturbances do no harm, and that deaths heal in time\n"
@@ -105,6 +106,7 @@ enum option_id {
     CSI,
     ON_DEMAND,
     MODELS,
+    CARDS,
     GANGS,
     BLIPS,
     QUEUE,
@@ -141,6 +143,7 @@ static const struct option long_options[] = {
     {"csi", no_argument, NULL, CSI},
     {"on-demand", no_argument, NULL, ON_DEMAND},
     {"models", no_argument, NULL, MODELS},
+    {"cards", no_argument, NULL, CARDS},
     {"gangs", no_argument, NULL, GANGS},
     {"blips", no_argument, NULL, BLIPS},
     {"queue", no_argument, NULL, QUEUE},
@@ -255,6 +258,7 @@ static bool *flag_of(struct command *command, int id)
         [NO_SHRINK] = &command->no_shrink,         [HISTORY] = &command->options.history,
         [TRACE] = &command->options.trace,         [QUIET] = &command->quiet,
         [BLIPS] = &command->options.blips,         [ROLLOUTS] = &command->options.rollouts,
+        [CARDS] = &command->options.cards,
     };
     return (size_t)id < ARRAY_LENGTH(flags) ? flags[id] : NULL;
 }
@@ -322,6 +326,8 @@ static void print_replay(const struct sim_options *options)
         fputs(" --slow", stdout);
     if (options->csi)
         fputs(" --csi", stdout);
+    if (options->cards)
+        fputs(" --cards", stdout);
     if (options->models)
         fputs(" --models", stdout);
     if (options->on_demand)

@@ -163,6 +163,8 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result)
         on_demand_run(sim);
     else if (options->models)
         models_run(sim);
+    else if (options->cards)
+        cards_run(sim);
     else if (options->edits)
         edits_run(sim);
     else if (options->rollouts)

@@ -60,6 +60,7 @@ struct sim_options {
     bool slow;             /* Pods with leases run on slow nodes, without other faults. */
     bool csi;              /* The only workloads use the volumes of CSI drivers. */
     bool on_demand;        /* The only workload is a Deployment that scales to zero. */
+    bool cards;            /* Pods that share GPUs. */
     bool models;           /* More models than GPUs, and a Job. */
     bool gangs;            /* Gangs compete with each other and with pods that stop slowly. */
     bool blips;            /* Short disturbances alternate with deaths and edits. */
