@@ -29,7 +29,7 @@ static struct card_app app_of_pod(const struct sim_pod *pod)
     const char *name =
         field_text(json_array_get(field_at(pod->template, "spec.containers"), 0), "name");
     return (struct card_app){.namespace_name = name[0] == 'd' ? "default" : "kube-public",
-                             .gib = (uint32_t)strtoul(strchr(name, '-') + 1, NULL, 10)};
+                             .gib = (uint32_t)strtoul(strrchr(name, '-') + 1, NULL, 10)};
 }
 
 static void write_card_app(struct sim *sim, struct sim_node *node, uint32_t number,
