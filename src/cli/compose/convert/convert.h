@@ -108,6 +108,8 @@ spec_converter pod_dns_options, pod_dns_search, pod_extra_hosts, pod_grace_perio
 spec_converter deploy_constraints, deploy_cpu_limit, deploy_cpu_quota, deploy_cpu_request,
     deploy_gpus, deploy_memory_limit, deploy_memory_request, deploy_per_node, deploy_preferences,
     deploy_runtime, deploy_update;
+/* Call it after the fields that request GPUs have been converted. */
+void deploy_share_gpu(struct service *service, const struct model_path *path);
 
 /* ---- container.c and environment.c */
 
@@ -231,8 +233,8 @@ json_t *copies_encode(struct bytes data);
 
 /* ---- gpu_sharing.c */
 
-/* Call it after the fields that request GPUs have been converted. */
-void gpu_sharing_finish(struct service *service, const struct model_path *path);
+/* Returns the name of the GPU that the service `own` shares with others of `services`, or NULL. */
+const char *gpu_sharing_group(json_t *services, const json_t *own);
 
 /* ---- serving.c */
 

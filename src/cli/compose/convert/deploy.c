@@ -95,6 +95,23 @@ void deploy_runtime(struct service *service, json_t *value, const struct model_p
         source_note(service->source, path, "ignored: nodes have one container runtime");
 }
 
+void deploy_share_gpu(struct service *service, const struct model_path *path)
+{
+    const json_t *memory = field_at(service->model, "x-shoal.gpu_memory");
+    const char *group = gpu_sharing_group(service->conversion->services, service->model);
+    if (memory != NULL) {
+        json_t *amount = convert_quantity(memory);
+        put_default(resources_of(service, "limits"), MODEL_GPU, json_string("1"));
+        put(resources_of(service, "limits"), MODEL_GPU_MEMORY,
+            amount != NULL ? amount : json_string("0"));
+    }
+    if (group == NULL)
+        return;
+    put(service->pod_annotations, MODEL_ANNOTATION_GPU_GROUP, json_string(group));
+    service->is_exclusive = true; /* The GPU may not have the memory for an old and a new pod. */
+    source_detail(service->source, path, "shares a GPU with the other services that name it");
+}
+
 /* ---- Placement */
 
 /* Maps a Swarm attribute such as "node.labels.zone" to a node label. Returns NULL if there is no

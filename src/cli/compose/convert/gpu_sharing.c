@@ -1,5 +1,4 @@
-/* Lets services share a GPU: those that name the same one, as in Docker, and those that ask for an
- * amount of its memory (docs/adr/0321). */
+/* Finds the services that name the same GPU, and so share it as in Docker (docs/adr/0321). */
 #include "model/pod/gpu_sharing.h"
 
 #include <string.h>
@@ -49,30 +48,18 @@ static const char *first_named_gpu(json_t *services)
     return first != NULL ? first : "0";
 }
 
-void gpu_sharing_finish(struct service *service, const struct model_path *path)
+const char *gpu_sharing_group(json_t *services, const json_t *own)
 {
-    json_t *services = service->conversion->services;
-    const char *name = named_gpu(service->model);
-    const json_t *memory = field_at(service->model, "x-shoal.gpu_memory");
+    const char *name = named_gpu(own);
     size_t sharing_count = 0;
-    if (memory != NULL) {
-        json_t *limits = map_at(map_at(service->container, "resources"), "limits");
-        json_t *amount = convert_quantity(memory);
-        (void)put_default(limits, MODEL_GPU, json_string("1"));
-        put(limits, MODEL_GPU_MEMORY, amount != NULL ? amount : json_string("0"));
-    }
     if (name == NULL)
-        return;
-    const char *every = first_named_gpu(services);
-    name = string_equal(name, EVERY_GPU) ? every : name;
+        return NULL;
+    const char *first = first_named_gpu(services);
+    name = string_equal(name, EVERY_GPU) ? first : name;
     JSON_OBJECT_FOREACH (key, model, services) {
         const char *other = named_gpu(model);
         sharing_count +=
-            other != NULL && string_equal(string_equal(other, EVERY_GPU) ? every : other, name);
+            other != NULL && string_equal(string_equal(other, EVERY_GPU) ? first : other, name);
     }
-    if (sharing_count < 2)
-        return;
-    put(service->pod_annotations, MODEL_ANNOTATION_GPU_GROUP, json_string(name));
-    service->is_exclusive = true; /* The GPU may not have the memory for an old and a new pod. */
-    source_detail(service->source, path, "shares a GPU with the other services that name it");
+    return sharing_count > 1 ? name : NULL;
 }

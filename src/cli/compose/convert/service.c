@@ -324,7 +324,7 @@ void service_convert(struct conversion *conversion, const char *name,
     environment_add_command(&service, path);
     convert_fields(service.source, &service, spec_find(spec_project, "services")->fields, model,
                    path);
-    gpu_sharing_finish(&service, path);
+    deploy_share_gpu(&service, path);
     binds_mount_nested(&service);
     volumes_add_from_image(&service);
     environment_finish(&service, path);
