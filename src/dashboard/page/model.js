@@ -53,6 +53,7 @@ export function nodeState(node) {
   return { state, tone, cordoned: Boolean(node.spec?.unschedulable) };
 }
 
+export const GPU_MEMORY = 'shoal.dev/gpu-memory';
 // Returns true for an extended resource, such as "nvidia.com/gpu".
 export const isDevice = (resource) => resource.includes('/');
 export const deviceName = (resource) => (/gpu/i.test(resource) ? 'GPU' : resource.split('/')[1]);

@@ -4,7 +4,7 @@ import { Gpus, Usage } from '../chart.js';
 import { Bar, NotFound, Panel, Status, Title } from '../components.js';
 import { html, orElse, unavailable } from '../known.js';
 import { Pods, RelatedEvents } from '../lists.js';
-import { bytes, cores, deviceName, isDevice, nodeState, quantity } from '../model.js';
+import { GPU_MEMORY, bytes, cores, deviceName, isDevice, nodeState, quantity } from '../model.js';
 import { drain, remove } from '../procedures/nodes.js';
 import { can, canCall, scope } from '../session.js';
 import { all, find, podsOn } from '../store.js';
@@ -25,7 +25,8 @@ export function Capacity({ node }) {
     read=${() => ({ used: latestOf(node)[column], capacity: capacity(resource) })} />`;
   return html`${usage('CPU', 'cpu', 1, cores)}${usage('Memory', 'memory', 2, bytes)}
     ${canCall('get', DISKS_PATH) && html`<${Bar} name="Disk" exhaustible format=${bytes} read=${() => diskOf(node.metadata.name)} />`}
-    ${Object.keys(allocatable).filter(isDevice).map((resource) => html`<${Bar} name=${deviceName(resource)} format=${String} suffix=" allocated"
+    ${Object.keys(allocatable).filter(isDevice).map((resource) => html`<${Bar} suffix=" allocated"
+      name=${resource === GPU_MEMORY ? 'GPU memory' : deviceName(resource)} format=${resource === GPU_MEMORY ? bytes : String}
       read=${() => ({ used: quantity(allocatedOf(node)[resource]), capacity: capacity(resource) })} />`)}`;
 }
 
