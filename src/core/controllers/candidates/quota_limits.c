@@ -5,6 +5,7 @@
 #include "base/minmax.h"
 #include "base/text.h"
 #include "model/admission/quota.h"
+#include "model/pod/huge_pages.h"
 
 #define REQUESTS_PREFIX "requests."
 
@@ -29,7 +30,7 @@ static void apply_limit(struct quota_limits *limits, const char *resource, uint6
         lower_to(&requests->ephemeral_bytes, milli / 1000);
     for (size_t i = 0; i < requests->extended_count && strchr(resource, '/') != NULL; i++)
         if (string_equal(resource, limits->extended[i].name))
-            lower_to(&limits->extended[i].count, milli / 1000);
+            lower_to(&limits->extended[i].count, milli / 1000 / model_extended_amount(resource, 1));
 }
 
 bool quota_limits_find(const struct store *store, const struct model_workload *spec,
