@@ -121,7 +121,7 @@ static int add_images(struct image_load *load, struct image_load_result *ret_res
                                load->sync_failures_count, &result.warnings, error);
     if (verdict == 0 && options->namespace_name == NULL)
         report(&plan, &result.references);
-    plan_fini(&plan);
+    load_plan_fini(&plan);
     if (verdict == 0)
         *ret_result = result;
     else

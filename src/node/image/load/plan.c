@@ -19,7 +19,7 @@ void plan_image_fini(struct plan_image *image)
     mem_free(image->layers);
 }
 
-void plan_fini(struct plan *plan)
+void load_plan_fini(struct plan *plan)
 {
     for (size_t i = 0; i < plan->count; i++)
         plan_image_fini(&plan->items[i]);
@@ -206,7 +206,7 @@ int plan_create(const struct bundle *bundle, const struct image_load_options *op
     if (check_option_name(options->name, error) < 0)
         return -1;
     if (plan_all(&planner, error) < 0) {
-        plan_fini(&planner.plan);
+        load_plan_fini(&planner.plan);
         return -1;
     }
     *ret_plan = planner.plan;

@@ -49,6 +49,6 @@ int plan_create(const struct bundle *bundle, const struct image_load_options *op
 int plan_assign_namespace(struct bundle *bundle, struct plan *plan,
                           const struct image_load_options *options, struct image_strings *tags,
                           struct error *error);
-void plan_fini(struct plan *plan);
+void load_plan_fini(struct plan *plan);
 
 #endif
