@@ -23,9 +23,6 @@ static void *execute_again(void *unused)
     MEM_AUTO char **words = MEM_NEW_ARRAY(char *, command.size_bytes + 1);
     for (size_t at = 0, count = 0; at < command.size_bytes; at += strlen(words[count++]) + 1)
         words[count] = (char *)command.data + at;
-    signal(SIGTERM, SIG_DFL); /* The event loop may no longer handle these. */
-    signal(SIGINT, SIG_DFL);
-    (void)sleep(DELAY_S);
     signal(SIGCHLD, SIG_IGN); /* The next run knows no children, and would leave them as zombies. */
     (void)close_range(STDERR_FILENO + 1, ~0U, CLOSE_RANGE_CLOEXEC); /* LMDB leaves its file open. */
     execv("/proc/self/exe", words);
@@ -35,10 +32,18 @@ static void *execute_again(void *unused)
 
 /* execve(2) in a new thread terminates all others. Only then do the workers and builders that they
  * have started receive their PR_SET_PDEATHSIG. */
-_Noreturn void agent_restart(void)
+_Noreturn void agent_restart_now(void)
 {
     pthread_t thread;
     if (thread_start(&thread, 0, execute_again, NULL, &ERROR_INIT) == 0)
         (void)pthread_join(thread, NULL);
     _exit(1);
+}
+
+_Noreturn void agent_restart(void)
+{
+    signal(SIGTERM, SIG_DFL); /* The event loop may no longer handle these. */
+    signal(SIGINT, SIG_DFL);
+    (void)sleep(DELAY_S);
+    agent_restart_now();
 }

@@ -144,7 +144,7 @@ static void on_fatal_signal(int number, siginfo_t *info, void *context)
     bool counts = getpid() == crashes.pid && (is_fault || info->si_pid == crashes.pid);
     if (counts && worker_subject == &crashes_state_file) {
         print("shoal: restarting, because an access to state.mdb crashed; it may be damaged\n");
-        agent_restart();
+        agent_restart_now();
     }
     if (counts && gettid() == crashes.loop_tid)
         record(trail_innermost(crashes.trail), trail_request(crashes.trail), what);
