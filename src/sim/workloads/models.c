@@ -3,20 +3,16 @@
 #include "src/sim/workloads/models.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/array.h"
-#include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/text.h"
 #include "shoal/autoscaling.h"
 
-#define MODELS_GPU       "example.com/gpu"
 #define MODELS_REPORT_MS 15000
-#define MODELS_FETCH_MS  8000
 
 /* A request waits for the downloads, for one turn of a Job, and for one of every other model. */
 static uint64_t wait_ms_max(const struct models *models)
@@ -25,17 +21,6 @@ static uint64_t wait_ms_max(const struct models *models)
     for (int model = 0; model < WORK_URGENT; model++)
         sum_ms += models_turn_ms(models, model) + MODELS_DRAIN_MS;
     return sum_ms;
-}
-
-void models_configure(const struct sim *sim, const struct sim_node *node, struct wire_member *self)
-{
-    static struct wire_device_count counts[5];
-    const uint32_t count = models_gpus_of_node(sim, node);
-    if (!sim->options.models || count == 0)
-        return;
-    counts[count] = (struct wire_device_count){.name = bytes_of_string(MODELS_GPU), .count = count};
-    self->capacity.devices = &counts[count];
-    self->capacity.devices_count = 1;
 }
 
 static bool has_loaded(const struct sim *sim, const struct sim_pod *pod)
@@ -57,21 +42,6 @@ static struct sim_pod *serving_pod(struct sim *sim, int work, const uint8_t *uid
 }
 
 /* ---- The pods */
-
-void models_fetch(struct sim *sim, const struct sim_node *node, struct pod_use *use)
-{
-    const struct wire_assignment *pod = core_assignment_of_pod(node->core, use->pod_uid);
-    if (pod == NULL || node->index >= MODELS_NODES)
-        return;
-    const int work = models_work_of_assignment(pod);
-    uint64_t *fetched_ms = &sim->models->fetched_ms[node->index][work];
-    if (*fetched_ms == 0) /* Every third image is there from the start. */
-        *fetched_ms = work == WORK_MISTYPED
-                          ? UINT64_MAX
-                          : sim->now_ms + (uint64_t)work % 3 * MODELS_FETCH_MS / 2;
-    if (sim->now_ms < *fetched_ms)
-        TEXT_FORMAT(use->missing, "%s", work == WORK_MISTYPED ? POD_USE_FETCH_FAILED : "pulling");
-}
 
 struct watched_pods {
     struct pod_watch items[16];

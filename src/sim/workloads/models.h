@@ -4,7 +4,9 @@
 
 #include "src/sim/sim_internal.h"
 
-#define MODELS_NODES 3
+#define MODELS_GPU      "example.com/gpu"
+#define MODELS_FETCH_MS 8000
+#define MODELS_NODES    3
 /* The longest request, and the time to leave the endpoints and to stop. */
 #define MODELS_DRAIN_MS 8000
 

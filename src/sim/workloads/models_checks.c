@@ -1,54 +1,12 @@
 /* Invariants 278 to 282, which the `--models` mode checks as pods start and stop. */
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "base/minmax.h"
 #include "base/text.h"
-#include "model/encoding/json_field.h"
 #include "src/sim/workloads/models.h"
-#include "store/loops.h"
-#include "store/pods.h"
 
 /* Covers the reports of use and of requests, and an assignment's round. */
 #define SLACK_MS 2000
-
-/* In odd seeds, the first model needs two GPUs, which only the first node has to spare. */
-uint32_t models_gpus_of_work(const struct sim *sim, int work)
-{
-    return work == 0 ? 1 + sim->options.seed % 2 : 1;
-}
-
-uint32_t models_gpus_of_node(const struct sim *sim, const struct sim_node *node)
-{
-    return node->index == 0 ? 2 + models_gpus_of_work(sim, 0) : node->index < MODELS_NODES;
-}
-
-int models_work_of(const struct sim_pod *pod)
-{
-    return field_text(json_array_get(field_at(pod->template, "spec.containers"), 0), "name")[0] -
-           'a';
-}
-
-int models_work_of_assignment(const struct wire_assignment *pod)
-{
-    return (int)strtol((const char *)pod->pod_name.data + 1, NULL, 10); /* As in "w12-x7k2p". */
-}
-
-/* In every fourth seed, the slowest models load for a minute. */
-uint64_t models_load_ms(const struct sim *sim, int work)
-{
-    return work < MODELS_COUNT ? (uint64_t)work % 4 * (sim->options.seed % 4 == 2 ? 20000 : 1500)
-                               : 0;
-}
-
-uint64_t models_turn_ms(const struct models *models, int work)
-{
-    const uint64_t load_ms = models_load_ms(models->sim, work) + 1000;
-    if (work < MODELS_COUNT)
-        return load_ms + max_u64(10000, 2 * load_ms);
-    const uint32_t count = work == WORK_TRAINING ? models->training_starts_count : 0;
-    return min_u64(UINT64_C(20000) << min_u64(count - (count > 0), 4), 300000);
-}
 
 static void check_model_stop(const struct models *models, const struct sim_pod *pod)
 {
@@ -103,10 +61,10 @@ void models_check_pods(struct models *models, struct sim_node *node)
 static void check_nominated(const struct models *models, const struct sim_node *node)
 {
     const wall_ms_t now_wall_ms = node_now(models->sim, node).wall_ms;
-    STORE_NODE_PODS_FOREACH (pod, core_store(node->core), node->node_id) {
+    STORE_NODE_ASSIGNMENTS_FOREACH (pod, core_store(node->core), node->node_id) {
         const int work = models_work_of_assignment(pod);
-        if (pod->requests.devices_count > 0 && lacks_files(models, node, work) &&
-            now_wall_ms > pod->created_wall_ms + SLACK_MS)
+        if (pod->state != WIRE_ASSIGNMENT_STATE_RELEASED && pod->requests.devices_count > 0 &&
+            lacks_files(models, node, work) && now_wall_ms > pod->created_wall_ms + SLACK_MS)
             sim_break(models->sim, "invariant 280: w%d reserves a GPU of m%u without its files",
                       work, node->index);
     }

@@ -1,8 +1,7 @@
 #include "src/core/controllers/state/tenants.h"
 
-#include "base/bytes.h"
+#include "base/text.h"
 #include "model/admission/grants.h"
-#include "model/encoding/json_slice.h"
 #include "model/kind.h"
 #include "src/core/controllers/state/tracked_volumes.h"
 
@@ -14,11 +13,11 @@ bool key_has_tenants(const struct store *store, const char *key)
     if (!model_key_parse(key, &parsed) ||
         !model_key_set(&namespace_key, MODEL_KIND_NAMESPACE, NULL, parsed.namespace_name))
         return false;
-    const struct store_object *object =
-        store_raw_object(store, model_key_format(&namespace_key, text));
-    return object != NULL &&
-           bytes_equal_string(slice_annotation(object->body, MODEL_ANNOTATION_USED_BY),
-                              "\"tenants\"");
+    const struct store_object *object = store_object(store, model_key_format(&namespace_key, text));
+    if (object == NULL)
+        return store_quarantined_object(store, text) != NULL;
+    return string_equal(
+        model_pairs_text(&KUBE_METADATA(object)->annotations, MODEL_ANNOTATION_USED_BY), "tenants");
 }
 
 bool keys_share_tenant(const struct store *store, const char *a, const char *b)
