@@ -309,7 +309,8 @@ static void reconcile_slots(const struct reconcile_context *ctx, struct control_
     for (uint32_t i = 0; i < workload->slots_count && !controller->per_node; i++)
         rejection_move(ctx, workload, &candidates, &slots[i]);
     placement_run(ctx, workload, &candidates, slots);
-    job_volumes_attract(ctx, workload, &candidates);
+    if (job_volumes_attract(ctx, workload, &candidates))
+        placement_await_capacity(workload, true);
     respread_check(ctx, workload);
 
     note_steady(ctx, workload, &view);

@@ -89,21 +89,22 @@ static void begin_step(struct control *control, const char *key, enum volume_ver
     move->change = binding_change_begin(control, key, wanted, &move->due_boot_ms);
 }
 
-void job_volumes_attract(const struct reconcile_context *ctx, struct control_workload *workload,
+bool job_volumes_attract(const struct reconcile_context *ctx, struct control_workload *workload,
                          struct candidates *candidates)
 {
     struct job_volume_move *move = &ctx->control->replication->job_move;
     if (!workload->controller->runs_to_completion || workload->spec->claims_count == 0 ||
         workload->slots_count > RANKS_MAX || !ctx->view->may_heal || ctx->view->leaving ||
         ctx->view->pressure != NULL)
-        return;
+        return false;
+    bool could_follow = false;
     for (uint32_t i = 0; i < workload->vacancies_count; i++) {
         const struct vacancy *vacancy = &workload->vacancies[i];
         const struct store_object *pvc =
             vacancy_is_due(vacancy) ? own_volume(ctx, workload->spec, vacancy->ordinal) : NULL;
         if (pvc == NULL)
             continue;
-        workload->awaits_capacity = true;
+        could_follow = true;
         const size_t rank = rank_by_room(ctx, workload, candidates, vacancy->ordinal);
         if (rank == SIZE_MAX || !lacks_room(ctx, workload, candidates, vacancy->ordinal) ||
             !workload_has_reached(ctx, workload,
@@ -115,6 +116,7 @@ void job_volumes_attract(const struct reconcile_context *ctx, struct control_wor
         else
             workload_schedule(ctx->control, workload, ctx->view->now.boot_ms + ATTRACT_MS);
     }
+    return could_follow;
 }
 
 /* A move that fails here expires, like one whose client has gone (move_expiry.c). */

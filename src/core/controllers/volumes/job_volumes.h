@@ -5,8 +5,9 @@
 
 #include "src/core/controllers/candidates/candidates.h"
 
-/* Begins to move a volume to this node if a pod of the workload waits only because of it. */
-void job_volumes_attract(const struct reconcile_context *ctx, struct control_workload *workload,
+/* Begins to move a volume to this node if a pod of the workload waits only because of it. Returns
+ * true if the workload has such a pod, so that it matters when this node frees resources. */
+bool job_volumes_attract(const struct reconcile_context *ctx, struct control_workload *workload,
                          struct candidates *candidates);
 /* Takes the next step of that move, if one is due. */
 void job_volumes_run(const struct reconcile_context *ctx);
