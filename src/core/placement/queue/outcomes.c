@@ -101,8 +101,8 @@ struct place_room place_queue_room(const struct place_queue *queue,
     room.lacks_quota =
         own != NULL && own->shape->lacks_quota && own->plan.outcome.placed_count == 0;
     memcpy(left.of, queue_row(queue, index, ROW_FREE), queue->columns_count * sizeof(left.of[0]));
-    const bool joins =
-        queue_add_shared_gpu(queue, index, seeker->requests->gpu_group, &requests, &left);
+    const uint64_t group = own != NULL ? own->shape->gpu_group : seeker->requests->gpu_group;
+    const bool joins = queue_add_shared_gpu(queue, index, group, &requests, &left);
     if (room.is_fetching || room.lacks_quota || !queue_fits(queue, left.of, &requests))
         return room;
     for (uint32_t at = queue->nodes[index].last_allotment; at != 0;
