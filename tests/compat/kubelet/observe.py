@@ -33,7 +33,7 @@ class Shoal:
         return self.get('pods')
 
     def log(self, name, query=''):
-        return self.get(f'pods/{name}/log?{query}')
+        return self.get(f'pods/{name}/log?container=main&{query}')
 
 
 class Kubelet:
