@@ -19,19 +19,6 @@ const struct controller *controller_of(const char *key)
     return &controller_deployment;
 }
 
-uint32_t replicas_to_run(const struct workload_view *workload)
-{
-    const uint32_t replicas = workload->spec->replicas, completed = workload->pods.completed;
-    return replicas > completed ? replicas - completed : 0;
-}
-
-bool rollout_complete(const struct workload_view *workload)
-{
-    const struct pod_counts *pods = &workload->pods;
-    uint32_t replicas = replicas_to_run(workload);
-    return pods->available >= replicas && pods->updated == pods->active && pods->active == replicas;
-}
-
 /* A slot keeps the pod that it has, even a Pending one, and otherwise gets a current one. */
 static struct slot_action default_action(const struct slot_assignments *slot, uint64_t current)
 {

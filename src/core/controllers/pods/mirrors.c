@@ -280,23 +280,24 @@ static bool is_separate(const struct store *store, const struct pod_info *pod_in
 
 /* Returns true if a better pod has the same UID. The order is that of the slot, so the pod that
  * keeps the identity also keeps the slot. */
-static bool has_better_rival(const struct reconcile_context *ctx, const struct control_pod *pod)
+static bool has_better_duplicate(const struct reconcile_context *ctx, const struct control_pod *pod)
 {
     const struct store *store = ctx->view->store;
     MEM_AUTO struct pod_info *pods = slot_pods(store, workload_slot(pod->workload, pod->ordinal));
-    const struct pod_info *own = NULL, *rival = NULL;
+    const struct pod_info *own = NULL, *duplicate = NULL;
     for (struct pod_info *other = pods; other->present; other++) {
         other->moves = false; /* A node may set this on meeting, and then both pods would lose. */
         if (memcmp(other->pod_uid, pod->uid, 16) != 0 || other->awaited)
             continue;
         if (other->node == ctx->control->config.node)
             own = other;
-        else if (rival == NULL || pod_info_is_better(other, rival, other->template_hash))
-            rival = other;
+        else if (duplicate == NULL || pod_info_is_better(other, duplicate, other->template_hash))
+            duplicate = other;
     }
-    return own != NULL && rival != NULL && pod_info_is_better(rival, own, own->template_hash) &&
-           (pod->state == POD_ASSIGNED || pod_info_is_confirmed(ctx->view, rival)) &&
-           !is_separate(store, rival) && !is_separate(store, own);
+    return own != NULL && duplicate != NULL &&
+           pod_info_is_better(duplicate, own, own->template_hash) &&
+           (pod->state == POD_ASSIGNED || pod_info_is_confirmed(ctx->view, duplicate)) &&
+           !is_separate(store, duplicate) && !is_separate(store, own);
 }
 
 /* Makes the pod a separate one, and stops it. */
@@ -462,7 +463,7 @@ void mirrors_reconcile(const struct reconcile_context *ctx, struct control_workl
     WORKLOAD_PODS_FOREACH (pod, workload) {
         if (workload->orphans && workload_must_pause(ctx, workload, run_bytes))
             return;
-        if (!workload->controller->per_node && has_better_rival(ctx, pod))
+        if (!workload->controller->per_node && has_better_duplicate(ctx, pod))
             yield_identity(ctx, pod);
         else
             follow(ctx, pod);

@@ -9,7 +9,6 @@
 #include "model/pod/mirror.h"
 #include "model/pod/sizes.h"
 #include "src/core/controllers/pods/quota_wait.h"
-#include "src/core/controllers/scheduling/scheduling.h"
 #include "src/core/controllers/state/pods.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
@@ -188,8 +187,7 @@ void resize_follow(const struct reconcile_context *ctx, struct control_pod *pod,
     if (is_done)
         finish_resize(&draft);
     const bool is_allocated = follow_sizes(&draft);
-    if (is_deferred(resize))
-        placement_await_capacity(pod->workload, true);
+    pod->workload->awaits_capacity = pod->workload->awaits_capacity || is_deferred(resize);
     if (!is_new && !is_done && !is_allocated)
         return; /* It is still deferred. */
     draft.assignment.observed_generation = generation;

@@ -353,7 +353,7 @@ void workload_reconcile(const struct reconcile_context *ctx, struct control_work
 {
     workload_set_settled(workload, workload->pending != NULL); /* Its workload looks after it. */
     ASSERT(workload->due_boot_ms == BOOT_MS_NEVER && !workload->is_steady);
-    placement_await_capacity(workload, false);
+    workload->awaits_capacity = false;
     ctx->control->reconciles_count++;
     workload_refresh(ctx, workload);
     models_follow(ctx, workload);

@@ -239,11 +239,6 @@ static bool awaits_queue_order(const struct reconcile_context *ctx,
     return false;
 }
 
-void placement_await_capacity(struct control_workload *workload, bool awaits)
-{
-    workload->awaits_capacity = awaits;
-}
-
 void placement_run(const struct reconcile_context *ctx, struct control_workload *workload,
                    struct candidates *candidates, const struct slot_assignments *slots)
 {

@@ -35,8 +35,6 @@ void queue_leave(const struct reconcile_context *ctx, struct control_workload *w
 void queue_run(struct reconcile_context ctx);
 
 /* ---- placement.c */
-/* Sets whether the workload is reconciled when this node frees resources. */
-void placement_await_capacity(struct control_workload *workload, bool awaits);
 /* Does this node's part in filling the workload's vacancies. */
 void placement_run(const struct reconcile_context *ctx, struct control_workload *workload,
                    struct candidates *candidates, const struct slot_assignments *slots);

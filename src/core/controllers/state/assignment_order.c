@@ -55,6 +55,19 @@ bool slot_lacks_pod(const struct slot_assignments *slot, uint64_t template_hash)
     return template_hash != 0;
 }
 
+uint32_t replicas_to_run(const struct workload_view *workload)
+{
+    const uint32_t replicas = workload->spec->replicas, completed = workload->pods.completed;
+    return replicas > completed ? replicas - completed : 0;
+}
+
+bool rollout_complete(const struct workload_view *workload)
+{
+    const struct pod_counts *pods = &workload->pods;
+    uint32_t replicas = replicas_to_run(workload);
+    return pods->available >= replicas && pods->updated == pods->active && pods->active == replicas;
+}
+
 bool pod_info_is_finished(const struct pod_info *pod_info)
 {
     return pod_info->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||

@@ -202,8 +202,6 @@ struct control_workload {
     /* The vacancies at which interrupted offering and healing passes resume. */
     uint16_t next_offered, next_healed;
     bool old_pods_first; /* Its vacancies of old templates precede its others in the queue. */
-    /* It is reconciled when this node frees resources, for example for a deferred resize. */
-    bool awaits_capacity;
     struct pod_size settled_size;  /* Of the last template that filled all slots. */
     struct place_account *account; /* NULL unless it runs pods or has some in the queue. */
     struct respread respread;
@@ -221,8 +219,11 @@ struct control_workload {
     /* When `may_heal` became true. Successor delays count from this time. */
     boot_ms_t heal_since_boot_ms;
 
-    /* ---- Shared by the parts that scale a model and give it turns */
-    struct yielding yielding;
+    /* ---- Shared */
+    /* Any step of a reconciliation may set this, to have the workload reconciled again when this
+     * node frees resources. The next reconciliation clears it. */
+    bool awaits_capacity;
+    struct yielding yielding; /* By the parts that scale a model and give it turns. */
 };
 
 static inline bool workload_has_slot(const struct control_workload *workload, uint64_t ordinal)
