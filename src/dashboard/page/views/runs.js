@@ -12,7 +12,8 @@ const NODE_DIRECTORY = '.shoal-files';
 
 export const isRun = ({ kind, metadata }) => kind === 'Job' && metadata.labels?.['shoal.dev/run'] === 'true';
 export const commandOf = ({ metadata }) => metadata.annotations?.['shoal.dev/run-command'] ?? '';
-export const ownerOf = ({ metadata }) => metadata.annotations?.['shoal.dev/run-user'] ?? '';
+// The API records the writer, unless that is an administrator. The client records its login name.
+export const ownerOf = ({ metadata: { annotations } }) => annotations?.['shoal.dev/written-by'] ?? annotations?.['shoal.dev/run-user'] ?? '';
 
 // Each rank has a PVC, unless it was empty and has been deleted.
 const workspacesOf = ({ metadata: { namespace, name }, spec }) => (can('list', 'persistentvolumeclaims', namespace)
