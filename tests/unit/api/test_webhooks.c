@@ -267,6 +267,7 @@ START_TEST(no_other_route_lets_a_user_write_objects)
 {
     static const char *const exempt[] = {
         "reviews",          /* They store nothing. */
+        "/volumes/files",   /* Its body only selects the files to read. */
         "/shoal/v1/access", /* Credentials and logins must work while a webhook is down. */
         "/shoal/v1/session", "/namespacedimages", "/imagepulls", /* Images are not objects. */
     };

@@ -66,8 +66,9 @@ START_TEST(output_is_kept)
     char *text = rig_run(&rig, "echo out; echo err >&2; printf 'no newline'");
     ck_assert_ptr_nonnull(strstr(text, "out\n"));
     ck_assert_ptr_nonnull(strstr(text, "err\n"));
-    size_t length = strlen(text);
-    ck_assert(length > 10 && string_equal(text + length - 10, "no newline"));
+    /* The two streams have no order. */
+    ck_assert_ptr_nonnull(strstr(text, "no newline"));
+    ck_assert_uint_eq(strlen(text), strlen("out\nerr\nno newline"));
     mem_free(text);
 }
 END_TEST
