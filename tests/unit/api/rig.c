@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "effect/pod_use.h"
 #include "shoal/durability.h"
 #include "shoal/problems.h"
 
@@ -88,6 +89,14 @@ static void stop_pod(struct rig *rig, const struct effect *effect)
         step(rig, &event);
 }
 
+/* The node has all images. */
+static void report_files(struct rig *rig, const struct effect *effect)
+{
+    struct pod_use use = {.needs_files = true};
+    memcpy(use.pod_uid, effect->pod_uid, sizeof(use.pod_uid));
+    step(rig, &(struct event){.kind = EVENT_POD_USE, .pod_use = &use});
+}
+
 static void trace(const struct rig *rig, const struct effect *effect)
 {
     const struct api_event event = {effect->node, effect->direction,
@@ -161,6 +170,8 @@ static void step(struct rig *rig, const struct event *event)
                 rig->on_pod_effect(effect);
             break;
         case EFFECT_POD_FETCH:
+            report_files(rig, effect);
+            break;
         case EFFECT_POD_UNTIL:
         case EFFECT_WATCH:
         case EFFECT_KEYS:
