@@ -64,7 +64,7 @@ static void scale_sets(struct deployment *deployment)
                    deployment->replicas);
         return;
     }
-    if (remaining == 0)
+    if (remaining == 0 || deployment->recreate)
         return;
     for (uint32_t i = 0; i < count; i++) {
         const int64_t size = sets[i]->replicas;
@@ -132,9 +132,7 @@ void deployment_sync(struct deployment *deployment)
         deployment->sets[deployment->current].available >= deployment->replicas;
     const bool was_scaled =
         deployment->replicas != deployment->previous_replicas && total_replicas(deployment) > 0;
-    const bool adjusts_paused =
-        deployment->paused && (!deployment->recreate || total_replicas(deployment) == 0);
-    if (!is_saturated && (was_scaled || adjusts_paused))
+    if (!is_saturated && (was_scaled || deployment->paused))
         scale_sets(deployment);
     if (is_saturated || !deployment->paused)
         roll_sets(deployment);
