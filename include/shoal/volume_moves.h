@@ -1,4 +1,4 @@
-/* Queries for moving a volume to another node (proto/placement.md 11). */
+/* Queries for moving a volume to another node (proto/volumes.md 1). */
 #ifndef SHOAL_VOLUME_MOVES_H
 #define SHOAL_VOLUME_MOVES_H
 

@@ -1,4 +1,4 @@
-/* Sends volume data to other nodes (proto/placement.md 11.1). All paths start with
+/* Sends volume data to other nodes (proto/volumes.md 2). All paths start with
  * /shoal/v1/volumes.
  *
  * - GET /data?claim=KEY&to=NODE&revision=N streams a whole volume that is moving to that node.

@@ -1,4 +1,4 @@
-/* The records of streams, indexes and deltas (proto/placement.md 11.1). */
+/* The records of streams, indexes and deltas (proto/volumes.md 2). */
 #ifndef SHOAL_DIRTREE_RECORD_H
 #define SHOAL_DIRTREE_RECORD_H
 

@@ -1,5 +1,5 @@
 /* What the agents do with the data of a volume that moves: the two copies, and the source's receipt
- * (proto/placement.md 11). Checks that neither destroys data that is needed (invariant 174). */
+ * (proto/volumes.md 1). Checks that neither destroys data that is needed (invariant 174). */
 #include "base/assert.h"
 #include "src/sim/workloads/replicas.h"
 

@@ -1,5 +1,5 @@
-/* Serves deltas of this node's volumes, and the indexes of its replicas (proto/placement.md
- * 11.1). */
+/* Serves deltas of this node's volumes, and the indexes of its replicas (proto/volumes.md
+ * 2). */
 #ifndef SHOAL_AGENT_VOLUMES_TRANSFER_TRANSFER_SEND_H
 #define SHOAL_AGENT_VOLUMES_TRANSFER_TRANSFER_SEND_H
 

@@ -1,5 +1,5 @@
 /* Binds PersistentVolumeClaims. The first pod that uses a PVC binds it to its node through a strong
- * register, and starts only after the register confirms this (proto/placement.md 11). The binding
+ * register, and starts only after the register confirms this (proto/volumes.md 1). The binding
  * is then published as an object (model/object/volume.h). */
 #include <stdio.h>
 #include <string.h>

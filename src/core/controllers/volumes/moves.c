@@ -1,4 +1,4 @@
-/* Decides the steps of a volume move (proto/placement.md 11). The source's data stays authoritative
+/* Decides the steps of a volume move (proto/volumes.md 1). The source's data stays authoritative
  * until the destination binds the PVC to itself. It does so only at the revision at which it copied
  * the data, so a cancellation, another move or a failover in between makes the move fail. */
 #include "base/assert.h"

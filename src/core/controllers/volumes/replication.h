@@ -1,4 +1,4 @@
-/* Replication and failover of volumes (docs/adr/0084, proto/placement.md 11.2). A node tracks each
+/* Replication and failover of volumes (docs/adr/0084, proto/volumes.md 3). A node tracks each
  * replicated volume that it has, or has a replica of. */
 #ifndef SHOAL_CONTROLLERS_VOLUMES_REPLICATION_H
 #define SHOAL_CONTROLLERS_VOLUMES_REPLICATION_H

@@ -1,4 +1,4 @@
-/* Tests the queue of the nodes that need a source (proto/placement.md 16). */
+/* Tests the queue of the nodes that need a source (proto/volumes.md 5). */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>

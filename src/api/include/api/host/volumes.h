@@ -6,7 +6,7 @@
 
 #include "api/host.h"
 
-/* What a delta is computed from (proto/placement.md 11.1). */
+/* What a delta is computed from (proto/volumes.md 2). */
 enum api_volume_source {
     API_VOLUME_CAPTURE,
     API_VOLUME_LIVE,    /* The data that the pods are writing to. */

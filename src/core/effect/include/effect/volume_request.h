@@ -1,4 +1,4 @@
-/* The operations of CORE_VOLUME, which change the binding of a PVC (proto/placement.md 11). Each
+/* The operations of CORE_VOLUME, which change the binding of a PVC (proto/volumes.md 1). Each
  * reads the PVC's register, rewrites it by compare-and-set if necessary, and publishes the result.
  *
  * The reply's payload is the binding as JSON (`model_binding_decode`), plus "copiedBytes". It is

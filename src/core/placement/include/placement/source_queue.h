@@ -1,4 +1,4 @@
-/* The queue of the nodes that need the data of a source (proto/placement.md 16). The first one
+/* The queue of the nodes that need the data of a source (proto/volumes.md 5). The first one
  * reads the source or a complete copy, and each of the others reads from the node before it. The
  * data thus crosses each link once, however many nodes there are. */
 #ifndef SHOAL_PLACEMENT_SOURCE_QUEUE_H

@@ -1,4 +1,4 @@
-/* The objects that describe a volume's replicas (proto/placement.md 11.2). The volume's node writes
+/* The objects that describe a volume's replicas (proto/volumes.md 3). The volume's node writes
  * one VolumeReplication, which says where the replicas belong. Each node that has a replica writes
  * a VolumeReplica, which says how old it is. The PVC owns all of them. */
 #ifndef SHOAL_MODEL_OBJECT_REPLICATION_H

@@ -1,4 +1,4 @@
-/* What a node publishes about its copy of a source's data (proto/placement.md 16). The record is
+/* What a node publishes about its copy of a source's data (proto/volumes.md 5). The record is
  * stored under "sources.shoal.dev//NAME.NODE". Only that node writes it, and no client sees it. */
 #ifndef SHOAL_MODEL_OBJECT_SOURCE_COPY_H
 #define SHOAL_MODEL_OBJECT_SOURCE_COPY_H

@@ -69,7 +69,7 @@ struct model_binding {
      * data that it has under the volume's name is an old copy, which nothing may use. */
     bool promoting;
     /* Pods run only while `node` keeps rewriting the register, so that another node can safely take
-     * over once it stops (proto/placement.md 11.2). */
+     * over once it stops (proto/volumes.md 3). */
     bool leased;
     /* The length of that lease. It changes within a revision, so only the register is reliable. */
     uint32_t lease_ms;

@@ -1,5 +1,5 @@
-/* Turns one directory tree into a copy of another by sending only what differs (proto/placement.md
- * 11.1, docs/adr/0083). A delta preserves everything that a stream does (dirtree/stream.h), except
+/* Turns one directory tree into a copy of another by sending only what differs (proto/volumes.md
+ * 2, docs/adr/0083). A delta preserves everything that a stream does (dirtree/stream.h), except
  * that blocks of zeros become holes and access times are updated only along with other changes.
  *
  * An index describes a tree, with a hash for each block. The sender computes a delta from the

@@ -1,4 +1,4 @@
-/* Streams a directory tree, for volumes that move to another node (proto/placement.md 11.1). It
+/* Streams a directory tree, for volumes that move to another node (proto/volumes.md 2). It
  * preserves owners, modes, nanosecond times, extended attributes (including ACLs and file
  * capabilities), hard links, symbolic links, holes, FIFOs, sockets and devices, under any name and
  * at any depth. Inode flags (chattr(1)) and SELinux labels are specific to a node and are not sent.

@@ -1,4 +1,4 @@
-/* The header of a delta between a volume and a replica (proto/placement.md 11.1). */
+/* The header of a delta between a volume and a replica (proto/volumes.md 2). */
 #ifndef SHOAL_VOLUME_DELTA_H
 #define SHOAL_VOLUME_DELTA_H
 
