@@ -13,12 +13,16 @@ TREE = {
     "src/agent/keys/keys.c": "use(agent->loop, agent->keys);",
     "src/core/controllers/control_internal.h": "/* Private from here on. */\nint leases;\n};\n",
     "src/core/controllers/lifecycle/leases.c": "use(ctx->control->leases);",
+    "src/core/controllers/state/workloads.h": "struct control_workload {\n    /* ---- Written by pods/ */\n    bool has_ended;\n};\n",
     "src/core/step/core_internal.h": "/* Private from here on. */\nint acks;\n};\n",
     "src/core/step/writes/acks.c": "use(core->acks);",
 }
 CASES = [
     ("../core/controllers/control.c", "use(control->leases);", ""),
     ("../core/controllers/pods/start.c", "use(ctx->control->leases);", "leases is private"),
+    ("../core/controllers/pods/start.c", "workload->has_ended = true;", ""),
+    ("../core/controllers/kinds/job.c", "use(workload->has_ended == true);", ""),
+    ("../core/controllers/kinds/job.c", "workload->has_ended = true;", "only pods/ may write"),
     ("../core/step/receive.c", "use(core->acks);", "acks is private"),
     ("keys/ring/ring.c", '#include "keys/keys_internal.h"\nuse(agent->keys);', ""),
     ("pods/pods.h", '#include "agent_internal.h"\nuse(agent->loop); /* agent->keys */', ""),
