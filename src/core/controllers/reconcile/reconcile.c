@@ -310,7 +310,7 @@ static void reconcile_slots(const struct reconcile_context *ctx, struct control_
         rejection_move(ctx, workload, &candidates, &slots[i]);
     placement_run(ctx, workload, &candidates, slots);
     if (job_volumes_attract(ctx, workload, &candidates))
-        placement_await_capacity(workload, true);
+        workload->awaits_capacity = true;
     respread_check(ctx, workload);
 
     note_steady(ctx, workload, &view);
