@@ -10,11 +10,11 @@ static const struct model_column columns[] = {
     MODEL_COLUMN_AGE,
 };
 
-/* Controllers search earlier versions for run-once permits. */
+/* Controllers search earlier versions for run-once permits. A plan has a `step` too. */
 static bool is_permit(struct bytes body, struct memo *memo)
 {
     const struct kube_permit *permit = kube_shared(&kube_permit_layout, body, memo);
-    return permit->step != 0;
+    return permit->step != 0 && permit->holder[0] != '\0';
 }
 
 const struct model_kind_info model_kind_jobprogress = {

@@ -1069,13 +1069,18 @@ static bool append_body(void *context, const struct store_object *object, bool l
 START_TEST(only_permits_stay_in_the_history_of_a_job)
 {
     static const char key[] = "jobprogresses.shoal.dev/default/j";
-    static const char *const bodies[] = {"{\"step\":1}", "{\"n\":1}", "{\"step\":[]}",
-                                         "{\"step\":2}", "{}"};
+    static const char *const bodies[] = {"{\"holder\":\"a\",\"step\":1}",
+                                         "{\"n\":1}",
+                                         "{\"step\":[]}",
+                                         "{\"holder\":\"a\",\"step\":2}",
+                                         "{\"step\":3}" /* A plan. */,
+                                         "{}"};
     buf_auto_t history = BUF_INIT;
     for (size_t i = 0; i < ARRAY_LENGTH(bodies); i++)
         cluster_write(&c, a, CORE_APPLY, key, bodies[i], CORE_ACK_LOCAL, 0);
     core_each_version(c.peers[a].core, key, append_body, &history);
-    ck_assert_str_eq(buf_text(&history), "{\"step\":2}{\"step\":1}");
+    ck_assert_str_eq(buf_text(&history),
+                     "{\"holder\":\"a\",\"step\":2}{\"holder\":\"a\",\"step\":1}");
 }
 END_TEST
 
