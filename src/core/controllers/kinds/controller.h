@@ -143,6 +143,7 @@ struct workload_view {
     uint32_t misplaced_count;
     uint32_t misplaced_unavailable_count; /* New pods on such nodes, including Pending ones. */
     const struct replica_plan *plan;      /* NULL outside of a reconciliation. */
+    bool has_old_without_slot; /* A pod of an old template was scaled down, and has not exited. */
     /* The first slot that this node manages, normally 0. For a per-node workload, this node's slot,
      * or `slots_count` if it should have no pod. */
     uint32_t first;

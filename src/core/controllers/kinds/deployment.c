@@ -44,7 +44,7 @@ static bool has_unplanned_pod(const struct slot_assignments *slot, const struct 
 static boot_ms_t decide(const struct workload_view *workload, struct slot_action *actions)
 {
     const struct model_workload *spec = workload->spec;
-    bool is_surge_taken = false, old_pods_remain = false;
+    bool is_surge_taken = false, old_pods_remain = workload->has_old_without_slot;
     for (uint32_t i = 0; i < workload->slots_count && workload->plan != NULL; i++)
         actions[i] = planned_action(workload, i);
     for (uint32_t i = 0; i < workload->slots_count; i++) {

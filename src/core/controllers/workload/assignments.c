@@ -184,6 +184,8 @@ static void collect(void *context, const struct store_assignment_brief *assignme
                                           (pod_info.state == WIRE_ASSIGNMENT_STATE_STOPPING ||
                                            pod_info_is_finished(&pod_info)));
     uint32_t slot = slot_of(collection, assignment);
+    view->has_old_without_slot |= slot == NO_SLOT && !pod_info_is_finished(&pod_info) &&
+                                  pod_info.template_hash != view->spec->template_hash;
     if (view->nodes != NULL && slot >= view->slots_count)
         count_misplaced(collection, &pod_info);
     if (slot != NO_SLOT && (assignment->object_generation == ADOPTED_GENERATION ||
