@@ -14,6 +14,7 @@
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
 #include "src/core/controllers/writes/writer.h"
+#include "store/count.h"
 
 /* A coordinator can be alive but unable to write, for example because its clock is wrong. Each of
  * its successors then steps in this much later than the previous one. */
@@ -79,6 +80,17 @@ static void grow_template(const struct workload_view *view, struct replica_plan 
     plan_fill(plan, index, count);
 }
 
+/* A pause scales a rollout to `replicas + maxSurge`, but a quota is charged only for the replicas.
+ * It must not be exceeded by more than an ordinary rollout can do. */
+static uint32_t limit_surge(const struct store *store, const struct model_workload *spec,
+                            uint32_t surge)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    const char *quotas = model_key_prefix(&model_kind_resourcequota, spec->namespace_name, text);
+    return surge > spec->replicas && store_count_objects(store, quotas, 1) > 0 ? spec->replicas
+                                                                               : surge;
+}
+
 static struct deployment deployment_of(const struct reconcile_context *ctx,
                                        const struct control_workload *workload,
                                        const struct workload_view *view,
@@ -93,6 +105,7 @@ static struct deployment deployment_of(const struct reconcile_context *ctx,
                                     .current = plan_find(plan, workload->template_hash)};
     model_strategy_resolve(&view->spec->strategy, view->spec->replicas, &deployment.max_surge,
                            &deployment.max_unavailable);
+    deployment.max_surge = limit_surge(ctx->view->store, view->spec, deployment.max_surge);
     deployment.latest = deployment.current;
     const bool scales = deployment.paused || replicas != plan->replicas;
     for (uint32_t i = 0; i < plan->templates_count; i++) {

@@ -1,4 +1,4 @@
-/* Tests which pods a scale-down stops (proto/placement.md 8.3). */
+/* Tests which pods a scale-down stops (proto/placement.md 8.3), and the limits of a plan (5). */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -29,12 +29,13 @@ static const struct kind {
 static struct cluster c;
 static const struct kind *kind;
 static const char *image, *template_annotations;
+static const char *spec_fields; /* YAML, each followed by a comma. */
 
 static void setup(void)
 {
     kind = &kinds[0];
     image = "i:1";
-    template_annotations = "";
+    template_annotations = spec_fields = "";
     cluster_init(&c, PEERS, 1000);
     c.pods_run = true;
     for (size_t i = 0; i < PEERS; i++)
@@ -58,10 +59,10 @@ static char *body_of(int replicas)
     struct model_objects objects;
     struct model_issues issues;
     TEXT_FORMAT(text,
-                "{apiVersion: %s, metadata: {name: w}, spec: {replicas: %d, selector: %s, "
+                "{apiVersion: %s, metadata: {name: w}, spec: {%sreplicas: %d, selector: %s, "
                 "template: {metadata: {labels: {a: b}, annotations: {%s}}, spec: {containers: "
                 "[{name: c, image: '%s'}]}}}}",
-                kind->type, replicas, kind->selector, template_annotations, image);
+                kind->type, spec_fields, replicas, kind->selector, template_annotations, image);
     ck_assert_int_eq(model_load(text, strlen(text), NULL, NULL, &objects, &issues), 0);
     char *body = mem_strdup(objects.items[0].canonical);
     model_objects_fini(&objects);
@@ -349,6 +350,68 @@ START_TEST(a_plan_names_the_pods_that_would_stop)
 }
 END_TEST
 
+/* The pods of the slots that the plan has dropped are old pods too. */
+START_TEST(recreate_waits_for_the_pods_that_were_scaled_down)
+{
+    spec_fields = "strategy: {type: Recreate}, ";
+    scale(2);
+    c.pods_linger = true;
+    image = "i:2";
+    scale(_i);
+    scale(1);
+    report(0, WIRE_ASSIGNMENT_STATE_RELEASED, false);
+    cluster_run(&c, 10000);
+    EXPECT("1", 2);
+    report(1, WIRE_ASSIGNMENT_STATE_RELEASED, false);
+    cluster_run(&c, 10000);
+    EXPECT("0", 3);
+}
+END_TEST
+
+/* A pause scales a rollout to replicas + maxSurge, but a quota is charged only for the replicas. */
+START_TEST(a_paused_surge_does_not_escape_a_quota)
+{
+    const bool has_quota = _i == 1;
+    if (has_quota)
+        cluster_write(&c, 0, CORE_APPLY, "resourcequotas/default/q",
+                      "{\"apiVersion\":\"v1\",\"kind\":\"ResourceQuota\",\"metadata\":{\"name\":"
+                      "\"q\",\"namespace\":\"default\"},\"spec\":{\"hard\":{\"pods\":\"2\"}}}",
+                      CORE_ACK_LOCAL, 0);
+    spec_fields = "strategy: {rollingUpdate: {maxSurge: 20}}, ";
+    scale(2);
+    c.pods_stay_unready = true;
+    image = "i:2";
+    scale(2);
+    EXPECT("0011", 4);
+    spec_fields = "paused: true, strategy: {rollingUpdate: {maxSurge: 20}}, ";
+    scale_at(0, 2, 10000);
+    ck_assert_uint_eq(c.peers[0].pods_count + c.peers[1].pods_count + c.peers[2].pods_count,
+                      has_quota ? 4 : 22);
+}
+END_TEST
+
+/* There are more edits than a plan has room for, and each arrives at another node. */
+START_TEST(a_burst_of_edits_ends_with_the_last_one)
+{
+    char name[8];
+    scale(3);
+    c.pods_stay_unready = true;
+    image = name;
+    for (int i = 2; i < 40; i++) {
+        TEXT_FORMAT(name, "i:%d", i);
+        scale_at((size_t)i % PEERS, 3 + i % 3, (uint64_t)_i * 100 + 5);
+    }
+    c.pods_stay_unready = false;
+    image = "i:0";
+    scale_at(0, 3, 20000);
+    json_auto_t *status =
+        core_workload_status(c.peers[1].core, existing_object(c.peers[1].core, kind->key).uid);
+    ck_assert_int_eq(field_number(status, "replicas", -1), 3);
+    ck_assert_int_eq(field_number(status, "updatedReplicas", -1), 3);
+    ck_assert_int_eq(field_number(status, "availableReplicas", -1), 3);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/step/scale_down");
@@ -366,6 +429,9 @@ int main(void)
     tcase_add_loop_test(tcase, nodes_with_different_views_stop_the_same_pod, 0, 3);
     tcase_add_loop_test(tcase, adopted_pods_are_ranked_with_the_others, 0, 3);
     tcase_add_test(tcase, a_plan_names_the_pods_that_would_stop);
+    tcase_add_loop_test(tcase, recreate_waits_for_the_pods_that_were_scaled_down, 0, 2);
+    tcase_add_loop_test(tcase, a_paused_surge_does_not_escape_a_quota, 0, 2);
+    tcase_add_loop_test(tcase, a_burst_of_edits_ends_with_the_last_one, 0, 3);
     suite_add_tcase(suite, tcase);
     SRunner *tests = srunner_create(suite);
     srunner_run_all(tests, CK_NORMAL);
