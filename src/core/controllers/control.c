@@ -1,3 +1,5 @@
+/* The entry points of the controllers. A change marks the workloads that it concerns as due, and
+ * `control_run` reconciles them (reconcile/reconcile.c) within a budget of work. */
 #include "controllers/control.h"
 
 #include <stdio.h>

@@ -119,7 +119,7 @@ struct gang_attempts {
 /* The progress of a run-to-completion workload, as recorded by its controller
  * (kinds/job.c). */
 struct run_progress {
-    bool given_up;             /* A podFailurePolicy rule has ended the slot's retries. */
+    bool given_up;             /* A podFailurePolicy rule has failed the whole Job. */
     wall_ms_t started_wall_ms; /* When the workload started; 0 if it has not, or is suspended. */
     wall_ms_t ended_wall_ms;   /* When the workload finished; 0 if it has not. */
     char result[RUN_RESULT_BYTES]; /* "Complete", the failure reason, or "" if not finished. */
@@ -195,11 +195,13 @@ struct controller {
     bool per_node;
     /* Pods run to completion. A finished slot is remembered and never runs again. */
     bool runs_to_completion;
-    /* Replicas are interchangeable, so a scale-down chooses among them (workload/scale_down.c). */
+    /* Replicas are interchangeable, as in a Deployment or ReplicaSet, so a scale-down chooses among
+     * them (workload/scale_down.c). */
     bool chooses_slots;
-    /* Its plan names templates, from which pods are created even after an edit (state/plan.h). */
+    /* Its plan names templates, from which pods are created even after an edit (state/plan.h). This
+     * applies to Deployments and StatefulSets. */
     bool keeps_templates;
-    bool has_no_rollouts; /* A new template applies only to the pods that are created later. */
+    bool has_no_rollouts; /* As in a ReplicaSet, a new template applies only to later pods. */
 
     uint32_t (*slots)(const struct model_workload *spec);
     /* Returns true if each slot is started at most once (pods/run_once.h). May be NULL. */

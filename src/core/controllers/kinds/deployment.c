@@ -15,6 +15,7 @@ static uint32_t slots(const struct model_workload *spec)
 
 /* ---- Following the plan */
 
+/* After several edits, both templates of a slot may be old. The later one then counts as new. */
 static struct slot_action planned_action(const struct workload_view *workload, uint32_t ordinal)
 {
     const struct replica_plan *plan = workload->plan;
@@ -25,10 +26,8 @@ static struct slot_action planned_action(const struct workload_view *workload, u
             continue;
         if (hash != workload->spec->template_hash && action.old_template == 0)
             action.old_template = hash;
-        else if (action.new_template == 0)
-            action.new_template = hash;
         else
-            action.old_template = hash;
+            action.new_template = hash;
     }
     return action;
 }
@@ -50,7 +49,9 @@ static boot_ms_t decide(const struct workload_view *workload, struct slot_action
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         const struct slot_assignments *slot = &workload->slots[i];
         const bool is_unplanned = has_unplanned_pod(slot, &actions[i]);
+        /* A pod that the plan has removed from a shared slot uses up the surge until it stops. */
         is_surge_taken |= is_unplanned && (slot->running > 1 || actions[i].old_template != 0);
+        /* During a pause, the old pods that the plan keeps will not go away. */
         old_pods_remain |= slot->old && (!spec->paused || is_unplanned || slot->running == 0);
     }
     for (uint32_t i = 0; i < workload->slots_count; i++) {

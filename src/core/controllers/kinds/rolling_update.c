@@ -43,7 +43,9 @@ static uint32_t list_active_sets(struct deployment *deployment, bool grows,
         if (set->replicas == 0)
             continue;
         uint32_t at = count++;
-        for (; at > 0 && ret_sets[at - 1]->replicas < set->replicas + grows; at--)
+        for (; at > 0 && (ret_sets[at - 1]->replicas < set->replicas ||
+                          (grows && ret_sets[at - 1]->replicas == set->replicas));
+             at--)
             ret_sets[at] = ret_sets[at - 1];
         ret_sets[at] = set;
     }
@@ -55,12 +57,12 @@ static void scale_sets(struct deployment *deployment)
 {
     const int64_t pods_max = deployment->replicas + deployment->max_surge;
     const int64_t previous_max = (int64_t)max_u64(deployment->previous_pods_max, 1);
-    int64_t remaining = pods_max - total_replicas(deployment), sizes[PLAN_TEMPLATES_MAX];
+    int64_t remaining = pods_max - total_replicas(deployment), changes[PLAN_TEMPLATES_MAX];
     const bool grows = remaining > 0;
     struct replica_set *sets[PLAN_TEMPLATES_MAX];
     const uint32_t count = list_active_sets(deployment, grows, sets);
     if (count <= 1) {
-        resize_set(deployment, count == 1 ? sets[0] : &deployment->sets[deployment->latest],
+        resize_set(deployment, count == 1 ? sets[0] : &deployment->sets[deployment->stable],
                    deployment->replicas);
         return;
     }
@@ -68,20 +70,22 @@ static void scale_sets(struct deployment *deployment)
         return;
     for (uint32_t i = 0; i < count; i++) {
         const int64_t size = sets[i]->replicas;
+        /* The new size is size * pods_max / previous_max, rounded to the nearest integer. */
         int64_t change = (2 * size * pods_max + previous_max) / (2 * previous_max) - size;
         if (grows ? change > remaining : change < remaining)
             change = remaining;
-        sizes[i] = size + change;
+        changes[i] = change;
         remaining -= change;
     }
     /* The largest set absorbs the rounding error, as far as it can. */
     for (uint32_t i = 0; i < count; i++) {
-        const int64_t change = remaining > -sizes[i] ? remaining : -sizes[i];
-        sizes[i] += change - sets[i]->replicas;
-        remaining -= change;
+        const int64_t size = sets[i]->replicas + changes[i];
+        const int64_t correction = remaining > -size ? remaining : -size;
+        changes[i] += correction;
+        remaining -= correction;
     }
     for (uint32_t i = 0; i < count; i++)
-        resize_set(deployment, sets[i], (uint32_t)(sets[i]->replicas + sizes[i]));
+        resize_set(deployment, sets[i], (uint32_t)(sets[i]->replicas + changes[i]));
 }
 
 /* ---- Rolling update */
@@ -106,28 +110,29 @@ static uint32_t remove_old(struct deployment *deployment, uint32_t count, bool o
  * and every replica may be unavailable. */
 static void roll_sets(struct deployment *deployment)
 {
-    struct replica_set *new = &deployment->sets[deployment->current];
+    struct replica_set *current = &deployment->sets[deployment->current];
     const uint32_t pods_max = deployment->replicas + deployment->max_surge;
     const uint32_t available_min =
         subtract_or_zero(deployment->replicas, deployment->max_unavailable);
-    const uint32_t old_needed = subtract_or_zero(available_min, new->available);
+    const uint32_t old_needed = subtract_or_zero(available_min, current->available);
     const uint32_t old_surplus =
-        subtract_or_zero(total_replicas(deployment) - new->replicas, old_needed);
+        subtract_or_zero(total_replicas(deployment) - current->replicas, old_needed);
 
     const uint32_t available_surplus = remove_old(deployment, old_surplus, true);
     const uint32_t left = remove_old(deployment, available_surplus, false);
-    const uint32_t old = total_replicas(deployment) - new->replicas;
+    const uint32_t old = total_replicas(deployment) - current->replicas;
     ASSERT(left == 0 && old <= old_needed);
 
-    resize_set(deployment, new, (uint32_t)min_u64(deployment->replicas, pods_max - old));
-    ASSERT(old + new->replicas >= deployment->replicas &&old + new->replicas <= pods_max);
+    resize_set(deployment, current, (uint32_t)min_u64(deployment->replicas, pods_max - old));
+    ASSERT(old + current->replicas >= deployment->replicas && old + current->replicas <= pods_max);
 }
 
 void deployment_sync(struct deployment *deployment)
 {
     ASSERT(deployment->current < deployment->sets_count &&
-           deployment->latest < deployment->sets_count);
+           deployment->stable < deployment->sets_count);
     ASSERT(deployment->sets[deployment->current].may_grow);
+    /* The current template has all the pods that are needed, so even a pause keeps no old ones. */
     const bool is_saturated =
         deployment->sets[deployment->current].available >= deployment->replicas;
     const bool was_scaled =

@@ -19,7 +19,9 @@ struct deployment {
     struct replica_set sets[PLAN_TEMPLATES_MAX]; /* Oldest first. */
     uint32_t sets_count;
     uint32_t current; /* The set of the current template. */
-    uint32_t latest;  /* The set that a paused Deployment without pods scales up. */
+    /* That of the stable template, or else `current`. A paused Deployment without pods scales it
+     * up. */
+    uint32_t stable;
 };
 
 /* Advances the `replicas` of the sets as far as the available pods allow. */

@@ -1,3 +1,6 @@
+/* Admits a pod to this node (proto/placement.md 2): checks that it may run here, reserves its
+ * resources, and publishes its assignment as an intent. Whatever chose the node may have had a late
+ * view, so this check is what keeps a node from being overcommitted. */
 #include <stdio.h>
 #include <string.h>
 

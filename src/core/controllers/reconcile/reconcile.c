@@ -1,3 +1,11 @@
+/* Reconciles one workload: compares the pods that it should have with those that it has, and acts
+ * on the difference. Every node does this, and starts and stops only its own pods. Begin reading at
+ * `reconcile_slots`.
+ *
+ * A rolling update and a failover take the same path. In an update, a step of the plan gives a slot
+ * another template (rollouts/planner.c). In a failover, the plan stays the same, but the store
+ * hides the assignments of the dead node (pods/unreachable.h). Either way, a slot lacks a pod, and
+ * scheduling/placement.c finds a node for it. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -271,7 +279,7 @@ static void observe_pods(const struct reconcile_context *ctx, struct control_wor
     ASSERT(ret_view->first + workload->slots_count <= ret_view->slots_count + 1);
 }
 
-/* The heart of Shoal (proto/placement.md). Every node runs this, and acts only on its own pods. */
+/* Takes the steps that proto/placement.md lists in its introduction. */
 static void reconcile_slots(const struct reconcile_context *ctx, struct control_workload *workload,
                             struct effective_plan *effective)
 {

@@ -72,6 +72,7 @@ static bool blocks_its_repair(const struct surplus_check *check, const struct po
            workload_has_reached(ctx, workload, vacancy->since_boot_ms + MAKE_ROOM_MS);
 }
 
+/* Returns true if the slot no longer has the pod's template, or needs the pod's resources. */
 static bool is_unwanted(const struct surplus_check *check, const struct pod_info *own)
 {
     const struct slot_action *action = check->action;

@@ -1,8 +1,11 @@
 /* Computes the next step of a workload's plan, and records it (proto/placement.md 5).
  *
  * Every node computes the step, but only the workload's coordinator writes it at once. That node is
- * no leader: all that it knows is in the record, so the next node in the preference list continues
- * when it dies, and each side of a partition has a coordinator of its own. */
+ * no leader: all that it knows is in the record, so its successor (`object_rank`) continues when it
+ * dies, and each side of a partition has a coordinator of its own.
+ *
+ * For a Deployment, kinds/rolling_update.c decides how many slots each template gets. This file
+ * decides which ones. The replacement of a lost pod needs no step. */
 #include "src/core/controllers/rollouts/planner.h"
 
 #include "base/assert.h"
@@ -19,9 +22,9 @@
 /* A coordinator can be alive but unable to write, for example because its clock is wrong. Each of
  * its successors then steps in this much later than the previous one. */
 #define TAKEOVER_MS 5000
-/* Each step of a large workload waits a little, so that it covers many pods. Its record is large
- * too, and reaches every node. */
-#define SLOTS_PER_BATCH_MS 10
+/* A step waits 1 ms for this many slots. The record of a large workload is large too, and reaches
+ * every node, so each step should cover many pods. */
+#define SLOTS_PER_DELAY_MS 10
 /* Adopted Pods that one step deletes. The others are ranked again. */
 #define DELETIONS_MAX 128
 
@@ -106,16 +109,17 @@ static struct deployment deployment_of(const struct reconcile_context *ctx,
     model_strategy_resolve(&view->spec->strategy, view->spec->replicas, &deployment.max_surge,
                            &deployment.max_unavailable);
     deployment.max_surge = limit_surge(ctx->view->store, view->spec, deployment.max_surge);
-    deployment.latest = deployment.current;
+    deployment.stable = deployment.current;
+    /* Only scaling makes an old template grow, and `template_may_grow` is expensive. */
     const bool scales = deployment.paused || replicas != plan->replicas;
     for (uint32_t i = 0; i < plan->templates_count; i++) {
         struct replica_set *set = &deployment.sets[i];
         set->replicas = plan_count(plan, i);
         set->available = set->replicas > 0 ? count_available(view, plan, i) : 0;
         if (plan->templates[i] == plan->stable_template)
-            deployment.latest = i;
+            deployment.stable = i;
         set->may_grow =
-            i == deployment.current || (scales && (set->replicas > 0 || i == deployment.latest) &&
+            i == deployment.current || (scales && (set->replicas > 0 || i == deployment.stable) &&
                                         template_may_grow(ctx, workload, plan->templates[i]));
     }
     return deployment;
@@ -177,6 +181,8 @@ static void note_finished_rollout(const struct control_workload *workload,
 
 /* ---- Recording a step */
 
+/* A workload gets its first record when its template changes or it is scaled down. A plan that is
+ * ahead is replaced too, because the write that it was made for may have been lost. */
 static bool needs_record(const struct control_workload *workload,
                          const struct effective_plan *effective, const struct replica_plan *next)
 {
@@ -199,15 +205,17 @@ static uint32_t turns_to_wait(const struct reconcile_context *ctx,
                               const struct control_workload *workload,
                               const struct effective_plan *effective)
 {
-    if (effective->is_overwritten && workload->recorded->written.node == ctx->control->config.node)
-        return effective->is_ahead;
-    /* The write that a plan follows is normally on its way, but may have been lost. */
-    return object_rank(ctx, store_object_by_uid(ctx->view->store, workload->uid)) +
-           effective->is_ahead;
+    /* The author of a plan that was overwritten restores it first. */
+    const bool restores =
+        effective->is_overwritten && workload->recorded->written.node == ctx->control->config.node;
+    const uint32_t rank =
+        restores ? 0 : object_rank(ctx, store_object_by_uid(ctx->view->store, workload->uid));
+    /* The write that the plan was made for gets one more turn to arrive. */
+    return effective->is_ahead ? rank + 1 : rank;
 }
 
 static void record_step(const struct reconcile_context *ctx, struct control_workload *workload,
-                        const struct replica_plan *next, const json_t *deleted)
+                        const struct replica_plan *next, const json_t *surplus_keys)
 {
     ASSERT(has_caught_up(ctx->view));
     ASSERT(workload->recorded == NULL ||
@@ -217,10 +225,10 @@ static void record_step(const struct reconcile_context *ctx, struct control_work
         progress_read(ctx->view->store, workload, PROGRESS_OF_WORKLOAD);
     const uint64_t before_hlc = before != NULL ? before->version.hlc : 0;
     progress_write(ctx, workload, PROGRESS_OF_WORKLOAD, plan_encode(next));
-    for (size_t i = 0; i < json_array_size(deleted) && i < DELETIONS_MAX; i++)
+    for (size_t i = 0; i < json_array_size(surplus_keys) && i < DELETIONS_MAX; i++)
         (void)ctx->output->write_object(
             ctx->output->context,
-            &(struct control_write){.key = json_text(json_array_get(deleted, i))});
+            &(struct control_write){.key = json_text(json_array_get(surplus_keys, i))});
     const struct store_object *after =
         progress_read(ctx->view->store, workload, PROGRESS_OF_WORKLOAD);
     const bool is_written = after != NULL && after->version.hlc != before_hlc;
@@ -237,27 +245,31 @@ void planner_run(const struct reconcile_context *ctx, struct control_workload *w
     if (!workload_has_plan(controller) || workload->terminating)
         return;
     ASSERT(view->slots_count == workload->slots_count);
+
+    /* Is a step due? */
     plan_auto_t next = plan_copy(&effective->plan);
-    json_auto_t *deleted = NULL;
+    json_auto_t *surplus_keys = NULL; /* Of adopted Pods. */
     if (controller->has_no_rollouts)
-        deleted = plan_replica_set(ctx, workload, effective->replicas, &next);
+        surplus_keys = plan_replica_set(ctx, workload, effective->replicas, &next);
     else if (controller->chooses_slots)
         plan_deployment(ctx, workload, view, effective->replicas, &next);
     if (controller->keeps_templates)
         note_finished_rollout(workload, view, &next);
-    if (json_array_size(deleted) == 0 && !needs_record(workload, effective, &next))
+    if (json_array_size(surplus_keys) == 0 && !needs_record(workload, effective, &next))
         return;
+
+    /* Is it this node's turn? The wait begins again whenever another node records a step. */
     const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
     if (overdue.since_boot_ms == 0 || overdue.step != next.step || !has_caught_up(ctx->view))
         overdue = (struct overdue_step){next.step, now_boot_ms};
     workload->overdue = overdue;
     const uint64_t wait_ms =
         stretched_ms(ctx->view, (uint64_t)TAKEOVER_MS * turns_to_wait(ctx, workload, effective)) +
-        workload->slots_count / SLOTS_PER_BATCH_MS;
+        workload->slots_count / SLOTS_PER_DELAY_MS;
     if (!has_caught_up(ctx->view) ||
         !workload_has_reached(ctx, workload, overdue.since_boot_ms + wait_ms))
         return;
     next.step++;
     next.version = effective->version;
-    record_step(ctx, workload, &next, deleted);
+    record_step(ctx, workload, &next, surplus_keys);
 }

@@ -1,7 +1,7 @@
 /* Records the result of each Deployment rollout: "complete" once all pods run the new template and
  * are available, or "failed" after progressDeadlineSeconds without progress. The result is stored
  * on the revision because it cannot be derived later: a fully rolled out Deployment may lack pods
- * for other reasons.
+ * for other reasons. The rollout itself is advanced by planner.c.
  *
  * If an annotation requests it, a failed rollout is rolled back to the newest complete template.
  * The status reports this until the template changes or the rollback annotation is removed. */

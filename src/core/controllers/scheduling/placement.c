@@ -48,8 +48,9 @@ static boot_ms_t handover_time(const struct control_view *view,
         return boot_ms;
     if (vacancy->previous_node != 0)
         return boot_ms + stretched_ms(view, REPLACEMENT_SPAN_MS + FIRST_PLACEMENT_WAIT_MS);
-    /* A node that joined while the slot was empty takes its pod for the first, and waits. The
-     * others must not overtake it when an edit lets the slot be filled. */
+    /* A node that joined while the slot was empty believes that it never had a pod, and so waits
+     * for an offer. The others wait too, or they would overtake it when an edit lets the slot be
+     * filled. */
     const bool is_offered =
         vacancy->template_hash == workload->template_hash &&
         (is_first_pod(workload, vacancy) ||
@@ -81,7 +82,8 @@ static boot_ms_t first_turn_time(const struct control_view *view,
                    boot_ms != 0 ? boot_ms + stretched_ms(view, FIRST_PLACEMENT_WAIT_MS) : 0);
 }
 
-/* The writer also makes the first offers, so no two nodes offer one pod. */
+/* Prefers the node that wrote the workload. It also makes the first offers, so no two nodes offer
+ * one pod. */
 static bool proposes_for_queue(const struct reconcile_context *ctx,
                                const struct control_workload *workload)
 {
@@ -106,6 +108,8 @@ static bool moves_anywhere(const struct reconcile_context *ctx, const struct slo
     return pod != NULL && pod->offered_boot_ms == 0;
 }
 
+/* The proposer of a pod that has left the queue, or of a slot's first pod, is the node that
+ * accepted the write. That of a replacement is the node of the old pod. A lost pod has none. */
 static bool is_proposer(const struct reconcile_context *ctx, struct control_workload *workload,
                         const struct slot_assignments *slot, const struct vacancy *vacancy)
 {

@@ -1,4 +1,5 @@
-/* Looks up nodes, and ranks them for an object. */
+/* Looks up nodes, and ranks them for an object. An object's preference list has all live nodes, in
+ * the order of a hash of its UID and their IDs. Unlike a slot's, it ignores where pods fit. */
 #include <string.h>
 
 #include "base/bisect.h"
@@ -50,6 +51,7 @@ uint32_t node_labels_hash(const struct wire_member *member)
     return site > 0 ? site : 1;
 }
 
+/* All further nodes share this rank, which bounds their wait in a large cluster. */
 #define RANK_MAX 10
 
 /* Maximum owner levels followed to choose an object's coordinator. Dependents share their owner's

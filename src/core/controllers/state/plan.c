@@ -57,7 +57,7 @@ static void drop_smallest_template(struct replica_plan *plan)
     for (uint32_t i = 1; i < plan->templates_count; i++)
         if (plan_count(plan, i) < plan_count(plan, index))
             index = i;
-    const uint32_t older = (1U << index) - 1;
+    const uint32_t older = (1U << index) - 1; /* These bits stay, and the higher ones move down. */
     for (uint32_t i = 0; i < plan->slots_count; i++)
         plan->slots[i] = (uint16_t)((plan->slots[i] & older) | (plan->slots[i] >> 1 & ~older));
     plan->templates_count--;
@@ -121,6 +121,7 @@ uint32_t plan_slots_used(const struct replica_plan *plan)
 
 void plan_fill(struct replica_plan *plan, uint32_t index, uint32_t count)
 {
+    ASSERT(index < plan->templates_count);
     for (uint32_t i = 0, has = plan_count(plan, index); i < SLOTS_MAX && has < count; i++)
         if (plan_slot_size(plan, i) == 0) {
             plan_set(plan, index, i, true);

@@ -2,7 +2,8 @@
  *
  * A template and its slots correspond to one ReplicaSet of a Deployment, and the number of those
  * slots to its `replicas`. The workload's coordinator writes the plan (rollouts/planner.c). Every
- * node reads it, and starts and stops its own pods to match. */
+ * node reads it (workload/plans.c), and starts and stops its own pods to match. It is stored as the
+ * workload's JobProgress object, a kind that serves all workloads (state/progress_records.h). */
 #ifndef SHOAL_CONTROLLERS_STATE_PLAN_H
 #define SHOAL_CONTROLLERS_STATE_PLAN_H
 
@@ -19,12 +20,12 @@
 
 struct replica_plan {
     uint64_t step;    /* One more than that of the plan that it follows; 0 if none was recorded. */
-    uint64_t version; /* The HLC of the newest write that the planner knew of the replica count. */
+    uint64_t version; /* The HLC of the workload or ScaleDecision that it was made for. */
     /* The replica count that it was made for, and that count plus maxSurge. Kubernetes keeps them
      * in the annotations `desired-replicas` and `max-replicas`. */
     uint32_t replicas, pods_max;
     /* The last template whose rollout finished, which is a StatefulSet's `currentRevision`, and the
-     * workload's generation at that time. */
+     * HLC of the workload at that time. */
     uint64_t stable_template, stable_generation;
     uint64_t templates[PLAN_TEMPLATES_MAX]; /* Oldest first. Some may have no slots. */
     uint32_t templates_count;
@@ -36,7 +37,7 @@ void plan_fini(struct replica_plan *plan);
 /* The type of a local plan that is freed when it goes out of scope. */
 #define plan_auto_t __attribute__((cleanup(plan_fini))) struct replica_plan
 struct replica_plan plan_copy(const struct replica_plan *plan);
-/* Returns true if the plans differ at most in their `step` and `version`. */
+/* Returns true if the plans differ at most in `step`, `version` and `stable_generation`. */
 bool plan_equal(const struct replica_plan *a, const struct replica_plan *b);
 
 /* In these functions, `index` is that of a template in `templates`. */

@@ -1,3 +1,4 @@
+/* Indexes the workloads of this node's controllers, and keeps track of when each is due. */
 #include <string.h>
 
 #include "base/assert.h"

@@ -46,7 +46,7 @@ struct vacancy {
     uint8_t entry;    /* Its entry in the workload's `account`; 0 if it is not in the queue. */
     bool may_preempt; /* No pod of its shape is ahead of it. */
     bool is_old;      /* It is the `old_template` of the slot's action. */
-    bool is_optional; /* That pod may also stay, so only its node looks for another one. */
+    bool is_optional; /* It would replace a pod that may stay, so only that pod's node offers it. */
     bool overlaps;    /* It has stopped waiting for a deleted pod, which is still terminating. */
     bool is_proposed_here;
 };
@@ -87,8 +87,7 @@ struct recorded_plan {
     struct wire_version written; /* The version of its record. */
 };
 
-/* A step of the plan that needs a successor, which no node has recorded yet (rollouts/planner.c).
- */
+/* How long the plan has stayed at `step`, although the next step is due (rollouts/planner.c). */
 struct overdue_step {
     uint64_t step;
     boot_ms_t since_boot_ms; /* 0 if the plan is up to date. */
@@ -155,7 +154,7 @@ struct control_workload {
     bool is_mirror;       /* The object is a Pod that mirrors a pod of another workload. */
     uint64_t hlc, writer; /* The version that `spec` was decoded from; 0 if not decoded yet. */
     wall_ms_t written_wall_ms; /* When that version was written. */
-    uint64_t generation;
+    uint64_t generation;       /* The HLC of that version, not metadata.generation. */
     uint64_t template_hash;
     uint64_t warm_node; /* First in the preference list of slot 0; see `model_decided_node`. */
     /* The cost of one attempt to place a pod on this node; see RUN_BYTES_MAX. */

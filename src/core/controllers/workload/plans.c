@@ -49,9 +49,8 @@ static bool load_record(const struct store *store, struct control_workload *work
     return true;
 }
 
-/* Returns the HLC of the write that the replica count comes from: the workload or its
- * ScaleDecision. */
-static uint64_t version_of_count(const struct store *store, const struct control_workload *workload)
+/* Returns the HLC of the newest write that the template or the replica count may come from. */
+static uint64_t desired_version(const struct store *store, const struct control_workload *workload)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     const struct store_object *decision =
@@ -75,12 +74,13 @@ static void add_pod(const struct control_workload *workload, struct replica_plan
                  true);
 }
 
-/* An edit may have followed their creation, so the pods keep their own templates. */
+/* Adds the pods that were created without a step of the plan. Each keeps its own template, because
+ * the workload may have been edited since. */
 static void add_existing_pods(const struct reconcile_context *ctx,
                               const struct control_workload *workload,
                               struct effective_plan *effective)
 {
-    /* The plan that gave a slot a second pod is on its way. Until then, the old pod counts. */
+    /* Old pods go first. If a slot also has a new one, this node has yet to receive that step. */
     for (int is_current = 0; is_current < 2; is_current++)
         STORE_BRIEFS_FOREACH (pod, ctx->view->store, .workload_uid = workload->uid)
             if ((pod->template_hash == workload->template_hash) == is_current &&
@@ -92,7 +92,8 @@ static void add_existing_pods(const struct reconcile_context *ctx,
         add_pod(workload, &effective->plan, pod->mirror.slot, pod->mirror.template_hash);
 }
 
-/* Without a record, the plan is what the slots have, or last had. */
+/* Infers the plan of a workload that has no record from the pods that its slots have, or last had.
+ * An old template among them is the stable one: the first rollout is beginning. */
 static void begin_plan(const struct reconcile_context *ctx, const struct control_workload *workload,
                        struct effective_plan *effective)
 {
@@ -112,7 +113,8 @@ static void begin_plan(const struct reconcile_context *ctx, const struct control
     plan->replicas = plan->pods_max = plan_slots_used(plan);
 }
 
-/* If only the current template has pods, a scale-up involves no choice. */
+/* Adds slots without waiting for the coordinator. If only the current template has pods, that
+ * involves no choice, so every node gets the same result. */
 static void scale_up(const struct control_workload *workload, struct effective_plan *effective)
 {
     struct replica_plan *plan = &effective->plan;
@@ -121,8 +123,9 @@ static void scale_up(const struct control_workload *workload, struct effective_p
     for (uint32_t i = 0; i < plan->templates_count; i++)
         if (i != index && plan_count(plan, i) > 0)
             return;
-    const bool is_held = workload->spec->paused && used == 0 && plan->stable_template != hash;
-    if (is_held || used > effective->replicas)
+    /* A paused Deployment without pods scales up its stable template, which takes a step. */
+    const bool needs_step = workload->spec->paused && used == 0 && plan->stable_template != hash;
+    if (needs_step || used > effective->replicas)
         return;
     uint32_t surge, unavailable;
     model_strategy_resolve(&workload->spec->strategy, effective->replicas, &surge, &unavailable);
@@ -141,7 +144,7 @@ static struct effective_plan effective_plan_of(const struct reconcile_context *c
     effective.is_overwritten = !load_record(ctx->view->store, workload);
     if (workload->recorded != NULL)
         effective.plan = plan_copy(&workload->recorded->plan);
-    effective.version = version_of_count(ctx->view->store, workload);
+    effective.version = desired_version(ctx->view->store, workload);
     effective.is_ahead = effective.plan.version > effective.version;
     const bool is_scaled_up = effective.plan.replicas < replicas && !effective.is_ahead;
     if (workload->recorded == NULL)
@@ -154,8 +157,9 @@ static struct effective_plan effective_plan_of(const struct reconcile_context *c
 }
 
 /* The other side of a partition may have updated a slot that this plan has not reached. Its new pod
- * stays and takes the old one's place, unless a pause holds that. This node may also have missed
- * the plan's last steps, and must then not bring an old pod back. */
+ * stays and takes the old one's place, unless the workload is paused and the old pod still runs.
+ * This node may also have missed the plan's last steps. If it sees that the rollout is complete, it
+ * therefore removes the old templates that the plan still has, so that no old pod comes back. */
 void plan_keep_updated(struct effective_plan *effective, const struct workload_view *view)
 {
     struct replica_plan *plan = &effective->plan;
@@ -166,7 +170,8 @@ void plan_keep_updated(struct effective_plan *effective, const struct workload_v
         if (!slot->updated)
             continue;
         const uint32_t current = plan_ensure(plan, view->spec->template_hash);
-        if (plan_has(plan, current, i) ? !is_complete : view->spec->paused && slot->running > 1)
+        const bool is_planned = plan_has(plan, current, i);
+        if (is_planned ? !is_complete : view->spec->paused && slot->running > 1)
             continue;
         for (uint32_t k = 0; k < plan->templates_count; k++)
             plan_set(plan, k, i, false);

@@ -10,9 +10,9 @@
 struct effective_plan {
     struct replica_plan plan;
     uint32_t replicas;   /* How many the workload should have, besides those that it has adopted. */
-    uint64_t version;    /* The HLC of the write that this count comes from. */
-    bool is_ahead;       /* The plan follows a write that this node has yet to receive. */
-    bool is_overwritten; /* The store has a plan that is less advanced, or none. */
+    uint64_t version;    /* The HLC of the workload, or of its ScaleDecision if that is newer. */
+    bool is_ahead;       /* The plan was made for a later `version` than this node has. */
+    bool is_overwritten; /* This node has read a more advanced plan than the store has now. */
 };
 
 static inline void effective_plan_fini(struct effective_plan *effective)

@@ -42,7 +42,7 @@ enum merit {
     MERIT_DELETION_COST,
     MERIT_IS_ALONE, /* Its slot has no available pod of another template that could take over. */
     MERIT_FEW_NEIGHBORS,
-    MERIT_READY_FOR,
+    MERIT_READY_FOR, /* This and the next two are negated, so that earlier or fewer is better. */
     MERIT_FEW_RESTARTS,
     MERIT_AGE,
     MERITS_COUNT,
@@ -182,6 +182,7 @@ static void sort_slots(struct ranked_slot *slots, size_t count)
 void scale_down(const struct reconcile_context *ctx, const struct control_workload *workload,
                 struct replica_plan *plan, uint32_t index, uint32_t count, json_t *adopted)
 {
+    ASSERT(index < plan->templates_count);
     const struct store_object *object = store_object_by_uid(ctx->view->store, workload->uid);
     const struct ranking ranking = {ctx, workload,
                                     object != NULL ? template_cost_of(object->body) : 0};

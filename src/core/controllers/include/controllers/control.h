@@ -67,7 +67,8 @@ struct control_view {
     uint32_t congestion;
     bool has_backlog;     /* See `struct event`. */
     const char *pressure; /* Why this node accepts no new pods; NULL if it accepts them. */
-    /* True if the node has synchronized with a peer (or is alone), and has adopted its pods. */
+    /* The node may fill vacant slots: it has synchronized with a peer (or is alone), has adopted
+     * its pods, and is not leaving. */
     bool may_heal;
     bool is_synced; /* The node believes that it has caught up with its peers. */
     bool leaving;
