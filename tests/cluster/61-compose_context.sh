@@ -259,3 +259,33 @@ YAML
     expect_equal "a change that was taken back" 3 "$(inside mounted 'cat /app/edited')"
     trap - EXIT
 }
+
+case_watch_spares_data_that_has_the_name_of_a_local_file() {
+    local dir=$MACHINES_DIR/shared/one log=$MACHINES_DIR/shared/log
+    given_compose_editor
+    compose_write one <<'YAML'
+services:
+  app:
+    <<: {SLEEPER}
+    volumes: [./bound:/bound, inner:/code/data, named:/named]
+    develop:
+      watch:
+        - {action: sync, path: code, target: /code}
+        - {action: sync, path: named, target: /named, initial_sync: true}
+volumes: {inner: {}, named: {}}
+YAML
+    mkdir -p "$dir"/{bound,code/data,named}
+    echo 1 >"$dir/bound/last"
+    inside() { compose_editor exec app sh -c "cat $1 | xargs"; }
+    compose_editor up
+    compose_editor exec app sh -c 'for d in /bound /code/data /named; do echo own | tee $d/edited $d/deleted; done'
+    echo 1 | tee "$dir"/{bound,code/data,named}/{edited,deleted} >/dev/null
+    compose_in_background "$log" up --watch
+    expect_soon_match 60 "the start" Watching cat "$log"
+    echo 2 | tee "$dir"/{bound,code/data,named}/edited >/dev/null
+    rm "$dir"/{bound,code/data,named}/deleted
+    echo 2 | tee "$dir"/{bound,code,named}/last >/dev/null
+    expect_soon_equal 10 "the project's files" '2 2 2' inside '/bound/last /code/last /named/last'
+    expect_equal "the service's files" 'own own own own own own' "$(inside '/bound/*ed /named/*ed /code/data/*')"
+    compose_interrupt
+}

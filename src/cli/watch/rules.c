@@ -123,6 +123,19 @@ static bool read_build_ignore(const struct rules_reader *reader, struct watch_ru
            parse_patterns(reader, &text, &rule->build_ignore);
 }
 
+/* Another mount hides the files below it, as an anonymous volume does with node_modules. What it
+ * has in their place may be a database. */
+static void ignore_mounts_below(const struct rules_reader *reader, const char *target,
+                                struct buf *ignored)
+{
+    JSON_ARRAY_FOREACH (mount, service_mounts(reader)) {
+        const char *rest = path_below(clean_absolute(reader, field_text(mount, "mountPath")),
+                                      clean_absolute(reader, target));
+        if (rest != NULL && rest[0] != '\0')
+            buf_printf(ignored, "\n%s", rest);
+    }
+}
+
 /* `ignored` has the rule's own patterns, one on each line. */
 static void add_rule(const struct rules_reader *reader, struct watch_rule rule, struct buf *ignored,
                      const json_t *include)
@@ -173,6 +186,8 @@ static void read_entry_rule(const struct rules_reader *reader, const json_t *ent
     if (rule.action == WATCH_RESTART && rule.target != NULL && !rule.is_durable)
         rule = (struct watch_rule){.tree.root = rule.tree.root, .action = WATCH_DEPLOY};
     json_list_join(field_at(entry, "ignore"), NULL, "\n", &ignored);
+    if (rule.target != NULL)
+        ignore_mounts_below(reader, rule.target, &ignored);
     if (rule.action == WATCH_DEPLOY && reader->service->build == NULL)
         warn_about(reader, rule.tree.root,
                    "is not watched: the action needs `build`; or mount the path under `volumes`");
@@ -212,13 +227,7 @@ static void read_mount_rule(const struct rules_reader *reader, const json_t *ent
             warn_about(reader, source, "is not watched: the service mounts that path of its node");
         return;
     }
-    /* Another mount hides the files below it, as an anonymous volume does with node_modules. */
-    JSON_ARRAY_FOREACH (mount, service_mounts(reader)) {
-        const char *rest =
-            path_below(clean_absolute(reader, field_text(mount, "mountPath")), target);
-        if (rest != NULL && rest[0] != '\0')
-            buf_printf(&ignored, "%s\n", rest);
-    }
+    ignore_mounts_below(reader, target, &ignored);
     add_rule(reader,
              (struct watch_rule){.tree.root = source,
                                  .target = sends ? target : NULL,
@@ -264,7 +273,7 @@ void watch_rules_fini(struct watch_rules *rules)
 {
     for (size_t i = 0; i < rules->count; i++) {
         watch_tree_fini(&rules->items[i].tree);
-        json_decref(rules->items[i].deployed);
+        json_decref(rules->items[i].in_image);
         json_decref(rules->items[i].cursors);
     }
     mem_free(rules->items);

@@ -28,7 +28,7 @@ struct watch_rule {
         *build_prefix; /* The root's path in the build context, with a "/" unless it is "". */
 
     struct watch_tree tree;
-    json_t *deployed;     /* The paths that `shoal up` has seen, as keys. */
+    json_t *in_image;     /* The paths that the target may have from the image, as keys. */
     json_t *cursors;      /* Maps each destination to the version of the tree that it has. */
     json_int_t reported;  /* The version for which `action` was last taken. */
     json_int_t attempted; /* The last version for which a pod was created to deliver it. */

@@ -47,10 +47,10 @@ static void read_sync_entry(const struct watch_rule *rule, const char *path,
     if (entry->exists && !S_ISDIR(entry->status.st_mode) &&
         buf_text(&entry->remote)[entry->remote.size_bytes - 1] == '/')
         buf_append_text(&entry->remote, strrchr(root, '/') + 1);
-    /* If the container has a file of a new name, that is the service's. Outside a volume it may
-     * also be a product of the build, which Compose replaces. */
-    const bool is_new = json_object_get(rule->deployed, path) == NULL;
-    entry->flags = is_new && (rule->is_durable || !entry->exists) ? TAR_UPDATE_ONLY_OWN : 0;
+    /* The node marks the files that it gets, but not those of an image. Outside a volume, an
+     * unknown file may be a product of the build, which Compose replaces. */
+    const bool is_in_image = json_object_get(rule->in_image, path) != NULL;
+    entry->flags = !is_in_image && (rule->is_durable || !entry->exists) ? TAR_UPDATE_ONLY_OWN : 0;
 }
 
 static int write_deletion(struct tar_writer *writer, const struct sync_entry *entry,

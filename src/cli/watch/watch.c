@@ -151,8 +151,6 @@ static void deploy_again(struct watch *watch, const struct compose_service *serv
         struct watch_rule *rule = &watch->rules.items[i];
         if (rule->service == service && rule->action == WATCH_DEPLOY)
             rule->reported = rule->tree.version;
-        if (rule->service == service && rule->is_mount && rule->target != NULL)
-            json_object_update(rule->deployed, rule->tree.entries);
     }
     json_object_del(watch->stale, service->name);
     release_signals(watch);
@@ -195,8 +193,9 @@ static void scan_rule(struct watch *watch, struct watch_rule *rule)
     if (watch_tree_scan(&rule->tree, rule->starts_with_all ? 0 : watch->options->started_wall_ms,
                         &error) < 0)
         report_failure(watch, &error);
-    if (rule->deployed == NULL)
-        rule->deployed = json_copy(rule->tree.entries);
+    /* A volume starts with files of the project only if they were built into the image. */
+    if (rule->in_image == NULL && (!rule->is_durable || rule->build_prefix != NULL))
+        rule->in_image = json_copy(rule->tree.entries);
 }
 
 static bool is_dirty(const struct watch *watch)

@@ -104,7 +104,8 @@ static int begin_member(void *user, const struct tar_member *member, int *ret_fd
         update->path[--end] = '\0';
     if ((member->mode & TAR_UPDATE_ONLY_OWN) && is_foreign_file(update->path)) {
         if (!deletes)
-            report_skipped(update, "the service has created a file of that name");
+            report_skipped(update, "the service has created a file of that name; to send "
+                                   "yours, delete that one and save again");
     } else if (deletes) {
         delete_entry(update);
     } else if (create_entry(update, member) < 0) {

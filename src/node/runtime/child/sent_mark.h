@@ -1,6 +1,6 @@
-/* Marks the files that `shoal up --watch` has sent, so that they are not taken for a container's
- * own. The mark is an extended attribute with the file's size and time, which a write makes stale.
- */
+/* Marks the files that `shoal up` has sent, so that they are not taken for a container's own. The
+ * mark is an extended attribute. That of --watch has the file's size and time, which a write makes
+ * stale. That of a node's copy is empty, because the volume's index has its version. */
 #ifndef SHOAL_RUNTIME_CHILD_SENT_MARK_H
 #define SHOAL_RUNTIME_CHILD_SENT_MARK_H
 

@@ -18,6 +18,7 @@
 
 #include <sys/sendfile.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 
 #include "base/hash.h"
 #include "base/json/dump.h"
@@ -226,6 +227,7 @@ static int stage_copy(const struct copying *copying, const char *path, uint32_t 
         errno = ENOSPC;
         return -1;
     }
+    (void)fsetxattr(fd, SENT_MARK_NAME, "", 0, 0);
     ssize_t size = 1;
     while (size > 0)
         size = sendfile(fd, from_fd, NULL, COPY_CHUNK_BYTES);
@@ -394,6 +396,14 @@ static int settle_copy(const struct copying *copying, const char *path)
     return 0;
 }
 
+/* Lets `shoal up --watch` change the file. A link cannot have the mark, and needs none. */
+static int adopt_copy(const struct copying *copying, const char *path, int path_fd)
+{
+    char link[FD_PATH_BYTES_MAX];
+    (void)setxattr(fd_path(path_fd, link), SENT_MARK_NAME, "", 0, XATTR_CREATE);
+    return settle_copy(copying, path);
+}
+
 static int write_copy(struct copying *copying, const char *path)
 {
     buf_auto_t skipped = BUF_INIT;
@@ -403,7 +413,7 @@ static int write_copy(struct copying *copying, const char *path)
     const bool keeps_owner = fstat(old_fd, &old) == 0 && old.st_uid != 0;
     const enum copy_origin origin = classify_entry(copying, path, old_fd, &old);
     if (origin == COPY_CURRENT)
-        return settle_copy(copying, path);
+        return adopt_copy(copying, path, old_fd);
     if (stage_copy(copying, path, keeps_owner ? old.st_uid : copying->uid,
                    keeps_owner ? old.st_gid : copying->gid) < 0)
         return -1;

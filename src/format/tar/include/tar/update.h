@@ -8,8 +8,7 @@
 /* As in an image layer, a member with this before its name deletes that entry. A directory is
  * deleted only if it is empty. */
 #define TAR_UPDATE_DELETED_PREFIX ".wh."
-/* A bit of a member's mode: an existing file is replaced or deleted only if an update created it.
- */
+/* A bit of a member's mode: an existing file is replaced or deleted only if it was sent. */
 #define TAR_UPDATE_ONLY_OWN 01000
 /* The receiver's exit code if it has applied all members but those that it has printed. */
 #define TAR_UPDATE_INCOMPLETE 3
