@@ -165,6 +165,27 @@ YAML
     then_clean
 }
 
+# Only the check of the URLs connects to a second port. That of `slow` makes it last.
+case_up_fails_for_a_crash_while_it_checks_the_urls() {
+    given_disposable_cluster
+    compose_write one <<'YAML'
+services:
+  brittle:
+    image: shoal.example/busybox:1
+    command: sh -c '[ ! -e /data/hit ] && httpd -p 80 && nc -l -p 81 -e touch /data/hit; echo gone; exit 1'
+    ports: ['8171:80', '8172:81']
+    volumes: [/data]
+  slow:
+    image: shoal.example/busybox:1
+    init: true
+    command: sh -c 'httpd -p 80; nc -ll -p 81 -e sleep 9'
+    ports: ['8173:80', '8174:81']
+    depends_on: [brittle]
+YAML
+    expect_fail 1 compose_run one up
+    expect_match "the crash" 'brittle ready.*brittle is not ready' "$output"
+}
+
 case_up_fails_for_a_late_crash_and_an_exhausted_health_check() {
     local before
     given_cluster
