@@ -59,7 +59,8 @@ static int admit(struct agent *agent, const char *namespace_name, struct error *
         share_count(&share, string_equal(upload->namespace_name, namespace_name));
     if (!share_allows(SHARED_UPLOADS, share, 1))
         return error_set(error, ERROR_LIMIT,
-                         "namespace %s is already loading %d archives on node %s; try again later",
+                         "namespace %s " MODEL_UPLOAD_BUSY
+                         " %d archives on node %s; try again later",
                          namespace_name, (int)share.own, agent->name);
     return 0;
 }

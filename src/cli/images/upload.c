@@ -32,6 +32,9 @@
 #define LISTING_OFFSET_BYTES 512
 #define LISTING_BYTES_MAX    ((size_t)16 << 20)
 
+#define BUSY_MS_MAX   300000
+#define BUSY_PAUSE_MS 250
+
 /* One OCI archive. */
 struct shipment {
     const struct images_scope *scope;
@@ -238,7 +241,7 @@ static void *run_shipment(void *user)
     return NULL;
 }
 
-static int ship(struct shipment shipment, const json_t *included, struct error *error)
+static int ship_once(struct shipment shipment, const json_t *included, struct error *error)
 {
     int fds[2];
     pthread_t thread;
@@ -256,6 +259,24 @@ static int ship(struct shipment shipment, const json_t *included, struct error *
     if (result < 0 && was_read && shipment.error.code != ERROR_NONE)
         *error = shipment.error;
     return result;
+}
+
+/* A node loads only a few archives at a time, and a sweep starts many runs at once. The client
+ * cannot repeat a streamed request itself. */
+static int ship(struct shipment shipment, const json_t *included, struct error *error)
+{
+    const struct images_scope *scope = shipment.scope;
+    const uint64_t until_ms = client_now_ms(scope->client) + BUSY_MS_MAX;
+    while (ship_once(shipment, included, error) < 0) {
+        if (strstr(error->message, MODEL_UPLOAD_BUSY) == NULL ||
+            client_now_ms(scope->client) >= until_ms)
+            return -1;
+        *error = ERROR_INIT;
+        output_progress(scope->cli, "%s: waiting for other uploads", shipment.files->request->path);
+        client_sleep(scope->client, BUSY_PAUSE_MS);
+        output_progress_end(scope->cli);
+    }
+    return 0;
 }
 
 /* ---- The whole */
