@@ -10,6 +10,7 @@
 #include "model/object/owner.h"
 #include "model/object/volume.h"
 #include "model/object/volume_policy.h"
+#include "model/object/workspace.h"
 #include "model/units/timestamp.h"
 #include "shoal/volume_replicas.h"
 #include "src/api/kinds/kinds.h"
@@ -121,10 +122,17 @@ static void diagnose_failover(struct problem_scan *scan, const json_t *last, str
     scan_add(scan, &finding);
 }
 
+/* Each `shoal run` has one, whose files are a copy or are on their way back. */
+static bool is_run_workspace(const json_t *pvc)
+{
+    return string_has_prefix(field_text(pvc, "metadata.name"), MODEL_WORKSPACE_VOLUME "-") &&
+           json_object_get(field_at(pvc, "metadata.labels"), "job-name") != NULL;
+}
+
 /* Returns true for a volume that Shoal could replicate, and that is not itself a snapshot. */
 static bool needs_copy(const json_t *pvc)
 {
-    return field_text(pvc, "status.shoal.node")[0] != '\0' &&
+    return field_text(pvc, "status.shoal.node")[0] != '\0' && !is_run_workspace(pvc) &&
            string_has_prefix(field_text(pvc, "spec.volumeName"), "pvc-") &&
            json_object_get(field_at(pvc, "metadata.annotations"), MODEL_VOLUME_REPLICAS) == NULL &&
            json_object_get(field_at(pvc, "metadata.labels"), MODEL_LABEL_SNAPSHOT_OF) == NULL;
