@@ -120,10 +120,15 @@ static const char *why_local_stays(const struct results *results, const char *pa
         return "a link, a directory or an unreadable file is in its way";
     if (local->state == LOCAL_MISSING)
         return field_true(known, "sent") ? "it was deleted here" : NULL;
+    if (!string_equal(local->checksum, field_text(known, "checksum")) &&
+        string_equal(local->checksum,
+                     field_text(json_object_get(results->lower_ranks, path), "checksum")))
+        return "a lower rank has written another version";
     if (known == NULL)
-        return "the file here was not sent";
-    return string_equal(local->checksum, field_text(known, "checksum")) ? NULL
-                                                                        : "it was changed here";
+        return "the file here was not sent; move it away, and fetch again";
+    return string_equal(local->checksum, field_text(known, "checksum"))
+               ? NULL
+               : "it was changed here; move it away, and fetch again";
 }
 
 static int reject_result(struct results *results, const char *path, const char *reason)

@@ -19,7 +19,8 @@ struct results {
     int dir_fd; /* Borrowed. */
     /* The last version of each file that both sides had, by its path. Borrowed, and updated. */
     json_t *record;
-    uint64_t spare_bytes; /* What may still be added to the directory. */
+    uint64_t spare_bytes;      /* What may still be added to the directory. */
+    const json_t *lower_ranks; /* The part of their records that was received. May be NULL. */
 
     json_t *wanted;   /* Maps each path to request to a checksum that makes it needless, or "". */
     json_t *sizes;    /* The listed sizes of those that have not arrived. */
@@ -34,7 +35,7 @@ struct results {
 /* Adds the file or link `path` in `dir_fd` to a record, as one that is sent. */
 int results_record_sent(json_t *record, int dir_fd, const char *path, struct error *error);
 
-/* Call these in order. The first three members must be set, and the others zero. `listing` is the
+/* Call these in order. The first four members must be set, and the others zero. `listing` is the
  * recursive list of the workspace (volume/files.h). Small files are preferred. */
 void results_plan(struct results *results, const json_t *listing);
 /* Reads the response to a request for some of `wanted`. Blocks. After a failure, the files that

@@ -230,7 +230,7 @@ static int fetch_rank(const struct workspace *workspace, const char *pvc, struct
 int workspace_fetch(const struct workspace *workspace, uint64_t size_bytes_max,
                     enum workspace_state *ret_state, struct error *error)
 {
-    json_auto_t *claims = claims_of(workspace->job);
+    json_auto_t *claims = claims_of(workspace->job), *lower_ranks = json_object();
     struct space disk;
     bool has_any = false, is_complete = true;
     *ret_state = WORKSPACE_NEEDED;
@@ -241,9 +241,14 @@ int workspace_fetch(const struct workspace *workspace, uint64_t size_bytes_max,
         size_bytes_max = min_u64(size_bytes_max, space_available_bytes(&disk, SPACE_LAST));
     JSON_ARRAY_FOREACH (claim, claims) {
         json_auto_t *record = load_record(workspace, json_text(claim));
-        struct results results = {
-            .dir_fd = dir_fd, .record = record, .spare_bytes = size_bytes_max};
+        struct results results = {.dir_fd = dir_fd,
+                                  .record = record,
+                                  .spare_bytes = size_bytes_max,
+                                  .lower_ranks = lower_ranks};
         const int result = fetch_rank(workspace, json_text(claim), &results, error);
+        JSON_OBJECT_FOREACH (path, version, record)
+            if (!field_true(version, "sent"))
+                json_object_set(lower_ranks, path, version);
         size_bytes_max = results.spare_bytes;
         has_any |= results.has_any;
         is_complete &= results_are_complete(&results);

@@ -107,6 +107,18 @@ START_TEST(a_later_version_replaces_an_earlier_result)
 }
 END_TEST
 
+START_TEST(the_version_of_a_lower_rank_is_not_called_a_local_change)
+{
+    json_auto_t *lower = json_object();
+    ck_assert_int_eq(results_record_sent(lower, results.dir_fd, "edited", &ERROR_INIT), 0);
+    results.lower_ranks = lower;
+    offer("edited", "rank 1");
+    ck_assert_int_eq(transfer(), 0);
+    expect_no_change();
+    EXPECT_HAS(json_text(json_object_get(results.rejected, "edited")), "lower rank");
+}
+END_TEST
+
 static const struct tar_member hostile[] = {
     {.type = TAR_FILE, .path = "edited"},
     {.type = TAR_FILE, .path = "deleted"},
@@ -224,6 +236,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, begin, end);
     tcase_add_test(tcase, new_and_changed_files_arrive);
     tcase_add_test(tcase, a_later_version_replaces_an_earlier_result);
+    tcase_add_test(tcase, the_version_of_a_lower_rank_is_not_called_a_local_change);
     tcase_add_loop_test(tcase, a_hostile_member_changes_nothing, 0, 2 * ARRAY_LENGTH(hostile));
     tcase_add_test(tcase, a_file_that_was_not_requested_is_rejected);
     tcase_add_loop_test(tcase, a_large_file_is_not_written_whatever_the_list_says, 0,
