@@ -55,12 +55,41 @@ case_the_results_of_a_run_come_back() {
     expect_match "the error" 'has left its workspace' "$output"
     _lab delete pvc -l job-name=b
 
+    _lab run -d --name hooks "$image" sh -c 'cd /workspace; mkdir .git; touch .git/hook plain'
+    _lab wait job/hooks --for=condition=Complete --timeout=60s
+    mkdir -p "$context.clone/.git"
+    _lab cp pvc/workspace-hooks-0:/ "$context.clone"
+    expect_equal "a copy into a repository" plain "$(find "$context.clone" -type f -printf %P)"
+    _lab delete job/hooks pvc/workspace-hooks-0
+
     _lab run -d --name c --image "$image" -- sh -c 'echo later >config'
     _lab wait job/c --for=condition=Complete --timeout=60s
     _lab cp job/c: .
     expect_equal "the result of a detached run" later "$(<"$context/config")"
     _lab delete job c
     expect_soon 30 "the workspace goes with its Job" eval '[[ -z $(_lab get pvc -o name 2>/dev/null) ]]'
+    _remove_lab
+}
+
+case_runs_share_a_directory() {
+    local context client status=0 image=shoal.example/busybox:1 log=$MACHINES_DIR/shared/run.log
+    local -a clients=()
+    _given_lab
+    head -c 2000000 /dev/urandom >"$context/data"
+    for client in 1 2 3 4 5 6; do
+        _lab run --rm --image "$image" -- sh -c "echo $client >out$client" &
+        clients+=($!)
+    done
+    for client in "${clients[@]}"; do wait "$client"; done
+    expect_equal "the results of a sweep" '1 2 3 4 5 6' "$(cat "$context"/out? | xargs)"
+
+    _lab run --name long --image "$image" -- sh -c 'trap "echo 7 >saved; exit" TERM; echo begun; sleep 999 & wait' >"$log" 2>&1 &
+    client=$!
+    expect_soon 40 "the run starts" grep -q begun "$log"
+    expect_equal "advice on replicas" 0 "$(_lab status | grep -c 'no replica' || true)"
+    _lab stop long
+    wait "$client" || status=$?
+    expect_equal "a run that is stopped from elsewhere" '143 7' "$status $(<"$context/saved")"
     _remove_lab
 }
 
@@ -82,6 +111,7 @@ case_run_takes_the_options_of_docker() {
     expect_fail 125 _lab run --rm --time 2s "$image" sh -c 'trap "exit 0" TERM; sleep 999 & wait'
     expect_match "the error" 'time limit' "$output"
     expect_fail 125 _lab run 127.0.0.1:1/missing:1
+    expect_fail 127 _lab run --rm "$image" missing
     _lab run -d --name again "$image" true
     _lab wait job/again --for=condition=Complete --timeout=60s
     _lab delete job again

@@ -150,12 +150,25 @@ static int copy_results(struct cli *cli, const struct cp_source *source, const c
     return state != WORKSPACE_NEEDED && has_finished ? workspace_release(&workspace, error) : 0;
 }
 
+/* A workspace can outlive its Job. It may be copied whole, but not into a repository's hooks. */
+static bool spares_git(const struct cp_source *source, const char *local)
+{
+    buf_auto_t path = BUF_INIT;
+    buf_printf(&path, "%s/.git", local);
+    return source->job != NULL ||
+           (string_has_prefix(buf_text(&source->pvc), MODEL_WORKSPACE_VOLUME "-") &&
+            access(buf_text(&path), F_OK) == 0);
+}
+
 static int copy(struct cli *cli, struct cp_source *source, const char *local, bool out,
                 int *ret_code, struct error *error)
 {
     MEM_AUTO char *name = base_name(source->given_path);
-    struct files files = {
-        .cli = cli, .path = local, .name = name, .packs = !out, .skips_git = source->job != NULL};
+    struct files files = {.cli = cli,
+                          .path = local,
+                          .name = name,
+                          .packs = !out,
+                          .skips_git = spares_git(source, local)};
     if (out) /* An interrupted download then deletes its partial file. */
         client_catch_signals(source->client);
     if (source->wants_results)

@@ -19,7 +19,6 @@
 #include "src/cli/pods/forwarder.h"
 #include "src/cli/run/run_internal.h"
 
-#define GRACE_S            10 /* Time from SIGTERM to SIGKILL, as in `docker stop`. */
 #define ENV_FILE_BYTES_MAX ((size_t)1 << 20)
 #define GPU_RESOURCE       "nvidia.com/gpu"
 
@@ -59,13 +58,13 @@ json_t *run_pod_of_image(const struct run *run)
     for (size_t i = first; i < cli_operands_count(arguments); i++)
         if (json_array_append_new(words, unexpanded(cli_operand(arguments, i))) < 0)
             return NULL;
-    json_t *pod =
-        json_pack("{s:s, s:s, s:{s:{s:o*}}, s:{s:s, s:i, s:[{s:s, s:s, s:s*, s:O}]}}", "apiVersion",
-                  "v1", "kind", "Pod", "metadata", "annotations", MODEL_ANNOTATION_USER,
-                  user != NULL ? json_sprintf("main=%s", user) : NULL, "spec", "restartPolicy",
-                  "Never", "terminationGracePeriodSeconds", GRACE_S, "containers", "name", "main",
-                  "image", option != NULL ? option : cli_operand(arguments, 0), "workingDir",
-                  cli_value(arguments, "workdir"), clears_entrypoint ? "command" : "args", words);
+    json_t *pod = json_pack(
+        "{s:s, s:s, s:{s:{s:o*}}, s:{s:s, s:i, s:[{s:s, s:s, s:s*, s:O}]}}", "apiVersion", "v1",
+        "kind", "Pod", "metadata", "annotations", MODEL_ANNOTATION_USER,
+        user != NULL ? json_sprintf("main=%s", user) : NULL, "spec", "restartPolicy", "Never",
+        "terminationGracePeriodSeconds", RUN_GRACE_S, "containers", "name", "main", "image",
+        option != NULL ? option : cli_operand(arguments, 0), "workingDir",
+        cli_value(arguments, "workdir"), clears_entrypoint ? "command" : "args", words);
     json_t *container = json_array_get(field_at(pod, "spec.containers"), 0);
     const char *pull = cli_value(arguments, "pull");
     if (entrypoint != NULL && !clears_entrypoint)

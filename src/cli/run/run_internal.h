@@ -11,6 +11,8 @@
 /* Exit code for a container that could not be run, as in `docker run`. */
 #define RUN_CODE_NOT_RUN     125
 #define RUN_CODE_INTERRUPTED 130 /* 128 + SIGINT */
+#define RUN_CODE_STOPPED     143 /* 128 + SIGTERM */
+#define RUN_GRACE_S          10  /* Time from SIGTERM to SIGKILL, as in `docker stop`. */
 
 struct forwarder;
 
@@ -67,6 +69,8 @@ int run_create(struct run *run, json_t *manifest, json_t **ret_created, struct e
 /* ---- run_pod.c and run_job.c. The first two follow it to its end, and return the exit code. */
 int run_follow_pod(const struct run *run, bool deletes);
 int run_follow_job(const struct run *run);
+/* Returns the code that Docker has for the state of a terminated container. */
+int run_exit_code(const json_t *ended);
 /* Prints how to follow the Job and fetch its results later. */
 void run_print_commands(const struct run *run);
 /* Connects the terminal to the pod. Returns 1 if its container has exited already. */

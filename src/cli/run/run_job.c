@@ -14,6 +14,7 @@
 #include "src/cli/pods/forwarder.h"
 #include "src/cli/pods/log_merge.h"
 #include "src/cli/pods/own_pod.h"
+#include "src/cli/project/stopping.h"
 #include "src/cli/run/run_internal.h"
 #include "src/cli/run/workspace.h"
 
@@ -34,7 +35,7 @@ struct following {
     struct buf shown;              /* The UID of the last pod of an interactive run. */
     bool is_attached, is_detached; /* Its session has ended, or has broken. */
     size_t active_count;           /* Pods that may still write to the workspace. */
-    bool has_started, cannot_start, is_overdue, is_stopping;
+    bool has_started, cannot_start, is_overdue, is_stopping, is_suspended;
 };
 
 /* ---- Following */
@@ -144,6 +145,10 @@ static int poll_job(struct following *job, struct log_merge *merge, json_t **ret
         resource_select(job->run->client, &model_kind_pod, job->run->namespace_name,
                         buf_text(&query), &pods, error) < 0)
         return -1;
+    if (!string_equal(field_text(*ret_live, "metadata.uid"),
+                      field_text(job->run->job, "metadata.uid")))
+        return error_set(error, ERROR_NOT_FOUND, "Job %s was deleted, and another has its name",
+                         buf_text(&job->run->name));
     json_decref(job->failure);
     job->failure = NULL;
     job->active_count = 0;
@@ -160,7 +165,7 @@ static int report_failure(const struct following *job, const json_t *live)
     const json_t *cause = job->failure != NULL
                               ? job->failure
                               : field_find(field_at(live, "status.conditions"), "type", "Failed");
-    const int64_t code = field_number(cause, "exitCode", 0);
+    const int64_t code = run_exit_code(cause);
     if (job->is_overdue)
         buf_append_text(&text, "it reached its time limit");
     else if (string_equal(field_text(cause, "reason"), "Error")) /* Its message repeats the log. */
@@ -194,6 +199,13 @@ static int await_job(struct following *job, struct log_merge *merge, struct erro
             log_merge_run(merge, LAST_LINES_MS);
             return has_failed ? report_failure(job, live) : 0;
         }
+        if (stopping_is_stopped(live) && job->active_count == 0) {
+            job->is_stopping = true;
+            log_merge_run(merge, LAST_LINES_MS);
+            fprintf(job->run->cli->io.err, "shoal: Job %s was stopped\n",
+                    buf_text(&job->run->name));
+            return RUN_CODE_STOPPED;
+        }
         if (log_merge_is_live(merge)) {
             log_merge_run(merge, 4 * JOB_POLL_MS);
             quiet_until_ms = client_now_ms(job->run->client) + RESULT_MS;
@@ -212,13 +224,21 @@ static int await_job(struct following *job, struct log_merge *merge, struct erro
 /* A suspended Job has no pods, and still names its workspace. */
 static int stop_job(struct following *job, struct log_merge *merge, struct error *error)
 {
-    buf_auto_t path = BUF_INIT;
+    buf_auto_t path = BUF_INIT, patch = BUF_INIT;
     struct client *client = job->run->client;
     const uint64_t until_ms = client_now_ms(client) + STOP_MS;
     job_path(job, "", &path);
     job->is_stopping = true;
-    if (client_patch(client, buf_text(&path), "{\"spec\":{\"suspend\":true}}", error) < 0)
+    if (job->has_started)
+        fprintf(job->run->cli->io.err,
+                "Stopping the command, which has %d seconds to exit. Its results then come back.\n",
+                RUN_GRACE_S);
+    /* The UID spares another Job that has taken the name. */
+    buf_printf(&patch, "{\"metadata\":{\"uid\":\"%s\"},\"spec\":{\"suspend\":true}}",
+               field_text(job->run->job, "metadata.uid"));
+    if (client_patch(client, buf_text(&path), buf_text(&patch), error) < 0)
         return -1;
+    job->is_suspended = true;
     while (client_now_ms(client) < until_ms) {
         json_auto_t *live = NULL;
         if (poll_job(job, merge, &live, error) < 0)
@@ -310,8 +330,12 @@ int run_follow_job(const struct run *run)
         code = code == 0 ? RUN_CODE_NOT_RUN : code;
     }
     if (is_deleted && run->has_workspace) {
-        fprintf(run->cli->io.err, "Its workspace is kept: shoal get pvc -n %s -l job-name=%s\n",
+        fprintf(run->cli->io.err,
+                "To find its workspace, run: shoal get pvc -n %s -l job-name=%s\n",
                 run->namespace_name, buf_text(&run->name));
+    } else if (!has_ended && job.is_suspended) {
+        fprintf(run->cli->io.err, "The Job is stopping. It and its workspace are kept.\n");
+        print_fetch_command(run);
     } else if (!has_ended && !is_deleted) {
         fprintf(run->cli->io.err, "The Job continues.\n");
         run_print_commands(run);

@@ -17,6 +17,9 @@
 #include "src/cli/run/run_internal.h"
 
 #define POLL_MS 100
+/* As in a shell. */
+#define CODE_NOT_EXECUTABLE 126
+#define CODE_NOT_FOUND      127
 
 int run_attach(const struct run *run, const char *pod, struct error *error)
 {
@@ -29,6 +32,16 @@ int run_attach(const struct run *run, const char *pod, struct error *error)
         return -1;
     *error = ERROR_INIT;
     return 1;
+}
+
+int run_exit_code(const json_t *ended)
+{
+    const char *message = field_text(ended, "message");
+    if (!string_equal(field_text(ended, "reason"), "StartError"))
+        return (int)field_number(ended, "exitCode", RUN_CODE_NOT_RUN);
+    if (!string_has_prefix(message, "exec "))
+        return RUN_CODE_NOT_RUN;
+    return strstr(message, "no such file") != NULL ? CODE_NOT_FOUND : CODE_NOT_EXECUTABLE;
 }
 
 static bool has_ended(const struct own_pod *pod)
@@ -64,7 +77,7 @@ static int await_exit(const struct own_pod *own, int *ret_code, struct error *er
         const char *reason = field_text(ended, "reason");
         const char *message = field_text(ended, "message");
         bool failed = string_equal(field_text(pod, "status.phase"), "Failed");
-        const int code = (int)field_number(ended, "exitCode", RUN_CODE_NOT_RUN);
+        const int code = run_exit_code(ended);
         /* The pod was evicted, or its node failed, so the code is not the command's result. */
         const bool is_interrupted = failed && (code == 0 || string_equal(reason, "NodeLost") ||
                                                string_equal(reason, "ContainerStatusUnknown"));

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -22,8 +23,10 @@
 #include "tar/members.h"
 
 /* A Job names the digest. The image is collected when neither the tag nor a Job refers to it. */
-#define FILES_IMAGE     "localhost/files/run"
-#define NAMES_SHOWN_MAX 20
+#define FILES_IMAGE      "localhost/files/run"
+#define NAMES_SHOWN_MAX  20
+#define PASSWD_BYTES_MAX ((size_t)16 << 20)
+#define USER_UID_MIN     1000 /* Lower ones are services, whose homes include /var/www. */
 
 struct names {
     struct buf text;
@@ -43,14 +46,33 @@ static bool is_within(const char *path, const char *directory)
            (string_equal(directory, "/") || strcspn(path + strlen(directory), "/") == 0);
 }
 
+/* HOME is root's under sudo, and may be unset. The static binary has no getpwent(). */
+static bool has_home_of_account(const char *real)
+{
+    buf_auto_t text = BUF_INIT;
+    (void)file_read_optional("/etc/passwd", PASSWD_BYTES_MAX, &text, &ERROR_INIT);
+    MEM_AUTO char *lines = mem_strdup(buf_text(&text));
+    for (char *rest = lines, *line; (line = strsep(&rest, "\n")) != NULL;) {
+        const char *fields[6];
+        for (size_t i = 0; i < ARRAY_LENGTH(fields); i++)
+            fields[i] = strsep(&line, ":");
+        const long uid = fields[5] != NULL ? strtol(fields[2], NULL, 10) : -1;
+        MEM_AUTO char *home = uid == 0 || uid >= USER_UID_MIN ? realpath(fields[5], NULL) : NULL;
+        if (home != NULL && is_within(home, real))
+            return true;
+    }
+    return false;
+}
+
 int workspace_check_directory(const struct cli *cli, const char *directory, struct error *error)
 {
     const char *home = cli->io.environment("HOME");
     MEM_AUTO char *real = realpath(directory, NULL),
                   *real_home = realpath(home != NULL ? home : "/", NULL);
-    if (real != NULL && is_within(real_home != NULL ? real_home : "/", real))
+    if (real != NULL &&
+        (is_within(real_home != NULL ? real_home : "/", real) || has_home_of_account(real)))
         return error_set(error, ERROR_INVALID,
-                         "%s is or contains your home directory, which has private keys and "
+                         "%s is or contains a home directory, which has private keys and "
                          "settings; use a project's directory",
                          real);
     return 0;

@@ -60,6 +60,7 @@ static const char *const mistakes[][3] = {
     {"--volume=a:/a:shared", "i", "expected SOURCE:PATH"},
     {"--volume=/dev/null:/a", "i", "cannot be sent"},
     {"--volume=.:/a:ro", "i", "home directory"},
+    {"--volume=/root:/a:ro", "i", "home directory"}, /* Although HOME is another. */
     {"--include=a", "i", "needs a directory"},
     {"--network=a", "i", "--name NAME"},
     {"--image=i", "true", "is not sent"},
@@ -113,6 +114,24 @@ START_TEST(the_result_survives_a_restart_of_the_agent)
 }
 END_TEST
 
+START_TEST(another_job_of_the_same_name_is_left_alone)
+{
+    static const struct fake_exchange script[] = {
+        {.status = 201, .body = "{}"},
+        {.status = 201, .body = "{}"},
+        {.status = 201, .body = "{\"metadata\":{\"uid\":\"1\"}}"},
+        {.status = 200,
+         .body = "{\"metadata\":{\"uid\":\"2\"},"
+                 "\"status\":{\"conditions\":[{\"type\":\"Complete\",\"status\":\"True\"}]}}"},
+        {.status = 200, .body = "{\"items\":[]}"},
+    };
+    struct fake_run run = FAKE_RUN(script, "run", "--rm", "--name=t", "i");
+    ck_assert_int_eq(run.code, 125);
+    EXPECT_HAS(run.err, "another has its name");
+    fake_run_fini(&run);
+}
+END_TEST
+
 #define JOB                                                                                        \
     "{\"metadata\":{\"name\":\"t\",\"namespace\":\"n\",\"labels\":{\"shoal.dev/run\":\"true\"}},"  \
     "\"spec\":{\"template\":{\"spec\":{\"containers\":[{\"volumeMounts\":[{\"name\":"              \
@@ -152,6 +171,7 @@ int main(void)
     tcase_add_loop_test(tcase, mistakes_send_nothing, 0, ARRAY_LENGTH(mistakes));
     tcase_add_test(tcase, a_job_outlives_an_error_of_the_client);
     tcase_add_test(tcase, the_result_survives_a_restart_of_the_agent);
+    tcase_add_test(tcase, another_job_of_the_same_name_is_left_alone);
     tcase_add_loop_test(tcase, the_spellings_of_docker_work, 0, ARRAY_LENGTH(spellings));
     tcase_add_loop_test(tcase, rm_deletes_nothing_while_a_result_is_missing, 0,
                         ARRAY_LENGTH(unfetched));
