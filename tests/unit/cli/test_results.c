@@ -112,7 +112,7 @@ START_TEST(the_version_of_a_lower_rank_is_not_called_a_local_change)
     json_auto_t *lower = json_object();
     ck_assert_int_eq(results_record_sent(lower, results.dir_fd, "edited", &ERROR_INIT), 0);
     results.lower_ranks = lower;
-    offer("edited", "rank 1");
+    offer("edited", "two\n");
     ck_assert_int_eq(transfer(), 0);
     expect_no_change();
     EXPECT_HAS(json_text(json_object_get(results.rejected, "edited")), "lower rank");
