@@ -178,12 +178,12 @@ static int load_and_deploy(struct up *up, struct cli *cli)
 
 /* ---- Staying in the foreground */
 
-/* The logs show whether the new version works, and the next change may already be waiting. */
-static void deploy_one(const struct up *first, const char *service)
+/* While watching, the logs show whether the new version works, and the next change may be due. */
+static void deploy_one(const struct up *first, const char *service, bool waits)
 {
     struct cli_arguments arguments = *first->arguments;
     char *operand = cli_keep(first->project.cli, "%s", service);
-    struct up up = {.arguments = &arguments};
+    struct up up = {.arguments = &arguments, .waits = waits};
     arguments.operands = &operand;
     arguments.operands_count = 1;
     arguments_imply(&arguments, "no-deps", NULL);

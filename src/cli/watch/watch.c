@@ -154,7 +154,7 @@ static void deploy_again(struct watch *watch, const struct compose_service *serv
     }
     json_object_del(watch->stale, service->name);
     release_signals(watch);
-    watch->options->deploy(watch->up, service->name);
+    watch->options->deploy(watch->up, service->name, watch->is_interrupted);
     catch_signals(watch);
 }
 
@@ -257,7 +257,8 @@ static void begin_following(struct watch *watch)
 }
 
 /* A revision must have the files of its volumes. Otherwise a later `shoal up` with the files of the
- * last revision would change nothing, and leave the ones that were sent. */
+ * last revision would change nothing, and leave the ones that were sent. The same goes for the
+ * volume's index, which only a new pod updates, so this deployment is awaited. */
 static void end_following(struct watch *watch)
 {
     for (size_t i = 0; i < watch->up->services_count; i++) {

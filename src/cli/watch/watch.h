@@ -10,8 +10,8 @@
 struct watch_options {
     bool follows_files;
     wall_ms_t started_wall_ms; /* Before the deployment read the first file. */
-    /* Deploys one service again without waiting for it, and prints any error. */
-    void (*deploy)(const struct up *up, const char *service);
+    /* Deploys one service again, and prints any error. */
+    void (*deploy)(const struct up *up, const char *service, bool waits);
 };
 
 /* Runs until a signal arrives, and returns true. Without `follows_files`, returns false once all
