@@ -48,6 +48,8 @@ case_the_results_of_a_run_come_back() {
     expect_fail 1 _lab cp job/b: .
     _lab cp job/b:notes "$context.notes"
     _lab delete job b
+    expect_fail 1 _lab cp job/b: .
+    expect_match "the way to a deleted Job's files" pvc/workspace-b-0 "$output"
     _lab cp pvc/workspace-b-0:/.env "$context.env"
     expect_equal "the files that stayed" 'x x' "$(cat "$context".{notes,env} | xargs)"
     expect_fail 1 _lab cp pvc/workspace-b-0:/out .
@@ -120,7 +122,7 @@ case_run_takes_the_options_of_docker() {
     machine_signal m6 client INT
     wait $! || true
     _lab delete pvc rows
-    expect_soon 30 "nothing is left" eval '[[ -z $(_lab get jobs,pvc -o name 2>/dev/null) ]]'
+    expect_soon_equal 30 "what is left" '' eval '_lab get jobs,pvc -o name 2>/dev/null'
     _remove_lab
 }
 

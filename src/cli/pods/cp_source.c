@@ -115,6 +115,11 @@ static int find_download(struct cp_source *source, struct cli *cli,
     note_run(source, workload);
     if (source->wants_results)
         return 0;
+    if (source->given_path[0] == '\0' && workload == NULL && pod == NULL)
+        return error_set(error, ERROR_NOT_FOUND,
+                         "there is no run %s; if it has left its workspace, run: shoal cp -n %s "
+                         "pvc/" MODEL_WORKSPACE_VOLUME "-%s-0:/ ../%s",
+                         name, buf_text(&source->namespace_name), name, name);
     if (source->given_path[0] == '\0')
         return error_set(error, ERROR_NOT_FOUND, "%s is not a run, so specify a path", name);
     if (pod != NULL || (kind == NULL && workload == NULL))
