@@ -178,6 +178,21 @@ static int report_failure(const struct following *job, const json_t *live)
     return code > 0 && code <= UINT8_MAX ? (int)code : RUN_CODE_NOT_RUN;
 }
 
+static int await_stopped_pods(struct following *job, struct log_merge *merge, struct error *error)
+{
+    struct client *client = job->run->client;
+    const uint64_t until_ms = client_now_ms(client) + STOP_MS;
+    while (client_now_ms(client) < until_ms) {
+        json_auto_t *live = NULL;
+        if (poll_job(job, merge, &live, error) < 0)
+            return -1;
+        if (job->active_count == 0)
+            return 0;
+        client_sleep(client, BUSY_POLL_MS);
+    }
+    return error_set(error, ERROR_TIMEOUT, "the Job's pods have not stopped yet");
+}
+
 /* Returns the exit code of the Job, or -1. */
 static int await_job(struct following *job, struct log_merge *merge, struct error *error)
 {
@@ -196,6 +211,9 @@ static int await_job(struct following *job, struct log_merge *merge, struct erro
         give_up_ms = UINT64_MAX;
         const bool has_failed = string_equal(field_condition(live, "Failed"), "True");
         if (has_failed || string_equal(field_condition(live, "Complete"), "True")) {
+            /* A Job can end before its pods. The workspace of one that does not stop is kept. */
+            if (job->active_count > 0)
+                (void)await_stopped_pods(job, merge, &ERROR_INIT);
             log_merge_run(merge, LAST_LINES_MS);
             return has_failed ? report_failure(job, live) : 0;
         }
@@ -226,7 +244,6 @@ static int stop_job(struct following *job, struct log_merge *merge, struct error
 {
     buf_auto_t path = BUF_INIT, patch = BUF_INIT;
     struct client *client = job->run->client;
-    const uint64_t until_ms = client_now_ms(client) + STOP_MS;
     job_path(job, "", &path);
     job->is_stopping = true;
     if (job->has_started)
@@ -239,15 +256,7 @@ static int stop_job(struct following *job, struct log_merge *merge, struct error
     if (client_patch(client, buf_text(&path), buf_text(&patch), error) < 0)
         return -1;
     job->is_suspended = true;
-    while (client_now_ms(client) < until_ms) {
-        json_auto_t *live = NULL;
-        if (poll_job(job, merge, &live, error) < 0)
-            return -1;
-        if (job->active_count == 0)
-            return 0;
-        client_sleep(client, BUSY_POLL_MS);
-    }
-    return error_set(error, ERROR_TIMEOUT, "the Job's pods have not stopped yet");
+    return await_stopped_pods(job, merge, error);
 }
 
 static void print_fetch_command(const struct run *run)

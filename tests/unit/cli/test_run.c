@@ -163,6 +163,33 @@ START_TEST(rm_deletes_nothing_while_a_result_is_missing)
 }
 END_TEST
 
+#define POD(phase)                                                                                 \
+    "{\"items\":[{\"metadata\":{\"ownerReferences\":[{\"uid\":\"\",\"controller\":true}]},"        \
+    "\"status\":{\"phase\":\"" phase "\"}}]}"
+
+START_TEST(results_are_fetched_after_the_last_pod_has_stopped)
+{
+    static const char complete[] =
+        "{\"status\":{\"conditions\":[{\"type\":\"Complete\",\"status\":\"True\"}]}}";
+    static const struct fake_exchange script[] = {
+        {.status = 201, .body = "{}"},
+        {.status = 201, .body = "{}"},
+        {.status = 201, .body = JOB},
+        {.status = 200, .body = complete},
+        {.status = 200, .body = POD("Running")},
+        {.status = 200, .body = complete},
+        {.status = 200, .body = POD("Succeeded")},
+        {.status = 200, .body = "{\"items\":[],\"incomplete\":false}"},
+        {.status = 200, .body = "{}"}, /* The Job and the PVC are deleted. */
+        {.status = 200, .body = "{}"},
+    };
+    struct fake_run run = FAKE_RUN(script, "run", "--rm", "--name=t", "i");
+    ck_assert_int_eq(run.code, 0);
+    EXPECT_HAS_NOT(run.err, "kept");
+    fake_run_fini(&run);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("cli/run");
@@ -171,6 +198,7 @@ int main(void)
     tcase_add_loop_test(tcase, mistakes_send_nothing, 0, ARRAY_LENGTH(mistakes));
     tcase_add_test(tcase, a_job_outlives_an_error_of_the_client);
     tcase_add_test(tcase, the_result_survives_a_restart_of_the_agent);
+    tcase_add_test(tcase, results_are_fetched_after_the_last_pod_has_stopped);
     tcase_add_test(tcase, another_job_of_the_same_name_is_left_alone);
     tcase_add_loop_test(tcase, the_spellings_of_docker_work, 0, ARRAY_LENGTH(spellings));
     tcase_add_loop_test(tcase, rm_deletes_nothing_while_a_result_is_missing, 0,
