@@ -189,7 +189,7 @@ void up_keep_size(const struct up *up, const json_t *live, json_t *manifest);
 void up_warn_volumes(const struct up *up);
 
 /* up_urls.c: prints how to reach the selected services. Fails if a URL does not work in time. */
-int up_print_urls(struct up *up, struct error *error);
+int up_print_urls(const struct up *up, struct error *error);
 /* Updates the health of a service whose pods are ready, if they do not serve its URLs. */
 void up_check_listening(const struct up *up, struct up_service *service, const json_t *pods);
 

@@ -248,7 +248,7 @@ static int await_urls(const struct up *up, struct survey *ret_survey, struct err
     return result;
 }
 
-int up_print_urls(struct up *up, struct error *error)
+int up_print_urls(const struct up *up, struct error *error)
 {
     struct survey survey;
     bool has_any = false;
@@ -257,9 +257,6 @@ int up_print_urls(struct up *up, struct error *error)
     if (!has_any)
         return 0;
     int result = await_urls(up, &survey, error);
-    /* That may have taken minutes, in which a service that was ready may have crashed. */
-    if (result == 0 && survey.state == REACH_OK && up->waits)
-        result = up_start(up, error);
     if (result == 0 && survey.closed.size_bytes > 0)
         output_warning(up->project.cli, buf_text(&survey.closed));
     if (result == 0 && survey.rows_count > 0) {
