@@ -188,7 +188,9 @@ void up_keep_size(const struct up *up, const json_t *live, json_t *manifest);
 /* Prints the nodes' warnings about VOLUMEs without a mount, and files that were not updated. */
 void up_warn_volumes(const struct up *up);
 
-/* up_urls.c: prints how to reach the selected services. Fails if a URL does not work in time. */
+/* up_urls.c: whether any selected service has a URL. */
+bool up_has_urls(const struct up *up);
+/* Prints how to reach the selected services. Fails if a URL does not work in time. */
 int up_print_urls(const struct up *up, struct error *error);
 /* Updates the health of a service whose pods are ready, if they do not serve its URLs. */
 void up_check_listening(const struct up *up, struct up_service *service, const json_t *pods);

@@ -136,7 +136,8 @@ int up_replace_objects(struct up *up, const json_t *objects, const json_t *orpha
     if (!has_failed && !project->is_dry_run) {
         up_warn_volumes(up);
         /* The URLs may take minutes, in which a service that was ready may crash. */
-        has_failed = up_print_urls(up, error) < 0 || (up->waits && up_start(up, error) < 0);
+        if (up_has_urls(up))
+            has_failed = up_print_urls(up, error) < 0 || (up->waits && up_start(up, error) < 0);
     }
     has_failed = has_failed || project_delete(project, late, is_ingress, error) < 0;
     return has_failed ? -1 : 0;

@@ -248,14 +248,17 @@ static int await_urls(const struct up *up, struct survey *ret_survey, struct err
     return result;
 }
 
+bool up_has_urls(const struct up *up)
+{
+    for (size_t i = 0; i < up->services_count; i++)
+        if (has_urls(&up->services[i]))
+            return true;
+    return false;
+}
+
 int up_print_urls(const struct up *up, struct error *error)
 {
     struct survey survey;
-    bool has_any = false;
-    for (size_t i = 0; i < up->services_count; i++)
-        has_any |= has_urls(&up->services[i]);
-    if (!has_any)
-        return 0;
     int result = await_urls(up, &survey, error);
     if (result == 0 && survey.closed.size_bytes > 0)
         output_warning(up->project.cli, buf_text(&survey.closed));
