@@ -1,5 +1,6 @@
 # shellcheck shell=bash
 # Replicas of volumes, and manual failover (docs/adr/0084). tests/release/failover covers automatic failover.
+# shellcheck disable=SC2016 # Conditions are passed as strings, and messages contain backquotes.
 
 # has_replica_since NODE MS
 has_replica_since() {

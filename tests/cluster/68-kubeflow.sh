@@ -16,6 +16,7 @@ _kubeflow_image() {
     cp "$here/kubeflow/executor_main.py" "$context/sdk/kfp/dsl"
     [[ -z ${SHOAL_KFP_SDK:-} ]] || cp -rT "$SHOAL_KFP_SDK" "$context/sdk/kfp"
     printf '%s\n' 'FROM shoal.example/busybox:1' 'ADD python.tar /' 'COPY sdk /sdk' 'ENV PYTHONPATH=/sdk PATH=/bin:/usr/bin:/sdk' >"$context/Dockerfile"
+    # shellcheck disable=SC2016 # The inner shell expands it.
     tar -C "$context" -c . | machine_exec m1 sh -ec 'cd "$(mktemp -d)"; tar -x; shoal image build -t shoal.example/kfp:1 .; rm -r "$PWD"'
     rm -r -- "$context"
 }
