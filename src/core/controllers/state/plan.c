@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "model/object/owner.h"
 #include "src/core/controllers/state/index_ranges.h"
 #include "src/core/controllers/state/workloads.h"
 
