@@ -14,6 +14,7 @@
 #include "model/object/workspace.h"
 #include "shoal/core.h"
 #include "src/api/auth/authorize.h"
+#include "src/api/lookup/lookup.h"
 #include "src/api/request/outflow.h"
 
 /* The user must be able to get the same files from a pod of their own. The route requires exec. */

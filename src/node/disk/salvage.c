@@ -43,7 +43,7 @@ bool disk_lost_only(struct disk *disk, enum disk_table table, const char *const 
 {
     char key[32];
     buf_auto_t lines = BUF_INIT;
-    (void)disk_get(disk, DISK_META, losses_key(table, key), &lines, &ERROR_INIT);
+    (void)disk_get(disk, DISK_META, losses_key((int)table, key), &lines, &ERROR_INIT);
     for (const char *at = buf_text(&lines); (at = strchr(at, '\n')) != NULL; at++) {
         const char *name = strstr(at, ": ");
         if (name == NULL || !has_any_prefix(name + strlen(": "), prefixes))

@@ -488,7 +488,7 @@ enum outage { BEGAN_BEFORE, BEGINS_AT_FIRST_CONTACT, OF_TCP, OUTAGES_COUNT };
 /* The assignments of other nodes are not on disk. */
 START_TEST(an_agent_that_restarts_during_an_outage_repeats_no_job)
 {
-    const enum outage outage = _i % OUTAGES_COUNT;
+    const enum outage outage = (enum outage)(_i % OUTAGES_COUNT);
     keeps_disks = true;
     start(2 + (size_t)_i / OUTAGES_COUNT);
     apply_job(1, false, SMALL);

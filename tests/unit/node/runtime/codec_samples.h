@@ -72,7 +72,7 @@ static void with_samples(int variant, void (*use)(int variant, const struct samp
         LIST(files, struct runtime_file, {"/from", "/to", .writable = FLAG(1)}),
         TEXTS(allocated_devices, "a.com/gpu=0"),
         .stop_signal = 3,
-        .startup_probe = {http, 11, 12, 13, 14, 15, 16},
+        .startup_probe = {http, 11, 12, 13, 14, 15, 16, 0},
         .readiness_probe = {.action = {.kind = RUNTIME_ACTION_TCP, .port = 1}},
         .liveness_probe = {.action = {.kind = RUNTIME_ACTION_GRPC, .port = 65535}},
         .post_start = {.kind = RUNTIME_ACTION_EXEC, TEXTS(argv, "true")},
