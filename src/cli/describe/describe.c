@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
+#include "base/memory.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/identity.h"
@@ -28,6 +29,13 @@ void describe_line(const struct describe *describe, const char *name, const char
 {
     if (text != NULL && text[0] != '\0')
         describe_format(describe, name, "%s", text);
+}
+
+void describe_image(const struct describe *describe, const char *name, const char *image)
+{
+    MEM_AUTO char *shown = mem_strdup(image);
+    output_shorten_digests(shown);
+    describe_line(describe, name, shown);
 }
 
 void describe_format(const struct describe *describe, const char *name, const char *format, ...)
@@ -167,7 +175,7 @@ void describe_container(const struct describe *describe, const json_t *container
                    (long long)field_number(port, "containerPort", 0),
                    protocol[0] != '\0' ? protocol : "TCP");
     }
-    describe_line(describe, "Image", field_text(container, "image"));
+    describe_image(describe, "Image", field_text(container, "image"));
     describe_line(describe, "Pull policy", field_text(container, "imagePullPolicy"));
     describe_line(describe, "Ports", buf_text(&ports));
     list_of_texts(describe, "Command", field_at(container, "command"));

@@ -15,6 +15,8 @@ struct describe {
 
 /* Prints "Name: text", unless `text` is empty. */
 void describe_line(const struct describe *describe, const char *name, const char *text);
+/* Like describe_line(), but shortens the image's digest. */
+void describe_image(const struct describe *describe, const char *name, const char *image);
 void describe_format(const struct describe *describe, const char *name, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Prints "Name:" alone, to introduce indented lines. */

@@ -71,6 +71,7 @@ static void add_custom_cells(const struct columns *columns, const json_t *cells,
 void columns_begin(const struct columns *columns, struct table *table)
 {
     const struct model_kind_info *kind = columns->kind;
+    table->has_whole_digests = columns->wide;
     if (columns->namespaces && kind->namespaced)
         table_column(table, "NAMESPACE");
     if (!kind->unnamed)

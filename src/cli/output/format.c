@@ -108,7 +108,7 @@ static void add_row(const struct format *format, json_t *object, struct table *t
 
 void format_print(const struct format *format, const struct cli *cli, json_t *json, bool headers)
 {
-    table_auto_t table = TABLE_INIT;
+    table_auto_t table = {.has_whole_digests = true};
     if (format->template != NULL) {
         print_template(format, cli, json);
         return;

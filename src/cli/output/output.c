@@ -36,6 +36,19 @@ void output_plain(struct buf *buf, const char *text)
     }
 }
 
+void output_shorten_digests(char *text)
+{
+    static const char prefix[] = "@sha256:", ellipsis[] = "...";
+    enum { DIGITS_COUNT = 64, SHOWN_COUNT = 12 };
+    for (char *digits = text; (digits = strstr(digits, prefix)) != NULL;) {
+        digits += strlen(prefix);
+        if (strspn(digits, "0123456789abcdef") != DIGITS_COUNT)
+            continue;
+        const char *rest = digits + DIGITS_COUNT;
+        memmove(stpcpy(digits + SHOWN_COUNT, ellipsis), rest, strlen(rest) + 1);
+    }
+}
+
 size_t output_width(const char *text)
 {
     size_t width = 0;

@@ -12,6 +12,8 @@ const char *output_tone(const struct cli *cli, enum tone tone);
 /* Appends `text` with line breaks and tabs replaced by spaces, and other control characters, which
  * could manipulate a terminal, by '?'. NULL is treated as "". */
 void output_plain(struct buf *buf, const char *text);
+/* Shortens the digest of each pinned image in `text` to 12 digits and "...", in place. */
+void output_shorten_digests(char *text);
 /* Returns the width of a UTF-8 string, counting one column per code point. */
 size_t output_width(const char *text);
 /* Like strcmp(), but compares numbers by value, so that web-9 comes before web-10. */

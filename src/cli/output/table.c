@@ -48,9 +48,11 @@ void table_cell(struct table *table, enum tone tone, const char *format, ...)
     buf_vprintf(&text, format, arguments);
     va_end(arguments);
     output_plain(&plain, buf_text(&text));
+    char *shown = (char *)buf_take(&plain, &size_bytes);
+    if (!table->has_whole_digests)
+        output_shorten_digests(shown);
     MEM_GROW(table->cells, table->count, table->capacity);
-    table->cells[table->count++] =
-        (struct table_cell){.text = (char *)buf_take(&plain, &size_bytes), .tone = tone};
+    table->cells[table->count++] = (struct table_cell){.text = shown, .tone = tone};
 }
 
 bool table_is_empty(const struct table *table)

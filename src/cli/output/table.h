@@ -17,6 +17,7 @@ struct table {
     size_t widths[TABLE_COLUMNS_MAX];
     size_t columns_count;
     bool headers_plain;       /* Do not convert headers to uppercase. */
+    bool has_whole_digests;   /* Otherwise, those of images are shortened. */
     struct table_cell *cells; /* Row-major. Printing asserts that the last row is complete. */
     size_t count, capacity;
     const char *indent; /* Prefix for each line, or NULL. */

@@ -56,12 +56,14 @@ void print_saving(struct build *build)
 void print_built(const struct build *build, const char *id)
 {
     const struct build_options *options = build->options;
-    if (!options->quiet) {
-        fputs("built ", options->out);
-        for (size_t i = 0; i < options->tags_count; i++)
-            fprintf(options->out, "%s ", options->tags[i]);
+    if (options->quiet) {
+        fprintf(options->out, "%s\n", id);
+        return;
     }
-    fprintf(options->out, "%s\n", id);
+    fputs("built ", options->out);
+    for (size_t i = 0; i < options->tags_count; i++)
+        fprintf(options->out, "%s ", options->tags[i]);
+    fprintf(options->out, "%.19s\n", id); /* "sha256:" and the digits that `image list` shows. */
 }
 
 void print_step_result(struct build *build, const char *what)

@@ -200,6 +200,17 @@ static char *print_table(struct table *table, bool color, bool headers)
     return text;
 }
 
+#define DIGITS "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+
+START_TEST(test_only_whole_digests_of_images_are_shortened)
+{
+    char text[] = "a@sha256:" DIGITS ",b:1@sha256:" DIGITS " sha256:" DIGITS " c@sha256:12";
+    output_shorten_digests(text);
+    ck_assert_str_eq(text, "a@sha256:0123456789ab...,b:1@sha256:0123456789ab... sha256:" DIGITS
+                           " c@sha256:12");
+}
+END_TEST
+
 START_TEST(test_tables)
 {
     struct table table;
@@ -372,6 +383,7 @@ int main(void)
     tcase_add_test(tcase, test_ssh_words);
     tcase_add_test(tcase, test_ages);
     tcase_add_test(tcase, test_fields);
+    tcase_add_test(tcase, test_only_whole_digests_of_images_are_shortened);
     tcase_add_test(tcase, test_tables);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
