@@ -63,7 +63,7 @@ case_hints_fit_their_causes_and_run_as_printed() {
     _expect_hint 'pod/eater-' 'Raise the memory limit of container main with `shoal edit deployment/eater -n hinted`'
     _expect_hint 'pod/quitter-.*last words' '`shoal logs quitter-.* -n hinted'
     _expect_hint 'pod/deaf-.*code 1: OSError: refused$' 'readiness probe'
-    _expect_hint 'huge slot 0' 'lower the pod.s resource requests'
+    _expect_hint 'huge replica 0' 'lower the pod.s resource requests'
     _expect_hint 'pod/typo-' 'correct the image name'
     _expect_hint 'the Job failed' '`shoal logs job/report -n hinted`'
     _expect_hint 'Service absent does not exist' 'correct the backend'

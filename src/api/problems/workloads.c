@@ -208,8 +208,7 @@ void diagnose_pod(struct problem_scan *scan, const struct store_object *object, 
 
 /* ---- Workloads */
 
-/* Reports the slots that are on no node, grouped by reason, as in "deployment.apps/web slot 1,2".
- */
+/* Reports the slots that are on no node, by reason, as in "deployment.apps/web replica 1,2". */
 static void add_vacancies(struct problem_scan *scan, const json_t *slots, struct finding finding)
 {
     const char *title = finding.label;
@@ -227,7 +226,7 @@ static void add_vacancies(struct problem_scan *scan, const json_t *slots, struct
                 continue;
             first = count++ == 0 ? j : first;
             if (!finding.kind->runs_per_node)
-                buf_printf(&label, "%s%lld", count == 1 ? " slot " : ",",
+                buf_printf(&label, "%s%lld", count == 1 ? " replica " : ",",
                            (long long)field_number(slot, "ordinal", 0));
         }
         finding.label = buf_text(&label);

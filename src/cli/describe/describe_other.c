@@ -97,12 +97,12 @@ static void pending(const struct describe *describe, const json_t *deployment)
     table_auto_t table = {.indent = "  "};
     if (json_array_size(list) == 0)
         return;
-    TABLE_COLUMNS(&table, "SLOT", "WHY IT IS NOT READY");
+    TABLE_COLUMNS(&table, "REPLICA", "WHY IT IS NOT READY");
     JSON_ARRAY_FOREACH (item, list) {
         table_cell(&table, TONE_NONE, "%lld", (long long)field_number(item, "ordinal", 0));
         table_cell(&table, TONE_NONE, "%s", field_text(item, "reason"));
     }
-    describe_heading(describe, "Pending slots");
+    describe_heading(describe, "Pending replicas");
     table_print(&table, describe->cli, true);
 }
 

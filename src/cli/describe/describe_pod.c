@@ -51,10 +51,10 @@ static void container(const struct describe *describe, const json_t *spec, const
     if (spec != NULL)
         describe_container(&deeper, spec);
     else
-        describe_line(&deeper, "Image", field_text(status, "image"));
+        describe_image(&deeper, "Image", field_text(status, "image"));
     if (status == NULL)
         return;
-    describe_line(&deeper, "Image ID", field_text(status, "imageID"));
+    describe_image(&deeper, "Image ID", field_text(status, "imageID"));
     devices(&deeper, field_at(status, "allocatedResourcesStatus"));
     container_state(&deeper, "State", field_at(status, "state"));
     container_state(&deeper, "Last state", field_at(status, "lastState"));
@@ -111,7 +111,7 @@ static void owner(const struct describe *describe, const json_t *pod)
     if (json_array_size(list) > 0)
         describe_format(describe, "Controlled by", "%s/%s%s%s",
                         field_text(json_array_get(list, 0), "kind"),
-                        field_text(json_array_get(list, 0), "name"), slot != NULL ? ", slot " : "",
+                        field_text(json_array_get(list, 0), "name"), slot != NULL ? ", replica " : "",
                         slot != NULL ? slot : "");
     if (adopted != NULL && string_equal(adopted, "true"))
         describe_line(describe, "Adopted", "yes: it was already running when its agent restarted");

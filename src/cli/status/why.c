@@ -16,7 +16,7 @@ static const struct cli_option options[] = {
 static void show_slots(struct cli *cli, const json_t *slots)
 {
     table_auto_t table = TABLE_INIT;
-    TABLE_COLUMNS(&table, "SLOT", "POD", "NODE", "WHY IT IS NOT READY");
+    TABLE_COLUMNS(&table, "REPLICA", "POD", "NODE", "WHY IT IS NOT READY");
     JSON_ARRAY_FOREACH (slot, slots) {
         const char *pod = field_text(slot, "pod"), *node = field_text(slot, "node");
         const char *reason = field_text(slot, "reason");
@@ -40,7 +40,7 @@ static void show_nodes(struct cli *cli, const json_t *slot)
     }
     fprintf(cli->io.out,
             "\n"
-            "Slot %lld, nodes in order of preference:\n",
+            "Replica %lld, nodes in order of preference:\n",
             (long long)field_number(slot, "slot", 0));
     table_print(&table, cli, true);
     fprintf(cli->io.out, "Next: %s\n", field_text(slot, "next"));
@@ -127,11 +127,9 @@ const struct cli_command command_why = {
     .synopsis = "NAME | KIND NAME | KIND/NAME",
     .summary = "Explain where pods are placed and why they are pending",
     .description =
-        "Accepts a pod or a workload. Shows each node's verdict for the first pending slot, and "
-        "what\n"
-        "happens next. Name a pod to see its own slot. If pods wait for capacity, it also shows "
-        "their\n"
-        "position in the queue, and the reservations up to that position.",
+        "Accepts a pod or a workload. Shows each node's verdict for the first pending pod, and\n"
+        "what happens next. If pods wait for capacity, it also shows their position in the queue,\n"
+        "and the reservations up to that position.",
     .examples = "shoal why web\n"
                 "shoal why pod web-7d4b9c6f5-x8k2p",
     .options = options,

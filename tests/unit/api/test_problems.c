@@ -149,7 +149,7 @@ START_TEST(replicas_that_fit_nowhere_are_grouped_by_reason)
         &response);
     rig_turn(&rig, 40000);
     const char *summary = field_text(expect_problem(WEB_KEY "Unschedulable"), "summary");
-    ck_assert_msg(strstr(summary, "deployment.apps/web slot 0,1: 0/1 nodes") != NULL, "%s",
+    ck_assert_msg(strstr(summary, "deployment.apps/web replica 0,1: 0/1 nodes") != NULL, "%s",
                   summary);
     ck_assert_uint_eq(items_count(), 1);
     again("POST", PODS,

@@ -187,12 +187,12 @@ START_TEST(a_gang_waits_as_a_whole)
     add_job("default", "huge", 2, 5);
     add_job("default", "gang", 2, 4);
     get(JOBS "/gang/why");
-    ASSERT_HAS("not all pods of the gang have room");
-    ASSERT_HAS("the gang starts in its turn");
+    ASSERT_HAS("not all pods of the Job have room");
+    ASSERT_HAS("the Job starts in its turn");
     ASSERT_LACKS("has not responded");
     ck_assert_int_eq(field_number(first_of("queue.items"), "pods", 0), 4);
     get(JOBS "/huge/why");
-    ASSERT_HAS("the gang needs more capacity");
+    ASSERT_HAS("the Job needs more capacity");
     get(PROBLEMS);
     ASSERT_HAS("job/huge/Unschedulable");
     ck_assert_uint_eq(items_count(), 1);

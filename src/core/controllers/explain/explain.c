@@ -152,11 +152,11 @@ static const char *describe_wait(const struct explanation *explanation)
             .lacks_quota)
         return "the pod starts in its turn, once its ResourceQuota allows it";
     if (!place_account_will_fit(workload->account, vacancy->entry))
-        return workload->is_gang ? "the gang needs more capacity than Jobs and models would free"
+        return workload->is_gang ? "the Job needs more capacity than Jobs and models would free"
                                  : "the pod needs more capacity than Jobs and models would free";
     if (yielding_is_unused(&workload->yielding))
         return "no request waits for the model, so it starts only on free devices";
-    return workload->is_gang ? "the gang starts in its turn, once all of its pods have room"
+    return workload->is_gang ? "the Job starts in its turn, once all of its pods have room"
                              : "the pod starts in its turn, once a node has room";
 }
 
@@ -174,7 +174,7 @@ static void describe_next(const struct explanation *explanation, struct buf *tex
                                   ? "nothing: the pod has finished"
                                   : "nothing: each node has its own pod");
     } else if (pod_info->present && pod_info->awaited) {
-        buf_append_text(text, "the pod keeps its slot until the wait ends, and stays if ");
+        buf_append_text(text, "the pod is not replaced until the wait ends, and stays if ");
         why_name_node(view, pod_info->node, text);
         buf_append_text(text, " returns");
     } else if (pod_info->present && is_stopping(pod_info) && !pod_info->moves) {

@@ -40,7 +40,7 @@ static boot_ms_t apply_round(const struct workload_view *workload, struct slot_a
     for (uint32_t i = 0; i < workload->slots_count && !gathers; i++) {
         actions[i].waits = true;
         if (!holds && actions[i].stop == NULL && workload->slots[i].own.present)
-            actions[i].stop = "not all pods of the gang could be scheduled";
+            actions[i].stop = "not all pods of the Job could be scheduled";
     }
     return holds ? workload->now.boot_ms + (gathers ? GANG_GATHER_MS : GANG_HOLD_MS) - at_ms
                  : end_boot_ms;

@@ -169,7 +169,7 @@ static const char *why_stop(const struct workload_view *workload,
     if (workload->spec->run.suspended)
         return "the Job is suspended";
     if (slot_is_done(workload, slot))
-        return "another pod has completed this slot";
+        return "another pod has completed this index";
     /* This node's view may be incomplete, and a pod that runs only once could not be replaced. */
     if (runs_once(workload->spec) && slot->own.state != WIRE_ASSIGNMENT_STATE_INTENT)
         return NULL;
@@ -186,7 +186,7 @@ static const char *why_idle(const struct workload_view *workload, const struct j
     if (spec->suspended)
         return "the Job is suspended";
     if (slot_is_done(workload, slot) || (spec->any_completes && run->succeeded > 0))
-        return "the slot is complete";
+        return "the index is complete";
     if (index_failed(workload, ordinal))
         return "the index has failed";
     if (too_many)

@@ -218,7 +218,7 @@ static bool assign(const struct reconcile_context *ctx, struct control_workload 
         .state = WIRE_ASSIGNMENT_STATE_INTENT,
         .message =
             bytes_of_string(options->preempts ? "waiting for lower-priority pods to be preempted"
-                            : spec->run.gang  ? "waiting for all pods of the gang to be scheduled"
+                            : spec->run.gang  ? "waiting for all pods of the Job to be scheduled"
                                               : ""),
         .files =
             place_requests_devices(&spec->requests) ? WIRE_FILES_UNCHECKED : WIRE_FILES_PRESENT,

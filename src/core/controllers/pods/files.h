@@ -8,7 +8,7 @@
 #include "src/core/controllers/state/pods.h"
 
 /* Part of the protocol, because the nodes of a gang compare it. */
-#define GANG_DOWNLOAD_MESSAGE "waiting until all pods of the gang have their images and volumes"
+#define GANG_DOWNLOAD_MESSAGE "waiting until all pods of the Job have their images and volumes"
 
 /* Takes a report about the files of a pod that has not started, or about those of its update. */
 void files_follow(const struct reconcile_context *ctx, struct control_pod *pod,

@@ -23,7 +23,7 @@ static void leave_attempt(const struct reconcile_context *ctx, struct control_po
     assignment.attempt = pod->state == POD_ASSIGNED ? 0 : ended.attempt;
     (void)pod_publish(ctx, &assignment, NULL, 0);
     if (pod->state != POD_ASSIGNED)
-        pod_stop(ctx, pod, "the gang has lost a rank, so all of its ranks stop");
+        pod_stop(ctx, pod, "the Job has lost a rank, so all of its ranks stop");
 }
 
 /* Passes the resources of the ranks that succeeded in an attempt up to `last_over` to the next one.
@@ -103,7 +103,7 @@ bool ranks_allow_start(const struct reconcile_context *ctx, const struct workloa
     now = pod_assignment(ctx, pod);
     struct wire_assignment assignment = *now;
     assignment.attempt = gang->begun + 1;
-    assignment.message = bytes_of_string("waiting until all pods of the gang can start");
+    assignment.message = bytes_of_string("waiting until all pods of the Job can start");
     if (assignment.attempt != now->attempt) /* A peer may have sent the highest number. */
         (void)pod_publish(ctx, &assignment, NULL, 0);
     return false;

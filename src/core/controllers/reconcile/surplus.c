@@ -185,7 +185,7 @@ static const char *why_surplus(const struct surplus_check *check, const struct p
                                struct control_pod *pod)
 {
     if (is_duplicate_pod(check, own))
-        return "another pod holds the slot";
+        return "another pod has replaced it";
     if (check->action->stop != NULL && !pod_info_is_finished(own))
         return check->action->stop;
     if (!is_unwanted(check, own))

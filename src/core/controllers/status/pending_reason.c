@@ -177,7 +177,10 @@ static void describe_assignment(const struct control_view *view, const struct po
 {
     const struct wire_assignment *assignment =
         store_assignment(view->store, pod_info->node, pod_info->pod_uid);
-    buf_printf(why, "%s on ", wire_assignment_state_name(pod_info->state));
+    buf_printf(why, "%s on ",
+               pod_info->state == WIRE_ASSIGNMENT_STATE_INTENT
+                   ? "scheduled"
+                   : wire_assignment_state_name(pod_info->state));
     why_name_node(view, pod_info->node, why);
     if (assignment != NULL && assignment->message.size_bytes > 0)
         buf_printf(why, ": %.*s", (int)assignment->message.size_bytes,
