@@ -120,9 +120,10 @@ static const char *find_piece(struct comparison *file, struct record *ret_record
     while (file->cache_at < file->cache_end) {
         uint64_t at = file->cache_at;
         const char *hashes = index_record(file->reading->cache, &at, ret_record);
-        if (ret_record->numbers[0] >= block)
-            return ret_record->numbers[0] == block &&
-                           ret_record->numbers[1] == file->extents_hash && file->extents_hash != 0
+        if (ret_record->numbers[BLOCKS_FIRST] >= block)
+            return ret_record->numbers[BLOCKS_FIRST] == block &&
+                           ret_record->numbers[BLOCKS_EXTENTS_HASH] == file->extents_hash &&
+                           file->extents_hash != 0
                        ? hashes
                        : NULL;
         file->cache_at = at;

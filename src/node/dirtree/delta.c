@@ -181,12 +181,12 @@ static int put_inode(struct delta *delta, uint32_t node)
     uint64_t at = index->nodes[node].metadata_at;
     struct record record;
     const char *payload = index_record(index, &at, &record);
-    struct file file = {.node = node, .size_bytes = record.numbers[3], .fd = -1};
+    struct file file = {.node = node, .size_bytes = record.numbers[OWNER_SIZE], .fd = -1};
     int result = put_blocks(delta, &file);
     fd_close(file.fd);
     for (; result == 0 && record.type != RECORD_FINISH; payload = index_record(index, &at, &record))
         result = record_put(&delta->out, record, payload);
-    record.size_bytes = record.numbers[4] = 0; /* The stage has no hard links. */
+    record.size_bytes = record.numbers[FINISH_INODE] = 0; /* The stage has no hard links. */
     return result < 0 ? -1 : record_put(&delta->out, record, NULL);
 }
 

@@ -48,7 +48,10 @@ uint32_t index_find_file(const struct dirtree_index *index, const struct stat *s
         return 0;
     const struct record entry = record_decode(index->data + index->nodes[node].name_at);
     const struct record owner = record_decode(index->data + index->nodes[node].metadata_at);
-    return entry.numbers[3] == stamp_ns && owner.numbers[3] == (uint64_t)status->st_size ? node : 0;
+    return entry.numbers[ENTRY_CTIME_NS] == stamp_ns &&
+                   owner.numbers[OWNER_SIZE] == (uint64_t)status->st_size
+               ? node
+               : 0;
 }
 
 struct index_blocks index_blocks_of(const struct dirtree_index *index, uint32_t node)
@@ -65,7 +68,7 @@ bool index_blocks_next(struct index_blocks *blocks)
             struct record record;
             blocks->hashes = index_record(blocks->index, &blocks->at, &record);
             blocks->hashes_count = record.size_bytes / sizeof(uint64_t);
-            blocks->number = record.numbers[0] - 1;
+            blocks->number = record.numbers[BLOCKS_FIRST] - 1;
             continue;
         }
         blocks->number++;
@@ -95,11 +98,12 @@ static bool add_node(struct loader *loader, uint64_t at, const struct record *re
     const struct index_node *parent = &index->nodes[loader->current];
     bool is_link = record->type == RECORD_LINK;
     uint32_t number = loader->count;
-    uint32_t first = is_link ? scratch_table_get(&index->inodes, record->numbers[0]) : number;
+    uint32_t first =
+        is_link ? scratch_table_get(&index->inodes, record->numbers[LINK_INODE]) : number;
     if (!S_ISDIR(parent->type) || number == index->nodes_count || first == 0 ||
         (!is_link && memchr(payload, '\0', record->size_bytes) == NULL))
         return false;
-    mode_t type = is_link ? index->nodes[first].type : (mode_t)record->numbers[0] & S_IFMT;
+    mode_t type = is_link ? index->nodes[first].type : (mode_t)record->numbers[ENTRY_MODE] & S_IFMT;
     index->nodes[loader->count++] =
         (struct index_node){.name_at = at,
                             .parent = loader->current,
@@ -108,7 +112,7 @@ static bool add_node(struct loader *loader, uint64_t at, const struct record *re
                             .type = type,
                             .blocks_at = at + sizeof(*record) + record->size_bytes};
     if (!is_link && !S_ISDIR(type))
-        scratch_table_set(&index->inodes, record->numbers[2], number);
+        scratch_table_set(&index->inodes, record->numbers[ENTRY_INODE], number);
     if (!is_link)
         loader->current = number;
     return true;
@@ -171,7 +175,7 @@ static bool load_nodes(struct dirtree_index *index)
     }
     record = record_decode(index->data + end);
     return at == end && loader.count == index->nodes_count &&
-           record_decode(index->data + end + sizeof(record)).numbers[0] ==
+           record_decode(index->data + end + sizeof(record)).numbers[CHECKSUM_VALUE] ==
                record_add_checksum(checksum, &record, NULL);
 }
 
@@ -183,14 +187,14 @@ static int corrupt(struct error *error)
 static int load(struct dirtree_index *index, int scratch_fd, struct error *error)
 {
     const struct record end = record_decode(index->data + index->size_bytes - TRAILER_BYTES);
-    uint64_t count = end.numbers[2];
+    uint64_t count = end.numbers[END_NAMES];
     if (end.type != RECORD_END || end.size_bytes != 0 || count > index->size_bytes / sizeof(end))
         return corrupt(error);
     if (count > DIRTREE_INDEX_ENTRIES_MAX)
         return error_set(error, ERROR_LIMIT, "the volume has more than %" PRIu64 " files",
                          DIRTREE_INDEX_ENTRIES_MAX);
-    index->summary =
-        (struct dirtree_summary){end.numbers[0], end.numbers[1], count, count * BLOCK_BYTES};
+    index->summary = (struct dirtree_summary){
+        end.numbers[END_DIGEST], end.numbers[END_METADATA_DIGEST], count, count * BLOCK_BYTES};
     index->nodes_count = (uint32_t)count + 1;
     index->nodes = scratch_new(scratch_fd, index->nodes_count * sizeof(index->nodes[0]), error);
     if (index->nodes == NULL || scratch_table_init(&index->inodes, scratch_fd, count, error) < 0)

@@ -82,7 +82,7 @@ static int keep(struct journal *journal)
 {
     char staged[STAGED_NAME_BYTES];
     if (linkat(journal->dir_fd, journal->in.bytes, journal->stage_fd,
-               staged_name(journal->in.record.numbers[0], staged), 0) < 0)
+               staged_name(journal->in.record.numbers[STAGED_NUMBER], staged), 0) < 0)
         return record_fail(journal->in.error, errno, "find", journal->in.bytes);
     return 0;
 }
@@ -99,7 +99,7 @@ static int place(struct journal *journal)
     char staged[STAGED_NAME_BYTES];
     if (remove_name(journal) < 0)
         return -1;
-    if (linkat(journal->stage_fd, staged_name(journal->in.record.numbers[0], staged),
+    if (linkat(journal->stage_fd, staged_name(journal->in.record.numbers[STAGED_NUMBER], staged),
                journal->dir_fd, journal->in.bytes, 0) < 0)
         return record_fail(journal->in.error, errno, "create", journal->in.bytes);
     return 0;
@@ -111,7 +111,7 @@ static int check_staged(struct journal *journal)
     const struct record *record = &journal->in.record;
     char staged[STAGED_NAME_BYTES];
     struct stat status;
-    if (fstatat(journal->stage_fd, staged_name(record->numbers[0], staged), &status,
+    if (fstatat(journal->stage_fd, staged_name(record->numbers[STAGED_NUMBER], staged), &status,
                 AT_SYMLINK_NOFOLLOW) < 0)
         return check(journal, false, "find a received file");
     bool is_valid =
@@ -129,7 +129,8 @@ static int open_staged(struct journal *journal)
     journal->target_fd =
         journal->pass == PASS_PREPARE
             ? openat(journal->spool_fd, PROBE_FILE, O_RDWR | O_CREAT | O_CLOEXEC, 0600)
-            : openat(journal->stage_fd, staged_name(journal->in.record.numbers[0], staged),
+            : openat(journal->stage_fd,
+                     staged_name(journal->in.record.numbers[STAGED_NUMBER], staged),
                      O_RDWR | O_NOATIME | O_NOFOLLOW | O_CLOEXEC);
     if (journal->target_fd >= 0 && journal->pass == PASS_CHECK) {
         posix_fadvise(journal->target_fd, 0, 0, POSIX_FADV_DONTNEED);
@@ -140,7 +141,7 @@ static int open_staged(struct journal *journal)
 
 static uint64_t range_bytes(const struct record *record)
 {
-    return record->type == RECORD_HOLE ? record->numbers[1] : record->size_bytes;
+    return record->type == RECORD_HOLE ? record->numbers[RANGE_SIZE] : record->size_bytes;
 }
 
 /* Even an overwritten block needs space, on a copy-on-write file system. A hole replaces existing
@@ -157,19 +158,19 @@ static int write_range(struct journal *journal)
     const struct record *record = &journal->in.record;
     if (record->type == RECORD_HOLE &&
         fallocate(journal->target_fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
-                  (off_t)record->numbers[0], (off_t)range_bytes(record)) == 0)
+                  (off_t)record->numbers[RANGE_OFFSET], (off_t)range_bytes(record)) == 0)
         return 0;
     return check(journal,
                  fd_write_all_at(journal->target_fd, journal->in.bytes, range_bytes(record),
-                                 record->numbers[0]) == 0,
+                                 record->numbers[RANGE_OFFSET]) == 0,
                  "write to a file");
 }
 
 static int compare_range(struct journal *journal)
 {
     const struct record *record = &journal->in.record;
-    ssize_t count =
-        pread(journal->target_fd, journal->bytes, range_bytes(record), (off_t)record->numbers[0]);
+    ssize_t count = pread(journal->target_fd, journal->bytes, range_bytes(record),
+                          (off_t)record->numbers[RANGE_OFFSET]);
     if (count < 0)
         return check(journal, false, "read a file");
     /* A hole may extend beyond the end of the file. */
@@ -201,10 +202,10 @@ static int set_owner(struct journal *journal)
                                  : fcntl(journal->dir_fd, F_DUPFD_CLOEXEC, 0);
     int fd = journal->target_fd;
     return check(journal,
-                 fd >= 0 && (!is_file || ftruncate(fd, (off_t)numbers[3]) == 0) &&
+                 fd >= 0 && (!is_file || ftruncate(fd, (off_t)numbers[OWNER_SIZE]) == 0) &&
                      remove_attributes(journal) &&
-                     fchown(fd, (uid_t)numbers[0], (gid_t)numbers[1]) == 0 &&
-                     fchmod(fd, (mode_t)numbers[2] & 07777) == 0,
+                     fchown(fd, (uid_t)numbers[OWNER_USER], (gid_t)numbers[OWNER_GROUP]) == 0 &&
+                     fchmod(fd, (mode_t)numbers[OWNER_MODE] & 07777) == 0,
                  "set the size, owner or mode of a file");
 }
 
@@ -223,8 +224,9 @@ static int set_attribute(struct journal *journal)
 static int set_times(struct journal *journal)
 {
     const uint64_t *numbers = journal->in.record.numbers;
-    const struct timespec times[2] = {{(time_t)numbers[0], (long)numbers[1]},
-                                      {(time_t)numbers[2], (long)numbers[3]}};
+    const struct timespec times[2] = {
+        {(time_t)numbers[FINISH_ATIME_S], (long)numbers[FINISH_ATIME_NS]},
+        {(time_t)numbers[FINISH_MTIME_S], (long)numbers[FINISH_MTIME_NS]}};
     struct stat status;
     if (futimens(journal->target_fd, times) < 0 || fstat(journal->target_fd, &status) < 0)
         return check(journal, false, "set the times of a file");
@@ -264,7 +266,7 @@ static bool is_valid(const struct journal *journal, const struct step *step)
         return false;
     if (record->type == RECORD_DATA || record->type == RECORD_HOLE)
         return range_bytes(record) <= RECORD_BYTES_MAX &&
-               record->numbers[0] <= INT64_MAX - RECORD_BYTES_MAX;
+               record->numbers[RANGE_OFFSET] <= INT64_MAX - RECORD_BYTES_MAX;
     return record->type == RECORD_LEAVE ? journal->depth > 0
                                         : record->type != RECORD_CHANGES || journal->depth == 0;
 }

@@ -94,7 +94,7 @@ static int take_entry(struct receiver *receiver)
 {
     const struct record *record = &receiver->in->record;
     const char *name = receiver->name;
-    mode_t type = (mode_t)record->numbers[0] & S_IFMT;
+    mode_t type = (mode_t)record->numbers[ENTRY_MODE] & S_IFMT;
     size_t name_bytes = strlen(receiver->in->bytes) + 1;
     int result = 0;
     if (name_bytes > record->size_bytes)
@@ -110,7 +110,7 @@ static int take_entry(struct receiver *receiver)
     else if (S_ISLNK(type))
         result = symlinkat(receiver->in->bytes + name_bytes, receiver->dir_fd, name);
     else
-        result = mknodat(receiver->dir_fd, name, type | 0600, (dev_t)record->numbers[1]);
+        result = mknodat(receiver->dir_fd, name, type | 0600, (dev_t)record->numbers[ENTRY_DEVICE]);
     if (result < 0)
         return fail(receiver, "create");
     receiver->depth += S_ISDIR(type);
@@ -129,8 +129,9 @@ static int take_link(struct receiver *receiver)
     char from[17];
     if (take_name(receiver) < 0)
         return -1;
-    if (linkat(receiver->options->links_fd, link_name(receiver->in->record.numbers[0], from),
-               receiver->dir_fd, receiver->name, 0) < 0)
+    if (linkat(receiver->options->links_fd,
+               link_name(receiver->in->record.numbers[LINK_INODE], from), receiver->dir_fd,
+               receiver->name, 0) < 0)
         return fail(receiver, "create the hard link");
     end_entry(receiver);
     return 0;
@@ -139,10 +140,10 @@ static int take_link(struct receiver *receiver)
 static int take_data(struct receiver *receiver)
 {
     const struct record *record = &receiver->in->record;
-    if (receiver->file_fd < 0 || record->numbers[0] > INT64_MAX - record->size_bytes)
+    if (receiver->file_fd < 0 || record->numbers[RANGE_OFFSET] > INT64_MAX - record->size_bytes)
         return malformed(receiver);
     if (fd_write_all_at(receiver->file_fd, receiver->in->bytes, record->size_bytes,
-                        record->numbers[0]) < 0)
+                        record->numbers[RANGE_OFFSET]) < 0)
         return fail(receiver, "write");
     return space_check_add(&receiver->space, record->size_bytes + INODE_BYTES, receiver->in->error);
 }
@@ -151,15 +152,15 @@ static int take_owner(struct receiver *receiver)
 {
     const uint64_t *numbers = receiver->in->record.numbers;
     int fd = receiver->file_fd;
-    if (fd >= 0 && ftruncate(fd, (off_t)numbers[3]) < 0)
+    if (fd >= 0 && ftruncate(fd, (off_t)numbers[OWNER_SIZE]) < 0)
         return fail(receiver, "write");
     receiver->file_fd = -1;
     if (fd >= 0 && close(fd) < 0)
         return fail(receiver, "write");
-    if (fchownat(receiver->dir_fd, receiver->name, (uid_t)numbers[0], (gid_t)numbers[1],
-                 AT_SYMLINK_NOFOLLOW) < 0 ||
+    if (fchownat(receiver->dir_fd, receiver->name, (uid_t)numbers[OWNER_USER],
+                 (gid_t)numbers[OWNER_GROUP], AT_SYMLINK_NOFOLLOW) < 0 ||
         (!receiver->is_link &&
-         fchmodat(receiver->dir_fd, receiver->name, (mode_t)numbers[2] & 07777, 0) < 0))
+         fchmodat(receiver->dir_fd, receiver->name, (mode_t)numbers[OWNER_MODE] & 07777, 0) < 0))
         return fail(receiver, "set the owner and mode of");
     return 0;
 }
@@ -180,8 +181,9 @@ static int take_attribute(struct receiver *receiver)
 static int take_finish(struct receiver *receiver)
 {
     const uint64_t *numbers = receiver->in->record.numbers;
-    const struct timespec times[2] = {{(time_t)numbers[0], (long)numbers[1]},
-                                      {(time_t)numbers[2], (long)numbers[3]}};
+    const struct timespec times[2] = {
+        {(time_t)numbers[FINISH_ATIME_S], (long)numbers[FINISH_ATIME_NS]},
+        {(time_t)numbers[FINISH_MTIME_S], (long)numbers[FINISH_MTIME_NS]}};
     char link[17];
     if (receiver->file_fd >= 0)
         return malformed(receiver);
@@ -189,8 +191,9 @@ static int take_finish(struct receiver *receiver)
         return fail(receiver, "set the times of");
     if (is_in_directory(receiver))
         return --receiver->depth > 0 ? change_directory(receiver, "..") : 0;
-    if (numbers[4] != 0 && linkat(receiver->dir_fd, receiver->name, receiver->options->links_fd,
-                                  link_name(numbers[4], link), 0) < 0)
+    if (numbers[FINISH_INODE] != 0 &&
+        linkat(receiver->dir_fd, receiver->name, receiver->options->links_fd,
+               link_name(numbers[FINISH_INODE], link), 0) < 0)
         return fail(receiver, "create a hard link to");
     end_entry(receiver);
     return 0;
@@ -229,7 +232,7 @@ int receive_records(struct record_reader *in, const struct dirtree_receive_optio
                                 .name = "."};
     int result = receiver.dir_fd < 0 ? fail(&receiver, "open") : take_all(&receiver);
     if (result == 0)
-        *ret_digest = in->record.numbers[0];
+        *ret_digest = in->record.numbers[END_DIGEST];
     fd_close(receiver.file_fd);
     fd_close(receiver.dir_fd);
     return result;

@@ -8,32 +8,41 @@
 
 #include "dirtree/stream.h"
 
-/* Each comment lists the record's numeric fields, then its payload. */
+/* Each comment describes the record's payload. */
 enum record_type {
-    RECORD_ENTRY = 1, /* Mode, device. Payload: name, NUL, symbolic link target. */
-    RECORD_LINK,      /* Inode number. Payload: name. */
-    RECORD_DATA,      /* Offset. Payload: file contents. */
-    RECORD_OWNER,     /* User, group, mode, size. */
-    RECORD_ATTRIBUTE, /* Payload: name, NUL, value. */
-    RECORD_FINISH,    /* Access time (s, ns), modification time (s, ns), inode or 0. */
-    RECORD_END,       /* The digest of the tree. */
-    RECORD_ERROR,     /* An error message. */
-    RECORD_CHECKSUM,  /* The checksum of the records since the previous such record. */
+    RECORD_ENTRY = 1, /* A name, NUL, and the target of a symbolic link. */
+    RECORD_LINK,      /* The name of a hard link. */
+    RECORD_DATA,      /* A range of the file's contents. */
+    RECORD_OWNER,
+    RECORD_ATTRIBUTE, /* A name, NUL, and the value. */
+    RECORD_FINISH,
+    RECORD_END,
+    RECORD_ERROR,    /* A message. */
+    RECORD_CHECKSUM, /* None. It covers the records since the previous checksum. */
     /* Only in indexes: */
-    /* The first block's number, and a hash of the blocks' extents or 0. Payload: a hash for each
-     * block. */
-    RECORD_BLOCKS,
+    RECORD_BLOCKS, /* A hash for each block. */
     /* Only in the journals of deltas: */
-    RECORD_ENTER,   /* Payload: name of a directory. */
-    RECORD_LEAVE,   /* Returns to the parent directory. */
-    RECORD_KEEP,    /* Number of a staged file. Payload: its name in the old tree. */
-    RECORD_CHANGES, /* Follows the last RECORD_KEEP. */
-    RECORD_PATCH,   /* Number of a staged file. */
-    RECORD_HOLE,    /* Offset, length. */
-    RECORD_REMOVE,  /* Payload: name. */
-    RECORD_PLACE,   /* Number of a staged file. Payload: its name in the new tree. */
+    RECORD_ENTER,   /* The name of a directory. */
+    RECORD_LEAVE,   /* None. It returns to the parent directory. */
+    RECORD_KEEP,    /* The name of a staged file in the old tree. */
+    RECORD_CHANGES, /* None. It follows the last RECORD_KEEP. */
+    RECORD_PATCH,
+    RECORD_HOLE,
+    RECORD_REMOVE, /* A name. */
+    RECORD_PLACE,  /* The name of a staged file in the new tree. */
     RECORD_TYPES_END
 };
+
+/* Indexes into `numbers`, for each type of record. */
+enum { ENTRY_MODE, ENTRY_DEVICE, ENTRY_INODE, ENTRY_CTIME_NS };
+enum { LINK_INODE };
+enum { RANGE_OFFSET, RANGE_SIZE }; /* RECORD_HOLE. RECORD_DATA has only the offset. */
+enum { OWNER_USER, OWNER_GROUP, OWNER_MODE, OWNER_SIZE };
+enum { FINISH_ATIME_S, FINISH_ATIME_NS, FINISH_MTIME_S, FINISH_MTIME_NS, FINISH_INODE };
+enum { END_DIGEST, END_METADATA_DIGEST, END_NAMES };
+enum { CHECKSUM_VALUE };
+enum { BLOCKS_FIRST, BLOCKS_EXTENTS_HASH }; /* The hash is 0 if the extents are unknown. */
+enum { STAGED_NUMBER };                     /* RECORD_KEEP, RECORD_PATCH and RECORD_PLACE. */
 
 #define RECORD_NUMBERS_MAX 5
 /* Maximum payload. Fits the largest extended attribute (XATTR_SIZE_MAX) and its name. */

@@ -118,7 +118,7 @@ static int send_metadata(struct sender *sender, int dir_fd, const char *name,
         {(uint64_t)status->st_atim.tv_sec, (uint64_t)status->st_atim.tv_nsec,
          (uint64_t)status->st_mtim.tv_sec, (uint64_t)status->st_mtim.tv_nsec,
          is_linked(status) ? status->st_ino : 0}};
-    uint64_t fields = hash64_pair(finish.numbers[2], finish.numbers[3]);
+    uint64_t fields = hash64_pair(finish.numbers[FINISH_MTIME_S], finish.numbers[FINISH_MTIME_NS]);
     for (size_t i = 0; i < RECORD_NUMBERS_MAX; i++)
         fields = hash64_pair(fields, owner.numbers[i]);
     hashes->metadata += fields;
