@@ -43,8 +43,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct dockerfile_ignore ignore;
     struct error error = ERROR_INIT;
     arena_init(&arena, DOCKERFILE_ARENA_BYTES_MAX);
-    if (dockerfile_parse((const char *)data, size, &arena, &dockerfile, &error) < 0)
-        ASSERT(string_has_prefix(error.message, "line "));
+    if (dockerfile_parse("file", (const char *)data, size, &arena, &dockerfile, &error) < 0)
+        ASSERT(string_has_prefix(error.message, "file"));
     else
         for (size_t i = 0; i < dockerfile.stages_count; i++)
             for (size_t j = 0; j < dockerfile.stages[i].instructions_count; j++)

@@ -83,14 +83,12 @@ int reader_begin(struct reader *reader, const char *text, size_t size_bytes, str
         if (directives[i] == NULL)
             break;
         if ((seen & 1U << i) != 0)
-            return error_set(error, ERROR_INVALID, "line %u: duplicate %s directive", reader->line,
-                             directives[i]);
+            return error_set(error, ERROR_INVALID, "duplicate %s directive", directives[i]);
         seen |= 1U << i;
         if (!string_equal(directives[i], "escape"))
             continue;
         if (value.size_bytes != 1 || strchr("\\`", *value.text) == NULL)
-            return error_set(error, ERROR_INVALID, "line %u: the escape character must be \\ or `",
-                             reader->line);
+            return error_set(error, ERROR_INVALID, "the escape character must be \\ or `");
         next.escape = *value.text;
     }
     return 0;

@@ -249,29 +249,28 @@ struct list {
     size_t count, stages_count;
 };
 
-static int parse_all(struct reader *reader, struct list *list, struct error *error)
+/* After a failure, `ret_line` is the line on which the instruction begins. */
+static int parse_all(struct reader *reader, struct list *list, unsigned int *ret_line,
+                     struct error *error)
 {
     const char *line = NULL;
-    unsigned int number = 0;
     list->items = arena_alloc(reader->arena, DOCKERFILE_INSTRUCTIONS_MAX, sizeof(list->items[0]));
-    while ((line = reader_next(reader, &number)) != NULL) {
-        struct dockerfile_instruction instruction = {.line = number};
+    while ((line = reader_next(reader, ret_line)) != NULL) {
+        struct dockerfile_instruction instruction = {.line = *ret_line};
         if (list->count == DOCKERFILE_INSTRUCTIONS_MAX)
-            return error_set(error, ERROR_LIMIT, "line %u: the file has more than %d instructions",
-                             number, DOCKERFILE_INSTRUCTIONS_MAX);
+            return error_set(error, ERROR_LIMIT, "the file has more than %d instructions",
+                             DOCKERFILE_INSTRUCTIONS_MAX);
         if (parse_instruction(reader, line, &instruction, error) < 0)
-            return error_prefix(error, "line %u", number);
+            return -1;
         if (list->stages_count == 0 && instruction.verb != DOCKERFILE_FROM &&
             instruction.verb != DOCKERFILE_ARG)
-            return error_set(error, ERROR_INVALID,
-                             "line %u: %s is not allowed before the first FROM", number,
+            return error_set(error, ERROR_INVALID, "%s is not allowed before the first FROM",
                              verbs[instruction.verb].name);
         list->stages_count += instruction.verb == DOCKERFILE_FROM;
         list->items[list->count++] = instruction;
     }
-    return list->count > 0 && list->stages_count > 0
-               ? 0
-               : error_set(error, ERROR_INVALID, "line %u: missing FROM instruction", reader->line);
+    *ret_line = reader->line;
+    return list->stages_count > 0 ? 0 : error_set(error, ERROR_INVALID, "missing FROM instruction");
 }
 
 static const char *lower_case(struct arena *arena, const char *text)
@@ -305,20 +304,21 @@ static void build_stages(struct arena *arena, const struct list *list,
     }
 }
 
-int dockerfile_parse(const char *text, size_t size_bytes, struct arena *arena,
+int dockerfile_parse(const char *name, const char *text, size_t size_bytes, struct arena *arena,
                      struct dockerfile *ret_dockerfile, struct error *error)
 {
     struct reader reader;
     struct list list = {.count = 0};
     struct dockerfile dockerfile = {.stages_count = 0};
+    unsigned int line = 0;
     if (size_bytes > DOCKERFILE_BYTES_MAX)
-        return error_set(error, ERROR_LIMIT, "line 1: the file is longer than %zu bytes",
-                         DOCKERFILE_BYTES_MAX);
+        return error_set(error, ERROR_LIMIT, "%s is too large", name);
     if (size_bytes > 0 && memchr(text, '\0', size_bytes) != NULL)
-        return error_set(error, ERROR_INVALID, "line 1: the file contains a NUL byte");
-    if (reader_begin(&reader, text, size_bytes, arena, error) < 0 ||
-        parse_all(&reader, &list, error) < 0)
-        return -1;
+        return error_set(error, ERROR_INVALID, "%s contains a NUL byte", name);
+    if (reader_begin(&reader, text, size_bytes, arena, error) < 0)
+        return error_prefix(error, "%s:%u", name, reader.line);
+    if (parse_all(&reader, &list, &line, error) < 0)
+        return error_prefix(error, "%s:%u", name, line);
     dockerfile.escape = reader.escape;
     build_stages(arena, &list, &dockerfile);
     *ret_dockerfile = dockerfile;

@@ -79,12 +79,8 @@ static int open_archive(struct build *build, struct error *error)
 static int read_dockerfile(struct build *build, struct error *error)
 {
     const char *text = build->options->dockerfile;
-    if (strlen(text) > DOCKERFILE_BYTES_MAX)
-        return error_set(error, ERROR_LIMIT, "%s is too large", build->file);
-    if (dockerfile_parse(text, strlen(text), &build->arena, &build->dockerfile, error) == 0)
-        return 0;
-    struct error copy = *error; /* Rewrite "line 3: ..." as "Dockerfile:3: ...". */
-    return error_set(error, copy.code, "%s:%s", build->file, copy.message + strlen("line "));
+    return dockerfile_parse(build->file, text, strlen(text), &build->arena, &build->dockerfile,
+                            error);
 }
 
 static int read_ignore(struct build *build, struct error *error)

@@ -25,8 +25,8 @@ static void tear_down(void)
 
 static void parse(const char *text)
 {
-    ck_assert_msg(dockerfile_parse(text, strlen(text), &arena, &dockerfile, &error) == 0, "%s",
-                  error.message);
+    ck_assert_msg(dockerfile_parse("file", text, strlen(text), &arena, &dockerfile, &error) == 0,
+                  "%s", error.message);
 }
 
 static const struct dockerfile_instruction *only(const char *line)
@@ -134,32 +134,32 @@ static const struct {
     const char *text;
     const char *said;
 } mistakes[] = {
-    {"", "line 1: missing FROM"},
+    {"", "file:1: missing FROM"},
     {"ARG X\n", "missing FROM"},
-    {"RUN x\n", "line 1: RUN is not allowed before the first FROM"},
-    {"FROM a b\n", "line 1: expected FROM IMAGE [AS NAME]"},
-    {"FROM a\n\nCOPPY a b\n", "line 3: unknown instruction \"COPPY\""},
-    {"FROM a\nCOPY a\n", "line 2: COPY needs more arguments: COPY SOURCE... TARGET"},
-    {"FROM a\nRUN []\n", "line 2: RUN needs more arguments"},
-    {"FROM a\nCOPY --chwon=1 a b\n", "line 2: COPY --chwon is not supported; valid flags: --from"},
-    {"FROM a\nCOPY --link --link a b\n", "line 2: duplicate flag --link"},
-    {"FROM a\nENV A=1 B\n", "line 2: \"B\" is not NAME=VALUE"},
-    {"FROM a\nCOPY --link=no a b\n", "line 2: --link must be true or false"},
-    {"FROM a\nCOPY --chown a b\n", "line 2: expected --chown=VALUE"},
-    {"FROM a\nCMD [\"a\", 1]\n", "line 2: a JSON array must contain only strings"},
-    {"FROM a AS 1st\n", "line 1: invalid stage name"},
-    {"#escape=`\n#escape=`\nFROM a\n", "line 2: duplicate escape directive"},
-    {"FROM a\nSHELL bash\n", "line 2: expected SHELL"},
-    {"FROM a\nHEALTHCHECK curl\n", "line 2: expected HEALTHCHECK"},
-    {"FROM a\nONBUILD FROM x\n", "line 2: FROM is not allowed in ONBUILD"},
-    {"FROM a\nRUN <<END\nx\n", "line 2: unterminated heredoc <<END"},
-    {"# escape=x\nFROM a\n", "line 1: the escape character must be"},
+    {"RUN x\n", "file:1: RUN is not allowed before the first FROM"},
+    {"FROM a b\n", "file:1: expected FROM IMAGE [AS NAME]"},
+    {"FROM a\n\nCOPPY a b\n", "file:3: unknown instruction \"COPPY\""},
+    {"FROM a\nCOPY a\n", "file:2: COPY needs more arguments: COPY SOURCE... TARGET"},
+    {"FROM a\nRUN []\n", "file:2: RUN needs more arguments"},
+    {"FROM a\nCOPY --chwon=1 a b\n", "file:2: COPY --chwon is not supported; valid flags: --from"},
+    {"FROM a\nCOPY --link --link a b\n", "file:2: duplicate flag --link"},
+    {"FROM a\nENV A=1 B\n", "file:2: \"B\" is not NAME=VALUE"},
+    {"FROM a\nCOPY --link=no a b\n", "file:2: --link must be true or false"},
+    {"FROM a\nCOPY --chown a b\n", "file:2: expected --chown=VALUE"},
+    {"FROM a\nCMD [\"a\", 1]\n", "file:2: a JSON array must contain only strings"},
+    {"FROM a AS 1st\n", "file:1: invalid stage name"},
+    {"#escape=`\n#escape=`\nFROM a\n", "file:2: duplicate escape directive"},
+    {"FROM a\nSHELL bash\n", "file:2: expected SHELL"},
+    {"FROM a\nHEALTHCHECK curl\n", "file:2: expected HEALTHCHECK"},
+    {"FROM a\nONBUILD FROM x\n", "file:2: FROM is not allowed in ONBUILD"},
+    {"FROM a\nRUN <<END\nx\n", "file:2: unterminated heredoc <<END"},
+    {"# escape=x\nFROM a\n", "file:1: the escape character must be"},
 };
 
 START_TEST(syntax_errors)
 {
     const char *text = mistakes[_i].text;
-    ck_assert_int_lt(dockerfile_parse(text, strlen(text), &arena, &dockerfile, &error), 0);
+    ck_assert_int_lt(dockerfile_parse("file", text, strlen(text), &arena, &dockerfile, &error), 0);
     ck_assert_msg(strstr(error.message, mistakes[_i].said) != NULL, "%s: %s", text, error.message);
 }
 END_TEST

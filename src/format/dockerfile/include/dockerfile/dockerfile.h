@@ -88,8 +88,8 @@ struct dockerfile {
 };
 
 /* Parses `text` into `arena`, which must allow DOCKERFILE_ARENA_BYTES_MAX. Fails with
- * ERROR_INVALID, ERROR_UNSUPPORTED or ERROR_LIMIT, and a message that starts with "line N: ". */
-int dockerfile_parse(const char *text, size_t size_bytes, struct arena *arena,
+ * ERROR_INVALID, ERROR_UNSUPPORTED or ERROR_LIMIT, and a message such as "NAME:LINE: ...". */
+int dockerfile_parse(const char *name, const char *text, size_t size_bytes, struct arena *arena,
                      struct dockerfile *ret_dockerfile, struct error *error);
 
 /* Parses the trigger of an ONBUILD instruction, and gives it the line number `line`. Needs no more
