@@ -101,7 +101,7 @@ if client_only
     'node/image', 'node/http', 'node/registry', 'cli/compose', 'cli', 'cmd',
   ]
 endif
-# A large module lists its sources as `combine ? units : files(...)`. See docs/adr/0150-unity-builds.md.
+# A large module lists its sources as `combine ? units : files(...)`. See docs/adr/archive/0150-unity-builds.md.
 combine = get_option('combine_sources')
 generate_unity = find_program('scripts/generate/unity')
 foreach module : modules
