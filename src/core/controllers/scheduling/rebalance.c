@@ -8,9 +8,9 @@
  * of replicas. */
 #include <string.h>
 
-#include "base/memory.h"
-
 #include "base/backoff.h"
+#include "base/bytes.h"
+#include "base/memory.h"
 #include "base/minmax.h"
 #include "src/core/controllers/admission/admission.h"
 #include "src/core/controllers/scheduling/scheduling.h"
@@ -210,19 +210,9 @@ bool balance_may_move(const struct control_workload *workload)
            !workload->controller->per_node && !admission_is_required(workload);
 }
 
-bool balance_is_as_preferred(const struct control_view *view, const struct model_workload *spec,
-                             const struct place_candidate *here,
-                             const struct place_candidate *there)
+static bool is_same_zone(const struct control_view *view, uint64_t a, uint64_t b)
 {
-    return there->points >= here->points &&
-           !place_avoided(spec, member_of(view, there->node)->record);
-}
-
-static bool is_same_zone(const struct control_member *a, const struct control_member *b)
-{
-    const struct bytes zone = a->record->zone, other = b->record->zone;
-    return zone.size_bytes == other.size_bytes &&
-           (zone.size_bytes == 0 || memcmp(zone.data, other.data, zone.size_bytes) == 0);
+    return bytes_equal(member_of(view, a)->record->zone, member_of(view, b)->record->zone);
 }
 
 /* Returns true if a node with more replicas would fill the gap that a pod leaves (respread.c). */
@@ -234,29 +224,33 @@ static bool would_be_refilled(const struct preferences *all, const struct place_
     return false;
 }
 
-/* Returns true if `node` is in the slot's preference list and is at least as good a place for the
- * pod as this node. */
-static bool is_good_target(const struct reconcile_context *ctx, struct control_workload *workload,
-                           uint32_t ordinal, uint64_t node)
+uint64_t balance_find_target(const struct reconcile_context *ctx, struct control_workload *workload,
+                             uint32_t ordinal, uint64_t newcomer)
 {
     candidates_auto_t candidates = {.found = false};
-    preferences_auto_t preferences = slot_preference_list(ctx, workload, &candidates, ordinal);
-    preferences_auto_t whole =
+    preferences_auto_t allowed = slot_preference_list(ctx, workload, &candidates, ordinal);
+    preferences_auto_t all =
         slot_full_preference_list(ctx, workload, workload->spec, &candidates, ordinal);
-    const struct place_candidate *there = NULL, *here = NULL;
-    for (size_t i = 0; i < preferences.count; i++)
-        there = preferences.nodes[i].node == node ? &preferences.nodes[i] : there;
-    for (size_t i = 0; i < whole.count; i++)
-        here = whole.nodes[i].node == ctx->control->config.node ? &whole.nodes[i] : here;
-    const struct control_member *self = member_of(ctx->view, ctx->control->config.node);
-    const struct control_member *other = member_of(ctx->view, node);
-    bool same_zone = other != NULL && self != NULL && is_same_zone(self, other);
-    /* Devices stay packed, unless the move separates two replicas. */
-    const uint32_t gain_min = place_requests_devices(&workload->spec->requests) ? 2 : 1;
-    return there != NULL && here != NULL &&
-           balance_is_as_preferred(ctx->view, workload->spec, here, there) &&
-           there->replicas + gain_min <= here->replicas && !would_be_refilled(&whole, here) &&
-           (same_zone || there->zone_replicas < here->zone_replicas);
+    const struct place_candidate *here = NULL;
+    for (size_t i = 0; i < all.count; i++)
+        here = all.nodes[i].node == ctx->control->config.node ? &all.nodes[i] : here;
+    if (here == NULL || (newcomer != 0 && would_be_refilled(&all, here)))
+        return 0;
+    /* Only to balance the load may a pod move without separating two replicas. Devices stay packed.
+     */
+    const bool balances = newcomer != 0 && !place_requests_devices(&workload->spec->requests);
+    for (size_t i = 0; i < allowed.preferred_count; i++) {
+        const struct place_candidate *there = &allowed.nodes[i];
+        if (there->points < here->points || there->points < allowed.nodes[0].points)
+            break;
+        if (there->replicas + (balances ? 1 : 2) > here->replicas)
+            continue;
+        if (newcomer == 0 ||
+            (there->node == newcomer && (there->zone_replicas < here->zone_replicas ||
+                                         is_same_zone(ctx->view, here->node, newcomer))))
+            return there->node;
+    }
+    return 0;
 }
 
 void pod_mark_moves(const struct reconcile_context *ctx, const struct control_pod *pod, bool moves,
@@ -297,7 +291,7 @@ static bool offer_pod(const struct reconcile_context *ctx, struct control_pod *p
                   loads->least_ppm + pod_ppm(loads, &workload->spec->requests, loads->least) +
                           pod_ppm(loads, &workload->spec->requests, loads->self) <=
                       loads->own_ppm &&
-                  is_good_target(ctx, workload, pod->ordinal, node);
+                  balance_find_target(ctx, workload, pod->ordinal, node) != 0;
     if (offers)
         balance_offer(ctx, pod, node);
     workload_release_spec(ctx->control, workload);

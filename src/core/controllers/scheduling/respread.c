@@ -27,27 +27,6 @@ static uint32_t count_resting_pods(const struct control_workload *workload)
     return count;
 }
 
-/* Returns the first node in the slot's preference list that improves the spread and has capacity,
- * and that the workload likes at least as much as this node. Returns 0 if there is none. */
-static uint64_t find_target(const struct reconcile_context *ctx, struct control_workload *workload,
-                            struct candidates *candidates, uint32_t ordinal)
-{
-    preferences_auto_t allowed = slot_preference_list(ctx, workload, candidates, ordinal);
-    preferences_auto_t all =
-        slot_full_preference_list(ctx, workload, workload->spec, candidates, ordinal);
-    const struct place_candidate *here = NULL;
-    uint64_t target = 0;
-    for (size_t i = 0; i < all.count; i++)
-        here = all.nodes[i].node == ctx->control->config.node ? &all.nodes[i] : here;
-    for (size_t i = 0; here != NULL && target == 0 && i < allowed.count; i++) {
-        const struct place_candidate *there = &allowed.nodes[i];
-        if (there->replicas + 2 <= here->replicas &&
-            balance_is_as_preferred(ctx->view, workload->spec, here, there))
-            target = there->node;
-    }
-    return target;
-}
-
 /* If a spare has caused the crowding, then the spare moves. */
 static struct control_pod *youngest_pod(const struct reconcile_context *ctx,
                                         const struct control_workload *workload)
@@ -62,16 +41,6 @@ static struct control_pod *youngest_pod(const struct reconcile_context *ctx,
         }
     }
     return youngest;
-}
-
-static bool offer_one(const struct reconcile_context *ctx, struct control_workload *workload)
-{
-    candidates_auto_t candidates = {.found = false};
-    struct control_pod *pod = youngest_pod(ctx, workload);
-    uint64_t target = find_target(ctx, workload, &candidates, pod->ordinal);
-    if (target != 0)
-        balance_offer(ctx, pod, target);
-    return target != 0;
 }
 
 void respread_check(const struct reconcile_context *ctx, struct control_workload *workload)
@@ -91,7 +60,10 @@ void respread_check(const struct reconcile_context *ctx, struct control_workload
         state->due_boot_ms =
             now_boot_ms + backoff_ms(state->attempts_count + 1, DELAY_MS, UINT64_MAX);
     if (now_boot_ms >= state->due_boot_ms) {
-        if (offer_one(ctx, workload)) {
+        struct control_pod *pod = youngest_pod(ctx, workload);
+        const uint64_t target = balance_find_target(ctx, workload, pod->ordinal, 0);
+        if (target != 0) {
+            balance_offer(ctx, pod, target);
             state->attempts_count += state->attempts_count < DOUBLINGS_MAX;
             state->due_boot_ms = 0;
             return;

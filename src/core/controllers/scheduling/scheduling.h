@@ -100,10 +100,10 @@ void pod_mark_moves(const struct reconcile_context *ctx, const struct control_po
 void balance_run(const struct reconcile_context *ctx);
 /* Returns true if the workload's pods can move without harm. Its spec must be decoded. */
 bool balance_may_move(const struct control_workload *workload);
-/* Returns true if neither a preferred affinity nor a PreferNoSchedule taint opposes the move. */
-bool balance_is_as_preferred(const struct control_view *view, const struct model_workload *spec,
-                             const struct place_candidate *here,
-                             const struct place_candidate *there);
+/* Returns a node that has room for a local pod and spreads the replicas better, or 0. Like a new
+ * pod, it goes only to a node that it likes best. A `newcomer` other than 0 is the only choice. */
+uint64_t balance_find_target(const struct reconcile_context *ctx, struct control_workload *workload,
+                             uint32_t ordinal, uint64_t newcomer);
 /* Starts moving a local pod to `node`. */
 void balance_offer(const struct reconcile_context *ctx, struct control_pod *pod, uint64_t node);
 /* Returns true if taking over the slot improves the spread of its workload, or leaves it the same

@@ -131,6 +131,26 @@ START_TEST(replicas_that_share_a_node_are_spread_with_the_fewest_moves)
 }
 END_TEST
 
+/* The other empty nodes are as good as n0, but a new pod would not go there. */
+START_TEST(a_pod_moves_only_to_a_node_that_it_likes_best)
+{
+    static const char prefers_n1[] =
+        "\"affinity\":{\"nodeAffinity\":{\"preferredDuringSchedulingIgnoredDuringExecution\":[{"
+        "\"weight\":1,\"preference\":{\"matchExpressions\":[{\"key\":\"kubernetes.io/hostname\","
+        "\"operator\":\"In\",\"values\":[\"n1\"]}]}}]}},";
+    world_label(&world, 0);
+    for (size_t i = 1; i < 5; i++)
+        world_cordon(&world, i, true);
+    world_apply(&world, 0, &(struct world_spec){.replicas = 6, .image = 1, .pod = prefers_n1});
+    world_run(&world, 5000);
+    for (size_t i = 1; i < 5; i++)
+        world_cordon(&world, i, false);
+    world_run(&world, 60000);
+    ck_assert_uint_eq(world_count(&world, 1, 0).ready, 3);
+    ck_assert_uint_eq(world_count(&world, 1, 1).ready, 3);
+}
+END_TEST
+
 START_TEST(replicas_stay_together_on_request)
 {
     given_replicas_on_one_node(_i == 0 ? NEVER : PACK);
@@ -195,6 +215,7 @@ int main(void)
     tcase_add_loop_test(tcase, pinned_and_stateful_pods_do_not_move, 0, 2);
     tcase_add_test(tcase, pods_stay_if_the_new_node_declines);
     tcase_add_test(tcase, replicas_that_share_a_node_are_spread_with_the_fewest_moves);
+    tcase_add_test(tcase, a_pod_moves_only_to_a_node_that_it_likes_best);
     tcase_add_loop_test(tcase, replicas_stay_together_on_request, 0, 2);
     tcase_add_test(tcase, replicas_are_spread_once_other_nodes_have_capacity);
     tcase_add_test(tcase, moves_that_fail_become_rare);
