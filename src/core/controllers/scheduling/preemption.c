@@ -174,12 +174,36 @@ static void note_obstacle(struct preemptor *preemptor, const struct control_work
     memcpy(obstacle->workload_uid, owner->uid, sizeof(owner->uid));
 }
 
+/* Returns true if another pod of the preemptor's template has a place, but is not Ready yet. Once
+ * it is, the rollout may stop an old pod within maxUnavailable, and preemption ignores that limit.
+ */
+static bool sibling_is_coming(const struct preemptor *preemptor)
+{
+    const struct control_workload *workload = preemptor->workload;
+    const uint64_t hash = preemptor->spec->template_hash;
+    for (uint32_t i = 0; i < workload->vacancies_count; i++) {
+        const struct vacancy *vacancy = &workload->vacancies[i];
+        if (vacancy->template_hash == hash && vacancy->entry != 0 &&
+            vacancy->room_boot_ms != BOOT_MS_NEVER)
+            return true;
+    }
+    STORE_BRIEFS_FOREACH (pod, preemptor->ctx->view->store, .workload_uid = workload->uid)
+        if (pod->template_hash == hash && !pod->ready &&
+            pod->state != WIRE_ASSIGNMENT_STATE_STOPPING &&
+            pod->state != WIRE_ASSIGNMENT_STATE_SUCCEEDED &&
+            pod->state != WIRE_ASSIGNMENT_STATE_FAILED)
+            return true;
+    return false;
+}
+
 static void price_occupant(struct preemptor *preemptor, const struct control_workload *owner,
                            const struct wire_assignment *pod, struct place_occupant *occupant)
 {
     const struct yield_terms terms =
         yielding_terms(preemptor->ctx->view, &preemptor->taker, owner, pod, occupant->priority);
-    const bool is_victim = terms.time <= preemptor->patience &&
+    const bool is_spared = terms.time != YIELD_NEVER && owner == preemptor->workload &&
+                           pod->ready && preemptor->pod_uid == NULL && sibling_is_coming(preemptor);
+    const bool is_victim = terms.time <= preemptor->patience && !is_spared &&
                            (terms.price == YIELD_PRICE_IDLE || !preemptor->takes_only_idle);
     if (is_victim || occupant->priority < preemptor->priority.value)
         occupant->priority = is_victim ? terms.price : INT32_MAX;

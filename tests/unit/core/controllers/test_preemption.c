@@ -167,6 +167,28 @@ START_TEST(old_pods_keep_their_own_priority)
 }
 END_TEST
 
+/* With three replicas, one new pod has a free node, and never becomes Ready. With four, the rollout
+ * has no other way than to preempt. */
+START_TEST(a_rollout_preempts_its_own_pods_only_if_no_new_pod_is_coming)
+{
+    struct world_spec spec = {.replicas = (uint32_t)_i,
+                              .image = 1,
+                              .cpu = "3",
+                              .strategy =
+                                  "{\"rollingUpdate\":{\"maxSurge\":2,\"maxUnavailable\":0}}"};
+    world_apply(&world, 0, &spec);
+    world_run(&world, 1000);
+    world_watch(&world);
+    world.broken[2] = _i == 3;
+    spec.image = 2;
+    spec.pod = HIGH;
+    world_apply(&world, 0, &spec);
+    world_run(&world, 30000);
+    ck_assert_uint_eq(world.ready_min, 3);
+    ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).ready, _i == 3 ? 0 : 4);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/controllers/preemption");
@@ -181,6 +203,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_pod_that_the_preemptor_must_run_beside_is_spared, 0, 2);
     tcase_add_test(tcase, a_daemonset_preempts_although_another_node_has_its_pod);
     tcase_add_loop_test(tcase, old_pods_keep_their_own_priority, 0, 2);
+    tcase_add_loop_test(tcase, a_rollout_preempts_its_own_pods_only_if_no_new_pod_is_coming, 3, 5);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
