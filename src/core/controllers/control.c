@@ -102,10 +102,9 @@ void control_free(struct control *control)
 void control_assignment_received(struct control *control, const struct wire_assignment *assignment,
                                  boot_ms_t now_boot_ms)
 {
-    bool runs_to_completion = assignment->state == WIRE_ASSIGNMENT_STATE_RELEASED ||
-                              assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
-                              assignment->state == WIRE_ASSIGNMENT_STATE_FAILED;
-    if (!runs_to_completion && workload_find(control, assignment->slot.workload_uid) == NULL) {
+    const bool has_ended =
+        assignment->state == WIRE_ASSIGNMENT_STATE_RELEASED || state_is_finished(assignment->state);
+    if (!has_ended && workload_find(control, assignment->slot.workload_uid) == NULL) {
         MEM_AUTO char *key = mem_strndup((const char *)assignment->workload_key.data,
                                          assignment->workload_key.size_bytes);
         struct model_key parsed;
@@ -115,7 +114,7 @@ void control_assignment_received(struct control *control, const struct wire_assi
     }
     lease_stops_observe(control, assignment);
     turns_observe(control, assignment);
-    if (runs_to_completion) /* For its mirror. */
+    if (has_ended) /* For its mirror. */
         control_assignments_changed(control, assignment->pod_uid, now_boot_ms);
     control_assignments_changed(control, assignment->slot.workload_uid, now_boot_ms);
 }

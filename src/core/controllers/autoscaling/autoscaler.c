@@ -282,13 +282,12 @@ static struct target_readiness readiness_of_target(const struct store *store,
     struct target_readiness readiness = {.ready_node = 0};
     for (size_t i = 0; i < target->workloads_count; i++)
         STORE_BRIEFS_FOREACH (pod, store, .workload_uid = target->workloads[i]->uid) {
-            const struct pod_info pod_info = pod_info_of(pod);
-            if (pod_info_is_finished(&pod_info) || pod->state == WIRE_ASSIGNMENT_STATE_STOPPING)
+            if (!state_is_active(pod->state))
                 continue;
             if (!pod->ready)
                 readiness.has_unready = true;
             else if (readiness.ready_node == 0)
-                readiness.ready_node = pod_info.node;
+                readiness.ready_node = pod->node;
         }
     return readiness;
 }

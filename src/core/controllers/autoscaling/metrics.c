@@ -40,9 +40,8 @@ static bool read_usage(const struct counting *counting, const uint8_t pod_uid[st
 
 static void count_pod(struct counting *counting, const struct store_assignment_brief *assignment)
 {
-    const struct pod_info pod_info = pod_info_of(assignment);
     uint64_t used = 0;
-    if (pod_info_is_finished(&pod_info) || assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING)
+    if (!state_is_active(assignment->state))
         return;
     if (!assignment->ready) {
         counting->load.unready_count++;

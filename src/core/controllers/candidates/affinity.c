@@ -57,7 +57,7 @@ static bool census_take(struct census *census, const struct store_assignment_bri
     const struct control_member *member = member_of(census->view, assignment->node);
     census->affinity->cost_bytes += COMPARISON_BYTES;
     census->match.pod = pod_info_of(assignment);
-    if (member == NULL || pod_info_is_finished(&census->match.pod))
+    if (member == NULL || state_is_finished(census->match.pod.state))
         return false;
     census->match.member = (size_t)(member - census->view->members);
     census->pod = pod_traits_of(census->affinity->control, census->workload, assignment);

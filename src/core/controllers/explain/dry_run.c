@@ -106,7 +106,7 @@ static void plan_pods(const struct planning *planning, const struct workload_vie
                       "its Pending pod may keep the old template until you delete it");
         else if (view->slots[i].running == 0)
             add_entry(planning, i, "is not due", 0, actions[i].idle);
-        else if (workload->spec->run.suspended && !pod_info_is_finished(pod_info))
+        else if (workload->spec->run.suspended && !state_is_finished(pod_info->state))
             add_entry(planning, i, "stops", pod_info->node, "");
         else
             add_entry(planning, i,

@@ -75,7 +75,7 @@ static void compute_verdict(struct explanation *explanation, struct candidates *
     if (verdict->holds)
         TEXT_COPY(verdict->text, pod_info->ready   ? "runs the pod"
                                  : pod_info->moves ? "has the pod, which is moving to another node"
-                                 : pod_info_is_finished(pod_info) ? "ran the pod to completion"
+                                 : state_is_finished(pod_info->state) ? "ran the pod to completion"
                                  : is_stopping(pod_info) ? "has the pod, which is terminating"
                                                          : "has the pod, which is not ready");
     else if (verdict->may && replicas > 0)
@@ -169,8 +169,8 @@ static void describe_next(const struct explanation *explanation, struct buf *tex
     for (size_t i = 0; i < explanation->count; i++)
         any_fits = any_fits || explanation->verdicts[i].rank != SIZE_MAX;
     if (pod_info->present &&
-        (pod_info_is_finished(pod_info) || explanation->workload->controller->per_node)) {
-        buf_append_text(text, pod_info_is_finished(pod_info)
+        (state_is_finished(pod_info->state) || explanation->workload->controller->per_node)) {
+        buf_append_text(text, state_is_finished(pod_info->state)
                                   ? "nothing: the pod has finished"
                                   : "nothing: each node has its own pod");
     } else if (pod_info->present && pod_info->awaited) {
@@ -241,7 +241,7 @@ static json_t *show_slot(const struct reconcile_context *ctx,
     char why[512];
     json_t *slot = json_pack(
         "{s:I, s:b, s:s}", "slot", (json_int_t)ordinal, "ready",
-        pod_info->present && (pod_info->ready || pod_info_is_finished(pod_info)), "reason",
+        pod_info->present && (pod_info->ready || state_is_finished(pod_info->state)), "reason",
         pod_info->ready
             ? ""
             : control_why(ctx->control, ctx->view, workload->uid, ordinal, why, sizeof(why)));
@@ -276,7 +276,7 @@ static void explain_slot(const struct reconcile_context *ctx,
 
 static bool is_healthy(const struct pod_info *pod_info)
 {
-    return pod_info->present && (pod_info->ready || pod_info_is_finished(pod_info));
+    return pod_info->present && (pod_info->ready || state_is_finished(pod_info->state));
 }
 
 static json_t *show_idle(uint32_t ordinal, const char *why)

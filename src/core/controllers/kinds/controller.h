@@ -29,6 +29,17 @@ struct slot_outcome {
     boot_ms_t failed_boot_ms; /* When this node learned of the last failure. */
 };
 
+static inline bool state_is_finished(enum wire_assignment_state state)
+{
+    return state == WIRE_ASSIGNMENT_STATE_SUCCEEDED || state == WIRE_ASSIGNMENT_STATE_FAILED;
+}
+
+/* Returns true if a pod in this state is neither finished nor stopping. */
+static inline bool state_is_active(enum wire_assignment_state state)
+{
+    return state != WIRE_ASSIGNMENT_STATE_STOPPING && !state_is_finished(state);
+}
+
 /* The parts of an assignment that controllers use. */
 struct pod_info {
     bool present;

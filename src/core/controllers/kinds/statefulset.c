@@ -78,8 +78,8 @@ static bool stop_surplus(const struct workload_view *workload, bool all_availabl
             continue;
         if (may_stop && (!in_order || slot->available || slot->old || i == first_unavailable))
             actions[i].stop = "the workload was scaled down";
-        holds_rollout |= slot->kept == NULL ||
-                         (may_stop && !slot->kept->awaited && !pod_info_is_finished(slot->kept));
+        holds_rollout |= slot->kept == NULL || (may_stop && !slot->kept->awaited &&
+                                                !state_is_finished(slot->kept->state));
         may_stop = may_stop && !in_order;
     }
     return holds_rollout && in_order;

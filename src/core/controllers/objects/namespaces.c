@@ -100,8 +100,7 @@ static bool find_pod(void *context, const struct wire_assignment *assignment)
 {
     struct pod_search *search = context;
     const struct store *store = search->view->store;
-    if (assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
-        assignment->state == WIRE_ASSIGNMENT_STATE_FAILED ||
+    if (state_is_finished(assignment->state) ||
         store_assignment_is_awaited(store, assignment->node, assignment->pod_uid))
         return true;
     const struct store_object *workload = store_object_by_uid(store, assignment->slot.workload_uid);

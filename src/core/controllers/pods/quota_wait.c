@@ -178,8 +178,7 @@ static bool add_pod(void *context, const struct wire_assignment *assignment)
     usage->ctx->control->run_bytes += POD_BYTES;
     if ((assignment->state == WIRE_ASSIGNMENT_STATE_INTENT &&
          !starts_first(usage->check, assignment)) ||
-        assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
-        assignment->state == WIRE_ASSIGNMENT_STATE_FAILED ||
+        state_is_finished(assignment->state) ||
         store_assignment_is_awaited(usage->ctx->view->store, assignment->node, assignment->pod_uid))
         return true;
     const json_t *amounts = amounts_of(usage, assignment, NULL);

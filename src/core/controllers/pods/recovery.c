@@ -45,12 +45,6 @@ static void spec_of_assignment(const struct wire_assignment *assignment,
     };
 }
 
-static bool is_finished(const struct wire_assignment *assignment)
-{
-    return assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
-           assignment->state == WIRE_ASSIGNMENT_STATE_FAILED;
-}
-
 static struct control_workload *ensure_workload_of(const struct reconcile_context *ctx,
                                                    const struct wire_assignment *assignment)
 {
@@ -91,7 +85,7 @@ static struct control_pod *reserve_recovered(const struct reconcile_context *ctx
                           string_has_prefix(reason, PLACE_SHORTAGE_PREFIX) &&
                           pods_stopping_grace_ms(ctx) > 0;
     const bool keeps = assignment_keeps_resources(assignment);
-    if ((is_finished(assignment) && !keeps) ||
+    if ((state_is_finished(assignment->state) && !keeps) ||
         place_allocator_admit(&control->allocator, assignment->pod_uid, spec,
                               is_running || preempts || keeps, reason)) {
         place_allocator_restore_card(&control->allocator, assignment);
@@ -101,9 +95,9 @@ static struct control_pod *reserve_recovered(const struct reconcile_context *ctx
             pod = pod_new(control, workload, assignment);
         /* What the disk and the runtime report is input, and so not a transition. */
         if (!pod_is_stopping(pod))
-            pod->state = is_finished(assignment) ? POD_FINISHED
-                         : is_running            ? POD_STARTED
-                                                 : POD_ASSIGNED;
+            pod->state = state_is_finished(assignment->state) ? POD_FINISHED
+                         : is_running                         ? POD_STARTED
+                                                              : POD_ASSIGNED;
         pod_note_retired(control, pod, assignment);
         if (!pod_is_finished(pod)) /* Its lease must not wait until all finished Jobs are read. */
             workload_schedule(control, workload, 1);
@@ -143,7 +137,7 @@ void control_pod_killed(struct control *control, const struct control_view *view
     if (version_of(view, workload, assignment, &version) && version.spec != NULL)
         volume_constraints(view, version.spec, assignment->slot.ordinal, &volumes);
     version_fini(&version);
-    if (assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING || is_finished(assignment) ||
+    if (!state_is_active(assignment->state) ||
         !((workload->leased && !view->is_alone) || volumes.fails_over))
         return;
     lease_stops_record(&ctx, &stopped, "no agent ran to renew it");
@@ -167,12 +161,13 @@ void control_adopt(struct control *control, const struct control_view *view,
     const struct crash crash = crashes_find(last, &adopted);
     pod_publish(&ctx, &adopted, NULL, 0);
     crashes_record(&ctx, pod->workload, &crash);
-    if (is_finished(&adopted))
+    if (state_is_finished(adopted.state))
         pod_finish(&ctx, pod, &adopted);
     else if (last != NULL && last->state == WIRE_ASSIGNMENT_STATE_STOPPING &&
              adopted.state != WIRE_ASSIGNMENT_STATE_STOPPING)
         stop_again(&ctx, pod, last);
-    if (adopted.state == WIRE_ASSIGNMENT_STATE_FAILED && last != NULL && !is_finished(last))
+    if (adopted.state == WIRE_ASSIGNMENT_STATE_FAILED && last != NULL &&
+        !state_is_finished(last->state))
         pod_keep_rank(&ctx, pod->workload, pod->ordinal, adopted.attempt,
                       (struct rank_end){.attempt = 0});
 }
@@ -182,8 +177,9 @@ void control_adopt(struct control *control, const struct control_view *view,
 static bool resume_retired(const struct reconcile_context *ctx, struct wire_assignment *assignment)
 {
     struct control_workload *workload = workload_find(ctx->control, assignment->slot.workload_uid);
-    if (workload == NULL || !workload->controller->runs_to_completion || !is_finished(assignment) ||
-        !phase_is_final(assignment->phase) || assignment_keeps_resources(assignment) ||
+    if (workload == NULL || !workload->controller->runs_to_completion ||
+        !state_is_finished(assignment->state) || !phase_is_final(assignment->phase) ||
+        assignment_keeps_resources(assignment) ||
         pod_find(ctx->control, assignment->pod_uid) != NULL)
         return false;
     struct control_pod *pod = pod_new(ctx->control, workload, assignment);
@@ -201,7 +197,7 @@ void control_resume(struct control *control, const struct control_view *view,
 {
     const struct reconcile_context ctx = {.control = control, .view = view, .output = output};
     struct wire_assignment resumed = *assignment;
-    resumed.adopted = resumed.adopted || is_finished(assignment);
+    resumed.adopted = resumed.adopted || state_is_finished(assignment->state);
     if (resume_retired(&ctx, &resumed))
         return;
     struct control_workload *workload = ensure_workload_of(&ctx, assignment);
@@ -213,12 +209,12 @@ void control_resume(struct control *control, const struct control_view *view,
     }
     history_note(workload, assignment);
     bool gives_up =
-        !is_finished(assignment) &&
+        !state_is_finished(assignment->state) &&
         (deaths_note_own(&ctx, workload, assignment) || assignment->files != WIRE_FILES_PRESENT ||
          assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING);
     struct control_pod *pod = gives_up ? NULL : reserve_recovered(&ctx, assignment, false);
-    if (!is_finished(assignment) || workload->runs_once)
-        lease_recall(&ctx, workload, is_finished(assignment) ? NULL : pod, assignment);
+    if (!state_is_finished(assignment->state) || workload->runs_once)
+        lease_recall(&ctx, workload, state_is_finished(assignment->state) ? NULL : pod, assignment);
     /* Release the slot to other nodes, because the pod was stopping, may lack its files, no longer
      * fits or is suspected of crashing this node. */
     if (pod == NULL) {

@@ -32,8 +32,7 @@ void once_note_status(struct control_pod *pod, const struct wire_assignment *sta
     struct once_pod *once = &pod->once;
     once->has_waited = once->has_waited || status->state == WIRE_ASSIGNMENT_STATE_WAITING;
     once->has_run = once->has_run || status->state == WIRE_ASSIGNMENT_STATE_RUNNING ||
-                    status->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
-                    status->state == WIRE_ASSIGNMENT_STATE_FAILED;
+                    state_is_finished(status->state);
     for (size_t i = 0; i < status->containers_count; i++)
         once->has_run = once->has_run || status->containers[i].started_wall_ms != 0 ||
                         status->containers[i].last_reason.size_bytes != 0;
@@ -241,7 +240,7 @@ static json_t *status_of_lost(const struct control_view *view, const struct pod_
                               uint64_t holder, bool is_removed)
 {
     const struct wire_assignment *assignment =
-        started->present && pod_info_is_finished(started)
+        started->present && state_is_finished(started->state)
             ? store_assignment(view->store, started->node, started->pod_uid)
             : NULL;
     if (assignment != NULL)

@@ -352,9 +352,7 @@ static bool has_finished(const struct reconcile_context *ctx,
     const struct store_object *object = store_object_by_uid(store, workload->uid);
     const struct wire_assignment *pod = store_assignment_of_pod(store, workload->uid);
     return object != NULL && pod != NULL && member_of(ctx->view, pod->node) != NULL &&
-           (pod->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
-            pod->state == WIRE_ASSIGNMENT_STATE_FAILED) &&
-           !model_deletion_of(object->body).has_finalizers;
+           state_is_finished(pod->state) && !model_deletion_of(object->body).has_finalizers;
 }
 
 void workload_reconcile(const struct reconcile_context *ctx, struct control_workload *workload)

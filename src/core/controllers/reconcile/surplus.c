@@ -45,7 +45,7 @@ static bool is_duplicate_pod(const struct surplus_check *check, const struct pod
         const bool are_unready = check->workload->controller->chooses_slots && !own->ready &&
                                  other->state != WIRE_ASSIGNMENT_STATE_INTENT && !other->awaited;
         /* `mirrors_reconcile` decides between two started pods with one UID. */
-        const bool takes_over = (other->ready || pod_info_is_finished(other) || are_unready) &&
+        const bool takes_over = (other->ready || state_is_finished(other->state) || are_unready) &&
                                 memcmp(own->pod_uid, other->pod_uid, sizeof(own->pod_uid)) != 0 &&
                                 pod_info_is_confirmed(check->ctx->view, other);
         if ((!is_started || takes_over) &&
@@ -80,7 +80,8 @@ static bool is_unwanted(const struct surplus_check *check, const struct pod_info
     /* After a disk loss, a pod may be newer than the workload. Do not downgrade it. */
     if (action->keeps_pods ||
         (own->object_generation > workload->generation && !check->ctx->view->may_heal) ||
-        (pod_info_is_finished(own) && !pod_has_completed(workload, own) && !check->slot->updated))
+        (state_is_finished(own->state) && !pod_has_completed(workload, own) &&
+         !check->slot->updated))
         return false;
     return (own->template_hash != action->old_template &&
             own->template_hash != action->new_template) ||
@@ -186,7 +187,7 @@ static const char *why_surplus(const struct surplus_check *check, const struct p
 {
     if (is_duplicate_pod(check, own))
         return "another pod has replaced it";
-    if (check->action->stop != NULL && !pod_info_is_finished(own))
+    if (check->action->stop != NULL && !state_is_finished(own->state))
         return check->action->stop;
     if (!is_unwanted(check, own))
         pod->unwanted_boot_ms = 0;

@@ -66,9 +66,7 @@ static const char *failure_of(const struct wire_assignment *assignment,
 static void survey_pod(struct survey *survey, const struct wire_assignment *assignment)
 {
     char uid[MODEL_UID_TEXT_BYTES], id[MODEL_UID_TEXT_BYTES + 24];
-    if (assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING ||
-        assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
-        assignment->state == WIRE_ASSIGNMENT_STATE_FAILED)
+    if (!state_is_active(assignment->state))
         return;
     survey->pods_count++;
     survey->ready_count += assignment->ready && assignment->template_hash == survey->template_hash;

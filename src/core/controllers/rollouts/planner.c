@@ -38,7 +38,7 @@ static uint32_t count_available(const struct workload_view *view, const struct r
         bool is_available = false;
         for (const struct pod_info *pod = view->slots[i].pods; pod != NULL; pod = pod->next)
             is_available |= pod->template_hash == plan->templates[index] &&
-                            (pod->available || pod_info_is_finished(pod));
+                            (pod->available || state_is_finished(pod->state));
         count += is_available && plan_has(plan, index, i);
     }
     return count;

@@ -291,7 +291,7 @@ void pods_check_affinity(const struct reconcile_context *ctx, struct control_wor
         /* A started pod of an old template is left to the rollout. */
         bool is_old = own->template_hash != workload->template_hash &&
                       own->state != WIRE_ASSIGNMENT_STATE_INTENT;
-        if (pod == NULL || pod_is_stopping(pod) || pod_info_is_finished(own) || is_followed ||
+        if (pod == NULL || pod_is_stopping(pod) || state_is_finished(own->state) || is_followed ||
             pod->offered_boot_ms != 0 || is_old ||
             pod_must_leave_node(ctx->view, workload, workload->spec, own->node, own->pod_uid))
             continue;

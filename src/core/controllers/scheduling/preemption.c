@@ -188,10 +188,7 @@ static bool sibling_is_coming(const struct preemptor *preemptor)
             return true;
     }
     STORE_BRIEFS_FOREACH (pod, preemptor->ctx->view->store, .workload_uid = workload->uid)
-        if (pod->template_hash == hash && !pod->ready &&
-            pod->state != WIRE_ASSIGNMENT_STATE_STOPPING &&
-            pod->state != WIRE_ASSIGNMENT_STATE_SUCCEEDED &&
-            pod->state != WIRE_ASSIGNMENT_STATE_FAILED)
+        if (pod->template_hash == hash && !pod->ready && state_is_active(pod->state))
             return true;
     return false;
 }

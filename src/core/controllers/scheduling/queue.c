@@ -320,10 +320,7 @@ static void charge_old_pods(const struct store *store, const struct control_work
 {
     struct wire_assignment space;
     STORE_BRIEFS_FOREACH (pod, store, .workload_uid = workload->uid)
-        if (pod->template_hash != workload->template_hash &&
-            pod->state != WIRE_ASSIGNMENT_STATE_STOPPING &&
-            pod->state != WIRE_ASSIGNMENT_STATE_SUCCEEDED &&
-            pod->state != WIRE_ASSIGNMENT_STATE_FAILED)
+        if (pod->template_hash != workload->template_hash && state_is_active(pod->state))
             place_account_charge(workload->account,
                                  &store_assignment_of_brief(store, pod, &space)->requests);
 }

@@ -52,7 +52,7 @@ static void note_holder(struct search *search, const struct store_assignment_bri
     }
     search->holders_count -= holder->node != 0;
     *holder = (struct holder){.template_hash = pod.template_hash};
-    if (is_own || pod_info_is_finished(&pod) ||
+    if (is_own || state_is_finished(pod.state) ||
         search->ctx->view->now.wall_ms < pod.created_wall_ms + POD_AGE_MS_MIN)
         return;
     holder->node = pod.node;

@@ -68,19 +68,13 @@ bool rollout_complete(const struct workload_view *workload)
     return pods->available >= replicas && pods->updated == pods->active && pods->active == replicas;
 }
 
-bool pod_info_is_finished(const struct pod_info *pod_info)
-{
-    return pod_info->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
-           pod_info->state == WIRE_ASSIGNMENT_STATE_FAILED;
-}
-
 /* A node raises its incarnation to refute its death, and its generation when it restarts. */
 bool pod_info_is_confirmed(const struct control_view *view, const struct pod_info *pod_info)
 {
     const struct control_member *member = member_of(view, pod_info->node);
     const struct wire_assignment *assignment =
         store_assignment(view->store, pod_info->node, pod_info->pod_uid);
-    if (pod_info_is_finished(pod_info))
+    if (state_is_finished(pod_info->state))
         return true;
     if (member == NULL || assignment == NULL)
         return false;
@@ -97,11 +91,9 @@ bool pod_has_completed(const struct control_workload *workload, const struct pod
 
 uint64_t unfinished_pod_node(const struct store *store, const uint8_t workload_uid[static 16])
 {
-    STORE_BRIEFS_FOREACH (assignment, store, .workload_uid = workload_uid) {
-        const struct pod_info pod_info = pod_info_of(assignment);
-        if (!pod_info_is_finished(&pod_info))
+    STORE_BRIEFS_FOREACH (assignment, store, .workload_uid = workload_uid)
+        if (!state_is_finished(assignment->state))
             return assignment->node;
-    }
     return 0;
 }
 
@@ -131,8 +123,8 @@ bool pod_info_is_better(const struct pod_info *a, const struct pod_info *b, uint
     bool b_started = b->state != WIRE_ASSIGNMENT_STATE_INTENT;
     if (a_started != b_started)
         return a_started;
-    if (pod_info_is_finished(a) != pod_info_is_finished(b))
-        return pod_info_is_finished(b);
+    if (state_is_finished(a->state) != state_is_finished(b->state))
+        return state_is_finished(b->state);
     if (a->running_wall_ms != b->running_wall_ms)
         return b->running_wall_ms == 0 ||
                (a->running_wall_ms != 0 && a->running_wall_ms < b->running_wall_ms);
@@ -149,8 +141,7 @@ bool pod_info_is_available(const struct pod_info *pod_info, uint32_t min_ready_s
                            wall_ms_t now_wall_ms, uint64_t *ret_in_ms)
 {
     *ret_in_ms = UINT64_MAX;
-    if (!pod_info->ready || pod_info_is_finished(pod_info) ||
-        pod_info->state == WIRE_ASSIGNMENT_STATE_STOPPING)
+    if (!pod_info->ready || !state_is_active(pod_info->state))
         return false;
     uint64_t needed_ms = (uint64_t)min_ready_seconds * 1000;
     uint64_t ready_for_ms =

@@ -10,7 +10,6 @@ struct pod_info *slot_pods(const struct store *store, struct wire_slot slot);
 /* Returns true if `a` should keep the slot rather than `b`. The criteria are, in order: current
  * template, a gang's latest attempt, Ready, longest running containers, age, rank. */
 bool pod_info_is_better(const struct pod_info *a, const struct pod_info *b, uint64_t template_hash);
-bool pod_info_is_finished(const struct pod_info *pod_info);
 /* Returns true if the pod has finished, or its node has published it since it was last silent. */
 bool pod_info_is_confirmed(const struct control_view *view, const struct pod_info *pod_info);
 /* Returns true for a replica that has exited with 0 (MODEL_ANNOTATION_MAY_COMPLETE). Unlike the pod

@@ -36,7 +36,7 @@ static void count_pod(struct revision_use *use, const struct store_assignment_br
     uint64_t in_ms;
     if (!string_equal(model_revision_hash(use->workload, assignment->template_hash, hash),
                       use->hash) ||
-        pod_info_is_finished(&pod_info) || pod_info.state == WIRE_ASSIGNMENT_STATE_STOPPING)
+        !state_is_active(pod_info.state))
         return;
     use->all++;
     use->ready += pod_info.ready;

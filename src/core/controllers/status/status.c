@@ -17,7 +17,7 @@
 
 static bool is_pending(const struct pod_info *pod, const struct slot_action *action)
 {
-    return pod->present ? !pod->ready && !pod_info_is_finished(pod) : action->idle == NULL;
+    return pod->present ? !pod->ready && !state_is_finished(pod->state) : action->idle == NULL;
 }
 
 /* Adds the slots without a Ready pod to `status`, each with a reason. Its "placed" field is true if

@@ -28,11 +28,9 @@ bool mounter_needs_data(const struct control_view *view, const struct mounter *m
     const struct controller *controller = mounter->workload->controller;
     if (!controller->runs_to_completion && !model_kind_info(mounter->spec->kind)->standalone)
         return controller_wants(controller, mounter->spec, mounter->ordinal);
-    STORE_BRIEFS_FOREACH (pod, view->store, .workload_uid = mounter->workload->uid) {
-        const struct pod_info pod_info = pod_info_of(pod);
-        if (pod->ordinal == mounter->ordinal && !pod_info_is_finished(&pod_info))
+    STORE_BRIEFS_FOREACH (pod, view->store, .workload_uid = mounter->workload->uid)
+        if (pod->ordinal == mounter->ordinal && !state_is_finished(pod->state))
             return true;
-    }
     return false;
 }
 
@@ -187,8 +185,7 @@ bool control_pod_would_strand(const struct control *control, const struct contro
     struct volume_constraints place;
     struct version version;
     if (workload == NULL || workload->deleted || workload->controller->per_node ||
-        model_key_kind(workload->key)->standalone || pod->state == WIRE_ASSIGNMENT_STATE_STOPPING ||
-        pod->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED || pod->state == WIRE_ASSIGNMENT_STATE_FAILED)
+        model_key_kind(workload->key)->standalone || !state_is_active(pod->state))
         return false;
     const uint64_t node = pod->node;
     struct mounter mounter = {.workload = workload, .ordinal = pod->slot.ordinal};

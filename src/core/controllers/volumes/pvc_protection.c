@@ -77,8 +77,7 @@ static bool find_user(void *context, const struct wire_assignment *assignment)
     struct user_search *search = context;
     const struct model_workload *spec = &search->spec;
     const uint32_t ordinal = assignment->slot.ordinal;
-    if (assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
-        assignment->state == WIRE_ASSIGNMENT_STATE_FAILED ||
+    if (state_is_finished(assignment->state) ||
         store_assignment_is_awaited(search->view.store, assignment->node, assignment->pod_uid) ||
         !may_mount(search, assignment))
         return true;

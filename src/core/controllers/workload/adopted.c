@@ -168,8 +168,7 @@ enum adopted_pod adopted_pod_state(const struct control *control, const struct s
     if (workload != NULL && workload->once.has_ended)
         return ADOPTED_POD_FINISHED;
     STORE_BRIEFS_FOREACH (assignment, store, .workload_uid = pod->uid) {
-        const struct pod_info pod_info = pod_info_of(assignment);
-        if (!pod_info_is_finished(&pod_info))
+        if (!state_is_finished(assignment->state))
             return ADOPTED_POD_ACTIVE;
         state = ADOPTED_POD_FINISHED;
     }
@@ -316,10 +315,8 @@ static bool set_has_name(const struct reconcile_context *ctx, const char *pod_ke
         parse_member(pod_key, key, &ordinal) ? workloads_from(ctx->control, key) : NULL;
     for (; set != NULL && string_equal(set->key, key) && !found; set = workloads_after(set)) {
         const struct wire_slot slot = workload_slot(set, ordinal);
-        STORE_BRIEFS_FOREACH (assignment, ctx->view->store, .slot = &slot) {
-            const struct pod_info pod_info = pod_info_of(assignment);
-            found |= !pod_info_is_finished(&pod_info);
-        }
+        STORE_BRIEFS_FOREACH (assignment, ctx->view->store, .slot = &slot)
+            found |= !state_is_finished(assignment->state);
     }
     return found;
 }
@@ -396,7 +393,7 @@ static void count_pod(struct tally *tally, const struct store_assignment_brief *
     const struct instant now = tally->view->now;
     const struct pod_info pod_info = pod_info_of(assignment);
     uint64_t in_ms;
-    if (pod_info_is_finished(&pod_info) || pod_info.state == WIRE_ASSIGNMENT_STATE_STOPPING)
+    if (!state_is_active(pod_info.state))
         return;
     tally->adopted.pods.active++;
     tally->adopted.pods.ready += pod_info.ready;

@@ -57,7 +57,7 @@ static void note_assignment(const struct collection *collection, struct slot_ass
 {
     const uint64_t template_hash = collection->view->spec->template_hash;
     const bool current = pod->template_hash == template_hash;
-    const bool is_available = pod->available || pod_info_is_finished(pod);
+    const bool is_available = pod->available || state_is_finished(pod->state);
     pod->next = slot->pods;
     slot->pods = pod;
     slot->count++;
@@ -87,7 +87,7 @@ static void count_pod(const struct collection *collection, const struct pod_info
     struct pod_counts *pods = &collection->view->pods;
     const bool is_current = pod_info->template_hash == collection->view->spec->template_hash;
     pods->completed += is_current && pod_has_completed(collection->workload, pod_info);
-    if (pod_info_is_finished(pod_info) || pod_info->state == WIRE_ASSIGNMENT_STATE_STOPPING)
+    if (!state_is_active(pod_info->state))
         return;
     pods->active++;
     pods->ready += pod_info->ready;
@@ -136,8 +136,7 @@ static void count_misplaced(const struct collection *collection, const struct po
     struct workload_view *view = collection->view;
     view->misplaced_count += pod->state == WIRE_ASSIGNMENT_STATE_RUNNING;
     view->misplaced_unavailable_count += pod->template_hash == view->spec->template_hash &&
-                                         !pod->available && !pod_info_is_finished(pod) &&
-                                         pod->state != WIRE_ASSIGNMENT_STATE_STOPPING &&
+                                         !pod->available && state_is_active(pod->state) &&
                                          member_of(collection->world, pod->node) != NULL;
 }
 
@@ -169,7 +168,7 @@ static void collect(void *context, const struct store_assignment_brief *assignme
     struct pod_info pod_info = pod_info_of(assignment);
     if (is_left_behind(collection, &pod_info))
         return;
-    pod_info.must_leave = !pod_info_is_finished(&pod_info) &&
+    pod_info.must_leave = !state_is_finished(pod_info.state) &&
                           pod_must_leave_node(collection->world, collection->workload, view->spec,
                                               assignment->node, pod_info.pod_uid);
     pod_info.moves |= pod_info.must_leave;
@@ -179,12 +178,10 @@ static void collect(void *context, const struct store_assignment_brief *assignme
     if (in_ms != UINT64_MAX && view->now.boot_ms + in_ms < view->changes_boot_ms)
         view->changes_boot_ms = view->now.boot_ms + in_ms;
     count_pod(collection, &pod_info);
-    view->occupancy +=
-        hash64_pair(assignment->node, (uint64_t)assignment->ordinal << 1 |
-                                          (pod_info.state == WIRE_ASSIGNMENT_STATE_STOPPING ||
-                                           pod_info_is_finished(&pod_info)));
+    view->occupancy += hash64_pair(assignment->node, (uint64_t)assignment->ordinal << 1 |
+                                                         !state_is_active(pod_info.state));
     uint32_t slot = slot_of(collection, assignment);
-    view->has_old_without_slot |= slot == NO_SLOT && !pod_info_is_finished(&pod_info) &&
+    view->has_old_without_slot |= slot == NO_SLOT && !state_is_finished(pod_info.state) &&
                                   pod_info.template_hash != view->spec->template_hash;
     if (view->nodes != NULL && slot >= view->slots_count)
         count_misplaced(collection, &pod_info);

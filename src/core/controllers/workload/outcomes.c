@@ -152,8 +152,7 @@ static void note_assignment(const struct merging *merging,
 
 static void count_restarts(struct control_run *run, const struct wire_assignment *assignment)
 {
-    bool ended = assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
-                 assignment->state == WIRE_ASSIGNMENT_STATE_FAILED;
+    bool ended = state_is_finished(assignment->state);
     for (size_t i = 0; i < assignment->containers_count && !ended; i++)
         run->restarts += assignment->containers[i].restarts;
 }

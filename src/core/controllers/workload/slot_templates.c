@@ -129,7 +129,7 @@ static struct slot_history history_with_pod(struct slot_history history, const s
     if (pod->object_generation > history.generation)
         history.generation = pod->object_generation;
     history.has_record = pod->has_record;
-    history.was_available |= pod->available || pod_info_is_finished(pod);
+    history.was_available |= pod->available || state_is_finished(pod->state);
     return history;
 }
 

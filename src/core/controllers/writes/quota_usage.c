@@ -119,8 +119,7 @@ static bool is_finished(const struct tally *tally, const struct store_object *st
         return false;
     if (info->standalone)
         STORE_BRIEFS_FOREACH (pod, tally->view->store, .workload_uid = stored->uid) {
-            has_ended = pod->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
-                        pod->state == WIRE_ASSIGNMENT_STATE_FAILED;
+            has_ended = state_is_finished(pod->state);
             if (!has_ended)
                 break;
         }
@@ -144,9 +143,7 @@ static uint32_t count_started(const struct store *store, const struct store_obje
     uint32_t count = 0;
     if (stored != NULL)
         STORE_BRIEFS_FOREACH (pod, store, .workload_uid = stored->uid)
-            count += pod->state != WIRE_ASSIGNMENT_STATE_INTENT &&
-                     pod->state != WIRE_ASSIGNMENT_STATE_SUCCEEDED &&
-                     pod->state != WIRE_ASSIGNMENT_STATE_FAILED;
+            count += pod->state != WIRE_ASSIGNMENT_STATE_INTENT && !state_is_finished(pod->state);
     return count;
 }
 
