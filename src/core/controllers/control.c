@@ -267,8 +267,7 @@ static void expedite_local_pods(struct control *control, const struct control_vi
     const struct control_workload *first = workloads_due_from(control, DUE_FIRST + 1);
     if (first == NULL || first->due_boot_ms + (view->has_backlog ? 0 : BACKLOG_MS) > now_boot_ms)
         return;
-    for (struct control_pod *pod = pods_first(control); pod != NULL;
-         pod = pods_after(control, pod->uid))
+    PODS_FOREACH (pod, control)
         if ((pod->state == POD_ASSIGNED || pod_is_stopping(pod) || pod->lease != NULL) &&
             pod->workload->due_boot_ms <= now_boot_ms)
             workload_schedule(control, pod->workload, DUE_FIRST);
@@ -354,7 +353,7 @@ bool control_has_work(const struct control *control, boot_ms_t now_boot_ms)
 
 boot_ms_t control_deadline(const struct control *control)
 {
-    const struct control_workload *workload = workloads_next_due(control);
+    const struct control_workload *workload = workloads_due_from(control, 0);
     boot_ms_t boot_ms = workload != NULL ? workload->due_boot_ms : BOOT_MS_NEVER;
     boot_ms = min_u64(boot_ms, tasks_deadline(&control->tasks));
     boot_ms = min_u64(boot_ms, control->releases_due_boot_ms);
@@ -385,8 +384,7 @@ void control_measure_limits(const struct control *control, struct limits *limits
 {
     const struct autoscalers *cache = &control->autoscalers;
     uint64_t slots_count = 0;
-    for (const struct control_workload *workload = unfinished_from(control, ""); workload != NULL;
-         workload = unfinished_after(workload))
+    UNFINISHED_FOREACH (workload, control, "")
         if (workload->slots_count > slots_count && !workload->controller->runs_to_completion)
             slots_count = workload->slots_count;
     limits->of[LIMIT_REPLICAS] = (struct limit_usage){slots_count, SLOTS_MAX};

@@ -33,6 +33,23 @@ static inline uint64_t stretched_ms(const struct control_view *view, uint64_t ti
     return timeout_ms * (1 + view->congestion);
 }
 
+/* Returns the stored object with this name, or NULL. A cluster-scoped kind has no namespace. */
+static inline const struct store_object *object_named(const struct store *store,
+                                                      enum model_kind kind,
+                                                      const char *namespace_name, const char *name)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    return model_key_set(&key, kind, namespace_name, name)
+               ? store_object(store, model_key_format(&key, text))
+               : NULL;
+}
+
+/* Returns the key prefix of a kind, within a namespace unless that is NULL. The result lasts until
+ * the end of the enclosing block or loop. */
+#define KEY_PREFIX(kind, namespace_name)                                                           \
+    model_key_prefix(kind, namespace_name, (char[MODEL_KEY_TEXT_BYTES_MAX]){""})
+
 RB_HEAD(control_workloads, control_workload);
 RB_HEAD(control_names, control_workload);
 RB_HEAD(control_unfinished, control_workload);

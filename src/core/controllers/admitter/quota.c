@@ -66,7 +66,6 @@ bool admission_fits_quotas(const struct reconcile_context *ctx,
                            const struct admission_record *record, struct bytes original,
                            struct buf *message)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     const struct store *store = ctx->view->store;
     const char *namespace_name = workload->spec->namespace_name;
     struct admission_record previous;
@@ -75,8 +74,8 @@ bool admission_fits_quotas(const struct reconcile_context *ctx,
     if (control_quota_cost_bytes(ctx->control, store, namespace_name) > MODEL_QUOTA_COST_BYTES_MAX)
         buf_append_text(message, "the namespace is too large to check its quotas");
     else
-        STORE_OBJECTS_FOREACH (
-            quota, store, model_key_prefix(&model_kind_resourcequota, namespace_name, prefix)) {
+        STORE_OBJECTS_FOREACH (quota, store,
+                               KEY_PREFIX(&model_kind_resourcequota, namespace_name)) {
             if (!check_quota(&check, KUBE_OF(resource_quota, quota)))
                 break;
         }

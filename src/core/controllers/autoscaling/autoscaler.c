@@ -125,7 +125,6 @@ void control_report_usage(struct control *control, const struct control_view *vi
     const struct reconcile_context ctx = {.control = control, .view = view, .output = output};
     struct scale_cache cache = {.node = control->config.node};
     struct reporter reporter = {.ctx = &ctx, .usage = usage, .cache = &cache};
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     const char *namespace_name = NULL;
     struct model_key key;
     if (usage->rates_count > 0 && usage->rates[0].is_early) {
@@ -137,8 +136,8 @@ void control_report_usage(struct control *control, const struct control_view *vi
     } else {
         autoscalers_expire(&control->autoscalers, view->now.boot_ms);
     }
-    model_key_prefix(&model_kind_horizontalpodautoscaler, namespace_name, prefix);
-    STORE_OBJECTS_FOREACH (autoscaler, view->store, prefix)
+    STORE_OBJECTS_FOREACH (autoscaler, view->store,
+                           KEY_PREFIX(&model_kind_horizontalpodautoscaler, namespace_name))
         report_autoscaler(&reporter, autoscaler);
     scale_cache_fini(&cache);
 }

@@ -53,7 +53,6 @@ static const struct store_object *autoscaler_of_model(const struct store *store,
                                                       const struct control_workload *workload)
 {
     struct model_owner owners[MODEL_OWNERS_MAX];
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     if (!workload->spec_valid || workload->terminating || !workload->has_devices ||
         !model_key_kind(workload->key)->scalable)
         return NULL;
@@ -64,8 +63,9 @@ static const struct store_object *autoscaler_of_model(const struct store *store,
             : NULL;
     if (owner != NULL)
         return wakes_workload(store, owner, workload) ? owner : NULL;
-    model_key_prefix(&model_kind_horizontalpodautoscaler, workload->spec->namespace_name, prefix);
-    STORE_OBJECTS_FOREACH (autoscaler, store, prefix)
+    STORE_OBJECTS_FOREACH (
+        autoscaler, store,
+        KEY_PREFIX(&model_kind_horizontalpodautoscaler, workload->spec->namespace_name))
         if (wakes_workload(store, autoscaler, workload))
             return autoscaler;
     return NULL;
@@ -73,20 +73,15 @@ static const struct store_object *autoscaler_of_model(const struct store *store,
 
 void autoscaler_changed(struct control *control, const char *key, boot_ms_t now_boot_ms)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key parsed;
     if (!model_key_parse(key, &parsed))
         return;
     for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
         const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
-        if (!info->scalable)
-            continue;
-        for (struct control_workload *workload =
-                 workloads_from(control, model_key_prefix(info, parsed.namespace_name, prefix));
-             workload != NULL && string_has_prefix(workload->key, prefix);
-             workload = workloads_after(workload))
-            if (workload->has_devices)
-                workload_schedule(control, workload, now_boot_ms);
+        if (info->scalable)
+            WORKLOADS_FOREACH (workload, control, KEY_PREFIX(info, parsed.namespace_name))
+                if (workload->has_devices)
+                    workload_schedule(control, workload, now_boot_ms);
     }
 }
 

@@ -12,6 +12,7 @@
 #include "model/object/scale_decision.h"
 #include "model/object/selectors.h"
 #include "model/object/status_register.h"
+#include "src/core/controllers/control_internal.h"
 
 static const struct store_object *
 scale_reference_find(const struct store *store, const struct store_object *autoscaler,
@@ -21,12 +22,10 @@ scale_reference_find(const struct store *store, const struct store_object *autos
     const char *version = reference->api_version;
     const struct model_kind_info *info =
         model_kind_find_api(version[0] != '\0' ? version : api_version_default, reference->kind);
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key own, key;
-    if (info == NULL || !model_key_parse(autoscaler->key, &own) ||
-        !model_key_set(&key, info->kind, own.namespace_name, reference->name))
+    struct model_key own;
+    if (info == NULL || !model_key_parse(autoscaler->key, &own))
         return NULL;
-    return store_object(store, model_key_format(&key, text));
+    return object_named(store, info->kind, own.namespace_name, reference->name);
 }
 
 const struct store_object *autoscaler_counted(const struct store *store,
@@ -88,7 +87,6 @@ static void clear_candidates(struct scale_cache *cache)
 static void find_candidates(struct scale_cache *cache, const struct store *store,
                             const char *namespace_name)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     if (string_equal(cache->namespace_name, namespace_name))
         return;
     clear_candidates(cache);
@@ -96,7 +94,7 @@ static void find_candidates(struct scale_cache *cache, const struct store *store
     for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
         const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
         if (model_kind_is_workload(info))
-            STORE_OBJECTS_FOREACH (workload, store, model_key_prefix(info, namespace_name, prefix))
+            STORE_OBJECTS_FOREACH (workload, store, KEY_PREFIX(info, namespace_name))
                 add_candidate(cache, store, workload);
     }
 }

@@ -50,11 +50,10 @@ void control_each_scrape(const struct control *control, const struct store *stor
                                        uint64_t hash),
                          void *context)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct scale_cache cache = {.node = control->config.node};
     struct search search = {control, visit, context, json_object()};
-    model_key_prefix(&model_kind_horizontalpodautoscaler, NULL, prefix);
-    STORE_OBJECTS_FOREACH (autoscaler, store, prefix) {
+    STORE_OBJECTS_FOREACH (autoscaler, store,
+                           KEY_PREFIX(&model_kind_horizontalpodautoscaler, NULL)) {
         struct scale_target target = {.object = NULL};
         KUBE_FOREACH (metric, autoscaler_spec(autoscaler)->metrics) {
             const struct kube_metric_identifier *identifier = metric->pods->metric;

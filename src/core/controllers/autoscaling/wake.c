@@ -72,9 +72,8 @@ void control_each_on_demand(const struct store *store, const char *namespace_nam
                             void (*visit)(void *context, const char *key, const char *target_key),
                             void *context)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    model_key_prefix(&model_kind_horizontalpodautoscaler, namespace_name, prefix);
-    STORE_OBJECTS_FOREACH (autoscaler, store, prefix) {
+    STORE_OBJECTS_FOREACH (autoscaler, store,
+                           KEY_PREFIX(&model_kind_horizontalpodautoscaler, namespace_name)) {
         const struct store_object *target = autoscaler_on_demand_target(store, autoscaler);
         if (target == NULL)
             continue;
@@ -84,8 +83,7 @@ void control_each_on_demand(const struct store *store, const char *namespace_nam
                 visit(context, counted->key, target->key);
         }
     }
-    model_key_prefix(&model_kind_deployment, namespace_name, prefix);
-    STORE_OBJECTS_FOREACH (deployment, store, prefix)
+    STORE_OBJECTS_FOREACH (deployment, store, KEY_PREFIX(&model_kind_deployment, namespace_name))
         if (recreates_with_devices(KUBE_OF(workload_outline, deployment)->spec))
             visit(context, deployment->key, deployment->key);
 }

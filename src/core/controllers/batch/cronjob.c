@@ -55,8 +55,7 @@ const struct object_controller object_controller_cronjob = {.kind = &model_kind_
 
 const char *control_leased_cronjob(const struct store *store)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    STORE_OBJECTS_FOREACH (object, store, model_key_prefix(&model_kind_cronjob, NULL, prefix)) {
+    STORE_OBJECTS_FOREACH (object, store, KEY_PREFIX(&model_kind_cronjob, NULL)) {
         const struct kube_cron_job_spec *spec = KUBE_OF(cron_job, object)->spec;
         if (schedule_needs_majority(spec) && !spec->suspend)
             return object->key;

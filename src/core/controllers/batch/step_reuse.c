@@ -7,7 +7,7 @@
 #include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
 #include "model/pipeline/pipeline.h"
-#include "store/loops.h"
+#include "src/core/controllers/control_internal.h"
 
 /* ---- Files */
 
@@ -73,9 +73,8 @@ json_t *reuse_step(const struct store *store, const struct model_key *run, const
 {
     const struct store_object *newest = NULL;
     const struct kube_pipeline_step_status *found = NULL;
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    model_key_prefix(&model_kind_pipelinerunprogress, run->namespace_name, prefix);
-    STORE_OBJECTS_FOREACH (progress, store, prefix) {
+    STORE_OBJECTS_FOREACH (progress, store,
+                           KEY_PREFIX(&model_kind_pipelinerunprogress, run->namespace_name)) {
         if ((newest != NULL && progress->created_wall_ms < newest->created_wall_ms) ||
             !mentions(progress->body, digest))
             continue;

@@ -20,15 +20,12 @@ static struct bytes namespace_of(const struct control_workload *workload)
 
 static bool selects_namespace(const struct rule_scope *scope, struct bytes name)
 {
-    char key[MODEL_KEY_TEXT_BYTES_MAX], text[MODEL_NAMESPACE_CHARS_MAX + 1] = "";
-    struct model_key namespace_key;
+    char text[MODEL_NAMESPACE_CHARS_MAX + 1] = "";
     if (name.size_bytes > MODEL_NAMESPACE_CHARS_MAX)
         return false;
     memcpy(text, name.data, name.size_bytes);
     const struct store_object *object =
-        model_key_set(&namespace_key, MODEL_KIND_NAMESPACE, NULL, text)
-            ? store_object(scope->view->store, model_key_format(&namespace_key, key))
-            : NULL;
+        object_named(scope->view->store, MODEL_KIND_NAMESPACE, NULL, text);
     if (object != NULL)
         return model_selector_matches(scope->rule->namespace_selector,
                                       &KUBE_METADATA(object)->labels);

@@ -36,7 +36,6 @@ static void apply_limit(struct quota_limits *limits, const char *resource, uint6
 bool quota_limits_find(const struct store *store, const struct model_workload *spec,
                        struct quota_limits *ret_limits)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     bool is_found = false;
     ret_limits->pods_count = UINT64_MAX;
     ret_limits->requests = (struct model_requests){
@@ -48,8 +47,8 @@ bool quota_limits_find(const struct store *store, const struct model_workload *s
     for (size_t i = 0; i < ret_limits->requests.extended_count; i++)
         ret_limits->extended[i] =
             (struct model_resource){.name = spec->requests.extended[i].name, .count = UINT64_MAX};
-    STORE_OBJECTS_FOREACH (
-        object, store, model_key_prefix(&model_kind_resourcequota, spec->namespace_name, prefix)) {
+    STORE_OBJECTS_FOREACH (object, store,
+                           KEY_PREFIX(&model_kind_resourcequota, spec->namespace_name)) {
         const struct kube_resource_quota_spec *quota = KUBE_OF(resource_quota, object)->spec;
         if (quota->scopes.count > 0 || quota->scope_selector->is_set)
             continue;
@@ -62,14 +61,10 @@ bool quota_limits_find(const struct store *store, const struct model_workload *s
 
 void quota_limits_changed(struct control *control, const char *key, boot_ms_t now_boot_ms)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key parsed;
     if (!model_key_parse(key, &parsed) || parsed.kind != MODEL_KIND_RESOURCEQUOTA)
         return;
-    model_key_prefix(&model_kind_job, parsed.namespace_name, prefix);
-    for (struct control_workload *workload = unfinished_from(control, prefix);
-         workload != NULL && string_has_prefix(workload->key, prefix);
-         workload = unfinished_after(workload))
+    UNFINISHED_FOREACH (workload, control, KEY_PREFIX(&model_kind_job, parsed.namespace_name))
         if (workload->has_devices && workload->vacancies_count > 0)
             workload_schedule(control, workload, now_boot_ms);
 }

@@ -5,8 +5,7 @@
 #include "base/text.h"
 #include "model/object/storage_class.h"
 #include "model/object/volume_policy.h"
-#include "store/loops.h"
-#include "store/objects.h"
+#include "src/core/controllers/control_internal.h"
 
 /* As in Kubernetes, the newest default class wins. The built-in one counts as the oldest, because
  * it is stored only when it is first edited. */
@@ -14,8 +13,7 @@ const char *control_default_class(const struct store *store)
 {
     const char *best = NULL;
     wall_ms_t best_wall_ms = 0;
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    STORE_OBJECTS_FOREACH (class, store, model_key_prefix(&model_kind_storageclass, NULL, prefix)) {
+    STORE_OBJECTS_FOREACH (class, store, KEY_PREFIX(&model_kind_storageclass, NULL)) {
         const char *name = strrchr(class->key, '/') + 1;
         const wall_ms_t created_wall_ms =
             !string_equal(name, MODEL_CLASS_BUILTIN) ? class->created_wall_ms : 0;

@@ -136,14 +136,13 @@ static void note_binding(struct volume_constraints *place, const struct store_ob
 static void note_copy(const struct control_view *view, const struct store_object *pvc,
                       const char *source, struct volume_constraints *place)
 {
-    struct model_key own, key;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key own;
     struct model_binding binding;
     const char *name = own.name;
     const struct store_object *object =
-        model_key_parse(pvc->key, &own) &&
-                model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, own.namespace_name, source)
-            ? store_object(view->store, model_key_format(&key, text))
+        model_key_parse(pvc->key, &own)
+            ? object_named(view->store, MODEL_KIND_PERSISTENTVOLUMECLAIM, own.namespace_name,
+                           source)
             : NULL;
     if (object == NULL)
         forbid(place, "claim \"%.60s\" cannot clone \"%.60s\", which does not exist", name, source);

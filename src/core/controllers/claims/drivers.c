@@ -10,15 +10,12 @@
 #include "model/units/quantity.h"
 #include "placement/eligibility.h"
 #include "src/core/controllers/claims/matching.h"
-#include "store/loops.h"
+#include "src/core/controllers/control_internal.h"
 
 static const struct store_object *cluster_object(const struct store *store, enum model_kind kind,
                                                  const char *name)
 {
-    struct model_key key;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    return model_key_set(&key, kind, "", name) ? store_object(store, model_key_format(&key, text))
-                                               : NULL;
+    return object_named(store, kind, "", name);
 }
 
 static const struct kube_csi_driver_spec *driver_spec(const struct store *store, const char *driver)
@@ -82,7 +79,6 @@ static bool offers_capacity(const struct kube_csi_storage_capacity *offer,
 bool driver_allows(const struct store *store, const struct driver_need *need,
                    const struct wire_member *member, char reason[static PLACE_REASON_BYTES])
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     if (driver_volumes_max(store, need->driver, member) < 0) {
         snprintf(reason, PLACE_REASON_BYTES, "CSI driver %s is not registered on the node",
                  need->driver);
@@ -90,8 +86,7 @@ bool driver_allows(const struct store *store, const struct driver_need *need,
     }
     if (need->class == NULL || !driver_spec(store, need->driver)->storage_capacity)
         return true;
-    STORE_OBJECTS_FOREACH (offer, store,
-                           model_key_prefix(&model_kind_csistoragecapacity, NULL, prefix))
+    STORE_OBJECTS_FOREACH (offer, store, KEY_PREFIX(&model_kind_csistoragecapacity, NULL))
         if (offers_capacity(KUBE_OF(csi_storage_capacity, offer), need, member))
             return true;
     snprintf(reason, PLACE_REASON_BYTES,

@@ -63,8 +63,7 @@ bool externals_fit(const struct reconcile_context *ctx, const struct external_cl
             continue;
         json_auto_t *uids = json_object();
         collect_uids(claims, count, driver, uids);
-        for (struct control_pod *pod = pods_first(control); pod != NULL;
-             pod = pods_after(control, pod->uid))
+        PODS_FOREACH (pod, control)
             if (!pod_is_finished(pod))
                 collect_uids(pod->externals, pod->externals_count, driver, uids);
         if ((int64_t)json_object_size(uids) <= count_max)

@@ -13,7 +13,7 @@
 #include "model/object/storage_class.h"
 #include "model/object/volume_attachment.h"
 #include "placement/eligibility.h"
-#include "store/loops.h"
+#include "src/core/controllers/control_internal.h"
 
 struct search {
     const struct control_view *view;
@@ -33,11 +33,7 @@ struct search {
 
 const struct store_object *pv_find(const struct store *store, const char *name)
 {
-    struct model_key key;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    return model_key_set(&key, MODEL_KIND_PERSISTENTVOLUME, "", name)
-               ? store_object(store, model_key_format(&key, text))
-               : NULL;
+    return object_named(store, MODEL_KIND_PERSISTENTVOLUME, "", name);
 }
 
 const struct store_object *pv_find_claimed(const struct store *store, const char *name,
@@ -97,10 +93,9 @@ static bool is_in_effect(const struct store *store, const struct store_object *r
 
 static bool is_held(struct search *search, const char *volume)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_binding binding;
     STORE_OBJECTS_FOREACH (object, search->view->store,
-                           model_key_prefix(&model_kind_volumebinding, NULL, prefix)) {
+                           KEY_PREFIX(&model_kind_volumebinding, NULL)) {
         search->read_bytes += object->body.size_bytes;
         if (string_equal(KUBE_OF(volume_binding, object)->spec->volume, volume) &&
             (MODEL_BINDING_OF(object, &binding) || is_in_effect(search->view->store, object)))
@@ -156,10 +151,8 @@ static void note_pv(struct search *search, const struct store_object *object)
 
 static void choose_free(struct search *search, struct pv_choice *choice)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     const struct model_claim *claim = &search->pvc;
-    STORE_OBJECTS_FOREACH (pv, search->view->store,
-                           model_key_prefix(&model_kind_persistentvolume, NULL, prefix))
+    STORE_OBJECTS_FOREACH (pv, search->view->store, KEY_PREFIX(&model_kind_persistentvolume, NULL))
         note_pv(search, pv);
     choice->read_bytes += search->read_bytes;
     if (search->best_key != NULL) {

@@ -83,14 +83,13 @@ static void consider(struct pass *pass, const char *parent_key, const char *chil
  * than objects skips the many revisions. Writes add workloads, but never remove one. */
 static void consider_all(struct pass *pass, const struct model_kind_info *kind, bool are_parents)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX], own[MODEL_KEY_TEXT_BYTES_MAX];
-    model_key_prefix(kind, pass->key.namespace_name, prefix);
+    char own[MODEL_KEY_TEXT_BYTES_MAX];
     model_key_format(&pass->key, own);
-    for (const struct control_workload *other = unfinished_from(pass->view->control, prefix);
-         other != NULL && string_has_prefix(other->key, prefix) &&
-         !object_writer_is_spent(pass->writer);
-         other = unfinished_after(other))
+    UNFINISHED_FOREACH (other, pass->view->control, KEY_PREFIX(kind, pass->key.namespace_name)) {
+        if (object_writer_is_spent(pass->writer))
+            return;
         consider(pass, are_parents ? other->key : own, are_parents ? own : other->key);
+    }
 }
 
 static bool has_shared_history(const struct model_kind_info *kind)
@@ -161,15 +160,7 @@ static void remove_surplus(const struct pass *pass, const struct model_kind_info
  * assumes that it has. */
 static bool has_neighbors(const struct object_view *view, const struct model_kind_info *kind)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key key;
-    if (view->control == NULL)
-        return true;
-    if (!model_key_parse(view->object->key, &key))
-        return false;
-    const struct control_workload *first =
-        workloads_from(view->control, model_key_prefix(kind, key.namespace_name, prefix));
-    return first != NULL && string_has_prefix(first->key, prefix);
+    return view->control == NULL || namespace_has_workloads(view->control, kind, view->object->key);
 }
 
 static bool concerns(const struct object_view *view)

@@ -6,10 +6,9 @@
 #include "base/text.h"
 #include "model/object/finalizers.h"
 #include "model/object/namespace.h"
+#include "src/core/controllers/control_internal.h"
 #include "src/core/controllers/objects/custom_objects.h"
-#include "store/assignments.h"
 #include "store/hlc.h"
-#include "store/loops.h"
 
 /* Deleted objects queue their namespace, but pods do not. The interval between looks grows with the
  * time that the namespace has been terminating. */
@@ -115,11 +114,10 @@ static bool find_pod(void *context, const struct wire_assignment *assignment)
 static enum namespace_pods find_pods(const struct object_view *view, const char *name)
 {
     struct pod_search search = {.view = view, .pods = NAMESPACE_PODS_NONE};
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
         const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
         if (runs_pods(info))
-            STORE_OBJECTS_FOREACH (object, view->store, model_key_prefix(info, name, prefix))
+            STORE_OBJECTS_FOREACH (object, view->store, KEY_PREFIX(info, name))
                 /* A workload that has yet to be deleted, or a Pod that its finalizers keep. */
                 if (model_deletion_of(object->body).marked
                         ? info->standalone

@@ -204,15 +204,11 @@ static bool add_pod(void *context, const struct wire_assignment *assignment)
 static void each_counted_pod(const struct start_check *check, store_assignment_visit visit,
                              void *context)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
         const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
         if (!model_kind_is_workload(info))
             continue;
-        const struct control_workload *workload = unfinished_from(
-            check->ctx->control, model_key_prefix(info, check->namespace_name, prefix));
-        for (; workload != NULL && string_has_prefix(workload->key, prefix);
-             workload = unfinished_after(workload))
+        UNFINISHED_FOREACH (workload, check->ctx->control, KEY_PREFIX(info, check->namespace_name))
             STORE_ASSIGNMENTS_FOREACH (assignment, check->ctx->view->store,
                                        .workload_uid = workload->uid)
                 if (!visit(context, assignment))
@@ -335,14 +331,13 @@ static bool has_quotas(const struct start_check *check)
 /* Returns when to check again, or 0 if the pod need not wait. */
 static boot_ms_t check_quotas(struct start_check *check)
 {
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
     const struct reconcile_context *ctx = check->ctx;
     const struct store *store = ctx->view->store;
     const size_t run_bytes = ctx->control->run_bytes;
     each_counted_pod(check, note_uncounted, check);
     if (check->has_uncounted || check->has_queued)
-        STORE_OBJECTS_FOREACH (
-            quota, store, model_key_prefix(&model_kind_resourcequota, check->namespace_name, text))
+        STORE_OBJECTS_FOREACH (quota, store,
+                               KEY_PREFIX(&model_kind_resourcequota, check->namespace_name))
             if (check->message.size_bytes == 0)
                 check_quota(check, quota);
     if (check->message.size_bytes == 0)

@@ -504,8 +504,7 @@ void once_restrict_actions(const struct reconcile_context *ctx,
 size_t once_permits_held(const struct control *control)
 {
     size_t count = 0;
-    for (const struct control_workload *workload = unfinished_from(control, ""); workload != NULL;
-         workload = unfinished_after(workload)) {
+    UNFINISHED_FOREACH (workload, control, "") {
         const struct once_state *once = &workload->once;
         const bool is_open = workload->runs_once && !once->has_ended && !workload->deleted;
         for (uint32_t i = 0; i < once->slots_count && is_open; i++)

@@ -13,8 +13,7 @@
 
 void control_each_watched_pod(const struct control *control, pod_watch_visit visit, void *context)
 {
-    for (const struct control_pod *pod = pods_first(control); pod != NULL;
-         pod = pods_after(control, pod->uid)) {
+    PODS_FOREACH (pod, control) {
         const struct control_workload *workload = pod->workload;
         const uint32_t silence_ms = workload->yielding.settings.silence_ms;
         struct pod_watch watch = {.workload_key = workload->key,

@@ -99,8 +99,7 @@ static void mark_contents(struct marking *marking, const char *namespace_name)
     for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
         const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
         if (info->namespaced)
-            STORE_OBJECTS_FOREACH (object, marking->store,
-                                   model_key_prefix(info, namespace_name, prefix))
+            STORE_OBJECTS_FOREACH (object, marking->store, KEY_PREFIX(info, namespace_name))
                 mark(marking, object);
     }
     prefix[0] = '\0';
@@ -124,15 +123,13 @@ static void mark_namespace(const struct marking *marking, const char *deleted_ke
 /* Queues the workloads that a change to this ConfigMap or Secret may restart. */
 static void mark_config_users(struct marking *marking, const char *config_key)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
     if (!model_key_parse(config_key, &key))
         return;
     for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
         const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
         if (info->has_rollouts)
-            STORE_OBJECTS_FOREACH (object, marking->store,
-                                   model_key_prefix(info, key.namespace_name, prefix))
+            STORE_OBJECTS_FOREACH (object, marking->store, KEY_PREFIX(info, key.namespace_name))
                 if (object_controller_reloader.concerns(&(struct object_view){.object = object}))
                     task_due(&marking->control->tasks, object->key,
                              marking->now.boot_ms + RELOAD_DELAY_MS, true);
@@ -152,9 +149,7 @@ static bool mentions(struct bytes text, const char *name)
 static void mark_volumes_of(const struct marking *marking, const char *claim_key)
 {
     const char *name = strrchr(claim_key, '/') + 1;
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    STORE_OBJECTS_FOREACH (pv, marking->store,
-                           model_key_prefix(&model_kind_persistentvolume, NULL, prefix))
+    STORE_OBJECTS_FOREACH (pv, marking->store, KEY_PREFIX(&model_kind_persistentvolume, NULL))
         if (mentions(pv->body, name))
             mark(marking, pv);
 }
@@ -219,8 +214,7 @@ void control_object_written(struct control *control, const struct store *store, 
     if (kind == &model_kind_persistentvolume)
         control->attachments.revision++;
     if (object != NULL && pv_may_satisfy_claims(object))
-        STORE_OBJECTS_FOREACH (pvc, store,
-                               model_key_prefix(&model_kind_persistentvolumeclaim, NULL, target))
+        STORE_OBJECTS_FOREACH (pvc, store, KEY_PREFIX(&model_kind_persistentvolumeclaim, NULL))
             if (pv_binding_or_reservation(store, pvc) == NULL)
                 task_due(&control->tasks, pvc->key, now.boot_ms, false);
     if (here && object != NULL && kind != NULL && kind->holds_data)

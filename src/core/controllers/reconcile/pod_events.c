@@ -92,8 +92,7 @@ void control_pod_status(struct control *control, const struct control_view *view
 size_t control_running(const struct control *control)
 {
     size_t count = 0;
-    for (struct control_pod *pod = pods_first(control); pod != NULL;
-         pod = pods_after(control, pod->uid))
+    PODS_FOREACH (pod, control)
         count += !pod_is_finished(pod);
     return count + once_permits_held(control);
 }
@@ -102,8 +101,7 @@ void control_stop_all(struct control *control, const struct control_view *view,
                       const struct control_output *output)
 {
     const struct reconcile_context ctx = {.control = control, .view = view, .output = output};
-    for (struct control_workload *workload = workloads_first(control); workload != NULL;
-         workload = workloads_after(workload))
+    WORKLOADS_FOREACH (workload, control, "")
         WORKLOAD_PODS_FOREACH (pod, workload)
             pod_evict(&ctx, pod, CAUSE_EVICTION, "the node is leaving the cluster");
 }
@@ -114,20 +112,14 @@ struct control_stopping control_stop_unfinished(struct control *control,
 {
     const struct reconcile_context ctx = {.control = control, .view = view, .output = output};
     struct control_stopping stopping = {.pods_count = 0};
-    struct control_pod *pod = pods_first(control);
-    while (pod != NULL) {
-        uint8_t uid[16];
-        memcpy(uid, pod->uid, sizeof(uid));
+    PODS_FOREACH (pod, control)
         if (pod_is_active(pod))
             pod_evict(&ctx, pod, CAUSE_NODE, "the node is shutting down");
-        pod = pod_find(control, uid); /* A pod that had not started is already gone. */
-        if (pod != NULL && pod_is_stopping(pod)) {
+    PODS_FOREACH (pod, control) /* A pod that had not started is already gone. */
+        if (pod_is_stopping(pod)) {
             stopping.pods_count++;
-            if (pod->grace_ms > stopping.grace_ms_max)
-                stopping.grace_ms_max = pod->grace_ms;
+            stopping.grace_ms_max = max_u64(stopping.grace_ms_max, pod->grace_ms);
         }
-        pod = pods_after(control, uid);
-    }
     return stopping;
 }
 

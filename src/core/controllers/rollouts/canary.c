@@ -111,17 +111,14 @@ static void survey_service(const struct object_view *view, const char *namespace
                            const char *name, struct survey *survey)
 {
     struct error ignored = ERROR_INIT;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key key;
     struct model_service service;
-    if (!model_key_set(&key, MODEL_KIND_SERVICE, namespace_name, name))
-        return;
-    const struct store_object *object = store_object(view->store, model_key_format(&key, text));
+    const struct store_object *object =
+        object_named(view->store, MODEL_KIND_SERVICE, namespace_name, name);
     if (object == NULL || model_service_decode(object->body, &service, &ignored) < 0)
         return;
-    const struct control_workload *workload = unfinished_from(view->control, "");
-    for (; workload != NULL && service.selector.count > 0; workload = unfinished_after(workload))
-        survey_workload(view, &service, workload, survey);
+    if (service.selector.count > 0)
+        UNFINISHED_FOREACH (workload, view->control, "")
+            survey_workload(view, &service, workload, survey);
     model_service_fini(&service);
 }
 

@@ -23,8 +23,7 @@ static uint32_t disruptions_allowed(const struct reconcile_context *ctx,
 {
     const struct model_pod_rule rule = {.selector = budget->spec.selector};
     struct model_budget_pods pods = {.count = 0};
-    for (const struct control_workload *workload = unfinished_from(ctx->control, "");
-         workload != NULL; workload = unfinished_after(workload)) {
+    UNFINISHED_FOREACH (workload, ctx->control, "") {
         const uint32_t before_count = pods.count;
         version_auto_t version = {.spec = NULL};
         if (keys_share_namespace(workload->key, budget->key) &&
@@ -50,15 +49,14 @@ static uint32_t disruptions_allowed(const struct reconcile_context *ctx,
 bool budgets_take(const struct reconcile_context *ctx, struct budgets *budgets,
                   const struct pod_traits *pod)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     size_t at = 0; /* The budgets of a namespace are consecutive, so each search continues here. */
     bool is_allowed = true;
     struct model_key key;
     if (!model_key_parse(pod->workload->key, &key))
         return true;
-    STORE_OBJECTS_FOREACH (object, ctx->view->store,
-                           model_key_prefix(model_kind_info(MODEL_KIND_PODDISRUPTIONBUDGET),
-                                            key.namespace_name, prefix)) {
+    STORE_OBJECTS_FOREACH (
+        object, ctx->view->store,
+        KEY_PREFIX(model_kind_info(MODEL_KIND_PODDISRUPTIONBUDGET), key.namespace_name)) {
         while (at < budgets->count && budgets->items[at].key != object->key)
             at++;
         if (at == BUDGETS_MAX)

@@ -229,7 +229,7 @@ static bool awaits_queue_order(const struct reconcile_context *ctx,
                                struct control_workload *workload)
 {
     const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
-    const struct control_workload *other = workloads_next_due(ctx->control);
+    const struct control_workload *other = workloads_due_from(ctx->control, 0);
     const bool is_contended = workload->is_contended && other != NULL && other != workload &&
                               other->due_boot_ms <= now_boot_ms;
     if (workload->vacancies_count > 0 &&

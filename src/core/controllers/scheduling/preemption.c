@@ -44,9 +44,7 @@
 
 void priorities_changed(struct control *control, boot_ms_t boot_ms)
 {
-    struct control_workload *workload = NULL;
-    for (workload = unfinished_from(control, ""); workload != NULL;
-         workload = unfinished_after(workload))
+    UNFINISHED_FOREACH (workload, control, "")
         workload_decode_again(control, workload, boot_ms);
 }
 

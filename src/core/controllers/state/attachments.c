@@ -52,11 +52,9 @@ void attachment_each_alias(const struct store *store, const struct store_object 
                            void (*visit)(void *context, const struct store_object *alias),
                            void *context)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     const struct kube_csi_persistent_volume_source *source =
         KUBE_OF(persistent_volume, pv)->spec->csi;
-    STORE_OBJECTS_FOREACH (alias, store,
-                           model_key_prefix(&model_kind_persistentvolume, NULL, prefix))
+    STORE_OBJECTS_FOREACH (alias, store, KEY_PREFIX(&model_kind_persistentvolume, NULL))
         if (model_volume_sources_match(KUBE_OF(persistent_volume, alias)->spec->csi, source))
             visit(context, alias);
 }

@@ -19,11 +19,9 @@ bool custom_objects_prefix(const struct store_object *definition, const char *na
 size_t custom_objects_count(const struct store *store, const char *name, const char *namespace_name,
                             const char *added_key)
 {
-    char text[MODEL_KEY_TEXT_BYTES_MAX], prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key key;
-    if (!model_key_set(&key, MODEL_KIND_CUSTOMRESOURCEDEFINITION, "", name) ||
-        !custom_objects_prefix(store_object(store, model_key_format(&key, text)), namespace_name,
-                               prefix))
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    if (!custom_objects_prefix(object_named(store, MODEL_KIND_CUSTOMRESOURCEDEFINITION, "", name),
+                               namespace_name, prefix))
         return 0;
     const size_t count = store_count_objects(store, prefix, SIZE_MAX);
     return count + (added_key != NULL && string_has_prefix(added_key, prefix) &&

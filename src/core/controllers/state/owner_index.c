@@ -132,10 +132,6 @@ bool control_owns(const struct control *control, const char *key)
 
 const struct store_object *namespaces_find_terminating(const struct store *store, const char *name)
 {
-    struct model_key key;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    const struct store_object *namespace = model_key_set(&key, MODEL_KIND_NAMESPACE, "", name)
-                                               ? store_object(store, model_key_format(&key, text))
-                                               : NULL;
+    const struct store_object *namespace = object_named(store, MODEL_KIND_NAMESPACE, "", name);
     return namespace != NULL && model_deletion_of(namespace->body).marked ? namespace : NULL;
 }

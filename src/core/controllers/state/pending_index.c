@@ -112,9 +112,7 @@ void pending_key_changed(struct control *control, const struct store *store, con
                          boot_ms_t now_boot_ms)
 {
     const struct store_object *object = store_object(store, key);
-    for (struct control_workload *workload = workloads_from(control, key);
-         workload != NULL && string_equal(workload->key, key);
-         workload = workloads_after(workload)) {
+    NAMESAKES_FOREACH (workload, control, key) {
         const bool is_current = object != NULL && memcmp(object->uid, workload->uid, 16) == 0;
         update(control, store, workload, is_current ? object : NULL, now_boot_ms);
     }

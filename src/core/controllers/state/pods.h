@@ -138,11 +138,13 @@ void pod_note_retired(struct control *control, struct control_pod *pod,
 struct control_pod *workload_pods_first(const struct control_workload *workload);
 struct control_pod *workload_pods_after(const struct control_workload *workload,
                                         const uint8_t uid[static 16]);
-/* The body may free or add pods, because the loop continues from a copy of the UID. */
-#define WORKLOAD_PODS_FOREACH(pod, workload)                                                       \
-    for (struct control_pod *pod = workload_pods_first(workload), pod##_last;                      \
+/* The body of these loops may free or add pods, because they continue from a copy of the UID. */
+#define PODS_FOREACH(pod, control)           PODS_LOOP(pod, control, pods)
+#define WORKLOAD_PODS_FOREACH(pod, workload) PODS_LOOP(pod, workload, workload_pods)
+#define PODS_LOOP(pod, owner, index)                                                               \
+    for (struct control_pod *pod = index##_first(owner), pod##_last;                               \
          pod != NULL && memcpy(pod##_last.uid, pod->uid, sizeof(pod->uid)) != NULL;                \
-         pod = workload_pods_after(workload, pod##_last.uid))
+         pod = index##_after(owner, pod##_last.uid))
 /* Returns the pod's published assignment, or NULL. It is valid until the store changes. */
 const struct wire_assignment *pod_assignment(const struct reconcile_context *ctx,
                                              const struct control_pod *pod);

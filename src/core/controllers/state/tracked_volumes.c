@@ -149,8 +149,7 @@ bool pod_mounts(const struct control_pod *pod, const struct tracked_volume *volu
 
 bool fencing_has_pods(const struct control *control, const struct tracked_volume *volume)
 {
-    for (struct control_pod *pod = pods_first(control); pod != NULL;
-         pod = pods_after(control, pod->uid))
+    PODS_FOREACH (pod, control)
         if (!pod_is_finished(pod) && pod_mounts(pod, volume))
             return true;
     return false;

@@ -144,12 +144,6 @@ void workload_remove(struct control *control, struct control_workload *workload)
     workload_unschedule(control, workload);
 }
 
-struct control_workload *workloads_next_due(const struct control *control)
-{
-    struct control_due due = control->due;
-    return RB_MIN(control_due, &due);
-}
-
 struct control_workload *workloads_due_from(const struct control *control, boot_ms_t boot_ms)
 {
     struct control_due due = control->due;
@@ -159,21 +153,9 @@ struct control_workload *workloads_due_from(const struct control *control, boot_
     return RB_NFIND(control_due, &due, &first);
 }
 
-uint64_t workloads_unsettled_slots(const struct control *control)
-{
-    uint64_t count = 0;
-    struct control_workload *workload = NULL;
-    struct control_unfinished unfinished = control->unfinished;
-    RB_FOREACH (workload, control_unfinished, &unfinished)
-        if (!workload->settled)
-            count += workload->slots_count;
-    return count;
-}
-
 void workloads_schedule_unsettled(struct control *control, boot_ms_t boot_ms)
 {
-    struct control_workload *workload = NULL;
-    RB_FOREACH (workload, control_unfinished, &control->unfinished) {
+    UNFINISHED_FOREACH (workload, control, "") {
         workload->is_contended = !workload->settled;
         if (!workload->settled)
             workload_schedule(control, workload, boot_ms);
@@ -193,16 +175,18 @@ struct control_workload *workloads_from(const struct control *control, const cha
 
 void workloads_schedule_by_key(struct control *control, const char *key, boot_ms_t boot_ms)
 {
-    struct control_workload *workload = workloads_from(control, key);
-    for (; workload != NULL && string_equal(workload->key, key);
-         workload = RB_NEXT(control_names, &control->names, workload))
+    NAMESAKES_FOREACH (workload, control, key)
         workload_schedule(control, workload, boot_ms);
 }
 
-struct control_workload *workloads_first(const struct control *control)
+bool namespace_has_workloads(const struct control *control, const struct model_kind_info *kind,
+                             const char *key)
 {
-    struct control_names names = control->names;
-    return RB_MIN(control_names, &names);
+    struct model_key parsed;
+    if (model_key_parse(key, &parsed))
+        WORKLOADS_FOREACH (workload, control, KEY_PREFIX(kind, parsed.namespace_name))
+            return true;
+    return false;
 }
 
 struct control_workload *workloads_after(const struct control_workload *workload)
@@ -250,11 +234,9 @@ uint64_t workload_holder(const struct control_view *view, const struct control_w
 uint64_t workload_predecessor_holder(const struct control *control, const struct control_view *view,
                                      const struct control_workload *workload)
 {
-    struct control_workload *other = workloads_from(control, workload->key);
     uint64_t node = 0;
-    for (; other != NULL && node == 0 && string_equal(other->key, workload->key);
-         other = RB_NEXT(control_names, NULL, other))
-        if (other != workload && other->deleted)
+    NAMESAKES_FOREACH (other, control, workload->key)
+        if (node == 0 && other != workload && other->deleted)
             node = workload_holder(view, other);
     return node;
 }
@@ -352,11 +334,11 @@ void control_members_changed(struct control *control, boot_ms_t now_boot_ms)
     control->balance.members_changed = true;
     if (control->balance.due_boot_ms > now_boot_ms + BALANCE_BEGIN_MS)
         control->balance.due_boot_ms = now_boot_ms + BALANCE_BEGIN_MS;
-    uint64_t ms = workloads_unsettled_slots(control) / MEMBERS_SLOTS_PER_MS;
-    if (ms < MEMBERS_COALESCE_MS)
-        ms = MEMBERS_COALESCE_MS;
-    else if (ms > MEMBERS_COALESCE_MS_MAX)
-        ms = MEMBERS_COALESCE_MS_MAX;
+    uint64_t slots_count = 0;
+    UNFINISHED_FOREACH (workload, control, "")
+        slots_count += workload->settled ? 0 : workload->slots_count;
+    const uint64_t ms = min_u64(max_u64(slots_count / MEMBERS_SLOTS_PER_MS, MEMBERS_COALESCE_MS),
+                                MEMBERS_COALESCE_MS_MAX);
     workloads_schedule_unsettled(control, now_boot_ms + ms);
 }
 

@@ -2,6 +2,7 @@
 #ifndef SHOAL_CONTROLLERS_STATE_WORKLOADS_H
 #define SHOAL_CONTROLLERS_STATE_WORKLOADS_H
 
+#include "base/text.h"
 #include "src/core/controllers/control_internal.h"
 #include "src/core/controllers/pods/run_once.h"
 #include "src/core/controllers/state/plan.h"
@@ -275,26 +276,37 @@ bool workload_has_reached(const struct reconcile_context *ctx, struct control_wo
                           boot_ms_t boot_ms);
 /* Cancels the scheduled reconciliation. */
 void workload_unschedule(struct control *control, struct control_workload *workload);
-struct control_workload *workloads_next_due(const struct control *control);
-/* The same, among those that are due at `boot_ms` or later. */
+/* Returns the first of the workloads that are due at `boot_ms` or later. */
 struct control_workload *workloads_due_from(const struct control *control, boot_ms_t boot_ms);
-/* Iterate over all workloads in key order. */
-struct control_workload *workloads_first(const struct control *control);
 /* Returns the first workload whose key is not less than `key`. */
 struct control_workload *workloads_from(const struct control *control, const char *key);
 struct control_workload *workloads_after(const struct control_workload *workload);
+/* The workloads whose keys start with a prefix, in key order. */
+#define WORKLOADS_FOREACH(workload, control, prefix)                                               \
+    WORKLOADS_LOOP(workload, control, prefix, workloads, string_has_prefix)
+/* Those that have this key. A deleted one can have a namesake. */
+#define NAMESAKES_FOREACH(workload, control, key)                                                  \
+    WORKLOADS_LOOP(workload, control, key, workloads, string_equal)
+#define WORKLOADS_LOOP(workload, control, text, index, matches)                                    \
+    for (const char *workload##_text = (text); workload##_text != NULL; workload##_text = NULL)    \
+        for (struct control_workload *workload = index##_from(control, workload##_text);           \
+             workload != NULL && matches(workload->key, workload##_text);                          \
+             workload = index##_after(workload))
+/* Returns true if the namespace of the object `key` has a workload of this kind. */
+bool namespace_has_workloads(const struct control *control, const struct model_kind_info *kind,
+                             const char *key);
 /* A finished Job, or the mirror of a finished pod, depends on neither capacity nor other workloads.
- * These accumulate, so only `workload_find` and the three functions above return them. */
+ * These accumulate, so only `workload_find` and the functions and loops above return them. */
 void workload_set_finished(struct control *control, struct control_workload *workload,
                            bool is_finished);
 /* Iterate over the other workloads in key order. */
 struct control_workload *unfinished_from(const struct control *control, const char *key);
 struct control_workload *unfinished_after(const struct control_workload *workload);
+#define UNFINISHED_FOREACH(workload, control, prefix)                                              \
+    WORKLOADS_LOOP(workload, control, prefix, unfinished, string_has_prefix)
 /* Iterate over those of them that may have pods, in UID order. That leaves out a queue of Jobs. */
 struct control_workload *placed_from(const struct control *control, const uint8_t uid[static 16]);
 struct control_workload *placed_after(const struct control_workload *workload);
-/* Returns the total slots of the workloads that depend on membership. O(workloads). */
-uint64_t workloads_unsettled_slots(const struct control *control);
 /* Schedules the workloads that depend on membership: unsettled ones and those with inter-pod
  * rules. */
 void workloads_schedule_unsettled(struct control *control, boot_ms_t boot_ms);

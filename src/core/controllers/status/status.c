@@ -97,8 +97,7 @@ int64_t control_steady_replicas(const struct control *control, const struct stor
 
 void control_validate_steady(const struct control *control, const struct control_view *view)
 {
-    for (const struct control_workload *workload = unfinished_from(control, ""); workload != NULL;
-         workload = unfinished_after(workload)) {
+    UNFINISHED_FOREACH (workload, control, "") {
         const struct store_object *object = store_object_by_uid(view->store, workload->uid);
         version_auto_t version = {.spec = NULL};
         struct workload_view fresh;

@@ -34,20 +34,15 @@ static json_t *demands_of(const struct kube_pod_parts *pod)
 static bool is_unrestricted(const struct store *store, const struct version *version)
 {
     const char *name = version->spec->namespace_name;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key key;
     struct model_issues issues = {.count = 0};
     buf_auto_t reason = BUF_INIT;
-    const struct store_object *namespace = model_key_set(&key, MODEL_KIND_NAMESPACE, NULL, name)
-                                               ? store_object(store, model_key_format(&key, text))
-                                               : NULL;
+    const struct store_object *namespace = object_named(store, MODEL_KIND_NAMESPACE, NULL, name);
     const struct model_pod_security enforced = model_pod_security_of(
         namespace != NULL ? namespace->body : (struct bytes){.data = NULL}, "enforce");
     const size_t violations = model_pod_security_check(version->body, &enforced, false, &issues);
     model_issues_fini(&issues);
     return violations == 0 && !model_needs_administrator(version->body, &reason) &&
-           store_count_objects(store, model_key_prefix(&model_kind_resourcequota, name, text), 1) ==
-               0;
+           store_count_objects(store, KEY_PREFIX(&model_kind_resourcequota, name), 1) == 0;
 }
 
 bool template_may_grow(const struct reconcile_context *ctx, const struct control_workload *workload,

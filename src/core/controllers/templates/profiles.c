@@ -166,12 +166,9 @@ static void free_pairs(struct model_pairs *pairs)
 static void profile_take_priority(struct control *control, const struct store *store,
                                   struct pod_profile *profile)
 {
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key key;
     const int32_t value = control_priority(store, profile->priority_class).value;
     if (value >= profile->priority || profile->priority_class[0] == '\0' ||
-        (model_key_set(&key, MODEL_KIND_PRIORITYCLASS, NULL, profile->priority_class) &&
-         store_object(store, model_key_format(&key, text)) != NULL))
+        object_named(store, MODEL_KIND_PRIORITYCLASS, NULL, profile->priority_class) != NULL)
         profile->priority = value;
     if (profile->priority < control->lowest_priority) {
         control->lowest_priority = profile->priority;
@@ -218,17 +215,6 @@ struct profiling {
     bool has_pod_objects; /* In the workload's namespace. */
     bool has_changed;
 };
-
-static bool namespace_has_pod_objects(const struct control *control, const char *workload_key)
-{
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key key;
-    if (!model_key_parse(workload_key, &key))
-        return true;
-    const struct control_workload *first = workloads_from(
-        control, model_key_prefix(model_kind_info(MODEL_KIND_POD), key.namespace_name, prefix));
-    return first != NULL && string_has_prefix(first->key, prefix);
-}
 
 static struct pod_profile *profile_load(struct profiling *pass,
                                         const struct store_assignment_brief *pod)
@@ -301,8 +287,8 @@ bool profiles_update(struct control *control, const struct control_view *view,
 {
     const struct profiles *profiles = &workload->profiles;
     struct profiling pass = {control, view, workload, .run_bytes_before = control->run_bytes};
-    pass.has_pod_objects =
-        workload->slots_count <= 1 || namespace_has_pod_objects(control, workload->key);
+    pass.has_pod_objects = workload->slots_count <= 1 ||
+                           namespace_has_workloads(control, &model_kind_pod, workload->key);
     for (size_t i = 0; i < profiles->count; i++)
         profiles->items[i]->is_used = false;
     STORE_BRIEFS_FOREACH (pod, view->store, .workload_uid = workload->uid)

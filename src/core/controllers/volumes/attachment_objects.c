@@ -37,9 +37,8 @@ const struct store_object *attachment_object_find(const struct store *store,
                                                   const struct kube_persistent_volume *volume,
                                                   bool is_any, const char *kept_key)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX], key[MODEL_KEY_TEXT_BYTES_MAX];
-    STORE_OBJECTS_FOREACH (object, store,
-                           model_key_prefix(&model_kind_volumeattachment, NULL, prefix)) {
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    STORE_OBJECTS_FOREACH (object, store, KEY_PREFIX(&model_kind_volumeattachment, NULL)) {
         const struct kube_volume_attachment_spec *spec = KUBE_OF(volume_attachment, object)->spec;
         const bool matches =
             is_any ? string_equal(spec->attacher, volume->spec->csi->driver)

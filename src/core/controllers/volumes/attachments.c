@@ -29,8 +29,7 @@ static bool survey_pods(const struct reconcile_context *ctx, struct attachment *
     bool has_pods = false;
     attachment->has_started_pods = false;
     attachment->wanted_lease_ms = LEASE_MS_MIN;
-    for (struct control_pod *pod = pods_first(control); pod != NULL;
-         pod = pods_after(control, pod->uid)) {
+    PODS_FOREACH (pod, control) {
         if (!attachment_serves(attachment, pod))
             continue;
         has_pods = true;
@@ -56,8 +55,7 @@ static void fence_attached_pods(const struct reconcile_context *ctx, struct atta
                                       ? lease->until_boot_ms
                                       : attachment->tracked_boot_ms + attachment->wanted_lease_ms;
     const bool stops = now_boot_ms + LEASE_STOP_MS >= end_boot_ms;
-    for (struct control_pod *pod = pods_first(control), *next; pod != NULL; pod = next) {
-        next = pods_after(control, pod->uid);
+    PODS_FOREACH (pod, control) {
         if (!attachment_serves(attachment, pod))
             continue;
         if (pod->state == POD_ASSIGNED && has_changed)

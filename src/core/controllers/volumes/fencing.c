@@ -83,8 +83,7 @@ static void fence_pods(const struct reconcile_context *ctx, struct tracked_volum
                              ? "the pod's volume is now on another node"
                              : "no majority of the lease voters is reachable: the pod's volume may "
                                "fail over to another node";
-    for (struct control_pod *pod = pods_first(control), *next; pod != NULL; pod = next) {
-        next = pods_after(control, pod->uid);
+    PODS_FOREACH (pod, control) {
         if (pod_is_finished(pod) || !pod_mounts(pod, volume))
             continue;
         if (pod->state == POD_ASSIGNED) {
@@ -115,8 +114,7 @@ static bool has_stopping_sidecar(const struct reconcile_context *ctx, const stru
 
 static bool may_be_written(const struct reconcile_context *ctx, const struct tracked_volume *volume)
 {
-    for (struct control_pod *pod = pods_first(ctx->control); pod != NULL;
-         pod = pods_after(ctx->control, pod->uid))
+    PODS_FOREACH (pod, ctx->control)
         if (pod_mounts(pod, volume) && (!pod_is_finished(pod) || has_stopping_sidecar(ctx, pod)))
             return true;
     return false;
@@ -211,8 +209,7 @@ static uint32_t next_relied_ms(const struct reconcile_context *ctx,
 
 static bool have_pods_deadlines(const struct control *control, const struct tracked_volume *volume)
 {
-    for (struct control_pod *pod = pods_first(control); pod != NULL;
-         pod = pods_after(control, pod->uid))
+    PODS_FOREACH (pod, control)
         if (pod->state != POD_ASSIGNED && !pod_is_finished(pod) && pod_mounts(pod, volume) &&
             (pod->limit_boot_ms == 0 || pod->limit_boot_ms > volume->until_boot_ms))
             return false;

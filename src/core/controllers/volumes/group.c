@@ -201,8 +201,7 @@ static void add_workload(const struct control_view *view, struct volume_group *g
 static bool add_companions(struct control *control, const struct control_view *view,
                            struct volume_group *group, const char *key)
 {
-    for (const struct control_workload *workload = workloads_first(control); workload != NULL;
-         workload = workloads_after(workload)) {
+    WORKLOADS_FOREACH (workload, control, "") {
         control->run_bytes += WORKLOAD_BYTES;
         if (workload->deleted || workload->is_mirror || !keys_share_namespace(key, workload->key))
             continue;

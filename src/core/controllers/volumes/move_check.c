@@ -123,8 +123,7 @@ bool control_pvc_can_move(const struct control *control, const struct control_vi
         return false;
     }
     report_siblings(view, move);
-    for (const struct control_workload *workload = workloads_first(control); workload != NULL;
-         workload = workloads_after(workload)) {
+    WORKLOADS_FOREACH (workload, control, "") {
         struct version version;
         if (workload->deleted || !model_key_parse(workload->key, &key) ||
             !string_equal(key.namespace_name, pvc.namespace_name) ||

@@ -77,15 +77,13 @@ void move_expiry_run(const struct reconcile_context *ctx)
     struct move_expiry *expiry = &ctx->control->replication->expiry;
     struct move_search search = {.view = ctx->view, .self = ctx->control->config.node};
     const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     if (expiry->due_boot_ms > now_boot_ms)
         return;
     expiry->due_boot_ms = now_boot_ms + VOLUME_TICK_MS;
     if (!ctx->view->is_synced || (expiry->change != NULL && (expiry->change->state != CHANGE_DONE ||
                                                              !report_expiry(ctx, expiry))))
         return;
-    STORE_OBJECTS_FOREACH (object, ctx->view->store,
-                           model_key_prefix(&model_kind_volumebinding, NULL, prefix))
+    STORE_OBJECTS_FOREACH (object, ctx->view->store, KEY_PREFIX(&model_kind_volumebinding, NULL))
         note_move(&search, object);
     if (search.newest_hlc > expiry->newest_hlc || is_finishing_a_move(ctx->control->replication))
         expiry->renewed_boot_ms = now_boot_ms;

@@ -23,7 +23,6 @@ void register_restore_run(const struct reconcile_context *ctx)
     const struct control_view *view = ctx->view;
     struct model_binding binding;
     const char *claim_key = NULL;
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     if (restore->due_boot_ms > view->now.boot_ms)
         return;
     restore->due_boot_ms = view->now.boot_ms + VOLUME_TICK_MS;
@@ -38,7 +37,7 @@ void register_restore_run(const struct reconcile_context *ctx)
     restore->due_boot_ms = BOOT_MS_NEVER;
     if (restore->lineage != 0)
         STORE_OBJECTS_FOREACH (pvc, view->store,
-                               model_key_prefix(&model_kind_persistentvolumeclaim, NULL, prefix),
+                               KEY_PREFIX(&model_kind_persistentvolumeclaim, NULL),
                                .after = restore->after)
             if (volumes_binding(view, pvc, &binding)) {
                 claim_key = pvc->key;

@@ -99,7 +99,6 @@ bool control_pvc_can_bind(const struct control_view *view, const char *pvc_key, 
 {
     const struct control_member *member = member_of(view, node);
     const struct store_object *pvc = store_object(view->store, pvc_key);
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
     bool can = true;
     if (member == NULL || pvc == NULL || !model_key_parse(pvc_key, &key)) {
@@ -112,8 +111,7 @@ bool control_pvc_can_bind(const struct control_view *view, const char *pvc_key, 
     for (int i = 0; i < MODEL_KINDS_COUNT; i++) {
         const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
         if (kind->pod_keys != NULL)
-            STORE_OBJECTS_FOREACH (object, view->store,
-                                   model_key_prefix(kind, key.namespace_name, prefix))
+            STORE_OBJECTS_FOREACH (object, view->store, KEY_PREFIX(kind, key.namespace_name))
                 if (!add_template(check, object))
                     break;
     }

@@ -80,11 +80,9 @@ void replication_object_written(struct control *control, const struct store *sto
 {
     const struct model_kind_info *kind = model_key_kind(object->key);
     struct model_owner owners[MODEL_OWNERS_MAX];
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     if (kind == &model_kind_storageclass &&
         model_pairs_get(&KUBE_OF(storage_class, object)->parameters, MODEL_VOLUME_REPLICAS) != NULL)
-        STORE_OBJECTS_FOREACH (pvc, store,
-                               model_key_prefix(&model_kind_persistentvolumeclaim, NULL, prefix))
+        STORE_OBJECTS_FOREACH (pvc, store, KEY_PREFIX(&model_kind_persistentvolumeclaim, NULL))
             note_pvc(control, store, pvc);
     if (kind == &model_kind_volumebinding && control->replication->changes_count > 0)
         control->replication->changes_due_boot_ms = 0; /* A copy may have become pointless. */

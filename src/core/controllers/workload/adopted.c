@@ -262,15 +262,12 @@ static size_t each_slot_pod(const struct control *control, const struct store *s
                             const struct control_workload *workload, slot_pod_visit visit,
                             void *context)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
     size_t count = 0;
     if (workload->adoption.has_no_children || !adopts_into_slots(workload) ||
         !model_key_parse(workload->key, &key))
         return 0;
-    model_key_prefix(&model_kind_pod, key.namespace_name, prefix);
-    for (const struct control_workload *other = unfinished_from(control, prefix);
-         other != NULL && string_has_prefix(other->key, prefix); other = unfinished_after(other)) {
+    UNFINISHED_FOREACH (other, control, KEY_PREFIX(&model_kind_pod, key.namespace_name)) {
         uint32_t ordinal;
         if (!find_slot(workload->key, other->key, &ordinal) || !is_child(store, workload, other))
             continue;
@@ -310,15 +307,15 @@ static bool set_has_name(const struct reconcile_context *ctx, const char *pod_ke
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     uint32_t ordinal;
-    bool found = false;
-    const struct control_workload *set =
-        parse_member(pod_key, key, &ordinal) ? workloads_from(ctx->control, key) : NULL;
-    for (; set != NULL && string_equal(set->key, key) && !found; set = workloads_after(set)) {
+    if (!parse_member(pod_key, key, &ordinal))
+        return false;
+    NAMESAKES_FOREACH (set, ctx->control, key) {
         const struct wire_slot slot = workload_slot(set, ordinal);
         STORE_BRIEFS_FOREACH (assignment, ctx->view->store, .slot = &slot)
-            found |= !state_is_finished(assignment->state);
+            if (!state_is_finished(assignment->state))
+                return true;
     }
-    return found;
+    return false;
 }
 
 /* Returns true if a standalone Pod has the name of the StatefulSet's pod. An adopted one that runs
@@ -327,9 +324,8 @@ static bool pod_has_name(const struct reconcile_context *ctx, const struct contr
                          uint32_t ordinal)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    const struct control_workload *pod = workloads_from(
-        ctx->control, records_pod_key(set, &(struct admission_record){0}, ordinal, key));
-    for (; pod != NULL && string_equal(pod->key, key); pod = workloads_after(pod)) {
+    NAMESAKES_FOREACH (pod, ctx->control,
+                       records_pod_key(set, &(struct admission_record){0}, ordinal, key)) {
         const struct store_object *object = store_object_by_uid(ctx->view->store, pod->uid);
         if (workload_holder(ctx->view, pod) != 0 ||
             (object != NULL && !model_pod_is_mirror(object->body) &&
@@ -349,8 +345,7 @@ static bool awaits_adoption(const struct reconcile_context *ctx, const struct co
     if (parent == NULL || !model_key_parse(set->key, &key))
         return false;
     model_key_prefix(&model_kind_pod, key.namespace_name, prefix);
-    for (const struct control_pod *pod = pods_first(ctx->control); pod != NULL;
-         pod = pods_after(ctx->control, pod->uid)) {
+    PODS_FOREACH (pod, ctx->control) {
         const struct store_object *object = store_object_by_uid(store, pod->workload->uid);
         if (object != NULL && string_has_prefix(object->key, prefix) && pod_is_active(pod) &&
             adopted_is_free(ctx->control, store, object) &&

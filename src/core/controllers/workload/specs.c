@@ -261,8 +261,7 @@ void workload_decode_again(struct control *control, struct control_workload *wor
 
 void workloads_rescaled(struct control *control, const char *key, boot_ms_t boot_ms)
 {
-    for (struct control_workload *workload = workloads_from(control, key);
-         workload != NULL && string_equal(workload->key, key); workload = workloads_after(workload))
+    NAMESAKES_FOREACH (workload, control, key)
         workload_decode_again(control, workload, boot_ms);
 }
 

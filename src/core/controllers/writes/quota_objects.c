@@ -24,9 +24,7 @@ void quota_each_object(const struct control *control, const struct store *store,
             if (!may_skip || !quota_skips(control, object))
                 visit(context, object);
     } else {
-        for (const struct control_workload *workload = unfinished_from(control, prefix);
-             workload != NULL && string_has_prefix(workload->key, prefix);
-             workload = unfinished_after(workload)) {
+        UNFINISHED_FOREACH (workload, control, prefix) {
             const struct store_object *object = store_object(store, workload->key);
             if (object != NULL && memcmp(object->uid, workload->uid, sizeof(object->uid)) == 0)
                 visit(context, object);

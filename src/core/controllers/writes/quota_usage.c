@@ -50,11 +50,7 @@ struct tally {
 static const struct store_object *find(const struct tally *tally, enum model_kind kind,
                                        const char *name)
 {
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key key;
-    return model_key_set(&key, kind, tally->namespace_name, name)
-               ? store_object(tally->view->store, model_key_format(&key, text))
-               : NULL;
+    return object_named(tally->view->store, kind, tally->namespace_name, name);
 }
 
 static bool is_written(const struct tally *tally, const char *key)
@@ -316,12 +312,11 @@ static bool is_limited(const struct tally *tally, const char *resource)
 
 static void add_kind(struct tally *tally, const struct model_kind_info *info)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     const struct store *store = tally->view->store;
     tally->info = info;
     quota_each_object(tally->control, store, info, tally->namespace_name, add_stored, tally);
     if (info == &model_kind_job && is_limited(tally, "count/jobs.batch"))
-        STORE_OBJECTS_FOREACH (job, store, model_key_prefix(info, tally->namespace_name, prefix))
+        STORE_OBJECTS_FOREACH (job, store, KEY_PREFIX(info, tally->namespace_name))
             if (quota_skips(tally->control, job) && !is_written(tally, job->key))
                 add_copies(tally, &(struct model_quota_object){.info = info}, 1);
     if (tally->written != NULL && model_key_kind(tally->written->key) == info)
@@ -405,11 +400,9 @@ static json_t *add_up(struct tally tally, const char *key, struct bytes body)
 
 struct quotas control_quotas_of(const struct store *store, const char *namespace_name)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct quotas quotas = {.items = NULL};
     size_t capacity = 0;
-    STORE_OBJECTS_FOREACH (quota, store,
-                           model_key_prefix(&model_kind_resourcequota, namespace_name, prefix)) {
+    STORE_OBJECTS_FOREACH (quota, store, KEY_PREFIX(&model_kind_resourcequota, namespace_name)) {
         MEM_GROW(quotas.items, quotas.count, capacity);
         quotas.items[quotas.count++] = KUBE_OF(resource_quota, quota);
     }
@@ -439,8 +432,8 @@ size_t control_quota_cost_bytes(const struct control *control, const struct stor
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     size_t size_bytes = 0;
-    const size_t quotas_count = store_count_objects(
-        store, model_key_prefix(&model_kind_resourcequota, namespace_name, prefix), SIZE_MAX);
+    const size_t quotas_count =
+        store_count_objects(store, KEY_PREFIX(&model_kind_resourcequota, namespace_name), SIZE_MAX);
     for (int kind = 0; kind < MODEL_KINDS_COUNT && quotas_count > 0; kind++) {
         const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
         if (model_quota_reads(info) || info->autoscales)

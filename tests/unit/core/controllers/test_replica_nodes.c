@@ -763,7 +763,7 @@ START_TEST(the_target_of_a_move_needs_a_free_device)
                 &(struct world_spec){
                     .replicas = _i == 0 ? 1 : 2, .image = 1, .devices = "example.com/gpu"});
     world_run(&world, 20000);
-    const struct control_workload *workload = workloads_first(ctx.control);
+    const struct control_workload *workload = workloads_from(ctx.control, "");
     ck_assert(version_current(&view, workload, &version));
     const struct mounter mounter = {.workload = workload, .spec = version.spec};
     ck_assert_int_eq(mounter_fit(ctx.control, &view, &mounter, &members[1], reason),
