@@ -67,12 +67,9 @@ void place_allocator_set_devices(struct place_allocator *allocator,
 
 void place_allocator_fini(struct place_allocator *allocator)
 {
-    struct place_entry *entry = RB_MIN(place_entries, &allocator->entries);
-    while (entry != NULL) {
-        struct place_entry *next = RB_NEXT(place_entries, &allocator->entries, entry);
+    for (struct place_entry *entry; (entry = RB_ROOT(&allocator->entries)) != NULL;) {
         RB_REMOVE(place_entries, &allocator->entries, entry);
         entry_free(entry);
-        entry = next;
     }
 }
 
@@ -80,11 +77,9 @@ static struct place_entry *find(const struct place_allocator *allocator,
                                 const uint8_t pod_uid[static 16])
 {
     struct place_entry key;
-    struct place_entries *entries = NULL;
-    const struct place_entries *const_entries = &allocator->entries;
-    memcpy(&entries, &const_entries, sizeof(entries)); /* Drops const; RB_FIND does not write. */
+    struct place_entries entries = allocator->entries; /* A copy of the head is not const. */
     memcpy(key.pod_uid, pod_uid, sizeof(key.pod_uid));
-    return RB_FIND(place_entries, entries, &key);
+    return RB_FIND(place_entries, &entries, &key);
 }
 
 static const struct place_device *device_of(const struct place_allocator *allocator,
@@ -113,24 +108,30 @@ bool place_allocator_yield_ports(struct place_allocator *allocator,
     return yields;
 }
 
-static bool ports_taken(const struct place_allocator *allocator,
-                        const struct model_workload *workload, char *reason)
+const struct model_host_port *place_conflicting_port(const struct model_host_port *wanted,
+                                                     size_t wanted_count,
+                                                     const struct model_host_port *used,
+                                                     size_t used_count)
 {
+    for (size_t i = 0; i < used_count; i++)
+        for (size_t j = 0; j < wanted_count; j++)
+            if (model_host_port_conflicts(&used[i], &wanted[j]))
+                return &wanted[j];
+    return NULL;
+}
+
+/* Returns one of the tenant's `ports` that a pod other than `own` has, or NULL. */
+static const struct model_host_port *taken_port(const struct place_allocator *allocator,
+                                                const struct place_entry *own, uint64_t tenant,
+                                                const struct model_host_port *ports, size_t count)
+{
+    struct place_entries entries = allocator->entries;
+    const struct model_host_port *port = NULL;
     struct place_entry *entry = NULL;
-    struct place_allocator *mutable = NULL;
-    memcpy(&mutable, &allocator, sizeof(mutable)); /* Drops const; RB_FOREACH does not write. */
-    RB_FOREACH (entry, place_entries, &mutable->entries) {
-        if (entry->yields_ports && entry->tenant != tenant_of_workload(workload))
-            continue;
-        for (size_t i = 0; i < entry->host_ports_count; i++)
-            for (size_t j = 0; j < workload->host_ports_count; j++)
-                if (model_host_port_conflicts(&entry->host_ports[i], &workload->host_ports[j])) {
-                    snprintf(reason, PLACE_REASON_BYTES, "host port %u is in use",
-                             workload->host_ports[j].port);
-                    return true;
-                }
-    }
-    return false;
+    RB_FOREACH (entry, place_entries, &entries)
+        if (port == NULL && entry != own && (!entry->yields_ports || entry->tenant == tenant))
+            port = place_conflicting_port(ports, count, entry->host_ports, entry->host_ports_count);
+    return port;
 }
 
 bool place_allocator_fits(const struct place_allocator *allocator,
@@ -167,7 +168,12 @@ bool place_allocator_fits(const struct place_allocator *allocator,
                         device ? device->used : 0, device ? device->capacity : 0, reason))
             return false;
     }
-    return !ports_taken(allocator, workload, reason);
+    const struct model_host_port *port =
+        taken_port(allocator, NULL, tenant_of_workload(workload), workload->host_ports,
+                   workload->host_ports_count);
+    if (port != NULL)
+        snprintf(reason, PLACE_REASON_BYTES, "host port %u is in use", port->port);
+    return port == NULL;
 }
 
 static void reserve(struct place_allocator *allocator, struct place_entry *entry,
@@ -332,23 +338,11 @@ void place_allocator_restore_card(struct place_allocator *allocator,
     shared_gpus_add(allocator, entry, assignment->gpu_card);
 }
 
-static bool shares_ports(const struct place_entry *a, const struct place_entry *b)
-{
-    for (size_t i = 0; i < a->host_ports_count; i++)
-        for (size_t j = 0; j < b->host_ports_count; j++)
-            if (model_host_port_conflicts(&a->host_ports[i], &b->host_ports[j]))
-                return true;
-    return false;
-}
-
 bool place_allocator_is_clear(const struct place_allocator *allocator,
                               const uint8_t pod_uid[static 16])
 {
     const struct place_entry *own = find(allocator, pod_uid);
     const struct wire_resources *capacity = &allocator->capacity;
-    struct place_entry *entry = NULL;
-    struct place_allocator *mutable = NULL;
-    memcpy(&mutable, &allocator, sizeof(mutable)); /* Drops const; RB_FOREACH does not write. */
     if (own == NULL || (own->gpu_group != 0 && own->gpu_card == 0) ||
         allocator->pods > capacity->pods || allocator->cpu_milli > capacity->cpu_milli ||
         allocator->memory_bytes > capacity->memory_bytes ||
@@ -357,11 +351,7 @@ bool place_allocator_is_clear(const struct place_allocator *allocator,
     for (size_t i = 0; i < allocator->devices_count; i++)
         if (own->devices[i] > 0 && allocator->devices[i].used > allocator->devices[i].capacity)
             return false;
-    RB_FOREACH (entry, place_entries, &mutable->entries)
-        if (entry != own && (!entry->yields_ports || entry->tenant == own->tenant) &&
-            shares_ports(own, entry))
-            return false;
-    return true;
+    return taken_port(allocator, own, own->tenant, own->host_ports, own->host_ports_count) == NULL;
 }
 
 void place_allocator_validate(const struct place_allocator *allocator)
@@ -372,9 +362,8 @@ void place_allocator_validate(const struct place_allocator *allocator)
     uint64_t devices[PLACE_DEVICES_MAX] = {0};
     uint32_t pods = 0;
     struct place_entry *entry = NULL;
-    struct place_allocator *mutable = NULL;
-    memcpy(&mutable, &allocator, sizeof(mutable)); /* Drops const; RB_FOREACH does not write. */
-    RB_FOREACH (entry, place_entries, &mutable->entries) {
+    struct place_entries entries = allocator->entries;
+    RB_FOREACH (entry, place_entries, &entries) {
         cpu_milli += entry->cpu_milli;
         memory_bytes += entry->memory_bytes;
         ephemeral_bytes += entry->ephemeral_bytes;

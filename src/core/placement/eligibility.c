@@ -15,17 +15,14 @@
 static bool selector_matches(const struct model_pairs *selector, const struct wire_member *member)
 {
     for (size_t i = 0; i < selector->count; i++) {
-        bool found = false;
-        for (size_t j = 0; j < member->labels_count && !found; j++)
-            found = bytes_equal_string(member->labels[j].name, selector->items[i].key) &&
-                    bytes_equal_string(member->labels[j].value, selector->items[i].value);
-        if (!found)
+        const struct bytes *value = place_node_label(member, selector->items[i].key);
+        if (value == NULL || !bytes_equal_string(*value, selector->items[i].value))
             return false;
     }
     return true;
 }
 
-static const struct bytes *node_label(const struct wire_member *member, const char *key)
+const struct bytes *place_node_label(const struct wire_member *member, const char *key)
 {
     for (size_t i = 0; i < member->labels_count; i++)
         if (bytes_equal_string(member->labels[i].name, key))
@@ -57,7 +54,7 @@ static bool requirement_holds(const struct kube_node_selector_requirement *requi
 static bool all_hold(const struct kube_node_selector_term *term, const struct wire_member *member)
 {
     KUBE_FOREACH (requirement, term->match_expressions)
-        if (!requirement_holds(requirement, node_label(member, requirement->key)))
+        if (!requirement_holds(requirement, place_node_label(member, requirement->key)))
             return false;
     KUBE_FOREACH (requirement, term->match_fields) /* metadata.name is the only field. */
         if (!requirement_holds(requirement, &member->name))
@@ -119,10 +116,10 @@ static const struct kube_toleration *find_toleration(const struct model_workload
     return NULL;
 }
 
-static bool tolerates(const struct model_workload *workload, const char *key, const char *value,
-                      enum kube_taint_effect effect)
+static bool is_cordoned_for(const struct model_workload *workload, const struct wire_member *member)
 {
-    return find_toleration(workload, key, value, effect) != NULL;
+    return member->unschedulable && find_toleration(workload, "node.kubernetes.io/unschedulable",
+                                                    "", KUBE_TAINT_EFFECT_NO_SCHEDULE) == NULL;
 }
 
 static const struct kube_toleration *toleration_of(const struct model_workload *workload,
@@ -142,7 +139,18 @@ static bool tolerated(const struct model_workload *workload, const struct wire_t
             bytes_equal_string(taint->name, MODEL_TAINT_MEMORY_PRESSURE));
 }
 
-static uint64_t count_devices(const struct wire_resources *resources, const char *name)
+/* Returns true if the node has a taint with this effect that the pod does not tolerate. */
+static bool has_taint(const struct model_workload *workload, const struct wire_member *member,
+                      enum kube_taint_effect effect)
+{
+    for (size_t i = 0; i < member->taints_count; i++)
+        if (effect_of(member->taints[i].effect) == effect &&
+            !tolerated(workload, &member->taints[i]))
+            return true;
+    return false;
+}
+
+uint64_t place_count_devices(const struct wire_resources *resources, const char *name)
 {
     for (size_t i = 0; i < resources->devices_count; i++)
         if (bytes_equal_string(resources->devices[i].name, name))
@@ -164,14 +172,15 @@ bool place_is_short(const struct model_requests *requests, const struct wire_res
     if (requests->gpu_group != 0 &&
         is_short_of(MODEL_GPU_MEMORY, AMOUNT_COUNT,
                     model_requests_count(requests, MODEL_GPU_MEMORY), 0,
-                    place_card_mib(count_devices(capacity, MODEL_GPU_MEMORY),
-                                   count_devices(capacity, MODEL_GPU)),
+                    place_card_mib(place_count_devices(capacity, MODEL_GPU_MEMORY),
+                                   place_count_devices(capacity, MODEL_GPU)),
                     reason))
         return true;
     for (size_t i = 0; i < requests->extended_count; i++) {
         const char *name = requests->extended[i].name;
-        if (is_short_of(name, AMOUNT_COUNT, requests->extended[i].count, count_devices(used, name),
-                        count_devices(capacity, name), reason))
+        if (is_short_of(name, AMOUNT_COUNT, requests->extended[i].count,
+                        place_count_devices(used, name), place_count_devices(capacity, name),
+                        reason))
             return true;
     }
     return false;
@@ -189,31 +198,23 @@ enum place_verdict place_eligible(const struct model_workload *workload,
 {
     if (workload->node_name[0] != '\0' && !bytes_equal_string(member->name, workload->node_name))
         return PLACE_OTHER_NODE_NAMED;
-    if (member->unschedulable &&
-        !tolerates(workload, "node.kubernetes.io/unschedulable", "", KUBE_TAINT_EFFECT_NO_SCHEDULE))
+    if (is_cordoned_for(workload, member))
         return PLACE_CORDONED;
     if (!selector_matches(&workload->node_selector, member))
         return PLACE_SELECTOR;
     if (!affinity_matches(workload, member))
         return PLACE_AFFINITY;
-    for (size_t i = 0; i < member->taints_count; i++)
-        if (effect_of(member->taints[i].effect) != KUBE_TAINT_EFFECT_PREFER_NO_SCHEDULE &&
-            !tolerated(workload, &member->taints[i]))
-            return PLACE_TAINT;
+    if (place_is_tainted(workload, member))
+        return PLACE_TAINT;
     return is_too_small(&workload->requests, &member->capacity, NULL) ? PLACE_TOO_SMALL
                                                                       : PLACE_ELIGIBLE;
 }
 
 bool place_is_tainted(const struct model_workload *workload, const struct wire_member *member)
 {
-    if (member->unschedulable &&
-        !tolerates(workload, "node.kubernetes.io/unschedulable", "", KUBE_TAINT_EFFECT_NO_SCHEDULE))
-        return true;
-    for (size_t i = 0; i < member->taints_count; i++)
-        if (effect_of(member->taints[i].effect) != KUBE_TAINT_EFFECT_PREFER_NO_SCHEDULE &&
-            !tolerated(workload, &member->taints[i]))
-            return true;
-    return false;
+    return is_cordoned_for(workload, member) ||
+           has_taint(workload, member, KUBE_TAINT_EFFECT_NO_SCHEDULE) ||
+           place_evicts(workload, member);
 }
 
 bool place_has_no_execute_taint(const struct wire_member *member)
@@ -226,11 +227,7 @@ bool place_has_no_execute_taint(const struct wire_member *member)
 
 bool place_evicts(const struct model_workload *workload, const struct wire_member *member)
 {
-    for (size_t i = 0; i < member->taints_count; i++)
-        if (effect_of(member->taints[i].effect) == KUBE_TAINT_EFFECT_NO_EXECUTE &&
-            !tolerated(workload, &member->taints[i]))
-            return true;
-    return false;
+    return has_taint(workload, member, KUBE_TAINT_EFFECT_NO_EXECUTE);
 }
 
 int64_t place_toleration_seconds(const struct model_workload *workload,
@@ -251,11 +248,7 @@ int64_t place_toleration_seconds(const struct model_workload *workload,
 
 bool place_avoided(const struct model_workload *workload, const struct wire_member *member)
 {
-    for (size_t i = 0; i < member->taints_count; i++)
-        if (effect_of(member->taints[i].effect) == KUBE_TAINT_EFFECT_PREFER_NO_SCHEDULE &&
-            !tolerated(workload, &member->taints[i]))
-            return true;
-    return false;
+    return has_taint(workload, member, KUBE_TAINT_EFFECT_PREFER_NO_SCHEDULE);
 }
 
 static const char *verdict_text(enum place_verdict verdict)

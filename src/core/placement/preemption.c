@@ -8,6 +8,36 @@
 #include "base/text.h"
 #include "model/pod/gpu_sharing.h"
 #include "placement/allocator.h"
+#include "placement/eligibility.h"
+
+struct place_need place_need_of(const struct model_requests *requests, int32_t priority)
+{
+    struct place_need need = {
+        .requests = requests,
+        .priority = priority,
+        .amounts = {requests->cpu_milli, requests->memory_bytes, requests->ephemeral_bytes, 1},
+        .count = PLACE_EXTENDED_AT};
+    for (size_t i = 0; i < requests->extended_count && need.count < PLACE_AMOUNTS_MAX; i++) {
+        if (string_equal(requests->extended[i].name, MODEL_GPU))
+            need.gpus_at = need.count;
+        if (string_equal(requests->extended[i].name, MODEL_GPU_MEMORY))
+            need.gpu_memory_at = need.count;
+        need.amounts[need.count++] = requests->extended[i].count;
+    }
+    return need;
+}
+
+void place_amounts_of(const struct place_need *need, const struct wire_resources *resources,
+                      uint64_t ret_amounts[static PLACE_AMOUNTS_MAX])
+{
+    ret_amounts[0] = resources->cpu_milli;
+    ret_amounts[1] = resources->memory_bytes;
+    ret_amounts[2] = resources->ephemeral_bytes;
+    ret_amounts[3] = resources->pods;
+    for (size_t i = PLACE_EXTENDED_AT; i < need->count; i++)
+        ret_amounts[i] =
+            place_count_devices(resources, need->requests->extended[i - PLACE_EXTENDED_AT].name);
+}
 
 bool place_cost_is_less(const struct place_cost *a, const struct place_cost *b)
 {
@@ -57,29 +87,28 @@ static bool take(const uint64_t *capacity, const uint64_t *amounts, size_t count
 /* One pod that stays is enough to keep a shared GPU, whose amount is at `gpus_at`. */
 static void keep_card(struct place_occupant *occupants, size_t count, uint64_t card, size_t gpus_at)
 {
-    for (size_t i = 0; i < count && card != 0 && gpus_at < PLACE_AMOUNTS_MAX; i++)
+    for (size_t i = 0; i < count && card != 0 && gpus_at != 0; i++)
         if (occupants[i].gpu_card == card)
             occupants[i].amounts[gpus_at] = 0;
 }
 
-static bool choose_victims(const uint64_t *capacity, const uint64_t *requested,
-                           size_t amounts_count, size_t gpus_at, int32_t priority,
+static bool choose_victims(const struct place_need *need, const uint64_t *capacity,
                            struct place_occupant *occupants, size_t count,
                            struct place_cost *ret_cost)
 {
     uint64_t used[PLACE_AMOUNTS_MAX] = {0};
     *ret_cost = (struct place_cost){.highest_priority = INT32_MIN};
-    ASSERT(amounts_count <= PLACE_AMOUNTS_MAX);
+    ASSERT(need->count <= PLACE_AMOUNTS_MAX);
     for (size_t i = 0; i < count; i++) {
-        occupants[i].is_victim = occupants[i].priority < priority;
+        occupants[i].is_victim = occupants[i].priority < need->priority;
         if (occupants[i].conflicts && !occupants[i].is_victim)
             return false;
-        for (size_t j = 0; j < amounts_count && !occupants[i].is_victim; j++)
+        for (size_t j = 0; j < need->count && !occupants[i].is_victim; j++)
             used[j] += occupants[i].amounts[j];
         if (!occupants[i].is_victim)
-            keep_card(occupants, count, occupants[i].gpu_card, gpus_at);
+            keep_card(occupants, count, occupants[i].gpu_card, need->gpus_at);
     }
-    if (!take(capacity, requested, amounts_count, used))
+    if (!take(capacity, need->amounts, need->count, used))
         return false;
     place_sort_occupants(occupants, count);
     for (size_t i = 0; i < count; i++) {
@@ -87,9 +116,9 @@ static bool choose_victims(const uint64_t *capacity, const uint64_t *requested,
         if (!occupant->is_victim)
             continue;
         if (!occupant->conflicts)
-            occupant->is_victim = !take(capacity, occupant->amounts, amounts_count, used);
+            occupant->is_victim = !take(capacity, occupant->amounts, need->count, used);
         if (!occupant->is_victim) {
-            keep_card(occupants, count, occupant->gpu_card, gpus_at);
+            keep_card(occupants, count, occupant->gpu_card, need->gpus_at);
             continue;
         }
         ret_cost->count++;
@@ -102,51 +131,20 @@ static bool choose_victims(const uint64_t *capacity, const uint64_t *requested,
     return true;
 }
 
-bool place_choose_victims(const uint64_t *capacity, const uint64_t *requested, size_t amounts_count,
-                          int32_t priority, struct place_occupant *occupants, size_t count,
-                          struct place_cost *ret_cost)
-{
-    return choose_victims(capacity, requested, amounts_count, PLACE_AMOUNTS_MAX, priority,
-                          occupants, count, ret_cost);
-}
-
 /* ---- Shared GPUs */
 
-struct gpu_search {
-    uint64_t capacity[PLACE_AMOUNTS_MAX], requested[PLACE_AMOUNTS_MAX];
-    size_t amounts_count;
-    size_t gpus_at, memory_at; /* PLACE_AMOUNTS_MAX if the pod requests none. */
-    int32_t priority;
-    const struct place_occupant *occupants;
-    size_t count;
-};
-
-static size_t amount_index(const struct model_requests *requests, size_t extended_at,
-                           const char *name)
+/* Chooses the victims for joining `card`, or for 0, for emptying any GPU. `capacity` has the memory
+ * of one card. */
+static bool try_card(const struct place_need *need, const uint64_t *capacity, uint64_t card,
+                     struct place_occupant *occupants, size_t count, struct place_cost *ret_cost)
 {
-    for (size_t i = 0; i < requests->extended_count && extended_at + i < PLACE_AMOUNTS_MAX; i++)
-        if (string_equal(requests->extended[i].name, name))
-            return extended_at + i;
-    return PLACE_AMOUNTS_MAX;
-}
-
-/* Chooses the victims for joining `card`, or for 0, for emptying any GPU. */
-static bool try_card(struct gpu_search search, uint64_t card, struct place_occupant *ret_occupants,
-                     struct place_cost *ret_cost)
-{
-    memcpy(ret_occupants, search.occupants, search.count * sizeof(ret_occupants[0]));
-    for (size_t i = 0; i < search.count; i++) {
+    for (size_t i = 0; i < count; i++) {
         if (card != 0)
-            ret_occupants[i].amounts[search.gpus_at] = 0;
-        if (search.memory_at < PLACE_AMOUNTS_MAX &&
-            (card == 0 || ret_occupants[i].gpu_card != card))
-            ret_occupants[i].amounts[search.memory_at] = 0;
+            occupants[i].amounts[need->gpus_at] = 0;
+        if (need->gpu_memory_at != 0 && (card == 0 || occupants[i].gpu_card != card))
+            occupants[i].amounts[need->gpu_memory_at] = 0;
     }
-    if (search.memory_at < PLACE_AMOUNTS_MAX)
-        search.capacity[search.memory_at] =
-            place_card_mib(search.capacity[search.memory_at], search.capacity[search.gpus_at]);
-    return choose_victims(search.capacity, search.requested, search.amounts_count, search.gpus_at,
-                          search.priority, ret_occupants, search.count, ret_cost);
+    return choose_victims(need, capacity, occupants, count, ret_cost);
 }
 
 static bool is_first_on_card(const struct place_occupant *occupants, size_t index)
@@ -157,36 +155,28 @@ static bool is_first_on_card(const struct place_occupant *occupants, size_t inde
     return occupants[index].gpu_card != 0;
 }
 
-bool place_choose_gpu_victims(const struct model_requests *requests, size_t extended_at,
-                              const uint64_t *capacity, const uint64_t *requested,
-                              size_t amounts_count, int32_t priority,
-                              struct place_occupant *occupants, size_t count,
-                              struct place_cost *ret_cost)
+bool place_choose_victims(const struct place_need *need, const uint64_t *capacity,
+                          struct place_occupant *occupants, size_t count,
+                          struct place_cost *ret_cost)
 {
-    struct gpu_search search = {.amounts_count = amounts_count,
-                                .gpus_at = amount_index(requests, extended_at, MODEL_GPU),
-                                .memory_at = amount_index(requests, extended_at, MODEL_GPU_MEMORY),
-                                .priority = priority,
-                                .count = count};
-    if (search.gpus_at == PLACE_AMOUNTS_MAX || count == 0)
-        return place_choose_victims(capacity, requested, amounts_count, priority, occupants, count,
-                                    ret_cost);
-    if (requests->gpu_group == 0)
-        return choose_victims(capacity, requested, amounts_count, search.gpus_at, priority,
-                              occupants, count, ret_cost);
-    MEM_AUTO struct place_occupant *original = mem_dup(occupants, count * sizeof(occupants[0]));
-    MEM_AUTO struct place_occupant *trial = MEM_NEW_ARRAY(struct place_occupant, count);
-    struct place_cost cost;
-    search.occupants = original;
-    memcpy(search.capacity, capacity, amounts_count * sizeof(capacity[0]));
-    memcpy(search.requested, requested, amounts_count * sizeof(requested[0]));
-    bool is_found = try_card(search, 0, occupants, ret_cost);
+    if (need->gpus_at == 0 || need->requests->gpu_group == 0 || count == 0)
+        return choose_victims(need, capacity, occupants, count, ret_cost);
+    const size_t size_bytes = count * sizeof(occupants[0]);
+    MEM_AUTO struct place_occupant *original = mem_dup(occupants, size_bytes);
+    MEM_AUTO uint64_t *one_card = mem_dup(capacity, need->count * sizeof(capacity[0]));
+    if (need->gpu_memory_at != 0)
+        one_card[need->gpu_memory_at] =
+            place_card_mib(capacity[need->gpu_memory_at], capacity[need->gpus_at]);
+    bool is_found = try_card(need, one_card, 0, occupants, count, ret_cost);
     for (size_t i = 0; i < count; i++) {
-        if (original[i].gpu_group != requests->gpu_group || !is_first_on_card(original, i) ||
-            !try_card(search, original[i].gpu_card, trial, &cost) ||
+        if (original[i].gpu_group != need->requests->gpu_group || !is_first_on_card(original, i))
+            continue;
+        MEM_AUTO struct place_occupant *trial = mem_dup(original, size_bytes);
+        struct place_cost cost;
+        if (!try_card(need, one_card, original[i].gpu_card, trial, count, &cost) ||
             (is_found && !place_cost_is_less(&cost, ret_cost)))
             continue;
-        memcpy(occupants, trial, count * sizeof(trial[0]));
+        memcpy(occupants, trial, size_bytes);
         *ret_cost = cost;
         is_found = true;
     }

@@ -1,11 +1,11 @@
 #include "placement/topology.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "placement/eligibility.h"
 
 /* An open-addressing table from the hash of a label value to its domain number. */
 struct place_domain_index {
@@ -62,12 +62,8 @@ static uint32_t domain_of(struct place_topology *topology, struct bytes value)
 void place_topology_add_node(struct place_topology *topology, const struct wire_member *member,
                              const char *key, bool counts)
 {
-    uint32_t domain = PLACE_NO_DOMAIN;
-    size_t key_bytes = strlen(key);
-    for (size_t i = 0; i < member->labels_count && domain == PLACE_NO_DOMAIN; i++)
-        if (member->labels[i].name.size_bytes == key_bytes &&
-            memcmp(member->labels[i].name.data, key, key_bytes) == 0)
-            domain = domain_of(topology, member->labels[i].value);
+    const struct bytes *value = place_node_label(member, key);
+    const uint32_t domain = value != NULL ? domain_of(topology, *value) : PLACE_NO_DOMAIN;
     topology->domains[topology->nodes_count++] = domain;
     if (domain != PLACE_NO_DOMAIN && counts)
         topology->counted[domain] = true;

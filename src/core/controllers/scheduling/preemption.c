@@ -50,51 +50,13 @@ void priorities_changed(struct control *control, boot_ms_t boot_ms)
 
 /* ---- Choosing victims */
 
-/* The pod's requests. The order of `amounts` is CPU, memory, ephemeral storage, pods, devices. */
-struct demand {
-    const struct model_requests *requests;
-    uint64_t amounts[PLACE_AMOUNTS_MAX];
-    size_t count;
-};
-
-#define DEVICES_AT 4
-
-static struct demand demand_of(const struct model_requests *requests)
-{
-    struct demand demand = {
-        .requests = requests,
-        .amounts = {requests->cpu_milli, requests->memory_bytes, requests->ephemeral_bytes, 1},
-        .count = DEVICES_AT};
-    for (size_t i = 0; i < requests->extended_count && demand.count < PLACE_AMOUNTS_MAX; i++)
-        demand.amounts[demand.count++] = requests->extended[i].count;
-    return demand;
-}
-
-static void take_amounts(const struct demand *demand, const struct wire_resources *resources,
-                         uint64_t amounts[static PLACE_AMOUNTS_MAX])
-{
-    amounts[0] = resources->cpu_milli;
-    amounts[1] = resources->memory_bytes;
-    amounts[2] = resources->ephemeral_bytes;
-    amounts[3] = resources->pods;
-    for (size_t i = DEVICES_AT; i < demand->count; i++)
-        for (size_t j = 0; j < resources->devices_count; j++) {
-            const char *name = demand->requests->extended[i - DEVICES_AT].name;
-            const struct wire_device_count *device = &resources->devices[j];
-            if (device->name.size_bytes == strlen(name) &&
-                memcmp(device->name.data, name, device->name.size_bytes) == 0)
-                amounts[i] = device->count;
-        }
-}
-
 /* The pod that needs room. */
 struct preemptor {
     const struct reconcile_context *ctx;
     const struct control_workload *workload;
     const struct model_workload *spec;
     const uint8_t *pod_uid; /* NULL until it has an assignment. */
-    struct model_priority priority;
-    struct demand demand;
+    struct place_need need;
     struct affinity affinity;
     struct budgets budgets;
     struct place_occupant *occupants; /* Those of the node that was examined last. */
@@ -114,15 +76,14 @@ static struct preemptor preemptor_of(const struct reconcile_context *ctx,
                                      const uint8_t *pod_uid)
 {
     const struct pod_traits pod = affinity_new_pod(workload, spec, ordinal);
-    struct preemptor preemptor = {ctx,
-                                  workload,
-                                  spec,
-                                  pod_uid,
-                                  .priority =
-                                      control_priority(ctx->view->store, spec->priority_class),
-                                  .demand = demand_of(&spec->requests)};
-    preemptor.taker = (struct yield_taker){workload, preemptor.priority,
-                                           yielding_benefits(ctx->control, workload)};
+    const struct model_priority priority = control_priority(ctx->view->store, spec->priority_class);
+    struct preemptor preemptor = {
+        ctx,
+        workload,
+        spec,
+        pod_uid,
+        place_need_of(&spec->requests, priority.value),
+        .taker = {workload, priority, yielding_benefits(ctx->control, workload)}};
     preemptor.takes_only_idle =
         workload->yielding.requested_wall_ms != 0 &&
         ctx->view->now.boot_ms < wait_end_of_preemption(ctx->view, workload, ordinal);
@@ -145,15 +106,6 @@ static void preemptor_fini(struct preemptor *preemptor)
 static bool is_preemptor(const struct preemptor *preemptor, const uint8_t pod_uid[static 16])
 {
     return preemptor->pod_uid != NULL && memcmp(preemptor->pod_uid, pod_uid, 16) == 0;
-}
-
-static bool share_host_port(const struct model_workload *a, const struct model_workload *b)
-{
-    for (size_t i = 0; i < a->host_ports_count; i++)
-        for (size_t j = 0; j < b->host_ports_count; j++)
-            if (model_host_port_conflicts(&a->host_ports[i], &b->host_ports[j]))
-                return true;
-    return false;
 }
 
 /* Of the pods that never yield, a Job is the one that users can do something about. */
@@ -200,10 +152,10 @@ static void price_occupant(struct preemptor *preemptor, const struct control_wor
                            pod->ready && preemptor->pod_uid == NULL && sibling_is_coming(preemptor);
     const bool is_victim = terms.time <= preemptor->patience && !is_spared &&
                            (terms.price == YIELD_PRICE_IDLE || !preemptor->takes_only_idle);
-    if (is_victim || occupant->priority < preemptor->priority.value)
+    if (is_victim || occupant->priority < preemptor->need.priority)
         occupant->priority = is_victim ? terms.price : INT32_MAX;
     occupant->turn_wall_ms = owner->yielding.is_model ? pod->turn_wall_ms : 0;
-    for (size_t i = DEVICES_AT; i < preemptor->demand.count; i++)
+    for (size_t i = PLACE_EXTENDED_AT; i < preemptor->need.count; i++)
         if (occupant->amounts[i] > 0 && terms.time != YIELD_NOW && owner != preemptor->workload)
             note_obstacle(preemptor, owner, pod, terms.time);
 }
@@ -216,8 +168,7 @@ static void add_occupant(struct preemptor *preemptor, const struct wire_assignme
     const bool is_stopping = assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING;
     const bool is_idle = assignment_keeps_resources(assignment);
     if ((is_stopping && !preemptor->workload->is_gang) ||
-        (assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED && !is_idle) ||
-        assignment->state == WIRE_ASSIGNMENT_STATE_FAILED ||
+        (state_is_finished(assignment->state) && !is_idle) ||
         is_preemptor(preemptor, assignment->pod_uid))
         return;
     const struct control_workload *workload =
@@ -228,16 +179,18 @@ static void add_occupant(struct preemptor *preemptor, const struct wire_assignme
     preemptor->is_provisional |= profile == NULL;
     MEM_GROW(preemptor->occupants, preemptor->count, preemptor->capacity);
     struct place_occupant *occupant = &preemptor->occupants[preemptor->count++];
-    *occupant =
-        (struct place_occupant){.priority = profile != NULL ? profile->priority : INT32_MAX,
-                                .created_wall_ms = assignment->created_wall_ms,
-                                .gpu_card = assignment->gpu_card,
-                                .gpu_group = assignment->gpu_group,
-                                .conflicts = profile != NULL && profile->spec != NULL &&
-                                             share_host_port(preemptor->spec, profile->spec)};
+    *occupant = (struct place_occupant){.priority = profile != NULL ? profile->priority : INT32_MAX,
+                                        .created_wall_ms = assignment->created_wall_ms,
+                                        .gpu_card = assignment->gpu_card,
+                                        .gpu_group = assignment->gpu_group};
+    const struct model_workload *own = preemptor->spec,
+                                *other = profile != NULL ? profile->spec : NULL;
+    occupant->conflicts =
+        other != NULL && place_conflicting_port(own->host_ports, own->host_ports_count,
+                                                other->host_ports, other->host_ports_count) != NULL;
     memcpy(occupant->pod_uid, assignment->pod_uid, sizeof(occupant->pod_uid));
-    take_amounts(&preemptor->demand, &assignment->requests, occupant->amounts);
-    if ((is_stopping || is_idle) && occupant->priority < preemptor->priority.value)
+    place_amounts_of(&preemptor->need, &assignment->requests, occupant->amounts);
+    if ((is_stopping || is_idle) && occupant->priority < preemptor->need.priority)
         occupant->priority = INT32_MIN;
     else if (profile != NULL)
         price_occupant(preemptor, workload, assignment, occupant);
@@ -309,7 +262,7 @@ static void mark_protected(struct preemptor *preemptor, uint64_t node)
     place_sort_occupants(preemptor->occupants, preemptor->count);
     for (size_t i = preemptor->count; i > 0; i--) {
         struct place_occupant *occupant = &preemptor->occupants[i - 1];
-        if (occupant->priority == INT32_MIN || occupant->priority >= preemptor->priority.value)
+        if (occupant->priority == INT32_MIN || occupant->priority >= preemptor->need.priority)
             continue;
         const struct wire_assignment *assignment =
             store_assignment(ctx->view->store, node, occupant->pod_uid);
@@ -323,7 +276,6 @@ static void mark_protected(struct preemptor *preemptor, uint64_t node)
 static bool choose_victims(struct preemptor *preemptor, const struct control_member *member,
                            struct place_cost *ret_price)
 {
-    const struct demand *demand = &preemptor->demand;
     uint64_t capacity[PLACE_AMOUNTS_MAX] = {0};
     preemptor->count = 0;
     STORE_NODE_PODS_FOREACH (assignment, preemptor->ctx->view->store, member->node)
@@ -335,10 +287,9 @@ static bool choose_victims(struct preemptor *preemptor, const struct control_mem
             spare_companion(preemptor, &preemptor->affinity.rules[i],
                             (size_t)(member - preemptor->ctx->view->members));
     mark_protected(preemptor, member->node);
-    take_amounts(demand, &member->record->capacity, capacity);
-    return place_choose_gpu_victims(demand->requests, DEVICES_AT, capacity, demand->amounts,
-                                    demand->count, preemptor->priority.value, preemptor->occupants,
-                                    preemptor->count, ret_price);
+    place_amounts_of(&preemptor->need, &member->record->capacity, capacity);
+    return place_choose_victims(&preemptor->need, capacity, preemptor->occupants, preemptor->count,
+                                ret_price);
 }
 
 /* Returns true if the node is under pressure, or reserved for a higher priority. */
@@ -349,7 +300,7 @@ static bool is_off_limits(const struct preemptor *preemptor, uint64_t node)
     struct wire_node_status space;
     const struct wire_node_status *status = store_node_status_transient(view->store, node, &space);
     return (status != NULL && status->pressure.size_bytes > 0) ||
-           (holder != NULL && holder->priority > preemptor->priority.value);
+           (holder != NULL && holder->priority > preemptor->need.priority);
 }
 
 bool preemption_would_fit(const struct reconcile_context *ctx,
@@ -365,15 +316,15 @@ bool preemption_would_fit(const struct reconcile_context *ctx,
         preemptor.count = 0;
         STORE_NODE_PODS_FOREACH (assignment, ctx->view->store, member->node)
             add_occupant(&preemptor, assignment);
-        take_amounts(&preemptor.demand, &member->record->capacity, left);
-        for (size_t j = 0; j < preemptor.demand.count; j++) {
+        place_amounts_of(&preemptor.need, &member->record->capacity, left);
+        for (size_t j = 0; j < preemptor.need.count; j++) {
             for (size_t k = 0; k < preemptor.count; k++)
                 if (preemptor.occupants[k].priority >= demand->priority)
                     left[j] -= min_u64(left[j], preemptor.occupants[k].amounts[j]);
                 else
                     has_victims |= preemptor.occupants[k].turn_wall_ms != 0;
-            if (preemptor.demand.amounts[j] > 0)
-                count = min_u64(count, left[j] / preemptor.demand.amounts[j]);
+            if (preemptor.need.amounts[j] > 0)
+                count = min_u64(count, left[j] / preemptor.need.amounts[j]);
         }
         total += is_off_limits(&preemptor, member->node) ? 0 : count;
     }

@@ -144,7 +144,7 @@ static void remove_entries(struct place_account *account)
 {
     while (account->entries_count > 0) {
         struct entry *entry = account->entries[--account->entries_count];
-        entry_dequeue(entry);
+        entry_set_queued(entry, false);
         if (entry->is_visited)
             LIST_REMOVE(entry, in_visited);
         release_shape(account, entry->shape);
@@ -240,7 +240,7 @@ void place_account_commit(struct place_account **account)
         if (entry->shape->traits.is_gang)
             reshape_gang(entry, own->entries_count == 1);
         has_ticket = has_ticket || reservation_adopt(entry);
-        entry_enqueue(entry);
+        entry_set_queued(entry, true);
     }
     if ((tenant->reservation.account == own && !has_ticket) ||
         (tenant->reservation.account == NULL && RB_EMPTY(&tenant->heads)))
@@ -274,12 +274,12 @@ void place_account_take(struct place_account *account, uint32_t entry_number)
     ASSERT(entry->count > 0);
     usage_add(&usage, &entry->shape->requests, 1);
     set_usage(account, &usage);
-    entry_dequeue(entry);
+    entry_set_queued(entry, false);
     entry->count--;
     if (entry->shape->traits.is_gang) {
         entry->standing = PLACE_BEGUN;
         reshape_gang(entry, false);
     }
     if (entry->count > 0)
-        entry_enqueue(entry);
+        entry_set_queued(entry, true);
 }

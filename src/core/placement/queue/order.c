@@ -62,7 +62,7 @@ TREE_GENERATE(shape_entries, entry, in_shape, compare_entries)
 TREE_GENERATE(heads, entry, in_heads, compare_entries)
 TREE_GENERATE(walkers, tenant, in_walk, compare_tenants)
 
-static void set_queued(struct entry *entry, bool is_queued)
+void entry_set_queued(struct entry *entry, bool is_queued)
 {
     struct tenant *tenant = entry->account->tenant;
     struct place_queue *queue = entry->account->queue;
@@ -85,16 +85,6 @@ static void set_queued(struct entry *entry, bool is_queued)
         tenant->batch_entries_count += is_queued ? 1 : (size_t)-1;
     entry->is_queued = is_queued;
     queue->has_plan = false;
-}
-
-void entry_enqueue(struct entry *entry)
-{
-    set_queued(entry, true);
-}
-
-void entry_dequeue(struct entry *entry)
-{
-    set_queued(entry, false);
 }
 
 void usage_add(struct usage *usage, const struct amounts *requests, uint32_t count)

@@ -200,9 +200,8 @@ void queue_read_nodes(struct place_queue *queue, const struct place_cluster *clu
 /* ---- order.c */
 int compare_ages(const struct place_account *a, const struct place_account *b);
 void usage_add(struct usage *usage, const struct amounts *requests, uint32_t count);
-/* These accept an entry that is already in that state. */
-void entry_enqueue(struct entry *entry);
-void entry_dequeue(struct entry *entry);
+/* Accepts an entry that is already in that state. */
+void entry_set_queued(struct entry *entry, bool is_queued);
 /* Handles the entry's next pods, after `placed_count` others. Returns how many it has placed, 0 to
  * skip the rest of the shape, or WALK_END. */
 #define WALK_END UINT32_MAX

@@ -66,20 +66,21 @@ START_TEST(the_victim_is_the_same_on_one_node_and_on_many)
     struct yield_taker taker = {
         &workload, {.value = 1, .preempts = kind != 'N'}, .benefits = strchr("RNJO", kind) != NULL};
     const uint64_t one = 1, count = (strlen(cases[_i].pods) + 1) / 4;
+    const struct place_need need = {.priority = 1, .amounts = {1}, .count = 1};
     struct place_occupant occupants[8];
     struct place_cost best = {.count = 0}, cost;
     int victim = -1;
     for (uint8_t i = 0; i < count; i++) {
         occupants[i] = occupant_of(&taker, cases[_i].pods + 4 * i);
         occupants[i].pod_uid[0] = i;
-        if (place_choose_victims(&one, &one, 1, 1, &occupants[i], 1, &cost) &&
+        if (place_choose_victims(&need, &one, &occupants[i], 1, &cost) &&
             (victim < 0 || place_cost_is_less(&cost, &best))) {
             best = cost;
             victim = i;
         }
     }
     ck_assert_int_eq(victim, cases[_i].victim);
-    ck_assert(place_choose_victims(&count, &one, 1, 1, occupants, count, &cost) == (victim >= 0));
+    ck_assert(place_choose_victims(&need, &count, occupants, count, &cost) == (victim >= 0));
     for (size_t i = 0; i < count; i++)
         ck_assert(occupants[i].is_victim == (occupants[i].pod_uid[0] == victim));
 }

@@ -41,8 +41,9 @@ START_TEST(victims_are_minimal_and_lowest_priority)
         occupants[count].pod_uid[0] = (uint8_t)count;
         count++;
     }
-    bool helps =
-        place_choose_victims(&room, &test->asked, 1, test->priority, occupants, count, &price);
+    const struct place_need need = {
+        .priority = test->priority, .amounts = {test->asked}, .count = 1};
+    bool helps = place_choose_victims(&need, &room, occupants, count, &price);
     ck_assert_int_eq(helps, test->victims != NULL);
     if (!helps)
         return;

@@ -47,6 +47,12 @@ static inline uint64_t place_card_mib(uint64_t memory_mib, uint64_t gpus_count)
     return gpus_count > 0 ? memory_mib / gpus_count : 0;
 }
 
+/* Returns a port of `wanted` that conflicts with one of `used`, or NULL. */
+const struct model_host_port *place_conflicting_port(const struct model_host_port *wanted,
+                                                     size_t wanted_count,
+                                                     const struct model_host_port *used,
+                                                     size_t used_count);
+
 void place_allocator_init(struct place_allocator *allocator, const struct wire_resources *capacity);
 /* Replaces the node's device capacity. Existing reservations stay, and device kinds that
  * disappeared remain with a capacity of 0. */

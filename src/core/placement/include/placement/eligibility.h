@@ -35,6 +35,9 @@ enum place_verdict place_explain(const struct model_workload *workload,
                                  const struct wire_member *member,
                                  char reason[static PLACE_REASON_BYTES]);
 
+/* Returns the value of a node's label, or NULL. */
+const struct bytes *place_node_label(const struct wire_member *member, const char *key);
+uint64_t place_count_devices(const struct wire_resources *resources, const char *name);
 /* Returns true if the requests do not fit beside `used`. `reason` is NULL, or PLACE_REASON_BYTES
  * long. */
 bool place_is_short(const struct model_requests *requests, const struct wire_resources *used,

@@ -7,12 +7,29 @@
 #include <stdint.h>
 
 #include "model/types.h"
+#include "wire/wire.h"
 
+/* Amounts are in this order: CPU, memory, ephemeral storage, pods, and the extended resources that
+ * the new pod requests. */
+#define PLACE_EXTENDED_AT 4
 #define PLACE_AMOUNTS_MAX 16
+
+/* What the new pod needs. */
+struct place_need {
+    const struct model_requests *requests;
+    int32_t priority;
+    uint64_t amounts[PLACE_AMOUNTS_MAX];
+    size_t count;
+    size_t gpus_at, gpu_memory_at; /* Indexes in `amounts`; 0 if the pod requests none. */
+};
+struct place_need place_need_of(const struct model_requests *requests, int32_t priority);
+/* Puts the resources of a node or of another pod in that order. `ret_amounts` must be zeroed. */
+void place_amounts_of(const struct place_need *need, const struct wire_resources *resources,
+                      uint64_t ret_amounts[static PLACE_AMOUNTS_MAX]);
 
 struct place_occupant {
     uint8_t pod_uid[16];
-    uint64_t amounts[PLACE_AMOUNTS_MAX]; /* One amount per resource, in the caller's order. */
+    uint64_t amounts[PLACE_AMOUNTS_MAX];
     int32_t priority;
     uint64_t created_wall_ms;
     uint64_t turn_wall_ms; /* Of a pod that yields, or 0. The earlier one is the cheaper victim. */
@@ -35,18 +52,12 @@ bool place_cost_is_less(const struct place_cost *a, const struct place_cost *b);
 /* Sorts the pods that are to be spared first. As in Kubernetes, these are the protected ones, then
  * those of higher priority, then older ones. */
 void place_sort_occupants(struct place_occupant *occupants, size_t count);
-/* Marks as few victims as necessary among the pods below `priority`. Returns false if the pod would
- * not fit even after preempting them all. Reorders `occupants`. O(n log n + n * amounts). */
-bool place_choose_victims(const uint64_t *capacity, const uint64_t *requested, size_t amounts_count,
-                          int32_t priority, struct place_occupant *occupants, size_t count,
-                          struct place_cost *ret_cost);
-/* The same, but counts a shared GPU once, and lets a pod that shares take the place of some pods on
- * a card of its group. The extended resources of `requests` are the amounts from `extended_at` on.
+/* Marks as few victims as necessary among the pods of lower priority. A shared GPU counts once, and
+ * a pod that shares may take the place of some pods on a card of its group. Returns false if the
+ * pod would not fit even without them all. Reorders `occupants`. O(n log n + n * amounts) per card.
  */
-bool place_choose_gpu_victims(const struct model_requests *requests, size_t extended_at,
-                              const uint64_t *capacity, const uint64_t *requested,
-                              size_t amounts_count, int32_t priority,
-                              struct place_occupant *occupants, size_t count,
-                              struct place_cost *ret_cost);
+bool place_choose_victims(const struct place_need *need, const uint64_t *capacity,
+                          struct place_occupant *occupants, size_t count,
+                          struct place_cost *ret_cost);
 
 #endif
