@@ -203,9 +203,7 @@ static bool is_own_turn(const struct reconcile_context *ctx, struct control_work
     if (state->waiting_boot_ms == 0)
         state->waiting_boot_ms = ctx->view->now.boot_ms;
     const boot_ms_t turn_boot_ms = state->waiting_boot_ms + (boot_ms_t)rank * RANK_WAIT_MS;
-    if (ctx->view->now.boot_ms < turn_boot_ms)
-        workload_schedule(ctx->control, workload, turn_boot_ms);
-    return ctx->view->now.boot_ms >= turn_boot_ms;
+    return workload_has_reached(ctx, workload, turn_boot_ms);
 }
 
 void admitter_run(const struct reconcile_context *ctx, struct control_workload *workload,

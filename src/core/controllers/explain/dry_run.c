@@ -42,21 +42,18 @@ static void add_waiting(const struct planning *planning, const struct candidates
                         uint32_t ordinal)
 {
     const struct control_view *view = planning->ctx->view;
-    char reason[PLACE_REASON_BYTES] = "no node has enough free capacity";
-    struct buf why = BUF_INIT;
-    if (volumes_why(view, planning->workload->spec, ordinal, &why)) {
-        add_entry(planning, ordinal, "waits", 0, buf_text(&why));
-        buf_fini(&why);
-        return;
+    const struct model_workload *spec = planning->workload->spec;
+    char reason[PLACE_REASON_BYTES];
+    buf_auto_t why = BUF_INIT;
+    bool is_explained = volumes_why(view, spec, ordinal, &why);
+    for (size_t i = 0; i < view->members_count && !is_explained; i++) {
+        is_explained = place_explain(spec, view->members[i].record, reason) != PLACE_ELIGIBLE ||
+                       affinity_explain(&candidates->affinity, i, reason);
+        if (is_explained)
+            buf_append_text(&why, reason);
     }
-    for (size_t i = 0; i < view->members_count; i++)
-        if (place_explain(planning->workload->spec, view->members[i].record, reason) !=
-                PLACE_ELIGIBLE ||
-            affinity_explain(&candidates->affinity, i, reason))
-            break;
-        else
-            TEXT_FORMAT(reason, "no node has enough free capacity");
-    add_entry(planning, ordinal, "waits", 0, reason);
+    add_entry(planning, ordinal, "waits", 0,
+              is_explained ? buf_text(&why) : "no node has enough free capacity");
 }
 
 /* Returns true if the plan should include a pod for the slot. This includes replicas that wait to

@@ -263,10 +263,9 @@ static void explain_slot(const struct reconcile_context *ctx,
     struct explanation explanation = {.ctx = ctx,
                                       .workload = workload,
                                       .spec = version.spec,
-                                      .slot.ordinal = ordinal,
+                                      .slot = workload_slot(workload, ordinal),
                                       .pod_info = *pod_info};
     buf_auto_t next = BUF_INIT;
-    memcpy(explanation.slot.workload_uid, workload->uid, sizeof(workload->uid));
     compute_verdicts(&explanation);
     describe_next(&explanation, &next);
     json_object_set_new(slot, "nodes", show_nodes(&explanation));
@@ -344,7 +343,7 @@ json_t *control_explain(struct control *control, const struct control_view *view
 {
     const struct reconcile_context ctx = {.control = control, .view = view};
     const struct control_workload *workload = workload_find(control, workload_uid);
-    struct version version = {.spec = NULL};
+    version_auto_t version = {.spec = NULL};
     struct workload_view workload_view;
     json_t *slots = NULL;
     const struct pending_pod *pending = workload != NULL ? workload->pending : NULL;
@@ -373,6 +372,5 @@ json_t *control_explain(struct control *control, const struct control_view *view
         slots = json_pack("[o]", slot);
     }
     workload_view_fini(&workload_view);
-    version_fini(&version);
     return slots;
 }

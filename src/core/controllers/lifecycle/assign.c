@@ -203,7 +203,7 @@ static bool assign(const struct reconcile_context *ctx, struct control_workload 
     struct wire_device_count devices[PLACE_DEVICES_MAX];
     const struct control_member *self = member_of(ctx->view, control->config.node);
     struct wire_assignment assignment = {
-        .slot.ordinal = ordinal,
+        .slot = workload_slot(workload, ordinal),
         .object_generation = version->generation,
         .template_hash = spec->template_hash,
         .admission = record->name.id,
@@ -226,7 +226,6 @@ static bool assign(const struct reconcile_context *ctx, struct control_workload 
         .requests = requests_of(spec, devices),
     };
     char reason[PLACE_REASON_BYTES];
-    memcpy(assignment.slot.workload_uid, workload->uid, sizeof(assignment.slot.workload_uid));
     choose_uid(ctx, workload, record, &assignment);
     control->run_bytes += workload->attempt_bytes;
     if (mirrors_block_slot(ctx, workload, ordinal))

@@ -69,7 +69,7 @@ static struct control_pod *reserve_recovered(const struct reconcile_context *ctx
     struct model_resource extended[PLACE_DEVICES_MAX];
     buf_auto_t names = BUF_INIT;
     struct model_workload bare;
-    struct version version;
+    version_auto_t version = {.spec = NULL};
     char reason[PLACE_REASON_BYTES];
     (void)version_of(ctx->view, workload, assignment, &version);
     spec_of_assignment(assignment, extended, &names, &bare);
@@ -109,7 +109,6 @@ static struct control_pod *reserve_recovered(const struct reconcile_context *ctx
         if (version.spec != NULL && is_running)
             external_claims_adopt(ctx, pod, version.spec);
     }
-    version_fini(&version);
     return pod;
 }
 
@@ -133,10 +132,9 @@ void control_pod_killed(struct control *control, const struct control_view *view
     const struct control_workload *workload = ensure_workload_of(&ctx, assignment);
     struct volume_constraints volumes = {.fails_over = false};
     struct wire_assignment stopped = *assignment;
-    struct version version;
+    version_auto_t version = {.spec = NULL};
     if (version_of(view, workload, assignment, &version) && version.spec != NULL)
         volume_constraints(view, version.spec, assignment->slot.ordinal, &volumes);
-    version_fini(&version);
     if (!state_is_active(assignment->state) ||
         !((workload->leased && !view->is_alone) || volumes.fails_over))
         return;

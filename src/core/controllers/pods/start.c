@@ -43,24 +43,19 @@ void pod_start(const struct reconcile_context *ctx, struct control_workload *wor
     ASSERT(pod->workload == workload && pod->state == POD_ASSIGNED);
     ASSERT(place_allocator_holds(&ctx->control->allocator, pod->uid) && !pod->files.is_nominated);
     const struct wire_assignment *now = pod_assignment(ctx, pod);
-    struct version version;
+    version_auto_t version = {.spec = NULL};
     if (now == NULL || store_object_by_uid(ctx->view->store, workload->uid) == NULL)
         return; /* Retried when the workload object arrives. */
     if (!version_of(ctx->view, workload, now, &version) ||
         !admission_allows_start(ctx->view->store, workload, now, version.body)) {
-        version_fini(&version);
         pod_stop(ctx, pod, "the pod's template is no longer in the history");
         return;
     }
-    if (!volumes_ready(ctx, workload, pod, version.spec)) {
-        version_fini(&version);
+    if (!volumes_ready(ctx, workload, pod, version.spec))
         return;
-    }
     workload_recheck_lease(ctx->view, workload, version.spec, pod->ordinal);
-    if (!lease_allows(ctx, pod) || !once_may_start(ctx, workload, pod)) {
-        version_fini(&version);
+    if (!lease_allows(ctx, pod) || !once_may_start(ctx, workload, pod))
         return;
-    }
     now = pod_assignment(ctx, pod);
     struct wire_assignment assignment = *now;
     assignment.state = WIRE_ASSIGNMENT_STATE_STARTING;
@@ -88,12 +83,10 @@ void pod_start(const struct reconcile_context *ctx, struct control_workload *wor
     ctx->control->run_bytes += START_BYTES + parse_cost_bytes(version.body);
     const struct model_pod_origin origin = {workload->uid, assignment.template_hash};
     bool individual = model_pod_individualize(version.body, &origin, &place, &own);
-    effects_pod_start(ctx->output->effects, pod->uid, buf_text(&key),
-                      (struct bytes){.data = tag.data, .size_bytes = tag.size_bytes},
-                      individual ? (struct bytes){own.data, own.size_bytes} : version.body);
+    effects_pod_start(ctx->output->effects, pod->uid, buf_text(&key), bytes_of_buf(&tag),
+                      individual ? bytes_of_buf(&own) : version.body);
     pod->limit_boot_ms = BOOT_MS_NEVER;
     lease_limit_pod(ctx, pod);
-    version_fini(&version);
     pod_publish(ctx, &assignment, NULL, 0);
 }
 

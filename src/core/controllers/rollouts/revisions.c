@@ -135,14 +135,6 @@ struct subject {
 /* Stands for the pod spec in a document. The spec can be large, and is copied as text. */
 #define SPEC_PLACEHOLDER "\"spec\":false"
 
-static json_t *pairs_json(struct model_pairs pairs)
-{
-    json_t *json = json_object();
-    KUBE_FOREACH (pair, pairs)
-        json_object_set_new(json, pair.key, json_string(pair.value));
-    return json;
-}
-
 static json_t *with_hash(const struct subject *subject, struct bytes text, const char *map)
 {
     return object_patched(
@@ -156,7 +148,7 @@ static json_t *annotations_of(const struct subject *subject, json_t *images, jso
     static const char *const own[] = {MODEL_ANNOTATION_APPLIED, MODEL_ANNOTATION_UNDONE,
                                       /* These two can reach the workload through a rollback. */
                                       MODEL_ANNOTATION_IMAGES, MODEL_ANNOTATION_ROLLOUT};
-    json_t *annotations = pairs_json(KUBE_METADATA(subject->workload)->annotations);
+    json_t *annotations = model_pairs_json(&KUBE_METADATA(subject->workload)->annotations);
     for (size_t i = 0; i < ARRAY_LENGTH(own); i++)
         json_object_del(annotations, own[i]);
     if (images != NULL)
@@ -192,7 +184,7 @@ static void write_revision(const struct object_writer *writer, const struct subj
                            json_t *annotations)
 {
     const struct kube_workload_parts_spec *spec = KUBE_OF(workload_parts, subject->workload)->spec;
-    json_t *labels = pairs_json(spec->template->metadata->labels);
+    json_t *labels = model_pairs_json(&spec->template->metadata->labels);
     json_object_set_new(labels, subject->kind->revision_label, json_string(subject->hash));
     json_auto_t *document = json_pack(
         "{s:s, s:s, s:{s:s, s:s, s:o, s:o, s:[o]}}", "apiVersion", subject->kind->api_version,

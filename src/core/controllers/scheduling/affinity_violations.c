@@ -196,17 +196,12 @@ static void keep_pod(const struct reconcile_context *ctx, const struct control_w
     own->moves = pod_must_leave_node(ctx->view, workload, workload->spec, own->node, own->pod_uid);
 }
 
-/* Returns 0 if another node can take the slot now, otherwise the time to check again. */
-static boot_ms_t others_reject_until(const struct reconcile_context *ctx,
-                                     const struct control_workload *workload,
-                                     struct candidates *candidates, uint32_t ordinal)
+static bool fits_on_other_node(const struct reconcile_context *ctx,
+                               const struct control_workload *workload,
+                               struct candidates *candidates, uint32_t ordinal)
 {
-    preferences_auto_t preferences = slot_preference_list(ctx, workload, candidates, ordinal);
-    boot_ms_t until_boot_ms = preferences.retry_boot_ms;
-    for (size_t i = 0; i < preferences.count; i++)
-        if (preferences.nodes[i].node != ctx->control->config.node)
-            until_boot_ms = 0;
-    return until_boot_ms;
+    preferences_auto_t list = slot_unsorted_list(ctx, workload, candidates, ordinal);
+    return list.count > 1 || (list.count == 1 && list.nodes[0].node != ctx->control->config.node);
 }
 
 static void resolve_violation(const struct reconcile_context *ctx,
@@ -224,13 +219,10 @@ static void resolve_violation(const struct reconcile_context *ctx,
         pod->moves_after_boot_ms = now_boot_ms + (!must            ? OPTIONAL_MOVE_DELAY_MS
                                                   : own->available ? REQUIRED_MOVE_DELAY_MS
                                                                    : 0);
-    if (now_boot_ms < pod->moves_after_boot_ms) {
-        workload_schedule(ctx->control, workload, pod->moves_after_boot_ms);
+    if (!workload_has_reached(ctx, workload, pod->moves_after_boot_ms) || runs_to_end ||
+        (!must && !start_first))
         return;
-    }
-    if (runs_to_end || (!must && !start_first))
-        return;
-    if (start_first && others_reject_until(ctx, workload, candidates, pod->ordinal) == 0) {
+    if (start_first && fits_on_other_node(ctx, workload, candidates, pod->ordinal)) {
         pod_mark_moves(ctx, pod, true, 0);
     } else if (must) {
         pod_stop(ctx, pod, reason);

@@ -1,8 +1,6 @@
 /* The proposer of a vacancy offers it to the least loaded of the top four candidates, skipping
  * those with more replicas than the first. Outstanding offers count as load. After a decline or
  * timeout, it continues down the preference list. */
-#include <string.h>
-
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
@@ -23,8 +21,7 @@ struct offer_batch {
 
 static size_t index_of(const struct control_view *view, uint64_t node)
 {
-    const struct control_member *member = member_of(view, node);
-    return member == NULL ? SIZE_MAX : (size_t)(member - view->members);
+    return (size_t)(member_of(view, node) - view->members);
 }
 
 static bool equally_suited(const struct place_candidate *a, const struct place_candidate *b)
@@ -94,8 +91,12 @@ static uint64_t choose(const struct reconcile_context *ctx, const struct control
 
 static struct control_offer offer_of(const struct control_workload *workload, uint32_t ordinal)
 {
-    return workload->offers != NULL ? workload->offers[ordinal]
-                                    : (struct control_offer){.offered_boot_ms = BOOT_MS_NEVER};
+    return workload->offers != NULL ? workload->offers[ordinal] : (struct control_offer){.node = 0};
+}
+
+static boot_ms_t offer_end(const struct reconcile_context *ctx, struct control_offer offer)
+{
+    return offer.offered_boot_ms + stretched_ms(ctx->view, OFFER_RETRY_MS);
 }
 
 static void count_offer(const struct reconcile_context *ctx, struct offer_batch *batch,
@@ -113,11 +114,8 @@ static void count_outstanding(const struct reconcile_context *ctx,
     candidates_find(ctx, workload, workload->spec, batch->candidates);
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         const struct control_offer offer = offer_of(workload, i);
-        size_t index =
-            offer.offered_boot_ms == BOOT_MS_NEVER ? SIZE_MAX : index_of(ctx->view, offer.node);
-        if (index != SIZE_MAX &&
-            ctx->view->now.boot_ms <
-                offer.offered_boot_ms + stretched_ms(ctx->view, OFFER_RETRY_MS))
+        if (ctx->view->now.boot_ms < offer_end(ctx, offer) &&
+            member_of(ctx->view, offer.node) != NULL)
             count_offer(ctx, batch, offer.node);
     }
 }
@@ -127,13 +125,7 @@ static bool offer_is_outstanding(const struct reconcile_context *ctx,
                                  struct control_workload *workload, uint32_t ordinal)
 {
     const struct control_offer offer = offer_of(workload, ordinal);
-    if (offer.offered_boot_ms == BOOT_MS_NEVER)
-        return false;
-    boot_ms_t until_boot_ms = offer.offered_boot_ms + stretched_ms(ctx->view, OFFER_RETRY_MS);
-    if (ctx->view->now.boot_ms >= until_boot_ms)
-        return false;
-    workload_schedule(ctx->control, workload, until_boot_ms);
-    return true;
+    return offer.node != 0 && !workload_has_reached(ctx, workload, offer_end(ctx, offer));
 }
 
 static void send_to(const struct reconcile_context *ctx, struct control_workload *workload,
@@ -147,8 +139,7 @@ static void send_to(const struct reconcile_context *ctx, struct control_workload
         if (batch->chosen[i] != node)
             continue;
         struct wire_offer *offer = &offers[offers_count++];
-        memcpy(offer->slot.workload_uid, workload->uid, sizeof(offer->slot.workload_uid));
-        offer->slot.ordinal = i;
+        offer->slot = workload_slot(workload, i);
         offer->workload_key = bytes_of_string(workload->key);
         offer->object_generation = workload->generation;
         offer->needs_admission = admission_is_required(workload);
@@ -172,14 +163,13 @@ static void forget_answered(const struct reconcile_context *ctx, struct control_
 {
     bool has_offers = false;
     for (uint32_t i = 0; i < workload->slots_count && workload->offers != NULL; i++) {
-        if (workload->offers[i].offered_boot_ms == BOOT_MS_NEVER)
+        if (workload->offers[i].node == 0)
             continue;
         const struct vacancy *vacancy = vacancy_find(workload, i, workload->template_hash);
         if (vacancy == NULL || slot_declined(ctx, workload, i, workload->offers[i].node) ||
             (vacancy->room_boot_ms == BOOT_MS_NEVER && !offer_is_outstanding(ctx, workload, i)))
-            workload_set_offer(workload, i,
-                               (struct control_offer){.offered_boot_ms = BOOT_MS_NEVER});
-        has_offers |= workload->offers[i].offered_boot_ms != BOOT_MS_NEVER;
+            workload_set_offer(workload, i, (struct control_offer){.node = 0});
+        has_offers |= workload->offers[i].node != 0;
     }
     if (!has_offers)
         offers_forget(workload);
@@ -256,11 +246,10 @@ void offers_send(const struct reconcile_context *ctx, struct control_workload *w
 void offer_to(const struct reconcile_context *ctx, struct control_workload *workload,
               uint32_t ordinal, uint64_t node)
 {
-    struct wire_offer offer = {.slot.ordinal = ordinal,
+    struct wire_offer offer = {.slot = workload_slot(workload, ordinal),
                                .workload_key = bytes_of_string(workload->key),
                                .object_generation = workload->generation,
                                .rebalance = true};
-    memcpy(offer.slot.workload_uid, workload->uid, sizeof(offer.slot.workload_uid));
     workload_set_offer(
         workload, ordinal,
         (struct control_offer){.offered_boot_ms = ctx->view->now.boot_ms, .node = node});

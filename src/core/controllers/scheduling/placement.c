@@ -153,10 +153,8 @@ static bool take_in_turn(const struct reconcile_context *ctx, struct control_wor
     const boot_ms_t at_boot_ms = first_turn_time(ctx->view, workload, vacancy) +
                                  stretched_ms(ctx->view, (boot_ms_t)rank * SUCCESSOR_STEP_MS +
                                                              (crowded ? SUCCESSOR_CROWDED_MS : 0));
-    if (ctx->view->now.boot_ms < at_boot_ms) {
-        workload_schedule(control, workload, at_boot_ms);
+    if (!workload_has_reached(ctx, workload, at_boot_ms))
         return false;
-    }
     uint64_t competitors[TOP_CANDIDATES];
     struct assign_options options = {.rank = rank, .is_queued = true, .notify_first = competitors};
     for (size_t i = 0; i < preferences->count && options.notify_first_count < TOP_CANDIDATES; i++)
@@ -175,10 +173,8 @@ static void await_turn(const struct reconcile_context *ctx, struct control_workl
     const uint32_t ordinal = vacancy->ordinal;
     const boot_ms_t begin_boot_ms = first_turn_time(ctx->view, workload, vacancy);
     /* No node may fill the slot yet, so do not build the preference list. */
-    if (ctx->view->now.boot_ms < begin_boot_ms) {
-        workload_schedule(control, workload, begin_boot_ms);
+    if (!workload_has_reached(ctx, workload, begin_boot_ms))
         return;
-    }
     candidates = candidates_of_template(ctx, workload, candidates, vacancy->template_hash);
     if (candidates == NULL)
         return;

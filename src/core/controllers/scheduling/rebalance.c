@@ -203,11 +203,8 @@ static uint64_t pod_ppm(const struct loads *loads, const struct model_requests *
 bool balance_may_move(const struct control_workload *workload)
 {
     const struct model_workload *spec = workload->spec;
-    uint32_t surge, unavailable;
-    model_strategy_resolve(&spec->strategy, spec->replicas, &surge, &unavailable);
-    return surge > 0 && !spec->paused && !spec->packs && !spec->no_rebalance && !spec->has_data &&
-           !workload->controller->has_stable_names && !workload->controller->runs_to_completion &&
-           !workload->controller->per_node && !admission_is_required(workload);
+    return workload_may_overlap(workload) && !spec->paused && !spec->packs && !spec->no_rebalance &&
+           !spec->has_data && !admission_is_required(workload);
 }
 
 static bool is_same_zone(const struct control_view *view, uint64_t a, uint64_t b)
@@ -357,9 +354,6 @@ bool balance_timed_out(const struct reconcile_context *ctx, struct control_workl
 {
     uint32_t attempts_count = workload->respread.attempts_count;
     uint64_t ready_ms = backoff_ms(attempts_count > 1 ? attempts_count : 1, READY_MS, UINT64_MAX);
-    boot_ms_t until_boot_ms = pod->offered_boot_ms + (is_followed ? ready_ms : RESPONSE_MS);
-    if (ctx->view->now.boot_ms >= until_boot_ms)
-        return true;
-    workload_schedule(ctx->control, workload, until_boot_ms);
-    return false;
+    return workload_has_reached(ctx, workload,
+                                pod->offered_boot_ms + (is_followed ? ready_ms : RESPONSE_MS));
 }

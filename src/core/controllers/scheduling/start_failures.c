@@ -29,11 +29,6 @@ void rejection_note(const struct reconcile_context *ctx, struct control_pod *pod
         place_allocator_yield_ports(&ctx->control->allocator, pod->uid, pod->rejected_boot_ms != 0);
 }
 
-static uint64_t pause_ms(uint32_t rejections_count)
-{
-    return backoff_ms((uint64_t)rejections_count + 1, MOVE_MS, MOVE_MS_MAX);
-}
-
 static void move(const struct reconcile_context *ctx, struct control_pod *pod)
 {
     const struct wire_assignment *assignment = pod_assignment(ctx, pod);
@@ -56,7 +51,9 @@ void rejection_move(const struct reconcile_context *ctx, struct control_workload
     if (candidates == NULL)
         return;
     preferences_auto_t preferences = slot_preference_list(ctx, workload, candidates, pod->ordinal);
-    boot_ms_t at_boot_ms = pod->rejected_boot_ms + pause_ms(preferences.rejections_count);
+    boot_ms_t at_boot_ms =
+        pod->rejected_boot_ms +
+        backoff_ms((uint64_t)preferences.rejections_count + 1, MOVE_MS, MOVE_MS_MAX);
     /* Nodes on which a sibling holds the host port would decline, leaving the slot vacant. */
     const bool needs_own_node = candidates->spec->host_ports_count > 0;
     size_t others_count = 0;
@@ -65,8 +62,6 @@ void rejection_move(const struct reconcile_context *ctx, struct control_workload
                         !(needs_own_node && preferences.nodes[i].replicas > 0);
     if (others_count == 0)
         workload_schedule(ctx->control, workload, preferences.retry_boot_ms);
-    else if (ctx->view->now.boot_ms < at_boot_ms)
-        workload_schedule(ctx->control, workload, at_boot_ms);
-    else
+    else if (workload_has_reached(ctx, workload, at_boot_ms))
         move(ctx, pod);
 }

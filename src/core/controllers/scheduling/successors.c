@@ -40,23 +40,22 @@ struct search {
 
 static void note_holder(struct search *search, const struct store_assignment_brief *assignment)
 {
-    const struct pod_info pod = pod_info_of(assignment);
     if (!workload_has_slot(search->workload, assignment->ordinal) ||
-        pod.state == WIRE_ASSIGNMENT_STATE_FAILED)
+        assignment->state == WIRE_ASSIGNMENT_STATE_FAILED)
         return;
     struct holder *holder = &search->holders[assignment->ordinal];
-    bool is_own = pod.node == search->ctx->control->config.node;
+    bool is_own = assignment->node == search->ctx->control->config.node;
     if (is_own) {
-        search->template_hash = pod.template_hash;
+        search->template_hash = assignment->template_hash;
         search->rank = 0;
     }
     search->holders_count -= holder->node != 0;
-    *holder = (struct holder){.template_hash = pod.template_hash};
-    if (is_own || state_is_finished(pod.state) ||
-        search->ctx->view->now.wall_ms < pod.created_wall_ms + POD_AGE_MS_MIN)
+    *holder = (struct holder){.template_hash = assignment->template_hash};
+    if (is_own || state_is_finished(assignment->state) ||
+        search->ctx->view->now.wall_ms < assignment->created_wall_ms + POD_AGE_MS_MIN)
         return;
-    holder->node = pod.node;
-    memcpy(holder->pod_uid, pod.pod_uid, sizeof(holder->pod_uid));
+    holder->node = assignment->node;
+    memcpy(holder->pod_uid, assignment->pod_uid, sizeof(holder->pod_uid));
     search->holders_count++;
 }
 
@@ -100,13 +99,10 @@ static uint32_t own_rank(const struct search *search, const struct model_workloa
     preferences_auto_t successors =
         slot_successors(ctx, search->workload, spec, candidates, ordinal, holder);
     uint32_t rank = 0;
-    bool found = false;
-    for (size_t i = 0; i < successors.count && rank < SUCCESSORS_MAX && !found; i++) {
-        uint64_t node = successors.nodes[i].node;
-        found = node == ctx->control->config.node;
-        rank += !found;
-    }
-    return found ? rank : SUCCESSORS_MAX;
+    while (rank < successors.count && rank < SUCCESSORS_MAX &&
+           successors.nodes[rank].node != ctx->control->config.node)
+        rank++;
+    return rank < successors.count ? rank : SUCCESSORS_MAX;
 }
 
 static void examine_slot(struct search *search, const struct model_workload *spec,
@@ -140,8 +136,8 @@ static bool examine_slots(struct search *search, struct control_takeovers *takeo
 {
     const struct reconcile_context *ctx = search->ctx;
     const struct control_workload *workload = search->workload;
-    struct candidates candidates = {.found = false};
-    struct version version;
+    candidates_auto_t candidates = {.found = false};
+    version_auto_t version = {.spec = NULL};
     if (!version_current(ctx->view, workload, &version))
         return true;
     candidates_find(ctx, workload, version.spec, &candidates);
@@ -150,8 +146,6 @@ static bool examine_slots(struct search *search, struct control_takeovers *takeo
          takeovers->ordinal++)
         examine_slot(search, version.spec, &candidates, takeovers);
     ctx->control->run_bytes += workload->spec == NULL ? parse_cost_bytes(version.body) : 0;
-    candidates_fini(&candidates);
-    version_fini(&version);
     return takeovers->ordinal >= workload->slots_count;
 }
 

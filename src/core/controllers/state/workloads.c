@@ -354,11 +354,8 @@ void workload_set_offer(struct control_workload *workload, uint32_t ordinal,
                         struct control_offer offer)
 {
     ASSERT(ordinal < workload->slots_count);
-    if (workload->offers == NULL) {
+    if (workload->offers == NULL)
         workload->offers = MEM_NEW_ARRAY(struct control_offer, workload->slots_count);
-        for (uint32_t i = 0; i < workload->slots_count; i++)
-            workload->offers[i].offered_boot_ms = BOOT_MS_NEVER;
-    }
     workload->offers[ordinal] = offer;
 }
 

@@ -58,9 +58,8 @@ static inline bool vacancy_is_due(const struct vacancy *vacancy)
 }
 
 struct control_offer {
-    /* When the slot was offered; BOOT_MS_NEVER if no offer is outstanding. */
     boot_ms_t offered_boot_ms;
-    uint64_t node; /* Recipient of the last offer; 0 if none. */
+    uint64_t node; /* Recipient of the last offer; 0 if none is outstanding. */
     bool again;    /* The previous offer went to the same node. */
 };
 

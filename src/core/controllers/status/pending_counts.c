@@ -1,18 +1,9 @@
 #include "src/core/controllers/status/pending_counts.h"
 
-#include "base/bisect.h"
 #include "base/memory.h"
 #include "src/core/controllers/admission/admission.h"
 #include "src/core/controllers/state/workloads.h"
-
-static uint32_t index_of_slot(const struct workload_view *view, uint64_t slot)
-{
-    size_t at;
-    if (view->nodes == NULL)
-        return slot < view->slots_count ? (uint32_t)slot : view->slots_count;
-    BISECT(at, view->slots_count, view->nodes[at] < slot);
-    return at < view->slots_count && view->nodes[at] == slot ? (uint32_t)at : view->slots_count;
-}
+#include "src/core/controllers/workload/workload.h"
 
 void pending_each(const struct control *control, const struct store *store,
                   const struct control_workload *workload, const struct workload_view *view,
@@ -26,7 +17,7 @@ void pending_each(const struct control *control, const struct store *store,
     for (; pod != NULL; pod = pending_after(pod)) {
         if (pod->started_node != 0 || store_assignment_of_pod(store, pod->mirror.pod_uid) != NULL)
             continue;
-        const uint32_t slot = index_of_slot(view, pod->mirror.slot);
+        const uint32_t slot = view_index_of_slot(view, pod->mirror.slot);
         actions[slot].waits = true;
         last = pod;
         visit(context, slot, pod->mirror.template_hash);

@@ -58,7 +58,7 @@ json_t *control_status(const struct control *control, const struct control_view 
 {
     struct control_workload *workload = workload_find(control, workload_uid);
     json_t *status = json_object();
-    struct version version;
+    version_auto_t version = {.spec = NULL};
     const bool is_pod = workload != NULL && model_key_kind(workload->key)->standalone;
     if (!is_pod &&
         revision_status(control, view, store_object_by_uid(view->store, workload_uid), status))
@@ -80,7 +80,6 @@ json_t *control_status(const struct control *control, const struct control_view 
     workload->controller->status(&workload_view, status);
     admission_status(view->store, workload, status);
     workload_view_fini(&workload_view);
-    version_fini(&version);
     return status;
 }
 

@@ -320,10 +320,8 @@ static bool collect_unused(const struct reconcile_context *ctx, struct control_w
     old->searched = 0;
     if (old->collect_boot_ms == 0 || !view->may_heal)
         old->collect_boot_ms = view->now.boot_ms + COLLECT_MS;
-    if (view->now.boot_ms < old->collect_boot_ms) {
-        workload_schedule(ctx->control, workload, old->collect_boot_ms);
+    if (!workload_has_reached(ctx, workload, old->collect_boot_ms))
         return false;
-    }
     const bool collects = member_of(view, writer) != NULL ? writer == ctx->control->config.node
                                                           : coordinates(ctx, workload->uid);
     if (collects && saved_write(ctx, workload, key.text, NULL))

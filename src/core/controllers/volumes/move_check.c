@@ -124,7 +124,7 @@ bool control_pvc_can_move(const struct control *control, const struct control_vi
     }
     report_siblings(view, move);
     WORKLOADS_FOREACH (workload, control, "") {
-        struct version version;
+        version_auto_t version = {.spec = NULL};
         if (workload->deleted || !model_key_parse(workload->key, &key) ||
             !string_equal(key.namespace_name, pvc.namespace_name) ||
             !version_current(view, workload, &version))
@@ -134,7 +134,6 @@ bool control_pvc_can_move(const struct control *control, const struct control_vi
             report_companions(view, &mounter, move);
             can = can && can_run(control, view, &mounter, member, why);
         }
-        version_fini(&version);
     }
     return can;
 }
@@ -182,7 +181,7 @@ bool control_pod_would_strand(const struct control *control, const struct contro
     const struct control_workload *workload =
         pod != NULL ? workload_find(control, pod->slot.workload_uid) : NULL;
     struct volume_constraints place;
-    struct version version;
+    version_auto_t version = {.spec = NULL};
     if (workload == NULL || workload->deleted || workload->controller->per_node ||
         model_key_kind(workload->key)->standalone || !state_is_active(pod->state))
         return false;
@@ -196,7 +195,5 @@ bool control_pod_would_strand(const struct control *control, const struct contro
         !place.nowhere && place.node == node && !selects_only(view, mounter.spec, node);
     if (*ret_by_volume)
         buf_append_text(why, place.reason);
-    const bool strands = *ret_by_volume || !fits_elsewhere(control, view, &mounter, node, why);
-    version_fini(&version);
-    return strands;
+    return *ret_by_volume || !fits_elsewhere(control, view, &mounter, node, why);
 }

@@ -91,8 +91,7 @@ static struct adoptee read_adoptee(const struct model_kind_info *kind,
 static struct adoptee adoptee_of(const struct control *control, const struct store_object *object)
 {
     const struct control_workload *workload = workload_find(control, object->uid);
-    return workload != NULL && workload->spec_valid && workload->hlc == object->version.hlc &&
-                   workload->writer == object->version.node
+    return workload != NULL && workload_has_loaded(workload, object)
                ? workload->adoption.adoptee
                : read_adoptee(model_key_kind(object->key), object);
 }

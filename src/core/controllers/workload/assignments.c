@@ -31,12 +31,13 @@ static bool is_wanted(const struct model_workload *spec, const struct wire_membe
     return verdict == PLACE_ELIGIBLE || verdict == PLACE_TOO_SMALL;
 }
 
-/* Returns the node's slot, or `slots_count` if the node should have no pod. O(log n). */
-static uint32_t per_node_slot(const struct workload_view *view, uint64_t node)
+uint32_t view_index_of_slot(const struct workload_view *view, uint64_t slot)
 {
     size_t at;
-    BISECT(at, view->slots_count, view->nodes[at] < node);
-    return at < view->slots_count && view->nodes[at] == node ? (uint32_t)at : view->slots_count;
+    if (view->nodes == NULL)
+        return slot < view->slots_count ? (uint32_t)slot : view->slots_count;
+    BISECT(at, view->slots_count, view->nodes[at] < slot);
+    return at < view->slots_count && view->nodes[at] == slot ? (uint32_t)at : view->slots_count;
 }
 
 /* Sets the view's nodes, one per slot, and the index of `self` among them. */
@@ -49,7 +50,7 @@ static void per_node_init(const struct control_view *view, uint64_t self,
         if (is_wanted(ret_view->spec, view->members[i].record))
             ret_view->nodes[count++] = view->members[i].node;
     ret_view->slots_count = count;
-    ret_view->first = per_node_slot(ret_view, self);
+    ret_view->first = view_index_of_slot(ret_view, self);
 }
 
 static void note_assignment(const struct collection *collection, struct slot_assignments *slot,
@@ -116,7 +117,7 @@ static uint32_t slot_of(const struct collection *collection,
     if (view->nodes == NULL)
         return workload_has_slot(collection->workload, assignment->ordinal) ? assignment->ordinal
                                                                             : NO_SLOT;
-    uint32_t slot = per_node_slot(view, assignment->node);
+    uint32_t slot = view_index_of_slot(view, assignment->node);
     if (slot < view->slots_count)
         return slot;
     return assignment->node == collection->self ? view->first : NO_SLOT;
@@ -147,7 +148,7 @@ static void count_misplaced_pending(const struct control *control,
     for (struct pending_pod *pod = pending_from(control, collection->workload->uid, 0); pod != NULL;
          pod = pending_after(pod)) {
         const uint64_t node = pod->mirror.slot;
-        if (pod->started_node != 0 || per_node_slot(view, node) < view->slots_count ||
+        if (pod->started_node != 0 || view_index_of_slot(view, node) < view->slots_count ||
             member_of(collection->world, node) == NULL)
             continue;
         bool is_alone = true;

@@ -32,13 +32,12 @@ static uint64_t pause_ms(uint32_t deaths_count)
 static uint32_t pause_ms_max(const struct control_view *view,
                              const struct control_workload *workload)
 {
-    struct version version;
+    version_auto_t version = {.spec = NULL};
     struct volume_constraints place;
     if (!version_current(view, workload, &version))
         return PAUSE_MS_MAX;
     bool pinned = volumes_pin_pod(view, version.spec, 0);
     volume_constraints(view, version.spec, version.spec->first_ordinal, &place);
-    version_fini(&version);
     return place.fails_over ? LEASED_PAUSE_MS_MAX : pinned ? PINNED_PAUSE_MS_MAX : PAUSE_MS_MAX;
 }
 

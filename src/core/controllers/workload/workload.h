@@ -11,6 +11,9 @@ void workload_view_init(const struct control *control, const struct control_view
                         const struct control_workload *workload, const struct model_workload *spec,
                         struct workload_view *ret_view);
 void workload_view_fini(struct workload_view *view);
+/* Returns the index in `view->slots` for an ordinal, or in a per-node workload for a node. That is
+ * `slots_count` if there is no such slot. O(log n). */
+uint32_t view_index_of_slot(const struct workload_view *view, uint64_t slot);
 /* Returns true if the pod, whose workload has this spec, must leave `node`. */
 bool pod_must_leave_node(const struct control_view *view, const struct control_workload *workload,
                          const struct model_workload *spec, uint64_t node,
