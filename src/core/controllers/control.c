@@ -2,8 +2,6 @@
  * `control_run` reconciles them (reconcile/reconcile.c) within a budget of work. */
 #include "controllers/control.h"
 
-#include <stdio.h>
-
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/minmax.h"

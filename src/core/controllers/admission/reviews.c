@@ -1,12 +1,9 @@
 #include "src/core/controllers/admission/reviews.h"
 
-#include <stdio.h>
-
 #include "base/backoff.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "base/minmax.h"
 #include "base/text.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/tracked_volumes.h"

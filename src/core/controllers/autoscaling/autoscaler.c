@@ -9,7 +9,6 @@
 #include "model/units/quantity.h"
 #include "src/core/controllers/autoscaling/metrics.h"
 #include "src/core/controllers/autoscaling/usage_cache.h"
-#include "src/core/controllers/state/assignment_order.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/pods.h"
 #include "src/core/controllers/state/workloads.h"

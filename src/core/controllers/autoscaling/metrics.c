@@ -2,7 +2,6 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "base/minmax.h"
 #include "base/text.h"
@@ -11,7 +10,6 @@
 #include "model/pod/sizes.h"
 #include "model/units/quantity.h"
 #include "src/core/controllers/autoscaling/usage_cache.h"
-#include "src/core/controllers/state/assignment_order.h"
 #include "src/core/controllers/state/workloads.h"
 
 /* ---- Pod usage */

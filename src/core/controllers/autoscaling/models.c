@@ -5,7 +5,6 @@
 
 #include "base/backoff.h"
 #include "base/hash.h"
-#include "base/minmax.h"
 #include "base/text.h"
 #include "controllers/pod_use.h"
 #include "model/object/owner.h"

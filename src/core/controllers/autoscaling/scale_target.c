@@ -1,6 +1,5 @@
 #include "src/core/controllers/autoscaling/scale_target.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "base/json_text.h"

@@ -1,6 +1,5 @@
 /* Scaling up from zero (proto/placement.md 8.1). The node that has a request writes the decision
  * itself, so that no request waits for a coordinator that may be dead or unreachable. */
-#include <stdio.h>
 #include <string.h>
 
 #include "base/minmax.h"

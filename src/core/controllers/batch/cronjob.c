@@ -1,6 +1,4 @@
 /* The CronJob controller, which creates one Job for each scheduled time. */
-#include <string.h>
-
 #include "base/text.h"
 #include "model/encoding/json_slice.h"
 #include "src/core/controllers/batch/cron.h"

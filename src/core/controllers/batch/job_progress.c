@@ -1,6 +1,5 @@
 /* Records a Job's progress, and deletes the Job when its time to live is over. */
 #include <stdio.h>
-#include <string.h>
 
 #include "base/text.h"
 #include "model/object/job.h"

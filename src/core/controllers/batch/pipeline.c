@@ -1,8 +1,6 @@
 /* The controller for scheduled Pipelines, which creates one PipelineRun for each scheduled time. */
-#include <string.h>
-
-#include "base/text.h"
 #include "model/pipeline/pipeline.h"
+#include "base/text.h"
 #include "src/core/controllers/batch/cron.h"
 #include "src/core/controllers/state/progress_records.h"
 

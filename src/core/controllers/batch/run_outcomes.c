@@ -1,6 +1,5 @@
 #include "src/core/controllers/batch/run_outcomes.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "base/minmax.h"

@@ -6,7 +6,6 @@
 #include "base/bytes.h"
 #include "base/text.h"
 #include "model/pipeline/grid.h"
-#include "src/core/controllers/control_internal.h"
 #include "src/core/controllers/objects/object_controller.h"
 #include "src/core/controllers/state/progress_records.h"
 

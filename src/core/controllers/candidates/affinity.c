@@ -1,7 +1,5 @@
 #include "src/core/controllers/candidates/affinity.h"
 
-#include <string.h>
-
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"

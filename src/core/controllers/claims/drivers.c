@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "model/encoding/json_parser.h"
 #include "model/object/status_register.h"
 #include "model/object/storage_class.h"
 #include "model/units/quantity.h"

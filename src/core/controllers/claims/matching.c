@@ -1,6 +1,5 @@
 #include "src/core/controllers/claims/matching.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "base/bytes.h"

@@ -9,7 +9,6 @@
 #include "base/text.h"
 #include "src/core/controllers/candidates/room.h"
 #include "src/core/controllers/scheduling/scheduling.h"
-#include "src/core/controllers/state/assignment_order.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/vacancies.h"
 #include "src/core/controllers/state/workloads.h"

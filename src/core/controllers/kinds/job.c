@@ -4,7 +4,6 @@
  * Progress is recorded in a JobProgress object. The pods of a finished Job stop only after that
  * object records the result, so that all nodes agree on it. */
 #include <stdio.h>
-#include <string.h>
 
 #include "base/array.h"
 #include "base/backoff.h"

@@ -6,8 +6,6 @@
  * a slot is removed by reconcile/surplus.c). workload/adopted.c counts the others. */
 #include "model/object/adoption.h"
 
-#include <stdio.h>
-
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/encoding/json_slice.h"

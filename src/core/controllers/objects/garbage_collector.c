@@ -1,7 +1,6 @@
 /* The garbage collector: deletes objects whose namespace or owners were all deleted. Only a
  * tombstone counts, because an unknown owner or namespace may still be in transit. */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/bytes.h"

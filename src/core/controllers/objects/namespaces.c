@@ -1,6 +1,5 @@
 #include "src/core/controllers/objects/namespaces.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "base/text.h"

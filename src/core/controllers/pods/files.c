@@ -1,7 +1,6 @@
 #include "src/core/controllers/pods/files.h"
 
 #include "base/bytes.h"
-#include "base/minmax.h"
 #include "base/text.h"
 #include "src/core/controllers/candidates/room.h"
 #include "src/core/controllers/lifecycle/lifecycle.h"

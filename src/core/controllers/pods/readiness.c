@@ -1,7 +1,5 @@
 /* Decides whether a local pod is Ready. Its containers must be ready, and the condition of each
  * readiness gate must be True in the status that clients wrote (model/object/status_register.h). */
-#include <string.h>
-
 #include "base/text.h"
 #include "model/object/owner.h"
 #include "model/object/status_register.h"

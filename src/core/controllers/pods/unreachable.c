@@ -6,7 +6,6 @@
 #include "src/core/controllers/claims/constraints.h"
 #include "src/core/controllers/kinds/gang.h"
 #include "src/core/controllers/lifecycle/lifecycle.h"
-#include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/pods.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/status/permits.h"

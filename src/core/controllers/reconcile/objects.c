@@ -6,7 +6,6 @@
 
 #include "base/array.h"
 #include "base/assert.h"
-#include "model/object/finalizers.h"
 #include "model/object/owner.h"
 #include "model/object/scale_decision.h"
 #include "model/object/status_register.h"

@@ -1,6 +1,4 @@
 /* Handles the runtime's reports about local pods, and requests to stop them. */
-#include <string.h>
-
 #include "controllers/control.h"
 #include "src/core/controllers/kinds/job_policy.h"
 #include "src/core/controllers/lifecycle/lease_stops.h"

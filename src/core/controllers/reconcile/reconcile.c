@@ -6,8 +6,7 @@
  * another template (rollouts/planner.c). In a failover, the plan stays the same, but the store
  * hides the assignments of the dead node (pods/unreachable.h). Either way, a slot lacks a pod, and
  * scheduling/placement.c finds a node for it. */
-#include <string.h>
-
+#include "src/core/controllers/reconcile/reconcile.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "model/object/finalizers.h"
@@ -20,7 +19,6 @@
 #include "src/core/controllers/pods/pods.h"
 #include "src/core/controllers/pods/quota_wait.h"
 #include "src/core/controllers/pods/unreachable.h"
-#include "src/core/controllers/reconcile/reconcile.h"
 #include "src/core/controllers/rollouts/planner.h"
 #include "src/core/controllers/scheduling/scheduling.h"
 #include "src/core/controllers/state/disk_wait.h"

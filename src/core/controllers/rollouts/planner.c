@@ -12,7 +12,6 @@
 #include "base/json_text.h"
 #include "base/minmax.h"
 #include "src/core/controllers/kinds/rolling_update.h"
-#include "src/core/controllers/state/assignment_order.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"

@@ -3,7 +3,6 @@
  * revision, as in Kubernetes. `model_kind_info.revisions` enables this for a kind and selects how
  * clients see the revisions: as ReplicaSets for Deployments, and otherwise as
  * ControllerRevisions. */
-#include <stdio.h>
 #include <string.h>
 
 #include "base/array.h"

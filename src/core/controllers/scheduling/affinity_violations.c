@@ -11,7 +11,6 @@
 
 #include "src/core/controllers/lifecycle/lifecycle.h"
 #include "src/core/controllers/scheduling/scheduling.h"
-#include "src/core/controllers/state/assignment_order.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/pods.h"
 #include "src/core/controllers/state/workloads.h"

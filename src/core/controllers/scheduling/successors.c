@@ -6,7 +6,6 @@
 #include "model/object/replication.h"
 #include "src/core/controllers/claims/constraints.h"
 #include "src/core/controllers/scheduling/scheduling.h"
-#include "src/core/controllers/state/assignment_order.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
 

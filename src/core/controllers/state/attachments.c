@@ -1,7 +1,5 @@
 #include "src/core/controllers/state/attachments.h"
 
-#include <stdio.h>
-
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/object/owner.h"

@@ -2,7 +2,6 @@
 
 #include "base/compare.h"
 #include "base/memory.h"
-#include "base/text.h"
 #include "controllers/pod_objects.h"
 #include "model/object/finalizers.h"
 #include "src/core/controllers/state/workloads.h"

@@ -1,5 +1,4 @@
 /* The table of the replicated volumes that concern this node, and the pods that use them. */
-#include <stdio.h>
 #include <string.h>
 
 #include "base/memory.h"

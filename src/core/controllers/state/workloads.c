@@ -5,7 +5,6 @@
 #include "base/json_skip.h"
 #include "base/memory.h"
 #include "base/minmax.h"
-#include "base/text.h"
 #include "controllers/control.h"
 #include "src/core/controllers/state/assignment_order.h"
 #include "src/core/controllers/state/workloads.h"

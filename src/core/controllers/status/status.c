@@ -4,7 +4,6 @@
 #include "base/memory.h"
 #include "controllers/finished.h"
 #include "src/core/controllers/admission/admission.h"
-#include "src/core/controllers/state/assignment_order.h"
 #include "src/core/controllers/state/vacancies.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/status/pending_counts.h"

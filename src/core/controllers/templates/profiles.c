@@ -3,7 +3,6 @@
 #include "base/bisect.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "base/text.h"
 #include "controllers/priority.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"

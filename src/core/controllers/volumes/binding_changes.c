@@ -2,8 +2,6 @@
  * first, such as a failover or a renewal of the lease, it decides again on the new value. */
 #include "src/core/controllers/volumes/binding_changes.h"
 
-#include <stdio.h>
-
 #include "base/memory.h"
 #include "base/state_table.h"
 #include "base/text.h"

@@ -7,7 +7,6 @@
 #include <stdio.h>
 
 #include "model/units/timestamp.h"
-#include "src/core/controllers/lifecycle/lifecycle.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/volumes/replication.h"
 

@@ -1,6 +1,5 @@
 /* Decides when this node's replica of a volume is refreshed or removed, and publishes its state.
  * The driver does the work, as tasks (effect/replica_task.h). */
-#include <inttypes.h>
 #include <stdio.h>
 
 #include "base/assert.h"

@@ -1,14 +1,11 @@
 #include "src/core/controllers/volumes/move_check.h"
 
-#include <string.h>
-
 #include "base/text.h"
 #include "controllers/volume_moves.h"
 #include "placement/eligibility.h"
 #include "src/core/controllers/candidates/affinity.h"
 #include "src/core/controllers/claims/constraints.h"
 #include "src/core/controllers/claims/siblings.h"
-#include "src/core/controllers/state/assignment_order.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"

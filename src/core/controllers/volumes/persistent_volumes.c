@@ -11,7 +11,6 @@
 #include "model/object/owner.h"
 #include "model/object/volume.h"
 #include "src/core/controllers/claims/matching.h"
-#include "src/core/controllers/control_internal.h"
 #include "src/core/controllers/objects/object_controller.h"
 #include "src/core/controllers/writes/writer.h"
 

@@ -2,7 +2,6 @@
  * finalizer (step/records/finalizers.c), and constraints.c keeps new pods from using the PVC. */
 #include "controllers/pvc_protection.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "base/bytes.h"

@@ -1,7 +1,4 @@
 /* Keeps the set of replicated volumes that concern this node, and reconciles each in turn. */
-#include <inttypes.h>
-#include <stdio.h>
-
 #include "base/assert.h"
 #include "model/object/owner.h"
 #include "src/core/controllers/claims/constraints.h"

@@ -1,8 +1,5 @@
 #include "src/core/controllers/workload/adopted.h"
 
-#include <stdio.h>
-
-#include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/text.h"

@@ -2,7 +2,6 @@
  * disappears with its node, but finished work must not be repeated. Every node therefore remembers
  * the results, and the controller writes them to a replicated object (kinds/job.c) for
  * restarted and new nodes. */
-#include <stdio.h>
 #include <string.h>
 
 #include "base/assert.h"

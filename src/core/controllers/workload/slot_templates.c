@@ -1,7 +1,6 @@
 /* Tells a controller which templates its slots have besides those of their assignments, and keeps
  * the history of each slot. */
 #include "src/core/controllers/admission/admission.h"
-#include "src/core/controllers/state/assignment_order.h"
 #include "src/core/controllers/state/slot_history.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/retention.h"

@@ -3,7 +3,6 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "base/text.h"
 #include "controllers/priority.h"
 #include "model/object/adoption.h"
 #include "model/object/finalizers.h"

@@ -1,7 +1,5 @@
 /* Enforces ResourceQuotas: rejects a client's write that would raise a usage above its quota. If
  * `status.used` is above `spec.hard`, such writes are rejected until it drops. */
-#include <string.h>
-
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
