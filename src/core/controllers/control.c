@@ -380,14 +380,15 @@ const struct place_allocator *control_allocator(const struct control *control)
 
 void control_measure_limits(const struct control *control, struct limits *limits)
 {
-    const struct autoscalers *cache = &control->autoscalers;
+    const size_t *counts = control->autoscalers.counts;
     uint64_t slots_count = 0;
     UNFINISHED_FOREACH (workload, control, "")
         if (workload->slots_count > slots_count && !workload->controller->runs_to_completion)
             slots_count = workload->slots_count;
     limits->of[LIMIT_REPLICAS] = (struct limit_usage){slots_count, SLOTS_MAX};
     limits->of[LIMIT_AUTOSCALER_SAMPLES] = (struct limit_usage){
-        max_u64(cache->usages_count, max_u64(cache->rates_count, cache->gauges_count)), USAGES_MAX};
+        max_u64(counts[READING_USAGE], max_u64(counts[READING_RATE], counts[READING_GAUGE])),
+        USAGES_MAX};
 }
 
 uint64_t control_reconciles_count(const struct control *control)

@@ -26,13 +26,14 @@ static bool read_usage(const struct counting *counting, const uint8_t pod_uid[st
                        uint64_t *ret_used)
 {
     const struct object_view *view = counting->view;
-    struct wire_pod_usage use;
     if (counting->container_hash != 0)
         return autoscalers_gauge_of(view->autoscalers, pod_uid, counting->container_hash,
                                     view->now.boot_ms, ret_used);
-    if (!autoscalers_usage_of(view->autoscalers, pod_uid, view->now.boot_ms, &use))
+    const struct pod_load *use =
+        autoscalers_usage_of(view->autoscalers, pod_uid, view->now.boot_ms);
+    if (use == NULL)
         return false;
-    *ret_used = counting->is_memory ? use.memory_kib : use.cpu_milli;
+    *ret_used = counting->is_memory ? use->memory_kib : use->cpu_milli;
     return true;
 }
 

@@ -2,28 +2,25 @@
 
 #include <string.h>
 
+#include "base/integer.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 
 /* How long history is kept: the longest stabilization window. */
 #define HISTORY_KEPT_MS 3600000
 
-struct usage_entry {
-    RB_ENTRY(usage_entry) by_pod;
-    struct wire_pod_usage use;
+/* The last report of one quantity. Its kind, UID and source identify it. */
+struct load_reading {
+    RB_ENTRY(load_reading) link;
+    enum reading_kind kind;
+    uint8_t uid[16]; /* Of the pod, or for a rate of the Ingress or Service. */
+    uint64_t source; /* The node that counted a rate, or the hash of a gauge's metric. */
     boot_ms_t received_boot_ms;
-};
-
-struct rate_entry {
-    RB_ENTRY(rate_entry) by_object;
-    struct wire_request_rate rate;
-    uint64_t node;
-    boot_ms_t received_boot_ms;
-};
-
-struct gauge_entry {
-    RB_ENTRY(gauge_entry) by_pod;
-    struct wire_pod_metric metric;
-    boot_ms_t received_boot_ms;
+    union {
+        struct pod_load usage;
+        struct request_load rate;
+        uint64_t gauge_milli;
+    };
 };
 
 /* An autoscaler has at most this many metrics. */
@@ -43,43 +40,22 @@ struct autoscaler_entry {
     struct sample_entry samples[SAMPLES_MAX];
 };
 
-static int compare_rates(const struct rate_entry *a, const struct rate_entry *b)
+static int compare_readings(const struct load_reading *a, const struct load_reading *b)
 {
-    int order = memcmp(a->rate.object_uid, b->rate.object_uid, sizeof(a->rate.object_uid));
-    return order != 0 ? order : a->node < b->node ? -1 : a->node > b->node;
+    int order = compare_u64(a->kind, b->kind);
+    if (order == 0)
+        order = memcmp(a->uid, b->uid, sizeof(a->uid));
+    return order != 0 ? order : compare_u64(a->source, b->source);
 }
 
-static int compare_gauges(const struct gauge_entry *a, const struct gauge_entry *b)
-{
-    const uint64_t left = a->metric.metric_hash, right = b->metric.metric_hash;
-    int order = memcmp(a->metric.pod_uid, b->metric.pod_uid, sizeof(a->metric.pod_uid));
-    return order != 0 ? order : left < right ? -1 : left > right;
-}
-
-TREE_GENERATE(gauges_by_pod, gauge_entry, by_pod, compare_gauges)
-TREE_GENERATE_BY_ARRAY(usages_by_pod, usage_entry, by_pod, use.pod_uid)
-TREE_GENERATE(rates_by_object, rate_entry, by_object, compare_rates)
+TREE_GENERATE(readings, load_reading, link, compare_readings)
 TREE_GENERATE_BY_ARRAY(autoscalers_by_uid, autoscaler_entry, by_uid, uid)
 
-static void usage_free(struct autoscalers *autoscalers, struct usage_entry *entry)
+static void reading_free(struct autoscalers *autoscalers, struct load_reading *reading)
 {
-    RB_REMOVE(usages_by_pod, &autoscalers->usages, entry);
-    autoscalers->usages_count--;
-    mem_free(entry);
-}
-
-static void rate_free(struct autoscalers *autoscalers, struct rate_entry *entry)
-{
-    RB_REMOVE(rates_by_object, &autoscalers->rates, entry);
-    autoscalers->rates_count--;
-    mem_free(entry);
-}
-
-static void gauge_free(struct autoscalers *autoscalers, struct gauge_entry *entry)
-{
-    RB_REMOVE(gauges_by_pod, &autoscalers->gauges, entry);
-    autoscalers->gauges_count--;
-    mem_free(entry);
+    RB_REMOVE(readings, &autoscalers->readings, reading);
+    autoscalers->counts[reading->kind]--;
+    mem_free(reading);
 }
 
 static void entry_free(struct autoscalers *autoscalers, struct autoscaler_entry *entry)
@@ -92,146 +68,127 @@ static void entry_free(struct autoscalers *autoscalers, struct autoscaler_entry 
 
 void autoscalers_fini(struct autoscalers *autoscalers)
 {
-    while (RB_ROOT(&autoscalers->usages) != NULL)
-        usage_free(autoscalers, RB_ROOT(&autoscalers->usages));
-    while (RB_ROOT(&autoscalers->rates) != NULL)
-        rate_free(autoscalers, RB_ROOT(&autoscalers->rates));
-    while (RB_ROOT(&autoscalers->gauges) != NULL)
-        gauge_free(autoscalers, RB_ROOT(&autoscalers->gauges));
+    while (RB_ROOT(&autoscalers->readings) != NULL)
+        reading_free(autoscalers, RB_ROOT(&autoscalers->readings));
     while (RB_ROOT(&autoscalers->entries) != NULL)
         entry_free(autoscalers, RB_ROOT(&autoscalers->entries));
 }
 
-static void record_usage(struct autoscalers *autoscalers, const struct wire_pod_usage *use,
-                         boot_ms_t now_boot_ms)
+/* ---- Readings */
+
+static struct load_reading reading_key(enum reading_kind kind, const uint8_t uid[static 16],
+                                       uint64_t source)
 {
-    struct usage_entry probe = {.use = *use};
-    struct usage_entry *entry = RB_FIND(usages_by_pod, &autoscalers->usages, &probe);
-    if (entry == NULL && autoscalers->usages_count == USAGES_MAX)
+    struct load_reading key = {.kind = kind, .source = source};
+    memcpy(key.uid, uid, sizeof(key.uid));
+    return key;
+}
+
+static bool is_recent(const struct load_reading *reading, boot_ms_t now_boot_ms)
+{
+    return reading != NULL && now_boot_ms <= reading->received_boot_ms + USAGE_TTL_MS;
+}
+
+static struct load_reading *reading_find(const struct autoscalers *autoscalers,
+                                         struct load_reading key)
+{
+    struct readings readings = autoscalers->readings; /* A copy of the head is not const. */
+    return RB_FIND(readings, &readings, &key);
+}
+
+/* Replaces the reading with this key, or adds it unless there are too many of its kind. */
+static void reading_put(struct autoscalers *autoscalers, struct load_reading reading,
+                        boot_ms_t now_boot_ms)
+{
+    struct load_reading *old = reading_find(autoscalers, reading);
+    if (old != NULL)
+        reading_free(autoscalers, old);
+    if (autoscalers->counts[reading.kind] == USAGES_MAX)
         return;
-    if (entry == NULL) {
-        entry = MEM_NEW(struct usage_entry);
-        entry->use = *use;
-        RB_INSERT(usages_by_pod, &autoscalers->usages, entry);
-        autoscalers->usages_count++;
-    }
-    entry->use =
-        (struct wire_pod_usage){.cpu_milli = use->cpu_milli, .memory_kib = use->memory_kib};
-    memcpy(entry->use.pod_uid, use->pod_uid, sizeof(entry->use.pod_uid));
-    entry->received_boot_ms = now_boot_ms;
+    reading.received_boot_ms = now_boot_ms;
+    RB_INSERT(readings, &autoscalers->readings, mem_dup(&reading, sizeof(reading)));
+    autoscalers->counts[reading.kind]++;
 }
 
-static struct rate_entry rate_probe(const uint8_t object_uid[static 16], uint64_t node)
-{
-    struct rate_entry probe = {.node = node};
-    memcpy(probe.rate.object_uid, object_uid, sizeof(probe.rate.object_uid));
-    return probe;
-}
-
+/* An early report covers only a moment, so it lowers nothing. */
 static void record_rate(struct autoscalers *autoscalers, uint64_t node,
                         const struct wire_request_rate *rate, boot_ms_t now_boot_ms)
 {
-    struct rate_entry probe = rate_probe(rate->object_uid, node);
-    struct rate_entry *entry = RB_FIND(rates_by_object, &autoscalers->rates, &probe);
-    if (entry == NULL && autoscalers->rates_count == USAGES_MAX)
-        return;
-    if (entry == NULL) {
-        entry = MEM_NEW(struct rate_entry);
-        *entry = probe;
-        RB_INSERT(rates_by_object, &autoscalers->rates, entry);
-        autoscalers->rates_count++;
+    struct load_reading reading = reading_key(READING_RATE, rate->object_uid, node);
+    const struct load_reading *old = reading_find(autoscalers, reading);
+    const struct request_load before = old != NULL ? old->rate : (struct request_load){0};
+    reading.rate =
+        (struct request_load){rate->requests_milli, rate->rejected_milli, rate->concurrent_milli};
+    if (rate->is_early) {
+        if (is_recent(old, now_boot_ms))
+            reading.rate.requests_milli = before.requests_milli;
+        reading.rate.rejected_milli = before.rejected_milli;
+        reading.rate.concurrent_milli = max_u64(rate->concurrent_milli, before.concurrent_milli);
     }
-    if (!rate->is_early || entry->received_boot_ms + USAGE_TTL_MS < now_boot_ms)
-        entry->rate.requests_milli = rate->requests_milli;
-    if (!rate->is_early)
-        entry->rate.rejected_milli = rate->rejected_milli;
-    if (!rate->is_early || rate->concurrent_milli > entry->rate.concurrent_milli)
-        entry->rate.concurrent_milli = rate->concurrent_milli;
-    entry->received_boot_ms = now_boot_ms;
-}
-
-static struct gauge_entry gauge_probe(const uint8_t pod_uid[static 16], uint64_t metric_hash)
-{
-    struct gauge_entry probe = {.metric.metric_hash = metric_hash};
-    memcpy(probe.metric.pod_uid, pod_uid, sizeof(probe.metric.pod_uid));
-    return probe;
-}
-
-static void record_gauge(struct autoscalers *autoscalers, const struct wire_pod_metric *metric,
-                         boot_ms_t now_boot_ms)
-{
-    struct gauge_entry probe = gauge_probe(metric->pod_uid, metric->metric_hash);
-    struct gauge_entry *entry = RB_FIND(gauges_by_pod, &autoscalers->gauges, &probe);
-    if (entry == NULL && autoscalers->gauges_count == USAGES_MAX)
-        return;
-    if (entry == NULL) {
-        entry = MEM_NEW(struct gauge_entry);
-        *entry = probe;
-        RB_INSERT(gauges_by_pod, &autoscalers->gauges, entry);
-        autoscalers->gauges_count++;
-    }
-    entry->metric.value_milli = metric->value_milli;
-    entry->received_boot_ms = now_boot_ms;
-}
-
-bool autoscalers_gauge_of(const struct autoscalers *autoscalers, const uint8_t pod_uid[static 16],
-                          uint64_t metric_hash, boot_ms_t now_boot_ms, uint64_t *ret_milli)
-{
-    /* Copy the head to drop const; RB_FIND only reads. */
-    struct gauges_by_pod gauges = autoscalers->gauges;
-    struct gauge_entry probe = gauge_probe(pod_uid, metric_hash);
-    const struct gauge_entry *entry = RB_FIND(gauges_by_pod, &gauges, &probe);
-    if (entry == NULL || entry->received_boot_ms + USAGE_TTL_MS < now_boot_ms)
-        return false;
-    *ret_milli = entry->metric.value_milli;
-    return true;
+    reading_put(autoscalers, reading, now_boot_ms);
 }
 
 void autoscalers_record(struct autoscalers *autoscalers, uint64_t node,
                         const struct wire_usage *usage, boot_ms_t now_boot_ms)
 {
-    for (size_t i = 0; i < usage->usages_count; i++)
-        record_usage(autoscalers, &usage->usages[i], now_boot_ms);
+    for (size_t i = 0; i < usage->usages_count; i++) {
+        const struct wire_pod_usage *pod = &usage->usages[i];
+        struct load_reading reading = reading_key(READING_USAGE, pod->pod_uid, 0);
+        reading.usage = (struct pod_load){pod->cpu_milli, pod->memory_kib};
+        reading_put(autoscalers, reading, now_boot_ms);
+    }
     for (size_t i = 0; i < usage->rates_count; i++)
         record_rate(autoscalers, node, &usage->rates[i], now_boot_ms);
-    for (size_t i = 0; i < usage->metrics_count; i++)
-        record_gauge(autoscalers, &usage->metrics[i], now_boot_ms);
+    for (size_t i = 0; i < usage->metrics_count; i++) {
+        const struct wire_pod_metric *metric = &usage->metrics[i];
+        struct load_reading reading =
+            reading_key(READING_GAUGE, metric->pod_uid, metric->metric_hash);
+        reading.gauge_milli = metric->value_milli;
+        reading_put(autoscalers, reading, now_boot_ms);
+    }
+}
+
+bool autoscalers_gauge_of(const struct autoscalers *autoscalers, const uint8_t pod_uid[static 16],
+                          uint64_t metric_hash, boot_ms_t now_boot_ms, uint64_t *ret_milli)
+{
+    const struct load_reading *reading =
+        reading_find(autoscalers, reading_key(READING_GAUGE, pod_uid, metric_hash));
+    if (!is_recent(reading, now_boot_ms))
+        return false;
+    *ret_milli = reading->gauge_milli;
+    return true;
 }
 
 bool autoscalers_rate_of(const struct autoscalers *autoscalers, const uint8_t object_uid[static 16],
                          boot_ms_t now_boot_ms, struct request_load *ret_load)
 {
-    /* Copy the head to drop const; RB_NFIND only reads. */
-    struct rates_by_object rates = autoscalers->rates;
-    struct rate_entry probe = rate_probe(object_uid, 0);
-    struct rate_entry *entry = RB_NFIND(rates_by_object, &rates, &probe);
+    struct readings readings = autoscalers->readings;
+    struct load_reading first = reading_key(READING_RATE, object_uid, 0);
+    struct load_reading *reading = RB_NFIND(readings, &readings, &first);
     bool heard = false;
     *ret_load = (struct request_load){.requests_milli = 0};
-    for (; entry != NULL && memcmp(entry->rate.object_uid, object_uid, 16) == 0;
-         entry = RB_NEXT(rates_by_object, &rates, entry)) {
-        if (entry->received_boot_ms + USAGE_TTL_MS < now_boot_ms)
+    for (; reading != NULL && reading->kind == READING_RATE &&
+           memcmp(reading->uid, object_uid, 16) == 0;
+         reading = RB_NEXT(readings, &readings, reading)) {
+        if (!is_recent(reading, now_boot_ms))
             continue;
         heard = true;
-        ret_load->requests_milli += entry->rate.requests_milli;
-        ret_load->rejected_milli += entry->rate.rejected_milli;
-        ret_load->concurrent_milli += entry->rate.concurrent_milli;
+        ret_load->requests_milli += reading->rate.requests_milli;
+        ret_load->rejected_milli += reading->rate.rejected_milli;
+        ret_load->concurrent_milli += reading->rate.concurrent_milli;
     }
     return heard;
 }
 
-bool autoscalers_usage_of(const struct autoscalers *autoscalers, const uint8_t pod_uid[static 16],
-                          boot_ms_t now_boot_ms, struct wire_pod_usage *ret_usage)
+const struct pod_load *autoscalers_usage_of(const struct autoscalers *autoscalers,
+                                            const uint8_t pod_uid[static 16], boot_ms_t now_boot_ms)
 {
-    /* Copy the head to drop const; RB_FIND only reads. */
-    struct usages_by_pod usages = autoscalers->usages;
-    struct usage_entry probe = {.received_boot_ms = 0};
-    memcpy(probe.use.pod_uid, pod_uid, sizeof(probe.use.pod_uid));
-    const struct usage_entry *entry = RB_FIND(usages_by_pod, &usages, &probe);
-    if (entry == NULL || entry->received_boot_ms + USAGE_TTL_MS < now_boot_ms)
-        return false;
-    *ret_usage = entry->use;
-    return true;
+    const struct load_reading *reading =
+        reading_find(autoscalers, reading_key(READING_USAGE, pod_uid, 0));
+    return is_recent(reading, now_boot_ms) ? &reading->usage : NULL;
 }
+
+/* ---- Autoscalers */
 
 static struct autoscaler_entry *use_entry(struct autoscalers *autoscalers,
                                           const uint8_t uid[static 16], boot_ms_t now_boot_ms)
@@ -292,26 +249,12 @@ const struct metric_sample *autoscalers_sample_of(struct autoscalers *autoscaler
 
 void autoscalers_expire(struct autoscalers *autoscalers, boot_ms_t now_boot_ms)
 {
-    struct usage_entry *use = NULL, *next_use = NULL;
-    struct rate_entry *rate = NULL, *next_rate = NULL;
-    struct gauge_entry *gauge = NULL, *next_gauge = NULL;
+    struct load_reading *reading = NULL, *next_reading = NULL;
     struct autoscaler_entry *entry = NULL, *next = NULL;
-    RB_FOREACH_SAFE (gauge, gauges_by_pod, &autoscalers->gauges, next_gauge)
-        if (gauge->received_boot_ms + USAGE_TTL_MS < now_boot_ms)
-            gauge_free(autoscalers, gauge);
-    for (use = RB_MIN(usages_by_pod, &autoscalers->usages); use != NULL; use = next_use) {
-        next_use = RB_NEXT(usages_by_pod, &autoscalers->usages, use);
-        if (use->received_boot_ms + USAGE_TTL_MS < now_boot_ms)
-            usage_free(autoscalers, use);
-    }
-    for (rate = RB_MIN(rates_by_object, &autoscalers->rates); rate != NULL; rate = next_rate) {
-        next_rate = RB_NEXT(rates_by_object, &autoscalers->rates, rate);
-        if (rate->received_boot_ms + USAGE_TTL_MS < now_boot_ms)
-            rate_free(autoscalers, rate);
-    }
-    for (entry = RB_MIN(autoscalers_by_uid, &autoscalers->entries); entry != NULL; entry = next) {
-        next = RB_NEXT(autoscalers_by_uid, &autoscalers->entries, entry);
+    RB_FOREACH_SAFE (reading, readings, &autoscalers->readings, next_reading)
+        if (!is_recent(reading, now_boot_ms))
+            reading_free(autoscalers, reading);
+    RB_FOREACH_SAFE (entry, autoscalers_by_uid, &autoscalers->entries, next)
         if (entry->used_boot_ms + HISTORY_KEPT_MS < now_boot_ms)
             entry_free(autoscalers, entry);
-    }
 }

@@ -24,36 +24,36 @@ struct metric_sample {
     char problem[256];                     /* Printable ASCII; may be "". */
 };
 
+struct pod_load {
+    uint64_t cpu_milli, memory_kib;
+};
+
 struct request_load {
     uint64_t requests_milli;   /* Thousandths of a request per second. */
     uint64_t rejected_milli;   /* The part of them that the proxies rejected. */
     uint64_t concurrent_milli; /* Thousandths of an open request. */
 };
 
-struct usage_entry;
-struct rate_entry;
-struct gauge_entry;
+enum reading_kind { READING_USAGE, READING_RATE, READING_GAUGE, READING_KINDS_COUNT };
+struct load_reading;
 struct autoscaler_entry;
-RB_HEAD(usages_by_pod, usage_entry);
-RB_HEAD(rates_by_object, rate_entry);
-RB_HEAD(gauges_by_pod, gauge_entry);
+RB_HEAD(readings, load_reading);
 RB_HEAD(autoscalers_by_uid, autoscaler_entry);
 
 /* A zeroed struct is empty. */
 struct autoscalers {
-    struct usages_by_pod usages;
-    struct rates_by_object rates; /* Ordered by object, then by node. */
-    struct gauges_by_pod gauges;  /* Ordered by pod, then by metric. */
-    size_t usages_count, rates_count, gauges_count;
+    struct readings readings;
+    size_t counts[READING_KINDS_COUNT]; /* Of the readings. */
     struct autoscalers_by_uid entries;
 };
 
 void autoscalers_fini(struct autoscalers *autoscalers);
 void autoscalers_record(struct autoscalers *autoscalers, uint64_t node,
                         const struct wire_usage *usage, boot_ms_t now_boot_ms);
-/* Returns false if the pod's usage is unknown or has expired. */
-bool autoscalers_usage_of(const struct autoscalers *autoscalers, const uint8_t pod_uid[static 16],
-                          boot_ms_t now_boot_ms, struct wire_pod_usage *ret_usage);
+/* Returns NULL if the pod's usage is unknown or has expired. */
+const struct pod_load *autoscalers_usage_of(const struct autoscalers *autoscalers,
+                                            const uint8_t pod_uid[static 16],
+                                            boot_ms_t now_boot_ms);
 /* Sums the requests of an Ingress or Service over all proxies. Returns false if there is no recent
  * report. */
 bool autoscalers_rate_of(const struct autoscalers *autoscalers, const uint8_t object_uid[static 16],
