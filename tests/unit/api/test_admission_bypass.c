@@ -620,13 +620,17 @@ START_TEST(a_job_of_a_cron_job_cannot_grow_beyond_the_quota)
         settle();
     send_as(tenant, "GET", QUOTAS "/q", NULL, 200);
     ck_assert_str_eq(at(&response, "status.used.pods"), "1");
-    send_as(tenant, "PATCH", first_of(JOBS).url, "{'spec':{'parallelism':50}}", 403);
+    send_as(tenant, "PATCH", first_of(JOBS).url, "{'spec':{'parallelism':50}}", 200);
+    settle();
+    send_as(tenant, "GET", QUOTAS "/q", NULL, 200);
+    ck_assert_str_eq(at(&response, "status.used.pods"), "2");
 }
 END_TEST
 
 /* ---- The writes of controllers */
 
-#define NEVER SPEC("'restartPolicy':'Never',", "10m")
+#define RUNNING_PODS PODS "?fieldSelector=status.phase%3DRunning"
+#define NEVER        SPEC("'restartPolicy':'Never',", "10m")
 
 static size_t count_of(const char *collection)
 {
@@ -648,16 +652,16 @@ START_TEST(overlapping_runs_of_a_cron_job_stay_within_the_quota)
             "'template':{" NEVER "}}}}}",
             201);
     wait_minutes(4);
-    ck_assert_uint_eq(count_of(PODS), 2);
+    ck_assert_uint_eq(count_of(RUNNING_PODS), 2);
     send_as(tenant, "POST", PODS, "{'metadata':{'name':'p'}," SMALL "}", 403);
     /* Disowning a Job does not make room either. */
     send_as(tenant, "PATCH", first_of(JOBS).url, "{'metadata':{'ownerReferences':null}}", 200);
     wait_minutes(1);
-    ck_assert_uint_eq(count_of(JOBS), 2);
+    ck_assert_uint_eq(count_of(RUNNING_PODS), 2);
     send_as(tenant, "DELETE", first_of(JOBS).url, "{'propagationPolicy':'Background'}", 200);
     settle();
     settle();
-    ck_assert_uint_eq(count_of(JOBS), 2);
+    ck_assert_uint_eq(count_of(RUNNING_PODS), 2);
 }
 END_TEST
 
@@ -671,12 +675,45 @@ START_TEST(parallel_steps_of_a_pipeline_take_turns)
     send_as(tenant, "POST", "/apis/shoal.dev/v1/namespaces/default/pipelineruns",
             "{'metadata':{'name':'r'},'spec':{'pipeline':'p'}}", 201);
     settle();
-    ck_assert_uint_eq(count_of(JOBS), 1);
+    ck_assert_uint_eq(count_of(RUNNING_PODS), 1);
     rig_report(&rig, &(struct core_pod){
                          .state = WIRE_ASSIGNMENT_STATE_SUCCEEDED, .reason = "", .message = ""});
     settle();
     settle();
-    ck_assert_uint_eq(count_of(JOBS), 2);
+    ck_assert_uint_eq(count_of(PODS), 2);
+    ck_assert_uint_eq(count_of(RUNNING_PODS), 1);
+}
+END_TEST
+
+/* The plan does not know the last of these. */
+static const char *const job_quotas[] = {"'hard':{'pods':'2'}",
+                                         "'hard':{'count/pods':'2'}",
+                                         "'hard':{'cpu':'20m'}",
+                                         "'hard':{'limits.cpu':'40m'}",
+                                         "'hard':{'limits.memory':'2Mi'}",
+                                         "'hard':{'pods':'2'},'scopes':['NotTerminating']"};
+
+START_TEST(jobs_beyond_a_quota_wait)
+{
+    char body[512];
+    TEXT_FORMAT(body, "{'metadata':{'name':'q'},'spec':{%s}}", job_quotas[_i]);
+    send_as(NULL, "POST", QUOTAS, body, 201);
+    for (int i = 0; i < 4; i++) {
+        TEXT_FORMAT(body,
+                    "{'metadata':{'name':'j%d'},'spec':{'backoffLimit':%d,'template':{'spec':{"
+                    "'restartPolicy':'Never','containers':[{'name':'c','image':'i','resources':{"
+                    "'requests':{'cpu':'10m'},'limits':{'cpu':'20m','memory':'1Mi'}}}]}}}}",
+                    i, i % 2);
+        send_as(tenant, "POST", JOBS, body, 201);
+    }
+    settle();
+    ck_assert_uint_eq(count_of(RUNNING_PODS), 2);
+    send_as(tenant, "DELETE", JOBS "/j0", "{'propagationPolicy':'Background'}", 200);
+    settle();
+    if (strstr(job_quotas[_i], "scopes") != NULL)
+        wait_minutes(1);
+    ck_assert_uint_eq(count_of(RUNNING_PODS), 2);
+    ck_assert_ptr_nonnull(strstr(response.text, "j2-"));
 }
 END_TEST
 
@@ -1103,6 +1140,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_rollback_is_admitted_in_advance, 0, 2);
     tcase_add_loop_test(tcase, only_its_author_changes_the_metadata_that_a_privileged_pod_reads, 0,
                         3);
+    tcase_add_loop_test(tcase, jobs_beyond_a_quota_wait, 0, ARRAY_LENGTH(job_quotas));
     tcase_add_test(tcase, overlapping_runs_of_a_cron_job_stay_within_the_quota);
     tcase_add_test(tcase, parallel_steps_of_a_pipeline_take_turns);
     tcase_add_loop_test(tcase, a_rollback_needs_room_when_it_happens, 0, 2);

@@ -20,7 +20,7 @@ static void apply_limit(struct quota_limits *limits, const char *resource, uint6
     struct model_requests *requests = &limits->requests;
     if (string_has_prefix(resource, REQUESTS_PREFIX))
         resource += strlen(REQUESTS_PREFIX);
-    if (string_equal(resource, "pods"))
+    if (string_equal(resource, "pods") || string_equal(resource, "count/pods"))
         lower_to(&limits->pods_count, milli / 1000);
     else if (string_equal(resource, "cpu"))
         lower_to(&requests->cpu_milli, milli);
@@ -28,6 +28,10 @@ static void apply_limit(struct quota_limits *limits, const char *resource, uint6
         lower_to(&requests->memory_bytes, milli / 1000);
     else if (string_equal(resource, "ephemeral-storage"))
         lower_to(&requests->ephemeral_bytes, milli / 1000);
+    else if (string_equal(resource, "limits.cpu"))
+        lower_to(&requests->cpu_limit_milli, milli);
+    else if (string_equal(resource, "limits.memory"))
+        lower_to(&requests->memory_limit_bytes, milli / 1000);
     for (size_t i = 0; i < requests->extended_count && strchr(resource, '/') != NULL; i++)
         if (string_equal(resource, limits->extended[i].name))
             lower_to(&limits->extended[i].count, milli / 1000 / model_extended_amount(resource, 1));
@@ -42,6 +46,8 @@ bool quota_limits_find(const struct store *store, const struct model_workload *s
         .cpu_milli = UINT64_MAX,
         .memory_bytes = UINT64_MAX,
         .ephemeral_bytes = UINT64_MAX,
+        .cpu_limit_milli = UINT64_MAX,
+        .memory_limit_bytes = UINT64_MAX,
         .extended = ret_limits->extended,
         .extended_count = min_u64(spec->requests.extended_count, PLACE_DEVICES_MAX)};
     for (size_t i = 0; i < ret_limits->requests.extended_count; i++)
@@ -65,6 +71,6 @@ void quota_limits_changed(struct control *control, const char *key, boot_ms_t no
     if (!model_key_parse(key, &parsed) || parsed.kind != MODEL_KIND_RESOURCEQUOTA)
         return;
     UNFINISHED_FOREACH (workload, control, KEY_PREFIX(&model_kind_job, parsed.namespace_name))
-        if (workload->has_devices && workload->vacancies_count > 0)
+        if (workload->vacancies_count > 0)
             workload_schedule(control, workload, now_boot_ms);
 }

@@ -1,15 +1,9 @@
-/* A Job with devices waits for its ResourceQuotas, instead of being rejected (proto/queue.md 2).
- * The plan knows the quotas on requests. pods/quota_wait.c checks all of them before a pod starts.
- */
+/* A Job waits for its ResourceQuotas, instead of being rejected (proto/queue.md 2). The plan knows
+ * the quotas without scopes. pods/quota_wait.c checks all of them before a pod starts. */
 #ifndef SHOAL_CONTROLLERS_CANDIDATES_QUOTA_LIMITS_H
 #define SHOAL_CONTROLLERS_CANDIDATES_QUOTA_LIMITS_H
 
 #include "src/core/controllers/state/workloads.h"
-
-static inline bool workload_queues_for_quota(const struct control_workload *workload)
-{
-    return workload->controller->runs_to_completion && workload->has_devices;
-}
 
 /* The least that any quota without scopes allows; UINT64_MAX where none has a limit. */
 struct quota_limits {

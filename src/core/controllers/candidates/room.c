@@ -302,7 +302,8 @@ bool room_explain(const struct control *control, const struct control_view *view
     }
     const struct place_node node = read_node(&reader, (size_t)(member - view->members));
     if (room.lacks_quota)
-        snprintf(ret_reason, PLACE_REASON_BYTES, "the namespace's ResourceQuota is used up");
+        snprintf(ret_reason, PLACE_REASON_BYTES, "the namespace's ResourceQuota is %s",
+                 room.exceeds_quota ? "too small for the Job" : "used up");
     else if (room.is_fetching)
         snprintf(ret_reason, PLACE_REASON_BYTES,
                  "the node is still downloading the same files for an earlier pod");

@@ -147,9 +147,11 @@ static const char *describe_wait(const struct explanation *explanation)
         return "the pod may preempt others when the wait for unreachable nodes ends";
     if (vacancy == NULL || vacancy->entry == 0)
         return "the pod starts as soon as one of the reasons above is resolved";
-    if (room_on_node(control, view, workload, explanation->spec, ordinal, control->config.node)
-            .lacks_quota)
-        return "the pod starts in its turn, once its ResourceQuota allows it";
+    const struct place_room room =
+        room_on_node(control, view, workload, explanation->spec, ordinal, control->config.node);
+    if (room.lacks_quota)
+        return room.exceeds_quota ? "the pod starts only if its ResourceQuota is raised"
+                                  : "the pod starts in its turn, once its ResourceQuota allows it";
     if (!place_account_will_fit(workload->account, vacancy->entry))
         return workload->is_gang ? "the Job needs more capacity than Jobs and models would free"
                                  : "the pod needs more capacity than Jobs and models would free";

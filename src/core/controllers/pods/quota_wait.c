@@ -11,7 +11,6 @@
 #include "model/pod/huge_pages.h"
 #include "model/pod/sizes.h"
 #include "src/core/controllers/candidates/candidates.h"
-#include "src/core/controllers/candidates/quota_limits.h"
 #include "src/core/controllers/lifecycle/lifecycle.h"
 #include "src/core/controllers/state/pods.h"
 #include "src/core/controllers/state/workloads.h"
@@ -163,8 +162,8 @@ static bool starts_first(const struct start_check *check, const struct wire_assi
 {
     const struct control_workload *owner =
         workload_find(check->ctx->control, other->slot.workload_uid);
-    if (check->starting == NULL || owner == NULL || !workload_queues_for_quota(owner) ||
-        other->requests.devices_count == 0)
+    if (check->starting == NULL || owner == NULL || !owner->controller->runs_to_completion ||
+        (owner->has_devices && other->requests.devices_count == 0)) /* It is only nominated. */
         return false;
     const wall_ms_t own_wall_ms = own_assignment(check)->created_wall_ms;
     return other->created_wall_ms != own_wall_ms
@@ -261,8 +260,8 @@ static bool note_uncounted(void *context, const struct wire_assignment *assignme
     check->ctx->control->run_bytes += POD_BYTES;
     check->has_uncounted |= assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING ||
                             other_rollout(check->ctx->control, check->starting, assignment) != NULL;
-    check->has_queued |= workload_queues_for_quota(
-        workload_find(check->ctx->control, assignment->slot.workload_uid));
+    check->has_queued |= workload_find(check->ctx->control, assignment->slot.workload_uid)
+                             ->controller->runs_to_completion;
     return !check->has_uncounted;
 }
 
@@ -355,7 +354,7 @@ bool quota_allows_start(const struct reconcile_context *ctx, struct control_pod 
                                 .namespace_name = pod->workload->spec->namespace_name,
                                 .starting = pod->workload,
                                 .message = BUF_INIT};
-    const bool is_queued = workload_queues_for_quota(pod->workload);
+    const bool is_queued = pod->workload->controller->runs_to_completion;
     if (!has_quotas(&check) || replaces_lost_pod(&check))
         return true;
     if (is_queued &&
@@ -363,7 +362,7 @@ bool quota_allows_start(const struct reconcile_context *ctx, struct control_pod 
                               pod->intent_until_boot_ms + stretched_ms(ctx->view, ROUND_MS)))
         return false;
     const boot_ms_t retry_boot_ms = check_quotas(&check);
-    if (retry_boot_ms != 0 && is_queued && check.awaits_others) { /* It must not hold devices. */
+    if (retry_boot_ms != 0 && is_queued && check.awaits_others) { /* It must not hold capacity. */
         decline_pod(ctx, pod, bytes_of_buf(&check.message), QUOTA_HOLD_MS);
         pod_stop(ctx, pod, buf_text(&check.message));
     } else if (retry_boot_ms != 0) {

@@ -175,7 +175,7 @@ static uint32_t add_demand(struct queue_pass *pass, struct candidates *candidate
     demand.standing = pass->has_lost_pods ? PLACE_LOST : demand.standing;
     demand.files_hash = place_requests_devices(demand.requests) ? own.spec->files_hash : 0;
     struct quota_limits quota;
-    if (workload_queues_for_quota(workload) &&
+    if (workload->controller->runs_to_completion &&
         quota_limits_find(ctx->view->store, own.spec, &quota)) {
         demand.quota = &quota.requests;
         demand.quota_pods_count = quota.pods_count;

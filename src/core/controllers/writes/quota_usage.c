@@ -35,23 +35,15 @@ struct tally {
     const struct control_view *view;
     const char *namespace_name;
     struct quotas quotas; /* A list, so that each object is parsed once for all of them. */
-    /* A client's write must leave quota for one Job of each CronJob. A controller's write competes
-     * only with the workloads that exist, and other kinds are not counted for it. */
+    /* A controller's write competes only with workloads, so other kinds are not counted for it. */
     bool is_for_client;
     const struct store_object
         *written; /* Counts instead of the stored object with its key, if set. */
 
-    json_t *used;    /* For each quota, maps each resource to its usage in thousandths. */
-    json_t *scaled;  /* Maps "Deployment/web" to the largest maxReplicas of its autoscalers. */
-    json_t *running; /* The names of the CronJobs whose room a Job has taken. */
+    json_t *used;   /* For each quota, maps each resource to its usage in thousandths. */
+    json_t *scaled; /* Maps "Deployment/web" to the largest maxReplicas of its autoscalers. */
     const struct model_kind_info *info; /* The kind being scanned. */
 };
-
-static const struct store_object *find(const struct tally *tally, enum model_kind kind,
-                                       const char *name)
-{
-    return object_named(tally->view->store, kind, tally->namespace_name, name);
-}
 
 static bool is_written(const struct tally *tally, const char *key)
 {
@@ -69,27 +61,10 @@ static void note_autoscaler(struct tally *tally,
         json_object_set_new(tally->scaled, buf_text(&target), json_integer(spec->max_replicas));
 }
 
-/* Returns true if the Job fits the quota that is reserved for the CronJob `name`, and marks it as
- * used. Users can raise a Job's parallelism, change its owner, and change the CronJob. */
-static bool takes_room(const struct tally *tally, const struct model_kind_info *kind,
-                       const char *name, json_t *job)
-{
-    const struct store_object *stored = find(tally, kind->kind, name);
-    if (!tally->is_for_client || stored == NULL || json_object_get(tally->running, name) != NULL)
-        return false;
-    json_auto_t *owner = model_outline_parse(stored->body);
-    bool fits =
-        model_quota_pods(tally->info, job, 0) <= model_quota_pods(kind, owner, 0) &&
-        json_equal(model_quota_pod_spec(tally->info, job), model_quota_pod_spec(kind, owner));
-    if (fits)
-        json_object_set_new(tally->running, name, json_true());
-    return fits;
-}
-
 /* Returns true if a controller created the object, and its pods count toward its owner. Users can
  * name any owner, so the UID must also match. `stored` is NULL for a new object. */
 static bool counts_toward_owner(const struct tally *tally, const struct store_object *object,
-                                json_t *json, const struct store_object *stored)
+                                const struct store_object *stored)
 {
     /* A ReplicaSet with a replica count was orphaned once, and users can scale it. */
     if (stored == NULL || !model_uid_is_generated(stored->uid) ||
@@ -98,9 +73,7 @@ static bool counts_toward_owner(const struct tally *tally, const struct store_ob
     KUBE_FOREACH (owner, KUBE_METADATA(object)->owner_references) {
         const struct model_kind_info *kind = model_kind_find_api(owner->api_version, owner->kind);
         if (owner->controller)
-            return kind != NULL && kind->pod_keys != NULL &&
-                   (kind->revisions == tally->info ||
-                    (kind->has_indirect_pods && takes_room(tally, kind, owner->name, json)));
+            return kind != NULL && kind->pod_keys != NULL && kind->revisions == tally->info;
     }
     return false;
 }
@@ -126,14 +99,6 @@ static bool is_finished(const struct tally *tally, const struct store_object *st
            string_equal(pod->phase, "Failed") || model_job_result(job) != NULL;
 }
 
-/* Returns true for a Job whose pods wait for the quota; see candidates/quota_limits.h. */
-static bool queues_for_quota(const struct tally *tally, const struct store_object *object)
-{
-    const struct model_workload *spec =
-        tally->info == &model_kind_job ? MODEL_WORKLOAD_OF(object) : NULL;
-    return spec != NULL && place_requests_devices(&spec->requests);
-}
-
 static uint32_t count_started(const struct store *store, const struct store_object *stored)
 {
     uint32_t count = 0;
@@ -147,11 +112,13 @@ static uint32_t pods_count(const struct tally *tally, const struct store_object 
                            json_t *json, const struct store_object *stored)
 {
     buf_auto_t target = BUF_INIT;
-    uint32_t count = model_quota_pods(tally->info, json, (uint32_t)tally->view->members_count);
-    if (count == 0 || counts_toward_owner(tally, object, json, stored))
+    if (tally->info->has_indirect_pods)
         return 0;
-    if (queues_for_quota(tally, object))
+    if (tally->info->runs_to_completion) /* Its other pods wait; see candidates/quota_limits.h. */
         return count_started(tally->view->store, stored);
+    uint32_t count = model_quota_pods(tally->info, json, (uint32_t)tally->view->members_count);
+    if (count == 0 || counts_toward_owner(tally, object, stored))
+        return 0;
     buf_printf(&target, "%s/%s", tally->info->name, strrchr(object->key, '/') + 1);
     int64_t scaled = json_integer_value(json_object_get(tally->scaled, buf_text(&target)));
     /* A decision stays when its autoscaler is deleted or gets another target. */
@@ -382,7 +349,6 @@ static json_t *add_up(struct tally tally, const char *key, struct bytes body)
     for (size_t i = 0; i < tally.quotas.count; i++)
         json_array_append_new(tally.used, json_object());
     tally.scaled = json_object();
-    tally.running = json_object();
     add_kind(&tally, &model_kind_horizontalpodautoscaler); /* Its targets depend on it. */
     for (int kind = 0; kind < MODEL_NAMED_KINDS_COUNT; kind++) {
         const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
@@ -394,7 +360,6 @@ static json_t *add_up(struct tally tally, const char *key, struct bytes body)
     if (tally.is_for_client)
         add_gateways(&tally);
     json_decref(tally.scaled);
-    json_decref(tally.running);
     return tally.used;
 }
 

@@ -133,7 +133,7 @@ static void set_in_jobs(struct place_account *account, bool is_in_jobs)
 static void set_usage(struct place_account *account, const struct usage *usage)
 {
     struct usage *total = &account->tenant->usage;
-    for (size_t i = 0; i < COLUMNS_MAX; i++)
+    for (size_t i = 0; i < AMOUNTS_COUNT; i++)
         total->of[i] += usage->of[i] - account->usage.of[i];
     set_in_jobs(account, account->is_batch && usage->of[COLUMN_PODS] > 0);
     account->queue->has_plan &= memcmp(usage, &account->usage, sizeof(*usage)) == 0;
@@ -187,7 +187,7 @@ static struct amounts quota_amounts(const struct place_queue *queue,
     struct amounts quota = queue_amounts(queue, demand->quota);
     const struct amounts requests = queue_amounts(queue, demand->requests);
     quota.of[COLUMN_PODS] = saturate_u32(demand->quota_pods_count);
-    for (size_t i = 0; i < COLUMNS_MAX; i++)
+    for (size_t i = 0; i < AMOUNTS_COUNT; i++)
         quota.of[i] = requests.of[i] > 0 ? quota.of[i] + 1 : 0;
     return quota;
 }

@@ -56,6 +56,8 @@ struct amounts queue_amounts(const struct place_queue *queue, const struct model
 {
     struct amounts amounts = {{1, bounded(requests->cpu_milli), bounded(requests->memory_bytes),
                                bounded(requests->ephemeral_bytes)}};
+    amounts.of[AMOUNT_CPU_LIMIT] = bounded(requests->cpu_limit_milli);
+    amounts.of[AMOUNT_MEMORY_LIMIT] = bounded(requests->memory_limit_bytes);
     for (size_t i = 0; i < requests->extended_count; i++) {
         const size_t column = column_of(queue, bytes_of_string(requests->extended[i].name));
         if (column < queue->columns_count)
@@ -122,7 +124,7 @@ uint32_t queue_free_devices(const struct place_queue *queue, const int64_t *row,
 uint32_t shape_quota_places(const struct shape *shape, const struct usage *usage)
 {
     uint64_t count = UINT32_MAX;
-    for (size_t i = 0; i < COLUMNS_MAX; i++) {
+    for (size_t i = 0; i < AMOUNTS_COUNT; i++) {
         if (shape->quota.of[i] == 0 || shape->requests.of[i] == 0)
             continue;
         const uint64_t limit = (uint64_t)shape->quota.of[i] - 1;
@@ -130,6 +132,11 @@ uint32_t shape_quota_places(const struct shape *shape, const struct usage *usage
                         (limit - min_u64(limit, usage->of[i])) / (uint64_t)shape->requests.of[i]);
     }
     return (uint32_t)count;
+}
+
+bool shape_exceeds_quota(const struct shape *shape)
+{
+    return shape_quota_places(shape, &(struct usage){.of = {0}}) < max_u64(shape->gang_count, 1);
 }
 
 bool queue_add_shared_gpu(const struct place_queue *queue, size_t node, uint64_t group,

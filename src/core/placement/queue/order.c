@@ -89,7 +89,7 @@ void entry_set_queued(struct entry *entry, bool is_queued)
 
 void usage_add(struct usage *usage, const struct amounts *requests, uint32_t count)
 {
-    for (size_t i = 0; i < COLUMNS_MAX; i++)
+    for (size_t i = 0; i < AMOUNTS_COUNT; i++)
         usage->of[i] += (uint64_t)requests->of[i] * count;
 }
 
@@ -235,8 +235,7 @@ bool place_account_awaits_turn(const struct place_account *account, uint32_t ent
     ASSERT(entry_number >= 1 && entry_number <= account->entries_count);
     const struct entry *entry = account->entries[entry_number - 1];
     return (account->is_batch || entry->shape->traits.takes_turns) &&
-           shape_quota_places(entry->shape, &(struct usage){.of = {0}}) >=
-               max_u64(entry->shape->gang_count, 1) &&
+           !shape_exceeds_quota(entry->shape) &&
            (entry != RB_MIN(shape_entries, &entry->shape->entries) ||
             place_account_will_fit(account, entry_number));
 }

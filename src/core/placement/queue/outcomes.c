@@ -100,6 +100,7 @@ struct place_room place_queue_room(const struct place_queue *queue,
     room.is_fetching = own != NULL && queue_node_is_fetching(&queue->nodes[index], own->shape);
     room.lacks_quota =
         own != NULL && own->shape->lacks_quota && own->plan.outcome.placed_count == 0;
+    room.exceeds_quota = room.lacks_quota && shape_exceeds_quota(own->shape);
     memcpy(left.of, queue_row(queue, index, ROW_FREE), queue->columns_count * sizeof(left.of[0]));
     const uint64_t group = own != NULL ? own->shape->gpu_group : seeker->requests->gpu_group;
     const bool joins = queue_add_shared_gpu(queue, index, group, &requests, &left);

@@ -15,10 +15,14 @@ enum {
     COLUMN_MEMORY,
     COLUMN_EPHEMERAL,
     COLUMN_EXTENDED,
-    COLUMNS_MAX = 16
+    COLUMNS_MAX = 16,
+    /* Quotas have these too, but nodes do not. */
+    AMOUNT_CPU_LIMIT = COLUMNS_MAX,
+    AMOUNT_MEMORY_LIMIT,
+    AMOUNTS_COUNT
 };
 struct amounts {
-    int64_t of[COLUMNS_MAX];
+    int64_t of[AMOUNTS_COUNT];
 };
 
 /* Shapes that allow the same nodes share the list. */
@@ -79,7 +83,7 @@ struct reservation {
 
 /* The sums may wrap around, which can only misjudge that namespace's share. */
 struct usage {
-    uint64_t of[COLUMNS_MAX];
+    uint64_t of[AMOUNTS_COUNT];
 };
 
 struct tenant {
@@ -186,6 +190,7 @@ uint32_t queue_free_devices(const struct place_queue *queue, const int64_t *row,
                             const struct amounts *requests);
 /* Returns how many pods of the shape its quota allows beside `usage`. */
 uint32_t shape_quota_places(const struct shape *shape, const struct usage *usage);
+bool shape_exceeds_quota(const struct shape *shape);
 /* If the pod can join a shared GPU of the node, adds that to `row` as a free one and returns true.
  */
 bool queue_add_shared_gpu(const struct place_queue *queue, size_t node, uint64_t group,

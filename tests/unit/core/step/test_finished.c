@@ -189,6 +189,7 @@ START_TEST(a_quota_counts_finished_jobs_without_reading_them)
     run_jobs(5);
     ck_assert_uint_eq(usage_of(LIMIT_NAMESPACE_QUOTA_BYTES), empty_bytes);
     ck_assert(apply_job(5, ""));
+    cluster_run(&c, 1000); /* Its pod counts once it has started. */
     ck_assert_uint_gt(usage_of(LIMIT_NAMESPACE_QUOTA_BYTES), empty_bytes);
     json_auto_t *quota = json_pack("{s:{s:s}, s:{s:{s:s, s:s}}}", "metadata", "namespace",
                                    "default", "spec", "hard", "pods", "9", "count/jobs.batch", "9");

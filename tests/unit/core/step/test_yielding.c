@@ -501,7 +501,7 @@ START_TEST(jobs_wait_for_their_quota)
         _i == 0 ? "{'apiVersion':'v1','kind':'ResourceQuota','metadata':{'name':'q'},'spec':{"
                   "'hard':{'requests.example.com/gpu':'1'}}}"
                 : "{'apiVersion':'v1','kind':'ResourceQuota','metadata':{'name':'q'},'spec':{"
-                  "'hard':{'limits.cpu':'10m'}}}");
+                  "'hard':{'limits.cpu':'10m'},'scopes':['NotTerminating']}}");
     put_job('i', "");
     put_job('j', "");
     (void)survey(5000, false);
@@ -514,6 +514,17 @@ START_TEST(jobs_wait_for_their_quota)
     delete_object("resourcequotas/default/q");
     (void)survey(20000, false);
     ck_assert_uint_eq(count_starts(), 3);
+}
+END_TEST
+
+START_TEST(a_job_that_exceeds_its_quota_says_so)
+{
+    put("resourcequotas", 'q',
+        "{'apiVersion':'v1','kind':'ResourceQuota','metadata':{'name':'q'},'spec':{"
+        "'hard':{'limits.cpu':'5m'}}}");
+    put_job('j', "");
+    expect_why("jobs.batch/default/j", "reason", "ResourceQuota is too small for the Job");
+    ck_assert(!awaits_turn("jobs.batch/default/j"));
 }
 END_TEST
 
@@ -613,6 +624,7 @@ int main(void)
                         0, 3);
     tcase_add_loop_test(tcase, a_tenant_does_not_skip_the_queue, 0, 3);
     tcase_add_loop_test(tcase, jobs_wait_for_their_quota, 0, 2);
+    tcase_add_test(tcase, a_job_that_exceeds_its_quota_says_so);
     tcase_add_loop_test(tcase, the_volume_of_a_displaced_job_moves_to_a_free_gpu, 0, 3);
     tcase_add_test(tcase, a_job_that_cannot_start_yields_to_equal_priority);
     tcase_add_test(tcase, a_displaced_gang_frees_its_other_gpu);

@@ -153,6 +153,7 @@ struct place_room {
     const uint8_t *ahead;   /* If it has no place, a workload that takes the capacity; or NULL. */
     bool is_reserved;       /* That workload has only reserved it. */
     bool is_fetching, lacks_quota; /* The other reasons why it has no place; see `place_demand`. */
+    bool exceeds_quota;            /* It would lack quota even as the only pod of its namespace. */
 };
 struct place_room place_queue_room(const struct place_queue *queue,
                                    const struct place_seeker *seeker, uint64_t node);
