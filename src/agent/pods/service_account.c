@@ -17,7 +17,6 @@
 #include "src/agent/podspec/pod_table.h"
 
 #define VOLUME_NAME "kube-api-access"
-#define CA_OBJECT   "configmaps/kube-root-ca.crt" /* Exists implicitly in every namespace. */
 #define CA_KEY      "ca.crt"
 #define MODE        0644
 
@@ -52,7 +51,7 @@ static void add_volume(struct podspec *podspec)
 {
     static const struct model_volume_item items[] = {
         {"token", MODE, {.object = MODEL_CONFIG_TOKENS "3607/", .key = MODEL_CONFIG_TOKEN_KEY}},
-        {"ca.crt", MODE, {.object = CA_OBJECT, .key = CA_KEY}},
+        {"ca.crt", MODE, {.object = MODEL_CONFIG_ROOT_CA, .key = CA_KEY}},
         {"namespace", MODE, {.field_path = "metadata.namespace"}},
     };
     char name[64] = VOLUME_NAME;
@@ -89,7 +88,7 @@ static void put_authority(const struct agent *agent, json_t *configs)
     buf_auto_t text = BUF_INIT, pem = BUF_INIT;
     if (api_port_authority((void *)(uintptr_t)agent, &text)) {
         base64_decode(buf_text(&text), &pem);
-        model_config_put_text(configs, CA_OBJECT, CA_KEY, buf_text(&pem));
+        model_config_put_text(configs, MODEL_CONFIG_ROOT_CA, CA_KEY, buf_text(&pem));
     }
 }
 
@@ -162,7 +161,7 @@ bool service_account_read(struct agent *agent, const struct model_pod *spec,
     bool is_token = string_has_prefix(name, MODEL_CONFIG_TOKENS);
     if (is_token)
         put_token(agent, spec, place, name, configs);
-    else if (string_equal(name, CA_OBJECT))
+    else if (string_equal(name, MODEL_CONFIG_ROOT_CA))
         put_authority(agent, configs);
     else
         return false;

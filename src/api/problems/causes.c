@@ -92,6 +92,8 @@ static const struct cause_rule vacancy_rules[] = {
     {NULL, "claim \"", "cannot clone", HINT_CLAIM_BUSY},
     {NULL, "0/", "waiting for unreachable nodes", HINT_POD_NODE_DOWN},
     {NULL, "0/", "yields only to a higher priority", HINT_DEVICES_HELD},
+    {NULL, "0/", ": secret \"", HINT_SECRET_MISSING},
+    {NULL, "0/", ": configmap \"", HINT_CONFIGMAP_MISSING},
     {NULL, "0/", "ResourceQuota", HINT_POD_QUOTA},
     {NULL, "0/", "not enough ", HINT_RESOURCES},
     {NULL, "0/", "is cordoned", HINT_CORDONED},

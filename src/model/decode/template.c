@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "base/minmax.h"
 #include "base/text.h"
+#include "model/pod/config_refs.h"
 #include "model/pod/finish_requests.h"
 #include "model/pod/gpu_sharing.h"
 #include "model/pod/volume_type.h"
@@ -238,6 +239,53 @@ static void derive_volumes(struct derivation *decoder, const struct kube_pod_spe
     model_arena_free(scratch.chunks);
 }
 
+/* `names` is an array of strings. */
+static void note_config(struct derivation *decoder, struct model_value value, struct buf *names)
+{
+    if (value.object == NULL || value.optional ||
+        string_has_prefix(value.object, MODEL_CONFIG_TOKENS) ||
+        string_equal(value.object, MODEL_CONFIG_ROOT_CA))
+        return;
+    const char *name = derive_text(decoder, value.object);
+    buf_append(names, &name, sizeof(name));
+}
+
+static void note_variables(struct derivation *decoder, struct kube_container_list containers,
+                           struct buf *names)
+{
+    KUBE_FOREACH (container, containers) {
+        KUBE_FOREACH (from, container->env_from) {
+            buf_auto_t object = BUF_INIT;
+            note_config(decoder, model_env_from_value(from, &object), names);
+        }
+        KUBE_FOREACH (variable, container->env) {
+            buf_auto_t object = BUF_INIT;
+            note_config(decoder, model_env_value(variable, &object), names);
+        }
+    }
+}
+
+static struct model_strings derive_configs(struct derivation *decoder,
+                                           const struct kube_pod_spec *spec)
+{
+    struct model_arena scratch = {.chunks = NULL};
+    buf_auto_t names = BUF_INIT;
+    note_variables(decoder, spec->init_containers, &names);
+    note_variables(decoder, spec->containers, &names);
+    KUBE_FOREACH (source, spec->volumes) {
+        struct model_volume volume = {.type = NULL};
+        (void)model_decode_volume(&scratch, source, &volume);
+        for (size_t i = 0; i < volume.items_count; i++)
+            note_config(decoder, volume.items[i].value, &names);
+    }
+    model_arena_free(scratch.chunks);
+    const size_t count = names.size_bytes / sizeof(const char *);
+    const char **items = MODEL_ARENA_ARRAY(&decoder->arena, const char *, count);
+    if (count > 0)
+        memcpy(items, names.data, names.size_bytes);
+    return (struct model_strings){items, count};
+}
+
 /* Placement does not depend on most fields of a container. Its node reports those that are corrupt.
  */
 static bool is_left_to_node(const struct kube_pod_spec *spec, const char *invalid_field)
@@ -325,5 +373,7 @@ void derive_template(struct derivation *decoder, const struct kube_pod_template_
     derive_affinity(&decoder->arena, spec, workload);
     derive_volumes(decoder, spec, slot_claims, workload);
     workload->files_hash = hash_files(spec, workload);
+    if (workload->requests.extended_count > 0)
+        workload->configs = derive_configs(decoder, spec);
     workload->turns = derive_turns(template->metadata);
 }

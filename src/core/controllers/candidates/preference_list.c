@@ -7,6 +7,7 @@
 #include "model/pod/admitted.h"
 #include "src/core/controllers/admission/admission.h"
 #include "src/core/controllers/candidates/candidates.h"
+#include "src/core/controllers/candidates/configs.h"
 #include "src/core/controllers/candidates/room.h"
 #include "src/core/controllers/claims/constraints.h"
 #include "src/core/controllers/state/members.h"
@@ -150,7 +151,8 @@ static struct preferences find_nodes(const struct reconcile_context *ctx,
 {
     const bool whole = scope == SCOPE_WHOLE;
     struct preferences preferences = {.retry_boot_ms = BOOT_MS_NEVER};
-    if (candidates->count == 0)
+    char reason[PLACE_REASON_BYTES];
+    if (candidates->count == 0 || configs_are_missing(ctx->view->store, workload, spec, reason))
         return preferences;
     struct decliners decliners = decliners_of(ctx, workload, ordinal, spec->template_hash, false);
     struct volume_constraints place;
@@ -166,7 +168,6 @@ static struct preferences find_nodes(const struct reconcile_context *ctx,
             candidates->nodes[i].node != ctx->control->config.node)
             continue;
         const struct control_member *member = &ctx->view->members[candidates->members[i]];
-        char reason[PLACE_REASON_BYTES];
         if (!whole && workload->controller->per_node && member->node != ctx->control->config.node)
             continue; /* That node has a slot of its own. */
         if (!volumes_allow(&place, member->record, reason) ||

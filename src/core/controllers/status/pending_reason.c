@@ -9,6 +9,7 @@
 #include "base/minmax.h"
 #include "src/core/controllers/admission/admission.h"
 #include "src/core/controllers/candidates/candidates.h"
+#include "src/core/controllers/candidates/configs.h"
 #include "src/core/controllers/candidates/room.h"
 #include "src/core/controllers/claims/constraints.h"
 #include "src/core/controllers/state/assignment_order.h"
@@ -74,7 +75,8 @@ bool why_not(const struct control *control, const struct control_view *view,
 {
     struct volume_constraints place;
     volume_constraints(view, spec, slot->ordinal, &place);
-    if (place_explain(spec, member->record, ret_reason) != PLACE_ELIGIBLE ||
+    if (configs_are_missing(view->store, workload, spec, ret_reason) ||
+        place_explain(spec, member->record, ret_reason) != PLACE_ELIGIBLE ||
         !volumes_allow(&place, member->record, ret_reason) ||
         affinity_explain(affinity, (size_t)(member - view->members), ret_reason))
         return true;

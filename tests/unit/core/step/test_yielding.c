@@ -320,6 +320,25 @@ START_TEST(a_job_that_cannot_start_yields_to_equal_priority)
 }
 END_TEST
 
+START_TEST(a_job_that_lacks_a_secret_takes_no_gpu)
+{
+    put_model('a');
+    put_job('i', _i == 0 ? "'volumes':[{'name':'v','secret':{'secretName':'s'}},{'name':'o','"
+                           "secret':{'secretName':'o','optional':true}},"
+                           "{'name':'ca','configMap':{'name':'kube-root-ca.crt'}}],"
+                         : "'initContainers':[{'name':'i','image':'a/"
+                           "b:1','envFrom':[{'configMapRef':{'name':'s'}}]}],");
+    ck_assert(!survey(30000, false));
+    expect_why("jobs.batch/default/i", "reason", "\"s\" not found");
+    if (_i == 0)
+        put("secrets", 's', "{'apiVersion':'v1','kind':'Secret','metadata':{'name':'@'}}");
+    else
+        put("configmaps", 's', "{'apiVersion':'v1','kind':'ConfigMap','metadata':{'name':'@'}}");
+    (void)survey(3000, false);
+    ck_assert(runs("jobs.batch/default/i"));
+}
+END_TEST
+
 static void crash_twice(const char *key)
 {
     struct wire_container_status container = {.name = bytes_of_string("c"),
@@ -627,6 +646,7 @@ int main(void)
     tcase_add_test(tcase, a_job_that_exceeds_its_quota_says_so);
     tcase_add_loop_test(tcase, the_volume_of_a_displaced_job_moves_to_a_free_gpu, 0, 3);
     tcase_add_test(tcase, a_job_that_cannot_start_yields_to_equal_priority);
+    tcase_add_loop_test(tcase, a_job_that_lacks_a_secret_takes_no_gpu, 0, 2);
     tcase_add_test(tcase, a_displaced_gang_frees_its_other_gpu);
     tcase_add_test(tcase, recreate_fetches_and_finishes_requests_without_an_autoscaler);
     tcase_add_test(tcase, requests_wait_only_for_recreate_with_devices);

@@ -135,6 +135,9 @@ struct model_workload {
     const char *const *sources; /* The descriptions of its source volumes. */
     size_t sources_count;
     uint64_t files_hash; /* Of the namespace, and of the images and sources that the pods need. */
+    /* For pods with extended resources: the ConfigMaps and Secrets that they cannot start without,
+     * such as "secrets/hub". */
+    struct model_strings configs;
     struct model_turns turns;
     bool persists_data; /* Has PVCs, or can write to another volume that may outlive the pod. */
     bool has_data;      /* Has volumes with data, such as emptyDir or hostPath. */

@@ -9,6 +9,9 @@
 #include "model/decode/pod.h"
 #include "model/pod/downward_api.h"
 
+/* Exists implicitly in every namespace. */
+#define MODEL_CONFIG_ROOT_CA "configmaps/kube-root-ca.crt"
+
 /* Returns a new JSON object that maps the name of each referenced object to null. */
 json_t *model_config_names(const struct model_pod *pod);
 /* Builds the store key of the ConfigMap or Secret `name` in the pod's namespace. Returns false if
