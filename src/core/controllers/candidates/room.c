@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/hash.h"
 #include "base/minmax.h"
 #include "controllers/priority.h"
 #include "src/core/controllers/candidates/candidates.h"
@@ -85,9 +86,12 @@ struct place_workload room_workload(const struct control_view *view,
 
 struct pod_size room_size(const struct model_workload *spec)
 {
-    struct pod_size size = {true, spec->requests.cpu_milli, spec->requests.memory_bytes, 0};
-    for (size_t i = 0; i < spec->requests.extended_count; i++)
-        size.extended_count += spec->requests.extended[i].count;
+    struct pod_size size = {true, spec->requests.cpu_milli, spec->requests.memory_bytes, 0, 0};
+    for (size_t i = 0; i < spec->requests.extended_count; i++) {
+        const struct model_resource *resource = &spec->requests.extended[i];
+        size.extended_count += resource->count;
+        size.extended_hash = hash64(resource->name, strlen(resource->name), size.extended_hash);
+    }
     return size;
 }
 
@@ -96,8 +100,25 @@ static bool has_outgrown(const struct control_workload *workload, const struct m
 {
     const struct pod_size old = workload->settled_size, size = room_size(spec);
     return old.is_known &&
-           (size.extended_count > old.extended_count || size.cpu_milli / 2 > old.cpu_milli ||
-            size.memory_bytes / 2 > old.memory_bytes);
+           (size.extended_count > old.extended_count ||
+            (size.extended_count > 0 && size.extended_hash != old.extended_hash) ||
+            size.cpu_milli / 2 > old.cpu_milli || size.memory_bytes / 2 > old.memory_bytes);
+}
+
+/* Returns true if an update could give the slot more than it had: the size that it had is unknown,
+ * or its old pod keeps its devices. A tenant could stall such an update. */
+static bool may_gain_by_update(const struct store *store, const struct control_workload *workload,
+                               const struct model_workload *spec, uint32_t ordinal)
+{
+    const struct wire_slot slot = workload_slot(workload, ordinal);
+    if (!workload->settled_size.is_known)
+        return true;
+    if (place_requests_devices(&spec->requests))
+        STORE_BRIEFS_FOREACH (pod, store, .slot = &slot)
+            if (pod->template_hash != spec->template_hash && !pod->awaited &&
+                pod->state != WIRE_ASSIGNMENT_STATE_STOPPING)
+                return true;
+    return false;
 }
 
 /* A tenant chooses its kinds and its autoscalers, so neither may put it ahead of other namespaces.
@@ -107,15 +128,16 @@ static enum place_standing standing_in_queue(const struct control_view *view,
                                              const struct model_workload *spec, uint32_t ordinal)
 {
     const bool is_requested = workload->yielding.requested_wall_ms != 0;
-    if ((is_requested || workload->controller->per_node) &&
-        !key_has_tenants(view->store, workload->key))
+    const bool was_running = !place_is_batch(spec) && workload->slots[ordinal].was_assigned &&
+                             !has_outgrown(workload, spec);
+    if (!is_requested && !was_running && !workload->controller->per_node)
+        return PLACE_NEW;
+    if (!key_has_tenants(view->store, workload->key))
         return PLACE_LOST;
     if (is_requested)
         return PLACE_AWAITED;
-    return !place_is_batch(spec) && workload->slots[ordinal].was_assigned &&
-                   !has_outgrown(workload, spec)
-               ? PLACE_LOST
-               : PLACE_NEW;
+    return was_running && !may_gain_by_update(view->store, workload, spec, ordinal) ? PLACE_LOST
+                                                                                    : PLACE_NEW;
 }
 
 struct place_demand room_demand(const struct control_view *view,

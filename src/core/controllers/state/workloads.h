@@ -96,6 +96,7 @@ struct overdue_step {
 struct pod_size {
     bool is_known;
     uint64_t cpu_milli, memory_bytes, extended_count;
+    uint64_t extended_hash; /* Of the names. */
 };
 
 /* The distinct histories of a workload's slots (state/slot_history.c). */

@@ -414,6 +414,58 @@ START_TEST(a_tenant_does_not_skip_the_queue)
 }
 END_TEST
 
+static void start_cluster(bool has_second_gpu)
+{
+    cluster_init(&c, NODES, 1000);
+    c.pods_run = c.peers[0].has_gpu = true;
+    c.peers[1].has_gpu = has_second_gpu;
+    for (size_t i = 0; i < NODES; i++)
+        cluster_start(&c, i);
+    cluster_agree(&c, 10000);
+    cluster_run(&c, 1000);
+}
+
+static void put_update(const char *resource)
+{
+    char text[700];
+    TEXT_FORMAT(text,
+                "{'apiVersion':'apps/v1','kind':'Deployment','metadata':{'name':'@'},'spec':{"
+                "'replicas':4,'strategy':{'rollingUpdate':{'maxSurge':0,'maxUnavailable':4}},"
+                "'selector':{'matchLabels':{'app':'@'}},'template':{'metadata':{'labels':{"
+                "'app':'@'}},'spec':{'containers':[{'name':'c','image':'a/b:1','ports':[{"
+                "'containerPort':80,'hostPort':80}],'resources':{'limits':{'%s':'1'}}}]}}}}",
+                resource);
+    put("deployments.apps", 'b', text);
+}
+
+/* The tenant updates a Deployment that never had all of its pods, or one that keeps its GPU. */
+START_TEST(a_tenant_does_not_skip_the_queue_with_an_update)
+{
+    if (_i == 1) {
+        cluster_fini(&c);
+        start_cluster(true);
+    }
+    put_job('i', "");
+    enter_tenant('b');
+    if (_i == 1)
+        put_server('b', "", "example.com/gpu", 1);
+    space = "kube-public";
+    put_job('j', "");
+    space = "tb";
+    c.pods_stay_unready = true;
+    if (_i == 0) {
+        put_update("cpu");
+        put_update("example.com/gpu");
+    } else {
+        put_server('b', "", "example.com/gpu", 2);
+    }
+    (void)survey(10000, false);
+    delete_object("jobs.batch/default/i");
+    (void)survey(5000, false);
+    ck_assert(runs("jobs.batch/kube-public/j"));
+}
+END_TEST
+
 START_TEST(recreate_fetches_and_finishes_requests_without_an_autoscaler)
 {
     put_server('a', RECREATE, "example.com/gpu", 1);
@@ -444,17 +496,6 @@ START_TEST(requests_wait_only_for_recreate_with_devices)
     ck_assert_int_eq(count, 1);
 }
 END_TEST
-
-static void start_cluster(bool has_second_gpu)
-{
-    cluster_init(&c, NODES, 1000);
-    c.pods_run = c.peers[0].has_gpu = true;
-    c.peers[1].has_gpu = has_second_gpu;
-    for (size_t i = 0; i < NODES; i++)
-        cluster_start(&c, i);
-    cluster_agree(&c, 10000);
-    cluster_run(&c, 1000);
-}
 
 static void put_gang(void)
 {
@@ -641,6 +682,7 @@ int main(void)
     tcase_add_test(tcase, a_model_that_lost_its_node_takes_an_idle_gpu_at_once);
     tcase_add_loop_test(tcase, an_idle_model_yields_to_other_namespaces_unless_either_has_tenants,
                         0, 3);
+    tcase_add_loop_test(tcase, a_tenant_does_not_skip_the_queue_with_an_update, 0, 2);
     tcase_add_loop_test(tcase, a_tenant_does_not_skip_the_queue, 0, 3);
     tcase_add_loop_test(tcase, jobs_wait_for_their_quota, 0, 2);
     tcase_add_test(tcase, a_job_that_exceeds_its_quota_says_so);
