@@ -6,6 +6,7 @@
 #include "controllers/pod_use.h"
 #include "src/core/controllers/lifecycle/lifecycle.h"
 #include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/tenants.h"
 #include "src/core/controllers/state/workloads.h"
 
 /* How long a pod keeps serving after the last node confirms its removal from the endpoints. This
@@ -14,6 +15,18 @@
 /* The same for an idle model that yields. A proxy that is later than this holds its request again.
  */
 #define IDLE_DRAIN_MS 50
+/* No priority can take the devices of a terminating pod, so a tenant must not keep them for long.
+ */
+#define TENANT_STOP_MS_MAX 600000
+
+uint64_t pod_stop_ms_max(const struct reconcile_context *ctx, const struct control_pod *pod,
+                         const struct wire_assignment *assignment)
+{
+    return assignment->requests.devices_count > 0 &&
+                   key_has_tenants(ctx->view->store, pod->workload->key)
+               ? TENANT_STOP_MS_MAX
+               : UINT64_MAX;
+}
 
 static void stop(const struct reconcile_context *ctx, struct control_pod *pod,
                  const struct wire_assignment *assignment)
@@ -78,7 +91,9 @@ static bool awaits_requests(const struct reconcile_context *ctx, struct control_
                             const struct wire_assignment *assignment)
 {
     if (pod->turn.finish_until_boot_ms == 0)
-        pod->turn.finish_until_boot_ms = ctx->view->now.boot_ms + pod_finish_ms_max(pod);
+        pod->turn.finish_until_boot_ms =
+            ctx->view->now.boot_ms +
+            min_u64(pod_finish_ms_max(pod), pod_stop_ms_max(ctx, pod, assignment));
     return pod->workload->yielding.hands_over && !pod->turn.is_drained && !ctx->view->leaving &&
            (!pod->disrupted || pod->turn.has_yielded || assignment->adopted) &&
            lease_spare_ms(ctx, pod) > 0 &&

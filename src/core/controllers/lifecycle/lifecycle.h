@@ -110,6 +110,9 @@ void pod_disrupt(const struct reconcile_context *ctx, struct control_pod *pod, c
  * `cause` (lifecycle/phase.h). */
 void pod_evict(const struct reconcile_context *ctx, struct control_pod *pod, const char *cause,
                const char *reason);
+/* Returns the limit on the pod's grace period, and on its wait for open requests. */
+uint64_t pod_stop_ms_max(const struct reconcile_context *ctx, const struct control_pod *pod,
+                         const struct wire_assignment *assignment);
 /* Like `pod_evict`, but also deletes a standalone Pod, as Kubernetes does. A run-once Pod fails
  * instead. */
 void pod_expel(const struct reconcile_context *ctx, struct control_pod *pod, const char *cause,

@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "base/minmax.h"
 #include "src/core/controllers/lifecycle/lifecycle.h"
 #include "src/core/controllers/lifecycle/phase.h"
 #include "src/core/controllers/state/disk_wait.h"
@@ -72,6 +73,7 @@ void pod_stop(const struct reconcile_context *ctx, struct control_pod *pod, cons
         return;
     }
     pod_set_state(pod, pod_is_finished(pod) ? POD_REMOVING : POD_STOPPING);
+    pod->grace_ms = min_u64(pod->grace_ms, pod_stop_ms_max(ctx, pod, now));
     struct wire_assignment assignment = *now;
     assignment.state = WIRE_ASSIGNMENT_STATE_STOPPING;
     assignment.ready = false;

@@ -476,6 +476,24 @@ START_TEST(recreate_fetches_and_finishes_requests_without_an_autoscaler)
 }
 END_TEST
 
+START_TEST(only_a_tenant_has_a_limit_on_its_grace_period)
+{
+    if (_i == 1)
+        enter_tenant('a');
+    put_job('j', "'terminationGracePeriodSeconds':86400,");
+    c.pods_linger = true;
+    space = "kube-system";
+    put_job('k', "'priorityClassName':'system-node-critical',");
+    ck_assert(survey(5000, false));
+    const struct store_object job =
+        existing_object(c.peers[0].core, _i == 1 ? "jobs.batch/ta/j" : "jobs.batch/default/j");
+    uint32_t grace_s = 0;
+    STORE_ASSIGNMENTS_FOREACH (pod, core_store(c.peers[0].core), .workload_uid = job.uid)
+        grace_s = pod->grace_s;
+    ck_assert_uint_eq(grace_s, _i == 1 ? 600 : 86400);
+}
+END_TEST
+
 static void count_waiting(void *context, const struct service *service, const uint8_t *counted_uid,
                           const char *target_key)
 {
@@ -691,6 +709,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_job_that_lacks_a_secret_takes_no_gpu, 0, 2);
     tcase_add_test(tcase, a_displaced_gang_frees_its_other_gpu);
     tcase_add_test(tcase, recreate_fetches_and_finishes_requests_without_an_autoscaler);
+    tcase_add_loop_test(tcase, only_a_tenant_has_a_limit_on_its_grace_period, 0, 2);
     tcase_add_test(tcase, requests_wait_only_for_recreate_with_devices);
     tcase_add_test(tcase, a_gang_with_a_volume_per_rank_gives_up_both_gpus_and_gets_them_back);
     suite_add_tcase(suite, tcase);
