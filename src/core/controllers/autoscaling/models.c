@@ -20,6 +20,8 @@
 #define UNREPORTED_MS 2500
 /* The first backoff of a model that fails. It doubles, up to MODEL_TURN_S_MAX. */
 #define MODEL_BACKOFF_MS 60000
+/* A download that has failed for this long fails its model. That covers one retry. */
+#define DOWNLOAD_FAILURE_MS 20000
 
 /* ---- Which workloads are models */
 
@@ -158,6 +160,12 @@ static json_t *next_backoff(const struct control_view *view,
                      template);
 }
 
+static bool cannot_download(const struct reconcile_context *ctx, const struct control_pod *pod)
+{
+    return pod->files.is_fetching && pod->rejected_boot_ms != 0 &&
+           workload_has_reached(ctx, pod->workload, pod->rejected_boot_ms + DOWNLOAD_FAILURE_MS);
+}
+
 /* A local pod that fails starts or renews the backoff, and one that serves ends it. */
 static void decide_backoff(const struct reconcile_context *ctx, struct control_workload *workload,
                            const struct model_pods *pods, struct decision *decision)
@@ -170,7 +178,7 @@ static void decide_backoff(const struct reconcile_context *ctx, struct control_w
         if (assignment == NULL || assignment->template_hash != workload->template_hash ||
             decision->sets_backoff)
             continue;
-        if (assignment->turn != WIRE_TURN_FAILED)
+        if (assignment->turn != WIRE_TURN_FAILED && !cannot_download(ctx, pod))
             decision->sets_backoff =
                 has_backoff && assignment->ready && pod->turn.began_boot_ms != 0;
         else if (left_ms > 0)

@@ -54,6 +54,7 @@ static void follow_own(const struct reconcile_context *ctx, struct control_pod *
 {
     struct wire_assignment assignment = *pod_assignment(ctx, pod);
     const bool was_missing = assignment.files == WIRE_FILES_MISSING;
+    const boot_ms_t failed_boot_ms = pod->rejected_boot_ms;
     pod->files.is_fetching = use->missing[0] != '\0';
     assignment.files = pod->files.is_fetching ? WIRE_FILES_MISSING : WIRE_FILES_PRESENT;
     assignment.reason = bytes_of_string(use->reason);
@@ -68,7 +69,7 @@ static void follow_own(const struct reconcile_context *ctx, struct control_pod *
         assignment.message = was_missing ? (struct bytes){.data = NULL} : assignment.message;
         (void)pod_publish(ctx, &assignment, NULL, 0);
     }
-    if (!was_missing || !pod->files.is_fetching)
+    if (!was_missing || !pod->files.is_fetching || pod->rejected_boot_ms != failed_boot_ms)
         workload_schedule(ctx->control, pod->workload, ctx->view->now.boot_ms);
 }
 

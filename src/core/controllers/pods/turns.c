@@ -110,7 +110,7 @@ void turn_describe_failure(const struct wire_assignment *assignment, struct buf 
                    (const char *)container->last_reason.data);
         return;
     }
-    if (turn_cannot_start(assignment))
+    if (turn_cannot_start(assignment) || assignment->files == WIRE_FILES_MISSING)
         buf_printf(text, "it cannot start (%.*s)", (int)assignment->reason.size_bytes,
                    (const char *)assignment->reason.data);
     else

@@ -145,6 +145,8 @@ static void request_model(const char *key)
     cluster_step(&c, 0, &(struct event){.kind = EVENT_USAGE, .usage = &usage});
 }
 
+static const char *download;
+
 struct uses {
     struct pod_use items[8];
     size_t count;
@@ -159,7 +161,10 @@ static void note_watch(void *context, const struct pod_watch *watch)
                             .update_hash = watch->update_hash};
     memcpy(use->pod_uid, watch->pod_uid, sizeof(use->pod_uid));
     if (watch->needs_files && c.lacks_files)
-        TEXT_FORMAT(use->missing, "1 of 2 MB");
+        TEXT_COPY(use->missing, download);
+    if (use->missing[0] != '\0')
+        TEXT_FORMAT(use->reason, "%s",
+                    string_has_prefix(download, POD_USE_FETCH_FAILED) ? "ErrImagePull" : "");
 }
 
 static bool is_loading;
@@ -264,6 +269,23 @@ START_TEST(nothing_is_displaced_or_reserved_during_a_download)
     c.lacks_files = false;
     ck_assert_int_eq(wait_for_stop("services/default/b", 30, false), 1);
     ck_assert(runs("deployments.apps/default/b"));
+}
+END_TEST
+
+START_TEST(a_model_whose_download_fails_backs_off)
+{
+    wall_ms_t until_wall_ms = 0;
+    put_models();
+    c.lacks_files = true;
+    (void)wait_for_stop("services/default/b", 30, false);
+    download = POD_USE_FETCH_FAILED "HTTP status 404";
+    (void)wait_for_stop("services/default/b", 15, false);
+    ck_assert_ptr_null(
+        core_model_backoff(c.peers[2].core, "deployments.apps/default/b", &until_wall_ms));
+    ck_assert_int_eq(wait_for_stop("services/default/b", 10, false), 10);
+    ck_assert_pstr_eq(
+        core_model_backoff(c.peers[2].core, "deployments.apps/default/b", &until_wall_ms),
+        "it cannot start (ErrImagePull)");
 }
 END_TEST
 
@@ -673,6 +695,7 @@ static void setup(void)
 {
     space = "default";
     is_loading = false;
+    download = "1 of 2 MB";
     start_cluster(false);
 }
 
@@ -693,6 +716,7 @@ int main(void)
     tcase_add_test(tcase, the_idle_time_follows_the_load_time);
     tcase_add_test(tcase, a_request_that_was_abandoned_displaces_nothing);
     tcase_add_test(tcase, nothing_is_displaced_or_reserved_during_a_download);
+    tcase_add_test(tcase, a_model_whose_download_fails_backs_off);
     tcase_add_test(tcase, one_pod_downloads_for_all_that_need_the_same_files_and_keeps_its_name);
     tcase_add_test(tcase, the_turn_of_a_job_doubles_when_it_is_cut_short);
     tcase_add_test(tcase, a_job_of_equal_priority_is_named_as_a_problem);
