@@ -184,7 +184,7 @@ ask_model() { machine_exec m6 curl -sN -m 60 -H "Host: $1.example" "http://$(mac
 gpu_holder() { pods m2 '.items[] | select(ready) | .metadata.labels.app'; }
 
 case_two_models_and_a_job_share_one_gpu() {
-    local stream
+    local stream status=0
     given_cluster
     gpu_install m2
     gpu_plug m2 3b 0
@@ -206,6 +206,11 @@ case_two_models_and_a_job_share_one_gpu() {
     machine_exec m1 shoal rollout restart deployment/beta
     expect_soon 20 "the old pod stops" eval '[[ $(pods m3 ".items[] | select(ready) | .metadata.annotations") == *restartedAt* ]]'
     expect_equal "the response of the new pod" 'first last' "$(ask_model beta m3 0)"
+
+    machine_exec m1 shoal patch deployment alpha --type json -p '[{"op": "add", "path": "/spec/template/spec/initContainers",
+        "value": [{"name": "crash", "image": "shoal.example/busybox:1", "command": ["false"]}]}]'
+    machine_exec m3 curl -sS -m 60 "http://$(machine_exec m3 shoal get service alpha -o json | jq -r .spec.clusterIP)/" || status=$?
+    expect_equal "curl's status for a model that crashes" 7 "$status"
 
     expect_soon 40 "the Job resumes" eval '[[ $(gpu_holder) == gaps ]]'
     expect_equal "its failures" 0 "$(machine_exec m1 shoal get job gaps -o json | jq '.status.failed // 0')"

@@ -154,10 +154,17 @@ void held_check_oldest(struct held_connections *held, const struct held_context 
     held->count = kept_count;
 }
 
-void held_fini(struct held_connections *held, struct hold_queue *queue)
+void held_release_all(struct held_connections *held, struct hold_queue *queue)
 {
     for (size_t i = 0; i < held->count && queue != NULL; i++)
         hold_queue_release(queue, held->items[i].packet.id);
+    held->count = 0;
+    held->awaits_listener = false;
     end_listen_probe(held);
+}
+
+void held_fini(struct held_connections *held, struct hold_queue *queue)
+{
+    held_release_all(held, queue);
     mem_free(held->items);
 }

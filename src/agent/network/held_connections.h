@@ -42,7 +42,8 @@ bool held_has_allowed(const struct held_connections *held);
 /* Applies the NetworkPolicies to the oldest connection, and drops its client's if they deny it.
  * O(pods). */
 void held_check_oldest(struct held_connections *held, const struct held_context *ctx);
-/* Releases all connections, unless `queue` is NULL. */
+/* Both release all connections, unless `queue` is NULL. */
+void held_release_all(struct held_connections *held, struct hold_queue *queue);
 void held_fini(struct held_connections *held, struct hold_queue *queue);
 
 #endif

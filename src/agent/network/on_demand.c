@@ -10,6 +10,7 @@
 #include "base/minmax.h"
 #include "base/text.h"
 #include "model/decode/service_range.h"
+#include "model/pod/turns.h"
 #include "pool/pool.h"
 #include "shoal/autoscaling.h"
 #include "src/agent/agent_internal.h"
@@ -37,7 +38,8 @@ struct on_demand_port {
     bool is_stale;      /* A refresh has not found it again. */
     bool is_active;     /* It has had a connection since the last periodic report. */
     bool was_reported;  /* The latest report said that it was active. */
-    bool needs_install; /* `held.awaits_listener` has changed since the frontends were built. */
+    bool refuses;       /* Its model is backing off, so connections do not wait. */
+    bool needs_install; /* That or `held.awaits_listener` has changed since the last install. */
     uint64_t woken_ms, checked_ms;
     struct held_connections held;
 };
@@ -97,6 +99,20 @@ static void report_at_once(struct on_demand *state, struct on_demand_port *entry
 
 /* ---- Held connections */
 
+/* An end far in the future comes from a wrong clock. */
+static void follow_backoff(struct on_demand *state, struct on_demand_port *entry)
+{
+    wall_ms_t until_wall_ms = 0;
+    const bool refuses =
+        core_model_backoff(state->agent->core, entry->target_key, &until_wall_ms) != NULL &&
+        until_wall_ms - agent_now().wall_ms <= 2 * MODEL_TURN_S_MAX * 1000;
+    if (refuses == entry->refuses)
+        return;
+    entry->refuses = refuses;
+    entry->needs_install = true;
+    state->on_change(state->agent);
+}
+
 /* Checking the policies is expensive, so each tick does it for only one port, in turn. */
 static void on_hold_tick(uv_timer_t *timer)
 {
@@ -114,6 +130,11 @@ static void on_hold_tick(uv_timer_t *timer)
         if (ctx.service == NULL)
             continue;
         has_held = true;
+        follow_backoff(state, entry);
+        if (entry->refuses) { /* They come back until the frontend is no longer held. */
+            held_release_all(&entry->held, state->queue);
+            continue;
+        }
         const bool awaited_listener = entry->held.awaits_listener;
         held_advance(&entry->held, &ctx);
         if (entry->held.awaits_listener != awaited_listener) {
@@ -256,6 +277,9 @@ static void on_active_found(void *context)
 static void on_sample_timer(uv_timer_t *timer)
 {
     struct on_demand *state = timer->data;
+    for (size_t i = 0; i < state->count; i++)
+        if (state->ports[i].refuses)
+            follow_backoff(state, &state->ports[i]);
     if (state->is_sampling || !has_current_services(state))
         return;
     list_watched(state);
@@ -399,8 +423,8 @@ bool on_demand_holds(struct agent *agent, const struct service *service, size_t 
         if (!is_entry_of(entry, service, port_index))
             continue;
         entry->needs_install = false;
-        holds = holds || entry->held.awaits_listener ||
-                service_lasting_endpoint(service, port_index) == NULL;
+        holds |= !entry->refuses && (entry->held.awaits_listener ||
+                                     service_lasting_endpoint(service, port_index) == NULL);
     }
     return holds;
 }
