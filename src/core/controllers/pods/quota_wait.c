@@ -12,6 +12,7 @@
 #include "model/pod/sizes.h"
 #include "src/core/controllers/candidates/candidates.h"
 #include "src/core/controllers/lifecycle/lifecycle.h"
+#include "src/core/controllers/pods/turns.h"
 #include "src/core/controllers/state/pods.h"
 #include "src/core/controllers/state/workloads.h"
 #include "store/count.h"
@@ -36,6 +37,7 @@ struct start_check {
     bool has_queued;    /* The namespace has a pod that admission has left to this check. */
     bool awaits_others; /* It is not enough that terminating or outdated pods end. */
     struct buf message; /* Why the pod waits; empty if it does not. */
+    char victim_key[MODEL_KEY_TEXT_BYTES_MAX]; /* A pod that must stop to end the wait, or "". */
 };
 
 /* The usage of one quota by the pods that have started. Amounts map resources to thousandths. */
@@ -45,8 +47,11 @@ struct usage {
     json_t *templates; /* Caches `amounts_of`. */
     json_t *wanted;    /* The amounts of the new pod. */
     const struct start_check *check;
-    json_t *used;      /* Includes the new pod. */
-    json_t *uncounted; /* The part of `used` that admission does not count. */
+    json_t *used;            /* Includes the new pod. */
+    json_t *uncounted;       /* The part of `used` that admission does not count. */
+    json_t *outranked;       /* The part of `used` that the new pod may take. */
+    int32_t victim_priority; /* The lowest in that part. */
+    char victim_key[MODEL_KEY_TEXT_BYTES_MAX];
 };
 
 static const struct wire_assignment *own_assignment(const struct start_check *check)
@@ -171,6 +176,28 @@ static bool starts_first(const struct start_check *check, const struct wire_assi
                : memcmp(other->pod_uid, check->pod->uid, sizeof(other->pod_uid)) < 0;
 }
 
+/* A service with devices was admitted to the quota, so Jobs of lower priority only borrow its
+ * share. Returns true, and notes the victim, if the pod is such a Job's and its turn is over. */
+static bool note_outranked(struct usage *usage, const struct wire_assignment *other)
+{
+    const struct control_workload *starting = usage->check->starting,
+                                  *owner =
+                                      workload_find(usage->ctx->control, other->slot.workload_uid);
+    if (starting == NULL || starting->controller->runs_to_completion || !starting->has_devices ||
+        !starting->preempts || !owner->controller->runs_to_completion ||
+        owner->priority >= starting->priority || other->state == WIRE_ASSIGNMENT_STATE_INTENT)
+        return false;
+    if (starting->yielding.is_model &&
+        (starting->yielding.requested_wall_ms == 0 || turn_is_running(usage->ctx->view, other)))
+        return false;
+    if (usage->victim_key[0] == '\0' || owner->priority <= usage->victim_priority) {
+        usage->victim_priority = owner->priority;
+        TEXT_FORMAT(usage->victim_key, "pods/%s/%.*s", usage->check->namespace_name,
+                    (int)other->pod_name.size_bytes, (const char *)other->pod_name.data);
+    }
+    return true;
+}
+
 static bool add_pod(void *context, const struct wire_assignment *assignment)
 {
     struct usage *usage = context;
@@ -195,6 +222,9 @@ static bool add_pod(void *context, const struct wire_assignment *assignment)
             add_amount(usage->uncounted, resource, amount);
         else if (rollout != NULL && amount > amount_of(specified, resource))
             add_amount(usage->uncounted, resource, amount - amount_of(specified, resource));
+        else if (amount > 0 && assignment->requests.devices_count > 0 &&
+                 note_outranked(usage, assignment))
+            add_amount(usage->outranked, resource, amount);
     }
     return true;
 }
@@ -221,7 +251,8 @@ static void check_quota(struct start_check *check, const struct store_object *st
                           .quota = KUBE_OF(resource_quota, stored),
                           .templates = json_object(),
                           .check = check,
-                          .uncounted = json_object()};
+                          .uncounted = json_object(),
+                          .outranked = json_object()};
     json_auto_t *grown = check->resized.size_bytes > 0 ? json_object() : NULL;
     json_t *own = amounts_of(&usage, own_assignment(check), NULL);
     if (grown != NULL) {
@@ -242,6 +273,9 @@ static void check_quota(struct start_check *check, const struct store_object *st
             continue;
         const uint64_t excess = amount_of(usage.used, resource) - model_amount_milli(limit.value);
         check->awaits_others = check->has_queued && amount_of(usage.uncounted, resource) < excess;
+        if (check->awaits_others &&
+            amount_of(usage.uncounted, resource) + amount_of(usage.outranked, resource) >= excess)
+            TEXT_COPY(check->victim_key, usage.victim_key);
         if (check->awaits_others || amount_of(usage.uncounted, resource) > 0)
             buf_printf(&check->message, "waiting for %s pods to free %.63s in ResourceQuota %.63s",
                        check->awaits_others ? "other" : "terminating or outdated", resource,
@@ -250,6 +284,7 @@ static void check_quota(struct start_check *check, const struct store_object *st
     json_decref(usage.templates);
     json_decref(usage.used);
     json_decref(usage.uncounted);
+    json_decref(usage.outranked);
 }
 
 /* ---- Pods that need no check */
@@ -368,6 +403,10 @@ bool quota_allows_start(const struct reconcile_context *ctx, struct control_pod 
     } else if (retry_boot_ms != 0) {
         postpone(&check, pod, retry_boot_ms);
     }
+    if (check.victim_key[0] != '\0') /* The pod may be on another node. */
+        ctx->output->submit(
+            ctx->output->context,
+            &(struct control_request){.verb = CONTROL_DELETE, .key = check.victim_key});
     buf_fini(&check.message);
     return retry_boot_ms == 0;
 }

@@ -43,6 +43,12 @@ void turn_begin(const struct reconcile_context *ctx, struct control_pod *pod,
     assignment->short_turns = yielding->short_turns;
 }
 
+/* A time in the past wraps around. One far in the future comes from a wrong clock. */
+bool turn_is_running(const struct control_view *view, const struct wire_assignment *assignment)
+{
+    return assignment->turn_end_wall_ms - view->now.wall_ms - 1 < 2 * TURN_MS_MAX;
+}
+
 void turns_observe(struct control *control, const struct wire_assignment *assignment)
 {
     struct control_workload *workload =

@@ -10,6 +10,7 @@
 /* Begins the turn of a pod that is about to start, in the assignment that it starts with. */
 void turn_begin(const struct reconcile_context *ctx, struct control_pod *pod,
                 struct wire_assignment *assignment);
+bool turn_is_running(const struct control_view *view, const struct wire_assignment *assignment);
 /* Publishes the `turn` of a model's started pod if it has changed. */
 void turn_follow(const struct reconcile_context *ctx, struct control_pod *pod,
                  const struct pod_use *use);

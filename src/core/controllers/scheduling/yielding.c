@@ -11,12 +11,6 @@ bool yielding_benefits(const struct control *control, const struct control_workl
            (control->has_models && workload->has_devices && place_is_batch(workload->spec));
 }
 
-/* A time in the past wraps around. One far in the future comes from a wrong clock. */
-static bool has_turn(const struct control_view *view, const struct wire_assignment *pod)
-{
-    return pod->turn_end_wall_ms - view->now.wall_ms - 1 < 2 * MODEL_TURN_S_MAX * 1000;
-}
-
 /* A model lends its devices within its tenant. It must be able to get them back from a lower
  * priority, unless it could not use them. */
 static bool lends(const struct control_view *view, const struct yield_taker *taker,
@@ -44,7 +38,7 @@ struct yield_terms yielding_terms(const struct control_view *view, const struct 
     const bool outranks = taker->priority.preempts && priority < own;
     /* Any client can start a model, so only a model has to respect turns. */
     const bool takes_turns = taker->workload->yielding.is_model;
-    const bool is_due = outranks && !(takes_turns && has_turn(view, pod));
+    const bool is_due = outranks && !(takes_turns && turn_is_running(view, pod));
     if (takes_turns && is_stuck(owner, pod) && lends(view, taker, owner, pod, priority))
         return (struct yield_terms){YIELD_NOW, YIELD_PRICE_IDLE};
     if (!owner->yielding.is_model || owner == taker->workload)

@@ -61,15 +61,20 @@ static void put_server(char name, const char *fields, const char *resource, int 
     put("deployments.apps", name, text);
 }
 
-static void put_model(char name)
+static void put_autoscaler(char name)
 {
-    put_server(name, "'progressDeadlineSeconds':40,", "example.com/gpu", 1);
     put("horizontalpodautoscalers.autoscaling", name,
         "{'apiVersion':'autoscaling/v2','kind':'HorizontalPodAutoscaler','metadata':{"
         "'name':'@'},'spec':{'scaleTargetRef':{'kind':'Deployment','name':'@'},"
         "'minReplicas':0,'maxReplicas':1,'metrics':[{'type':'Object','object':{"
         "'describedObject':{'kind':'Service','name':'@'},'metric':{'name':"
         "'concurrent-requests'},'target':{'type':'AverageValue','averageValue':'1'}}}]}}");
+}
+
+static void put_model(char name)
+{
+    put_server(name, "'progressDeadlineSeconds':40,", "example.com/gpu", 1);
+    put_autoscaler(name);
 }
 
 static void put_models(void)
@@ -617,6 +622,27 @@ START_TEST(jobs_wait_for_their_quota)
 }
 END_TEST
 
+/* The second run has a free GPU. In the third, the Job has the priority of the model. */
+START_TEST(a_model_takes_its_quota_back_from_a_lower_priority)
+{
+    cluster_fini(&c);
+    start_cluster(_i > 0);
+    put_job('j', _i < 2 ? "'priorityClassName':'shoal-preemptible'," : "");
+    put("resourcequotas", 'q',
+        "{'apiVersion':'v1','kind':'ResourceQuota','metadata':{'name':'q'},'spec':{"
+        "'hard':{'requests.example.com/gpu':'1'}}}");
+    put_autoscaler('a'); /* Otherwise it starts as a service, which respects no turn. */
+    put_model('a');
+    int seconds = 0;
+    for (; seconds < 40 && !runs("deployments.apps/default/a"); seconds++) {
+        request_model("services/default/a");
+        (void)survey(1000, false);
+    }
+    ck_assert_msg(_i < 2 ? seconds > 12 && seconds < 22 : seconds == 40, "%d s", seconds);
+    ck_assert_int_eq(runs("jobs.batch/default/j"), _i == 2);
+}
+END_TEST
+
 START_TEST(a_job_that_exceeds_its_quota_says_so)
 {
     put("resourcequotas", 'q',
@@ -727,6 +753,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_tenant_does_not_skip_the_queue_with_an_update, 0, 2);
     tcase_add_loop_test(tcase, a_tenant_does_not_skip_the_queue, 0, 3);
     tcase_add_loop_test(tcase, jobs_wait_for_their_quota, 0, 2);
+    tcase_add_loop_test(tcase, a_model_takes_its_quota_back_from_a_lower_priority, 0, 3);
     tcase_add_test(tcase, a_job_that_exceeds_its_quota_says_so);
     tcase_add_loop_test(tcase, the_volume_of_a_displaced_job_moves_to_a_free_gpu, 0, 3);
     tcase_add_test(tcase, a_job_that_cannot_start_yields_to_equal_priority);
