@@ -1,4 +1,4 @@
-"""Records what clients see during faults, and checks it (docs/concepts/consistency.md).
+"""Records what clients see during faults, and checks it (docs/reference/consistency.md).
 
     histories.py run NAMESPACE local|majority MINORITY_FILE SOCKET...
     histories.py leave NAMESPACE SECONDS ISOLATED_SOCKET OTHER_SOCKET

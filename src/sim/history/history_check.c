@@ -36,7 +36,7 @@ static bool contains(const struct history *history, const struct history_state *
 }
 
 /* A tombstone wins every merge, even one that a voter brings back after a takeover
- * (docs/concepts/consistency.md). */
+ * (docs/reference/consistency.md). */
 static bool may_be_deleted(const struct history *history, uint32_t number)
 {
     const struct history_write *write = &history->writes[number - 1];
