@@ -1,3 +1,5 @@
+/* Builds the list of effects. Each function copies its arguments into the list, because the driver
+ * executes it only after the step, when the originals may be gone. */
 #include "effect/effects.h"
 
 #include <stdarg.h>
