@@ -1,3 +1,6 @@
+/* Decides which node writes the status of Gateways and routes, queues the objects that have
+ * changed, and submits the writes. Each run has a budget, so that a change which affects every
+ * route does not block the event loop. */
 #include "gateway/controller.h"
 
 #include <stdio.h>
@@ -51,9 +54,9 @@ struct gateways {
     uint64_t node;
     const struct acme_host *host;
     bool is_in_use;       /* An object of the Gateway API has been seen. */
-    bool has_seen_claims; /* Or an Ingress. */
+    bool has_seen_claims; /* Such an object or an Ingress has been seen. */
     bool is_writer;
-    bool has_new_claims; /* Since the outranked ones were last queued. */
+    bool has_new_claims; /* Claims changed after `outranked` was filled. */
     boot_ms_t due_boot_ms, rest_boot_ms;
     /* The rest is used only by the writer. */
     uint64_t revision; /* See `services_each_changed_ingress`. */

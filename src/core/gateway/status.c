@@ -1,3 +1,5 @@
+/* Builds the status of one object from the report of core/service and its previous status. The
+ * previous one is needed because other controllers keep their own conditions and parents in it. */
 #include "src/core/gateway/status.h"
 
 #include <string.h>
@@ -202,7 +204,7 @@ static json_t *parent_ref_json(const struct model_gateway_object *route,
 {
     json_t *json =
         json_pack("{s:s, s:s, s:s}", "group", ref->group, "kind", ref->kind, "name", ref->name);
-    if (ref->namespace_name != route->namespace_name) /* It is not the default. */
+    if (ref->namespace_name != route->namespace_name) /* The manifest has named one. */
         json_object_set_new(json, "namespace", json_string(ref->namespace_name));
     if (ref->section[0] != '\0')
         json_object_set_new(json, "sectionName", json_string(ref->section));
