@@ -1,3 +1,6 @@
+/* Keeps recent batches, and schedules their announcements and the requests for missing ones.
+ * Requests are paced by the measured *lag* of batches, so that a congested node does not ask for
+ * those that are merely late. */
 #include "gossip/batches.h"
 
 #include <bsd/sys/queue.h>
@@ -14,7 +17,8 @@
 /* A batch and the reaction to it pass this many event loops, which may all be as late as this one.
  */
 #define HOPS_COUNT 4
-/* Requests per lag. Without a limit, they displace the very batches that they ask for. */
+/* Maximum requests within one lag. Without a limit, requests would use up the bandwidth that the
+ * missing batches need. */
 #define REQUESTS_PER_LAG 16
 
 /* A batch that this node holds, or one that it lacks and requests. */

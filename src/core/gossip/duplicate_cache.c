@@ -1,3 +1,5 @@
+/* A direct-mapped table of the hashes of recent messages. Gossip delivers each update many times,
+ * and comparing a hash is cheaper than decoding it again. */
 #include "gossip/duplicate_cache.h"
 
 #include "base/hash.h"

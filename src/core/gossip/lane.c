@@ -1,3 +1,6 @@
+/* The queue for one class of updates. The least transmitted update goes first. Among equals, the
+ * order follows a tag that grows with the bytes that each origin has queued, so that a busy origin
+ * cannot delay the others. */
 #include "base/assert.h"
 #include "base/integer.h"
 #include "base/memory.h"
