@@ -30,9 +30,9 @@ struct call {
     const struct kube_acme_order *before; /* The order when the call began. */
     json_t *order, *status;
     struct model_strings hosts;
-    bool is_invalid; /* The order is, so no challenge is answered. */
+    bool is_invalid; /* The order is invalid, so no challenge is answered. */
     bool is_issued;
-    uint64_t wait_ms; /* Until the next call, if this one succeeds. */
+    uint64_t wait_ms; /* The pause before the next call, if this one succeeds. */
 };
 
 static bool has_status(const json_t *resource, const char *status)
@@ -315,7 +315,7 @@ static int download(struct call *call, const json_t *order, struct error *error)
     call->is_issued = true;
     json_object_del(call->status, "challenges");
     call->wait_ms = 0;
-    call->session.retry_wall_ms = 0; /* No request follows. */
+    call->session.retry_wall_ms = 0; /* The order needs no further request. */
     return 0;
 }
 

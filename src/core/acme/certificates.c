@@ -165,7 +165,7 @@ void acme_object_changed(struct certificates *certificates, const struct store *
                                                          : roles[parsed.kind];
     certificates->now_boot_ms = now_boot_ms;
     if (role == SECRET && string_equal(parsed.namespace_name, MODEL_ACME_SECRETS_NAMESPACE))
-        acme_all_changed(certificates, now_boot_ms); /* An issuer may name it. */
+        acme_all_changed(certificates, now_boot_ms); /* An ACMEIssuer may use this Secret. */
     else if (role == SECRET)
         mark_in_namespace(certificates, parsed.namespace_name, "", parsed.name);
     else if (role == INGRESS)

@@ -1,3 +1,5 @@
+/* Finds the hosts and the issuer that an Ingress asks for, and checks that its namespace may have a
+ * certificate for them. */
 #include "src/core/acme/demand.h"
 
 #include <string.h>
@@ -127,7 +129,7 @@ static void choose_issuer(const struct acme_node *node, struct demand *demand)
 static void check(const struct acme_node *node, const struct acme_subject *subject,
                   struct demand *demand)
 {
-    if (json_array_size(demand->hosts) <= ACME_HOSTS_MAX) /* Otherwise some are missing. */
+    if (json_array_size(demand->hosts) <= ACME_HOSTS_MAX) /* A longer list was truncated. */
         drop_covered_hosts(demand->hosts);
     if (check_hosts(node->services, subject->namespace_name, demand->hosts, &demand->error) == 0)
         choose_issuer(node, demand);

@@ -1,3 +1,5 @@
+/* Builds and reads ACMEOrders. An order records the progress of one certificate in a replicated
+ * object, so that another node can continue it. */
 #include "src/core/acme/order.h"
 
 #include <inttypes.h>

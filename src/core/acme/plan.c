@@ -1,3 +1,5 @@
+/* Decides the next step for one TLS Secret: wait, order, call the CA, install the certificate, or
+ * clean up. tasks.c carries the step out. */
 #include "src/core/acme/plan.h"
 
 #include <stdio.h>
@@ -244,7 +246,8 @@ static void settle(struct planner *planner, bool is_installed)
     const struct kube_acme_order_status *old = planner->ordered->status;
     json_auto_t *order = order_new(planner->subject, planner->demand.account, planner->demand.hosts,
                                    planner->demand.dns01);
-    /* What a certificate has earned outlasts a new account, a new Ingress and fewer hosts. */
+    /* The same certificate keeps its status, and thus its free renewal, even if the account, the
+     * Ingress or the hosts have changed. */
     json_t *status =
         string_equal(old->fingerprint, planner->fingerprint)
             ? slice_parse(old->json)

@@ -1,3 +1,5 @@
+/* Decides who may use DNS-01, and adds and removes its TXT records. A record is listed in the order
+ * before it is added, so that a successor can remove it. */
 #include "src/core/acme/records.h"
 
 #include <string.h>
@@ -92,7 +94,7 @@ static int change_record(const struct acme_step *step, const struct acme_transpo
         error_set(error, ERROR_NOT_FOUND, "the ACMEIssuer or its Secret is gone");
     else if (transport->change_record(transport->context, step->provider, &change, error) == 0)
         return 0;
-    error->code = ERROR_UNAVAILABLE; /* The order is still good. */
+    error->code = ERROR_UNAVAILABLE; /* A temporary error, so the order is kept. */
     return error_prefix(error, "cannot %s the TXT record %s", adds ? "add" : "remove",
                         buf_text(&name));
 }

@@ -1,3 +1,5 @@
+/* Computes renewal times, backoff, Retry-After and the token buckets that limit a namespace's
+ * orders. */
 #include "src/core/acme/schedule.h"
 
 #include <stdio.h>

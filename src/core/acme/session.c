@@ -1,3 +1,4 @@
+/* The transport of ACME: signed requests, nonces, problem documents and account registration. */
 #include "src/core/acme/session.h"
 
 #include <string.h>
