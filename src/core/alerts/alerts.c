@@ -35,7 +35,7 @@ struct receiver {
     struct outbox outbox;
     bool exists, is_busy;
     uint32_t failures_count;
-    boot_ms_t post_boot_ms, refresh_boot_ms, write_boot_ms; /* The earliest time for each. */
+    boot_ms_t post_boot_ms, refresh_boot_ms, write_boot_ms; /* Not before these times. */
 };
 
 struct alerts {

@@ -82,7 +82,7 @@ enum alert_event alert_pending(const struct alert *alert)
 /* ---- Limits */
 
 struct overflow {
-    char key[ALERTS_KEY_BYTES]; /* Of its alert. */
+    char key[ALERTS_KEY_BYTES]; /* The key of the shared alert. */
     const char *namespace_name, *first_summary;
     size_t problems_count;
 };
@@ -92,7 +92,7 @@ struct update {
     struct instant now;
     json_t *group_counts;
     size_t pool_counts[2];
-    struct overflow *overflows; /* Each has a place in a pool, so there are few. */
+    struct overflow *overflows; /* Few, because each counts toward a pool's limit. */
     size_t overflows_count, overflows_capacity;
 };
 
@@ -182,7 +182,7 @@ static void start(struct update *update, const struct alert_text *text, uint32_t
     alert_text_copy(&alert->text, text);
     if (before != NULL) {
         alert->flaps_count = before->flaps_count + (before->flaps_count < FLAPS_MAX);
-        if (alert->started_wall_ms <= before->ended_wall_ms) /* Clocks differ. */
+        if (alert->started_wall_ms <= before->ended_wall_ms) /* Another sender's clock. */
             alert->started_wall_ms = before->ended_wall_ms + 1;
     }
     outbox_put(update->outbox, alert);
