@@ -1,3 +1,6 @@
+/* Computes what an operation does to a register's value: the "change function" of CASPaxos. The
+ * rules of leases are here, such as when one has expired and when its fencing token increases.
+ * proposer.c applies the result. */
 #include <string.h>
 
 #include "base/assert.h"

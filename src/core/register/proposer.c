@@ -25,7 +25,7 @@ static const struct state_row operation_phases[] = {
     [PHASE_PREPARING] = {"preparing", NEXT_ATTEMPT | STATE_BIT(PHASE_ACCEPTING)},
     [PHASE_ACCEPTING] = {"accepting", NEXT_ATTEMPT},
     [PHASE_LISTING] = {"listing", STATE_BIT(PHASE_WAITING)},
-    [PHASE_EXTENDING] = {"extending", 0}, /* It has one attempt (5.5). */
+    [PHASE_EXTENDING] = {"extending", 0}, /* An extension is never restarted (5.5). */
 };
 
 static uint64_t new_id(struct registers *registers)
@@ -231,7 +231,7 @@ static void try_again(struct registers *registers, struct operation *operation)
             (operation->rejected != 0 &&
              registers->now.boot_ms > operation->start_boot_ms + operation->timeout_ms / 3))
             operation_finish(registers, operation, REGISTER_CONFLICT);
-        else /* It takes no ballot, so the responses of all rounds count. */
+        else /* An extension has no ballot, so earlier responses still count. */
             send_rest(registers, operation);
         return;
     }

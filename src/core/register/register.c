@@ -1,3 +1,5 @@
+/* The module's entry points: lifecycle, message dispatch, and the validation and limits of
+ * requests. Responses that promise something are held here until the promise is on disk. */
 #include "register/register.h"
 
 #include <string.h>

@@ -134,7 +134,7 @@ static boot_ms_t holds_until(const struct operation *operation, const struct wir
                   (operation->verb == REGISTER_REPLACE && operation->holder.size_bytes > 0);
     if (operation->verb == REGISTER_EXTEND)
         return operation->start_boot_ms + lease_held_ms(operation->duration_ms);
-    return grants && operation->uncertain /* One that joined a lease has proposed nothing. */
+    return grants && operation->uncertain /* A join without a write gains no time. */
                ? operation->start_boot_ms + lease_held_ms(lease->duration_ms)
                : 0;
 }

@@ -1,3 +1,5 @@
+/* Counts quorums and chooses the voters. The choice keeps their number odd, and spreads them over
+ * zones. */
 #include "register/roster.h"
 
 #include <string.h>
