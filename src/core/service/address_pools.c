@@ -252,7 +252,7 @@ const char *floating_sharing_obstacle(const struct floating_address *address,
         if (string_equal(other->name, spec->name) &&
             string_equal(other->namespace_name, spec->namespace_name))
             continue;
-        /* The Services of an address are alike in this, so one stands for all. */
+        /* The Services that share an address are compatible, so comparing the first is enough. */
         const char *obstacle = count == 0 ? compare_sharing(other->spec, spec) : NULL;
         if (obstacle != NULL)
             return obstacle;

@@ -11,7 +11,7 @@
 /* The comparisons for attaching the routes of one kind in one namespace, which take a few
  * milliseconds. That is enough for 1,500 routes that each try all 64 listeners of a Gateway. */
 #define ATTACH_WORK_MAX ((size_t)1 << 18)
-/* What the lookup of a parent counts as, and an attachment. */
+/* The cost, in comparisons, of looking up a parent and of adding an attachment. */
 #define PARENT_WORK     16
 #define ATTACHMENT_WORK 32
 /* The combinations of listener and host name of one route. */
@@ -31,7 +31,8 @@ static struct ingress_record *find_gateway_record(const struct ingress_table *ta
     return record != NULL && record->gateway != NULL ? record : NULL;
 }
 
-/* The nodes' other ports are not a tenant's to take. */
+/* Accepts only the ports of the ingress proxy, so that a tenant cannot take other ports of the
+ * nodes. */
 static struct model_gateway_problem accept_listener(const struct ingress_table *table,
                                                     const struct model_gateway_listener *listener)
 {
@@ -85,7 +86,8 @@ struct attacher {
     const struct ingress_table *table;
     const struct store *store;
     bool is_draft; /* The route is being written. It attaches to any controller's Gateways. */
-    /* The route before this one, and what it shares with those of its kind and namespace. */
+    /* The previous route. The members below are reused for routes of the same kind and
+     * namespace. */
     const struct ingress_record *last;
     size_t work;
     bool has_labels;

@@ -164,7 +164,8 @@ static bool catch_all_parents_are_allowed(const struct ingress_table *table,
 
 bool gateways_is_half(const struct ingress_record *record, const char *owner)
 {
-    /* No namespace is named "", so every half is its rival. */
+    /* No namespace is named "", so the first call tests only whether the object is half of a
+     * catch-all. */
     return record->gateway != NULL && is_rival_half(spec_of(record), "") &&
            (owner == NULL || !is_rival_half(spec_of(record), owner));
 }

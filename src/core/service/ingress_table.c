@@ -1,3 +1,5 @@
+/* Builds and updates the records of the Ingress table. A record keeps only what decides ownership
+ * and budgets, so that one change does not require decoding every Ingress. */
 #include "src/core/service/ingress_table.h"
 
 #include <string.h>

@@ -1,3 +1,5 @@
+/* Finds the Services whose connections wake a workload, and the clients that may do so. Such a
+ * workload has no pods, so Services and NetworkPolicies are matched against its template. */
 #include "service/on_demand.h"
 
 #include <string.h>

@@ -1,3 +1,5 @@
+/* Lists the workloads of each namespace, and groups their pods by labels, so that a selector is
+ * matched once for a group instead of once for each pod. */
 #include "src/core/service/pod_index.h"
 
 #include <stdio.h>
@@ -177,7 +179,7 @@ bool pod_namespace_read(struct pod_namespace *space, const struct store *store, 
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    struct arena old = space->arena; /* It may hold `name`. */
+    struct arena old = space->arena; /* Freed last, because `name` may point into it. */
     const struct store_object *object = model_key_set(&key, MODEL_KIND_NAMESPACE, NULL, name)
                                             ? store_object(store, model_key_format(&key, text))
                                             : NULL;

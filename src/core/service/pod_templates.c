@@ -319,7 +319,7 @@ void services_read_workload(struct services *services, const struct services_sou
     STORE_BRIEFS_FOREACH (pod, source->store, .workload_uid = uid, .with_presumed = true) {
         if (pod->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
             pod->state == WIRE_ASSIGNMENT_STATE_FAILED)
-            continue; /* It has no address. */
+            continue; /* A finished pod has no address. */
         reading.ready_count += pod->ready && pod->presumption == STORE_PRESUMED_NOTHING;
         services->work_bytes += POD_BYTES;
         if (!is_covered(&reading, pod))

@@ -1,3 +1,5 @@
+/* Evaluates the NetworkPolicies for a single connection, without compiling them. This is for
+ * connections that the kernel's rules do not see, such as one that wakes a workload. */
 #include "src/core/service/policy_check.h"
 
 #include <string.h>

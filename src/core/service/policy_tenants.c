@@ -1,3 +1,5 @@
+/* Caches the compiled NetworkPolicies of each namespace, and decides which changes invalidate them.
+ * A change in one namespace thus does not recompile the others. */
 #include "src/core/service/policy_tenants.h"
 
 #include <string.h>
@@ -127,7 +129,8 @@ void policy_tenants_policy_changed(struct services *services, const char *namesp
     struct policy_tenant *tenant = find_tenant(services, namespace_name, false);
     if (tenant != NULL)
         mark_tenant(services, tenant);
-    services->policies_revision += services->policies_count <= 1; /* The first or the last one. */
+    /* The cluster's first policy was added, or its last one may have been removed. */
+    services->policies_revision += services->policies_count <= 1;
 }
 
 void policy_tenants_labels_changed(struct services *services)

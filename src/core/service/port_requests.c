@@ -1,3 +1,5 @@
+/* Records when each port on the nodes was requested, and whether by a tenant. The earliest request
+ * gets a port, so a Service's creation time would let it take one that it has added later. */
 #include "service/port_requests.h"
 
 #include <stdio.h>
@@ -126,7 +128,7 @@ struct port_request service_port_request(const struct service *service,
     const struct entry *entry = (const struct entry *)service;
     for (size_t i = 0; service->port_taken && i < service->spec->ports_count; i++)
         if (service->node_ports[i] == port && service->spec->ports[i].protocol == protocol) {
-            port = service->spec->ports[i].node_port; /* It may have been replaced. */
+            port = service->spec->ports[i].node_port; /* The port that was requested. */
             break;
         }
     const json_t *record = entry->requests != NULL
