@@ -4,7 +4,7 @@
 #include "src/core/store/store_internal.h"
 #include "store/store.h"
 
-/* Enough for some 1,500 typical workloads. */
+/* Limits the cache of decoded objects. It holds those of about 1,500 typical workloads. */
 #define MEMOS_BYTES_MAX ((size_t)8 << 20)
 
 static void free_versions(struct store *store, struct version **list)

@@ -1,3 +1,5 @@
+/* Issues and observes the timestamps that order versions. It also decides which timestamps are
+ * implausible, because one from the far future would otherwise win every conflict. */
 #include "store/hlc.h"
 
 #include "base/assert.h"

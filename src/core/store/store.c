@@ -1,3 +1,5 @@
+/* Creates the store, and passes each record from a peer or the disk to the merge of its type
+ * (`store_apply`). */
 #include "store/store.h"
 
 #include "base/assert.h"

@@ -1,3 +1,5 @@
+/* The ordered set from which the store's indexes are built. index.h explains the structure, and why
+ * it is not a red-black tree. */
 #include "src/core/store/containers/index.h"
 
 #include <string.h>

@@ -1,3 +1,5 @@
+/* Caches *briefs*: the few fields of an assignment that a reconciliation reads. They are extracted
+ * without decoding the whole record. */
 #include "src/core/store/encoding/brief_cache.h"
 
 #include "base/hash.h"

@@ -1,3 +1,5 @@
+/* Decodes assignments, declines and node statuses on demand, and caches the results. The store
+ * keeps these records encoded to save memory. */
 #include "src/core/store/encoding/decode_cache.h"
 
 #include <string.h>

@@ -1,3 +1,5 @@
+/* Encodes a record as its differences from a similar one, for pack.c. delta.h describes the
+ * format. */
 #include "src/core/store/encoding/delta.h"
 
 #include <string.h>

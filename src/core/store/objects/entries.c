@@ -1,3 +1,5 @@
+/* Stores the versions of objects, and maintains the indexes of the object table. One key can have
+ * several entries, because two nodes can create it at once with different UIDs. */
 #include "src/core/store/objects/entries.h"
 
 #include <string.h>

@@ -1,3 +1,5 @@
+/* Remembers the ports that Services have released, so that another tenant cannot take one at once.
+ * The list is part of a Service's versions, so every node learns it. */
 #include "store/kept_ports.h"
 
 #include <stdio.h>
@@ -29,7 +31,8 @@ static bool is_same_port(const struct kept_port *a, const struct kept_port *b)
     return a->number == b->number && a->protocol == b->protocol;
 }
 
-/* Of the requests that existed when the last one was made, the earliest had the port. */
+/* Finds the owner of a released port. Several Services can have requested it at the same time, and
+ * the earliest of those had it. */
 const struct kept_port *store_kept_port(const struct store *store, wall_ms_t now_wall_ms,
                                         uint8_t protocol, uint16_t number)
 {

@@ -1,3 +1,6 @@
+/* Looks up and iterates over objects. Readers see only the newest live version of a key, and no
+ * quarantined one unless they ask for raw objects. An iteration records the current object in the
+ * trail, so that a crash can be attributed to it. */
 #include "src/core/store/objects/entries.h"
 
 #include <string.h>

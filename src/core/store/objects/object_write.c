@@ -186,7 +186,7 @@ int store_propose(struct store *store, struct instant now, const struct store_re
     if (check_request(request, error) != 0 || check_clock(store, error) != 0 ||
         check_preconditions(request, current, error) != 0)
         return -1;
-    if (current != NULL) /* The request may have been derived from it. */
+    if (current != NULL) /* Do not spread damage: the request may be based on this body. */
         store_verify_body(store, current->view.body);
     bool keeps_uid = current != NULL && request->reinstated_wall_ms == 0;
     if (!keeps_uid && store_has_tombstone(store, request->key, request->new_uid))

@@ -70,7 +70,7 @@ struct version *precedence_reissue(struct store *store, const struct version *ve
     struct wire_arena arena;
     struct wire_object object;
     object_version_encode(version, &encoded);
-    wire_arena_init(&arena, 1); /* Objects have no lists. */
+    wire_arena_init(&arena, 1); /* Decoding an object needs no arena space. */
     enum wire_verdict verdict =
         wire_object_decode((struct bytes){encoded.data, encoded.size_bytes}, &arena, &object);
     ASSERT(verdict == WIRE_OK);

@@ -1,3 +1,4 @@
+/* Keeps the set of versions that have crashed an agent, which object_read.c hides. */
 #include "store/quarantine.h"
 
 #include <stdlib.h>

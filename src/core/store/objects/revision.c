@@ -1,3 +1,4 @@
+/* Computes the resourceVersion that clients see. */
 #include "store/revision.h"
 
 #include "base/hash.h"

@@ -1,3 +1,8 @@
+/* Looks up and iterates over assignments, declines and node statuses.
+ *
+ * Readers normally skip the *stale* assignments of a node that has failed, which is how its slots
+ * become vacant. While the controllers wait for that node, an assignment is *awaited*: it keeps its
+ * slot, and is shown as not ready. Both are this node's own opinion, and are not replicated. */
 #include "src/core/store/records/records.h"
 
 #include <string.h>

@@ -1,3 +1,4 @@
+/* Stores assignments and declines, and maintains their indexes by node, by slot and by hash. */
 #include "src/core/store/records/records.h"
 
 #include <string.h>

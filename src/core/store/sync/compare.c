@@ -7,7 +7,8 @@
 #include "src/core/store/sync/exchange.h"
 #include "store/archive.h"
 
-/* More records than fit in a response, so that a peer that has more reports it. */
+/* Limits the records in one request. It is more than a response can hold, so that the peer reports
+ * a truncated response if records remain. */
 #define WANTED_MAX 1024
 
 struct comparison {

@@ -1,3 +1,5 @@
+/* Lists the store's records as (key hash, version) pairs, so that two peers can compare them
+ * without sending their contents. */
 #include "src/core/store/sync/items.h"
 
 #include "base/integer.h"

@@ -5,7 +5,8 @@
 #include "base/minmax.h"
 #include "src/core/store/sync/exchange.h"
 
-/* The part of a list beyond a full page is sent again, so its length follows what pages cover. */
+/* Bounds for the number of records that a request lists. The number adapts to what a page covers,
+ * because the rest of the list has to be sent again. */
 #define LISTED_MIN   32
 #define LISTED_FIRST 256
 #define LISTED_MOST  8192
