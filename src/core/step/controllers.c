@@ -1,4 +1,5 @@
-/* The inputs and outputs of the controllers. */
+/* Builds the view that the controllers read (`control_view`), and implements the output through
+ * which they act (`control_output`). They know nothing else of the core. */
 #include <string.h>
 
 #include "base/assert.h"

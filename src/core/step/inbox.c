@@ -1,3 +1,6 @@
+/* Orders and drops the datagrams that wait for a busy core. Probes and the messages of registers
+ * have queues of their own, so that a flood of updates neither gets a node declared dead nor lets
+ * its leases expire. */
 #include "shoal/inbox.h"
 
 #include <sys/queue.h>

@@ -1,3 +1,6 @@
+/* Connects the runtime's reports to the controllers. At startup, it matches the pods that are still
+ * running with the assignments on disk, and resumes the others unless a peer has taken over their
+ * slots. */
 #include "src/core/step/local_pods.h"
 
 #include <stdlib.h>

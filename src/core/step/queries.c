@@ -1,3 +1,5 @@
+/* The functions with which the API, the agent and the simulator read the core between steps. Most
+ * only forward to a module, so that the drivers need not know how the core is composed. */
 #include <string.h>
 
 #include "controllers/finished.h"

@@ -1,3 +1,5 @@
+/* Decodes a payload from a peer, and passes each of its messages to the module that handles it.
+ * Recently seen messages are skipped without decoding them. */
 #include "src/core/step/receive.h"
 #include "controllers/pod_objects.h"
 #include "src/core/step/cluster/cluster.h"

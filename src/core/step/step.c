@@ -1,3 +1,9 @@
+/* The core's state machine. `core_step` handles one event in two halves: `dispatch` passes it to
+ * the module that it concerns, and `settle` then runs whatever is due, in a fixed order.
+ *
+ * The modules never call upward. They mark work as due instead, so none is reentered in the middle
+ * of a change. `core_deadline` tells the driver when `settle` next has something to do. See
+ * docs/development/tour.md. */
 #include "shoal/core.h"
 
 #include <string.h>

@@ -1,3 +1,5 @@
+/* Decides which node runs which off-site backup. The node that has a volume backs it up, and a
+ * coordinator backs up the cluster's objects. Each result is recorded in a replicated object. */
 #include "shoal/backups.h"
 
 #include <inttypes.h>

@@ -1,3 +1,6 @@
+/* Decides evictions under PodDisruptionBudgets, on the budget's coordinator. Gossip takes time to
+ * show that an evicted pod is stopping, so the coordinator remembers the evictions that it has
+ * allowed. */
 #include "shoal/evictions.h"
 
 #include <string.h>

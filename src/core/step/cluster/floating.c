@@ -38,7 +38,8 @@ void floating_take_report(struct core *core, const struct floating_report *repor
 {
     core->status_unpublished |= !is_same_report(&core->floating, report);
     core->floating = *report;
-    /* Reports follow each change of a Service or Gateway. */
+    /* The agent sends a report after each change of a Service or Gateway, so this is the time to
+     * look for duplicate addresses. */
     core->reallocate_boot_ms = core->now.boot_ms;
 }
 

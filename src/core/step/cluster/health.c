@@ -75,7 +75,7 @@ void node_health_settle(struct core *core)
                                 "volumes and its pods with leases"
                               : NULL;
     (void)problems_set(core, "EvacuationPaused", PROBLEM_ERROR, obstacle);
-    if (is_common) /* Nodes also recover at different times. */
+    if (is_common) /* Restart the delay, because nodes recover at different times. */
         state->due_boot_ms = core->now.boot_ms + place_evacuation_delay_ms(state->fault);
     const struct place_health shown = place_health_of(self.record);
     const bool evacuates = is_faulty && core->now.boot_ms >= state->due_boot_ms;

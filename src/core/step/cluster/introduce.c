@@ -18,6 +18,6 @@ void core_introduce(struct core *core, struct instant now,
     member_import_record(core->members, now, introduction->record);
     if (introduction->status != NULL)
         store_import_status(core->store, introduction->status);
-    core->candidates_count = 0; /* Their usage is read again. */
+    core->candidates_count = 0; /* Drops the cached usage of the nodes. */
     core->members_changed = core->candidates_stale = core->unknown_nodes_stale = true;
 }

@@ -97,7 +97,7 @@ void swim_set_metadata(struct core *core, struct bytes encoded)
         swim_update_self(core, &record);
         /* Membership reports no change of this node's own record. */
         core->members_changed = true;
-        /* Local pods may have to be evicted, or no longer. */
+        /* A NoExecute taint may have been added or removed, so review the local pods. */
         if (was_tainted || place_has_no_execute_taint(&record))
             records_mark_node(core, core->node);
         resources_publish(core);

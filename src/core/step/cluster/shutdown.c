@@ -1,3 +1,6 @@
+/* Prepares this node for the shutdown of its host. It cordons the node, stops its pods, hands over
+ * its volumes, and finally moves its vote. Each step has a timeout, because the host will not wait
+ * forever. */
 #include "shoal/shutdown.h"
 
 #include "controllers/csi.h"

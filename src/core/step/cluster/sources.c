@@ -1,3 +1,6 @@
+/* Answers the agent's questions about source volumes: where to download one from, and which copies
+ * to drop. Each node publishes a record for each of its copies, and core/placement plans from
+ * those. */
 #include "shoal/sources.h"
 
 #include <string.h>

@@ -1,3 +1,4 @@
+/* The queries about volumes and their replicas. The decisions are in controllers/volumes. */
 #include "shoal/volume_replicas.h"
 
 #include "base/bytes.h"

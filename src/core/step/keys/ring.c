@@ -1,3 +1,5 @@
+/* Merges key rings. The merge is a lattice join, so nodes agree on the keys whatever the order in
+ * which they hear of a rotation. */
 #include "src/core/step/keys/ring.h"
 
 #include <string.h>

@@ -208,7 +208,7 @@ static int step_of_other(struct core *core, const struct core_request *request,
         const bool installs = request->verb == CORE_KEY_INSTALL;
         if (!installs || (!request->force && ret_key->phase == WIRE_KEY_PHASE_INSTALLED))
             return step_of_authority(core, request, ret_key, error);
-        count = request->force ? 0 : count; /* The new key replaces them. */
+        count = request->force ? 0 : count; /* A forced install replaces the old keys. */
     }
     if (request->verb == CORE_KEY_INSTALL) {
         ret_key->phase = WIRE_KEY_PHASE_USED;
@@ -386,7 +386,8 @@ struct data_key_step core_data_key_step(const struct core *core)
     /* Resealing an outdated Secret could undo an update. */
     if (is_catching_up && step.removable != 0 && step.action == DATA_KEY_RESEAL)
         step.action = DATA_KEY_WAIT;
-    if (is_due && step.action == DATA_KEY_DEFER) /* It fails, which the client has to learn. */
+    /* Try anyway, so that the client gets the error. */
+    if (is_due && step.action == DATA_KEY_DEFER)
         step.action = DATA_KEY_INSTALL;
     return step;
 }

@@ -23,7 +23,7 @@
 #define COMPARISON_MS 30000
 
 struct data_keys {
-    const struct wire_ring_key *keys[CORE_KEYS_MAX]; /* The first is the current one. */
+    const struct wire_ring_key *keys[CORE_KEYS_MAX]; /* The current key comes first. */
     size_t count;
     uint64_t digest;
 };
@@ -196,7 +196,7 @@ void stale_secrets_keep_keys(struct core *core, const struct member_view *sender
         if (waits || is_catching_up || changed == 0) {
             core->keys.wants_digests = true;
         } else {
-            key.phase = WIRE_KEY_PHASE_INSTALLED; /* It only decrypts. */
+            key.phase = WIRE_KEY_PHASE_INSTALLED; /* Restored for decryption only. */
             key.changed = changed;
             effects_warn(core->effects, "this node has Secrets that need a removed data key, so "
                                         "the key is restored; run `shoal key retire`");

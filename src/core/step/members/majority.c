@@ -1,3 +1,5 @@
+/* Decides whether this node is on the side of most voters, and chooses the *term* of its writes. A
+ * write of a later term prevails over one of an earlier term when a partition heals. */
 #include "src/core/step/members/majority.h"
 
 #include "base/hash.h"

@@ -1,3 +1,4 @@
+/* Sends messages by node ID, and packs those for one peer into shared datagrams. */
 #include "src/core/step/members/outbox.h"
 
 #include "base/bytes.h"

@@ -1,3 +1,5 @@
+/* Handles the UIDs, orphaning and changes of the workload pods that have a Pod object. Most have
+ * none, and exist only as assignments. */
 #include "src/core/step/records/pod_objects.h"
 
 #include <string.h>

@@ -425,6 +425,7 @@ uint64_t records_apply(struct core *core, const struct wire_message *message, st
 void records_commit(struct core *core, const struct wire_object *record)
 {
     const struct wire_message message = {.type = WIRE_MESSAGE_OBJECT, .as.object = *record};
-    /* The writer gossips the record too, and a node that lacks the state needs its link. */
+    /* A node that is still catching up needs its bandwidth for that, and leaves the gossip to the
+     * record's writer. */
     (void)apply(core, &message, !core->lacks_state || record->version.node == core->node, NULL);
 }

@@ -1,4 +1,7 @@
-/* Voters that start without hearing of a reset still have their roster, and a majority of them
+/* Decides whether the voters may be reset after most of them were lost, and advises the
+ * administrator to do so.
+ *
+ * Voters that start without hearing of a reset still have their roster, and a majority of them
  * grants leases. Unless there is only one (sole_voter.h), the administrator must prevent that
  * (docs/adr/0190). A reset may also lose the record of a lease that a node which is cut off still
  * relies on (docs/adr/0307). */
@@ -80,7 +83,7 @@ static bool needs_confirmation(const struct core *core, struct bytes off, struct
     struct register_quorum quorum;
     bool are_off = true;
     if (core->sole_voter.state == SOLE_VOTER_WAITING && core->sole_voter.peer != 0) {
-        name_if_absent(core, core->sole_voter.peer, names); /* It may be the voter now. */
+        name_if_absent(core, core->sole_voter.peer, names); /* The peer may have taken over. */
         return names->size_bytes > 0 && !names_voter(off, buf_text(names));
     }
     register_quorum_of(roster, false, &quorum);
@@ -181,7 +184,7 @@ void roster_reset_advise(const struct core *core, struct buf *message)
         buf_append_text(message, ". This node needs a new token; see `shoal status`");
     if (core_is_locked_out(core) || !core_needs_takeover(core, &names))
         return;
-    /* Given one name, the command lists the others. */
+    /* If the list is too long, show one name. The command then prints the others. */
     const size_t shown_bytes = names.size_bytes <= ADVISED_NAMES_BYTES_MAX
                                    ? names.size_bytes
                                    : strcspn(buf_text(&names), " ");

@@ -1,3 +1,5 @@
+/* Keeps the only voter from voting after a start, until it knows that no peer has taken over. Two
+ * voters that each believe they are the only one could grant the same lease. */
 #include "src/core/step/registers/sole_voter.h"
 
 #include "base/big_endian.h"

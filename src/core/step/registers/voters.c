@@ -1,3 +1,5 @@
+/* Describes the members to the register module, which chooses the voters from them, and finds out
+ * whether the majority depends on a given voter. */
 #include "src/core/step/registers/voters.h"
 
 #include "base/hash.h"

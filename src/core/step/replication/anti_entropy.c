@@ -94,7 +94,7 @@ void rounds_assume_synced(struct core *core)
 static uint64_t sync_period_ms(const struct core *core)
 {
     if (core->transfer.source != 0)
-        return SYNC_STORM_PERIOD_MS; /* The rounds only carry queries for clocks and members. */
+        return SYNC_STORM_PERIOD_MS; /* During a transfer, rounds only query clocks and members. */
     uint64_t lagging_ms = LAGS_PER_PERIOD * batches_lag_ms(core->batches, core->now.boot_ms);
     if (core->synced && core->rounds_behind == 0 && lagging_ms > SYNC_PERIOD_MS)
         return lagging_ms;

@@ -59,7 +59,7 @@ static void persist_cursor(struct core *core)
     buf_auto_t payload = BUF_INIT;
     wire_archive_cursor_encode(&core->archive.cursor, &payload);
     if (payload.size_bytes == 0)
-        return; /* That would delete the key, and the next run would count as synchronized. */
+        return; /* An empty value deletes the key, which would mark the node as synchronized. */
     effects_persist(core->effects, ++core->persist_sequence, EFFECT_TABLE_META,
                     bytes_of_string(CORE_UNSYNCHRONIZED_KEY), bytes_of_buf(&payload));
 }

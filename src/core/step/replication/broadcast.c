@@ -60,7 +60,7 @@ static void flush_to(struct core *core, const struct member_view *target, size_t
         path_send(core, target->node, &address, MEMBER_VIA_DATAGRAM,
                   (struct bytes){packet.data, packet.size_bytes});
         if (i == 0 && peer_lacks_state(core, target->node))
-            break; /* Its link is needed for the transfer. */
+            break; /* The peer needs its bandwidth to catch up. */
         buf_clear(&packet);
     }
 }

@@ -1,6 +1,8 @@
-/* A node that has lost objects first joins like a new one (bootstrap.c), and fetches those of
- * every live voter. They may all have missed a write that this voter had confirmed. It therefore
- * abstains until it has the objects of so many others that every quorum has included one. */
+/* Keeps a voter that has lost objects from confirming that it has the newest version.
+ *
+ * Such a node first joins like a new one (bootstrap.c), and fetches the objects of every live
+ * voter. They may all have missed a write that this voter had confirmed. It therefore abstains
+ * until it has the objects of so many others that every quorum has included one. */
 #include "src/core/step/replication/damage.h"
 
 #include <string.h>

@@ -1,4 +1,5 @@
-/* Records when each peer's digest last matched this node's. */
+/* Records when each peer's digest last matched this node's. That shows users how far behind this
+ * node is. */
 #include <string.h>
 
 #include "base/bisect.h"

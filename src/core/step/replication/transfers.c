@@ -93,7 +93,7 @@ static void run_exchange(struct core *core, uint64_t node, const struct address 
         end_transfer(core, false);
     else if (before == STORE_TRANSFER_WAITING && core->lacks_state &&
              !peer_lacks_state(core, core->node))
-        core->status_unpublished = true; /* The first status would otherwise take seconds. */
+        core->status_unpublished = true; /* Tell peers now that this node lacks the state. */
 }
 
 static void note_digest(struct core *core, uint64_t node, const struct address *address,
@@ -114,7 +114,8 @@ static void note_digest(struct core *core, uint64_t node, const struct address *
         archive_take_digest(core, node, address, digest);
 }
 
-/* Such a node does not wait for a truncated response, since the rounds until then would overlap. */
+/* Returns true if this node probably lacks much of the state. It then starts a transfer without
+ * waiting for a truncated response, because the rounds until then would overlap. */
 static bool expects_transfer(const struct core *core)
 {
     struct store_stats store;
@@ -244,7 +245,7 @@ void transfers_settle(struct core *core)
         return;
     core->lacks_state = lacks_state;
     if (!lacks_state && !peer_lacks_state(core, core->node))
-        return; /* The join was over before the first status. */
+        return; /* No status has said that this node lacks the state. */
     core->status_unpublished = true;
     rounds_hurry(core); /* Peers withhold large records until they see the new status. */
 }

@@ -1,3 +1,5 @@
+/* On a voter, remembers the deletions that other nodes have announced, and finishes those whose
+ * node has failed. announcements.h explains why. */
 #include "src/core/step/writes/announcements.h"
 
 #include <string.h>
@@ -11,15 +13,15 @@
 #define ANNOUNCEMENTS_MAX       1024
 #define ANNOUNCEMENTS_BYTES_MAX ((size_t)16 << 20)
 #define CHECK_PERIOD_MS         250
-/* How long an origin that seems to be running has. It may have given up, or have been cut off for
- * too short a time to be declared dead. */
+/* How long to wait for an origin that seems to be running. It may have given up, or have been cut
+ * off for too short a time to be declared dead. */
 #define ORIGIN_PATIENCE_MS 10000
 
 struct announcement {
     char *key, *companion_key;
     struct core_request request; /* Has an ID once the deletion is resumed. */
     struct buf record;           /* The encoded proposal. */
-    struct wire_object head;     /* Only its UID and its parent. */
+    struct wire_object head;     /* The proposal's UID and parent. */
     uint64_t base_precedence;
     uint64_t origin, origin_generation, round;
     boot_ms_t boot_ms;

@@ -274,7 +274,8 @@ static bool may_be_resumed(const struct core *core, const struct commit *commit)
            core->now.boot_ms >= commit->announced_boot_ms + ANNOUNCEMENT_RESUME_MIN_MS;
 }
 
-/* That change does not replace the proposal if a failed coordinator has accepted it. */
+/* Evaluates the write again after its companion has changed. If a failed coordinator may have
+ * accepted the proposal, the outcome is unknown instead. */
 static void yield_to_companion(struct core *core, struct commit *commit)
 {
     if (commit->lost_coordinator || may_be_resumed(core, commit))

@@ -1,5 +1,5 @@
-/* The writes of this node's clients that wait for other nodes to decide them: limits, timeouts,
- * retransmission and replies (proto/commits.md 3 and 6). */
+/* Tracks the writes of this node's clients that wait for other nodes to decide them: limits,
+ * timeouts, retransmission and replies (proto/commits.md 3 and 6). */
 #include "src/core/step/writes/commits.h"
 
 #include <stdio.h>
@@ -357,7 +357,7 @@ static void expire(struct core *core, struct commit *commit)
 
 static bool lacks_majority(const struct core *core, const struct commit *commit)
 {
-    if (commit->is_resumed) /* The majority may have rejected it long ago. */
+    if (commit->is_resumed) /* A resumed deletion may have been rejected long ago. */
         return majority_is_lost(core);
     return commit->request.verb != CORE_FETCH && !commit->request.allows_minority &&
            majority_rejects_writes(core);

@@ -1,5 +1,5 @@
-/* Orders the nodes for a key, and decides the writes that peers propose (proto/commits.md 2, 4 and
- * 5). The coordinator keeps no state apart from its store. */
+/* Decides the writes that peers propose, as the coordinator of their key (proto/commits.md 2, 4 and
+ * 5). The coordinator keeps no state apart from its store, so any node can replace it. */
 #include "shoal/coordinator.h"
 
 #include <string.h>

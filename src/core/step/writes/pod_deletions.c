@@ -12,14 +12,14 @@
 #define POD_DELETIONS_MAX 1024
 /* How long a reply waits for a deletion that can no longer be lost. This covers the drain. */
 #define DELETION_SHOWN_MS 5000
-/* When a deletion that only the pod's node can record fails. The API waits 30 s. */
+/* The timeout of a deletion that only the pod's node can record. The API waits 30 s. */
 #define DELETION_TIMEOUT_MS 20000
 #define DELETION_RESEND_MS  1000
 
 struct pod_deletion {
-    struct core_request request; /* Without its pointers. */
+    struct core_request request; /* Only its ID and options. */
     struct pod_search pod;
-    bool has_object; /* Its tombstone reaches the pod's node in any case. */
+    bool has_object; /* The Pod object's tombstone reaches the pod's node in any case. */
     bool has_reply;
     boot_ms_t begin_boot_ms, resend_boot_ms;
     struct buf payload, text; /* Of the reply. */

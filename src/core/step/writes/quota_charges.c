@@ -1,4 +1,5 @@
-/* Serializes the writes that raise the usage of a namespace's ResourceQuotas (shoal/quotas.h). */
+/* Serializes the writes that raise the usage of a namespace's ResourceQuotas (shoal/quotas.h).
+ * Otherwise two nodes could each admit a write that needs the last unit. */
 #include <string.h>
 
 #include "base/text.h"
