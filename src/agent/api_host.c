@@ -1,3 +1,5 @@
+/* Fills in `struct api_host` with one table of functions from each subsystem. The API performs no
+ * I/O itself, so that the simulator can run it with a host of its own. */
 #include "src/agent/api_host.h"
 
 #include "api/host/node.h"

@@ -1,3 +1,5 @@
+/* Opens and closes the container runtime, and runs the periodic sweeps. An agent that stops with no
+ * pods left also removes the shim, the cgroup and the pod network. */
 #include "src/agent/containers.h"
 
 #include "agent/docker_rules.h"

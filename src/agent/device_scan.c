@@ -1,3 +1,5 @@
+/* Scans for devices and connects device plugins. A scan runs in a job, because it runs other
+ * programs, which can hang. */
 #include "src/agent/device_scan.h"
 
 #include <string.h>
@@ -17,7 +19,7 @@
 
 struct device_scan {
     struct agent *agent;
-    const struct device_table *previous; /* Only the end of the scan replaces it. */
+    const struct device_table *previous; /* Stays valid until the scan has ended. */
     struct device_table found;
 };
 

@@ -1,3 +1,5 @@
+/* Passes queued effects and due work to the subsystems, just before the event loop waits.
+ * Subsystems step the core, so executing its effects at once would reenter them. */
 #include "src/agent/dispatch.h"
 
 #include <string.h>

@@ -1,3 +1,5 @@
+/* Probes the disks, and watches the progress of the threads and the shim. Such a node still
+ * responds to its peers, so only it can report that it does not work. */
 #include "src/agent/faults.h"
 
 #include <errno.h>
@@ -81,7 +83,7 @@ static void find_faults(struct agent *agent, struct faults *faults,
         messages[NODE_STATE_DISK_FAILED] = "the node is not ready: writes to its state file fail";
     if (queue_is_stuck(&faults->store, POOL_STORE))
         messages[NODE_STATE_DISK_FAILED] = "the node is not ready: a write to its state file hangs";
-    if (queue_is_stuck(&faults->pods, POOL_PODS)) /* It also waits for POOL_POD_WRITES. */
+    if (queue_is_stuck(&faults->pods, POOL_PODS)) /* Also covers a hang of POOL_POD_WRITES. */
         messages[NODE_RUNTIME_STUCK] =
             "the node is not ready: the thread that starts and removes pods makes no progress";
     if (fault_persists(&faults->shim, runtime_shim_progress(agent->runtime), NODE_STUCK_MS))

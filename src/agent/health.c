@@ -1,3 +1,5 @@
+/* The periodic checks of the node, for the problems that no single operation would report: limits
+ * that are nearly reached, earlier stalls, damage and incompatible peers. */
 #include "src/agent/health.h"
 
 #include <string.h>
@@ -40,7 +42,7 @@
 #define INCOMPATIBLE_REPORTED_MS 300000
 
 struct health {
-    bool has_no_damage_report; /* Only a start writes one. */
+    bool has_no_damage_report; /* Cached, because reports are written only at startup. */
     uv_timer_t timer;
     struct faults faults;
     struct limits costly; /* As last measured. */

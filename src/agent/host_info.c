@@ -1,3 +1,5 @@
+/* Computes the capacity that the node offers to pods, and measures this process's resource
+ * usage. */
 #include "src/agent/host_info.h"
 
 #include <sched.h>

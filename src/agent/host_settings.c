@@ -1,3 +1,5 @@
+/* Resets what the process inherits, and raises the kernel's limits, so that the agent behaves the
+ * same however it was started. */
 #include "src/agent/host_settings.h"
 
 #include <fcntl.h>

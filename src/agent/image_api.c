@@ -1,3 +1,5 @@
+/* Streams an uploaded archive to the thread that extracts it, and announces the loaded image to the
+ * cluster. The client is paused while that thread is behind. */
 #include "src/agent/image_api.h"
 
 #include <stdio.h>

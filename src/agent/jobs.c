@@ -1,3 +1,5 @@
+/* Starts a thread for each job. Most of the agent's state belongs to the event loop, so a job that
+ * needs it blocks in `jobs_call` while the event loop runs a function for it. */
 #include "src/agent/jobs.h"
 
 #include "base/assert.h"

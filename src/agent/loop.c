@@ -1,4 +1,5 @@
-/* What every subsystem needs from the event loop. */
+/* What every subsystem needs from the event loop: the clock, timers, and a way to mark work as
+ * due. */
 #include <stdlib.h>
 #include <time.h>
 

@@ -1,3 +1,5 @@
+/* Handles the signals that stop the agent. Normally the pods keep running, and the peers are asked
+ * to wait for the next agent. Before the host shuts down, the pods are stopped first. */
 #include "src/agent/shutdown.h"
 
 #include <signal.h>

@@ -1,3 +1,4 @@
+/* Chooses a range that does not overlap the host's networks, and encodes it in the cluster ID. */
 #include "src/agent/addresses/service_range.h"
 
 #include "base/array.h"

@@ -1,3 +1,5 @@
+/* Periodically finds the off-site backups that are due on this node, and starts a batch for each
+ * (batch.c). It reads the objects in slices, so that many volumes do not block the event loop. */
 #include "src/agent/backup/backups.h"
 
 #include <stdio.h>
@@ -14,7 +16,7 @@
 #include "src/agent/state/submit.h"
 
 #define CHECK_MS 10000
-/* The same while a task is waiting for its turn. */
+/* The interval of the checks while a task is waiting for its turn. */
 #define QUEUED_CHECK_MS 2000
 /* Objects that are read in one iteration of the event loop. */
 #define SLICE_MAX 48

@@ -1,3 +1,5 @@
+/* Takes a batch through its phases: it captures the volumes, runs their tasks in a thread (task.c),
+ * and records the results in the cluster. */
 #include "src/agent/backup/batch.h"
 
 #include <stdio.h>
@@ -36,7 +38,7 @@ struct batch {
         struct capture_hold *hold;
     } holds[TASKS_MAX];
     size_t count;
-    size_t awaited_count; /* Captures before the thread runs, and writes of records afterward. */
+    size_t awaited_count; /* The pending captures, or later the pending writes of records. */
     enum { BATCH_CAPTURING, BATCH_RUNNING, BATCH_RECORDING } phase;
     atomic_bool cancelled;
 };
@@ -82,7 +84,8 @@ static bool is_obsolete(const struct batch *batch)
     if (batch->agent->closing || !core_backup_plan(batch->agent->core, &plan) ||
         plan.storage != batch->plan.storage)
         return true;
-    /* A former coordinator finishes its backup. */
+    /* Only the backup of a volume is canceled when it moves. That of the cluster's objects
+     * continues even if another node has become its coordinator. */
     for (size_t i = 0; i < batch->count && batch_claim(batch)[0] != '\0'; i++) {
         const struct core_backup *backup = &batch->tasks[i].backup;
         if (!find_backup(batch->agent, backup->record.claim, &now) ||

@@ -1,3 +1,5 @@
+/* Reads a volume's binding from the voters. This node's own copy of it could be outdated after a
+ * failover. */
 #include "src/agent/backup/confirm.h"
 
 #include <string.h>

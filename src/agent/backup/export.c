@@ -1,3 +1,5 @@
+/* Writes the cluster's objects in the format that export.h describes. It reads them in slices, so
+ * that a large cluster does not block the event loop. */
 #include "src/agent/backup/export.h"
 
 #include <inttypes.h>

@@ -1,3 +1,5 @@
+/* Backs up built and loaded images, from whichever node has them. A restore could not pull those
+ * from a registry. */
 #include "src/agent/backup/images.h"
 
 #include <errno.h>

@@ -1,3 +1,4 @@
+/* Backs up, restores and repairs the state while no agent is running. */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -217,8 +218,8 @@ static bool note_owner(void *context, const char *name, struct bytes about)
 }
 
 /* Returns true if the state file or a volume shows that this disk belongs to `node`. On any other
- * disk, the node would take whatever it finds at the paths of its volumes for their data. So it
- * would on its own disk, if a volume has failed over since the backup. */
+ * disk, the node would mistake whatever is at the paths of its volumes for their data. Also returns
+ * false if a volume has failed over since the backup, because its data here is outdated. */
 static bool is_disk_of(const char *data_dir, uint64_t node)
 {
     char path[4096];

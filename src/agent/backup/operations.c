@@ -1,3 +1,5 @@
+/* Runs each operation in a thread, and streams its output to the client. The operations themselves
+ * are in configure.c, catalog.c, restore_image.c and restore_volume.c. */
 #include "src/agent/backup/operations.h"
 
 #include <string.h>

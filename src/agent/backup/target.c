@@ -1,3 +1,4 @@
+/* Decodes the settings of off-site backups, and opens their storage and its repositories. */
 #include "src/agent/backup/target.h"
 
 #include <inttypes.h>

@@ -1,3 +1,5 @@
+/* Stores one backup, checks its repository, and removes the backups that have expired. This code
+ * runs on the thread of a batch (batch.c). */
 #include "src/agent/backup/task.h"
 
 #include <inttypes.h>

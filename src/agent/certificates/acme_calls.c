@@ -1,3 +1,5 @@
+/* Executes the calls that core/acme plans. Each runs in a job, which leaves the exchange with the
+ * CA or the DNS provider to a sandboxed worker. */
 #include "src/agent/certificates/acme_calls.h"
 
 #include <stdatomic.h>

@@ -1,3 +1,5 @@
+/* Both sides of the worker that talks to the CA. Its responses are parsed in a sandbox, and the
+ * agent accepts from the worker only what a call may change. */
 #include "src/agent/certificates/acme_worker.h"
 
 #include <signal.h>

@@ -1,3 +1,4 @@
+/* Both sides of the worker that changes a TXT record, by RFC 2136 or through an HTTP hook. */
 #include "src/agent/certificates/record_worker.h"
 
 #include <errno.h>

@@ -1,3 +1,5 @@
+/* Asks the peers whether this node is already running elsewhere, before the agent uses its key. A
+ * cloned disk or virtual machine would otherwise give two hosts one identity. */
 #include "src/agent/cluster/identity_check.h"
 
 #include "shoal/identity.h"

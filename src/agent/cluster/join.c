@@ -1,3 +1,5 @@
+/* The joining node's side of the exchange of a token for the cluster's keys. It runs before the
+ * core exists, because the node cannot gossip without those keys. */
 #include "src/agent/cluster/join.h"
 
 #include <stdio.h>

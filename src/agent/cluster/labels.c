@@ -1,3 +1,5 @@
+/* Combines the labels and taints of the agent's flags, its GPUs and users' changes into the node's
+ * member record, and stores the changes. */
 #include "src/agent/cluster/labels.h"
 
 #include <stdlib.h>

@@ -1,3 +1,4 @@
+/* Chooses the node's name, and keeps it when the host is renamed or the state is lost. */
 #include "src/agent/cluster/node_name.h"
 
 #include <errno.h>

@@ -1,3 +1,5 @@
+/* Remembers which namespaces have proven that they may read a blob. Without a proof, a tenant who
+ * knows a digest could get another tenant's private layer from the node's store. */
 #include "src/agent/images/blob_proofs.h"
 
 #include <pthread.h>

@@ -57,7 +57,7 @@ struct reader {
     TAILQ_ENTRY(reader) entry;
     struct agent *agent;
     char digest[IMAGE_DIGEST_BYTES_MAX];
-    char origin[IMAGE_REFERENCE_BYTES_MAX]; /* It does not wait for downloads from others. */
+    char origin[IMAGE_REFERENCE_BYTES_MAX]; /* Only a download from this origin is awaited. */
     struct fetch *fetch;                    /* NULL if no fetch was started for this reader. */
     int fd;                                 /* -1 until data arrives. */
     uint64_t offset_bytes;

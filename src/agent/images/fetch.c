@@ -1,3 +1,5 @@
+/* Performs one pull, on the thread that pulls.c has started. It also records which namespaces may
+ * use the image (image_scope.h). */
 #include "src/agent/images/fetch.h"
 
 #include <stdio.h>

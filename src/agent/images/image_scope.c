@@ -1,3 +1,5 @@
+/* Enforces the rules in image_scope.h. All namespaces share one image store, so a stored image is
+ * not necessarily one that a pod may use. */
 #include "src/agent/images/image_scope.h"
 
 #include <dirent.h>

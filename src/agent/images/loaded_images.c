@@ -1,3 +1,5 @@
+/* Announces loaded and built images to the cluster, and keeps this node's share of their copies. No
+ * registry has these images, so the nodes replicate them. */
 #include "src/agent/images/loaded_images.h"
 
 #include <inttypes.h>

@@ -1,3 +1,5 @@
+/* Resolves, announces, lists and removes the images that belong to a namespace. Tags are replicated
+ * objects, so that a name means the same image on all nodes. */
 #include "src/agent/images/namespace_images.h"
 
 #include <stdio.h>

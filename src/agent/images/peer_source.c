@@ -1,3 +1,4 @@
+/* Chooses the peers to ask for each blob of a pull, and falls back to the registry if they fail. */
 #include "src/agent/images/peer_source.h"
 
 #include <jansson.h>

@@ -1,3 +1,5 @@
+/* Finds the digest that other pods of the same workload version already run. A tag may have moved
+ * since they started. */
 #include "src/agent/images/pinned_digest.h"
 
 #include <stdio.h>
@@ -91,7 +93,8 @@ void pinned_image_digest(const struct agent *agent, const struct agent_pod *pod,
 {
     const struct wire_assignment *found = core_assignment_of_pod(agent->core, pod->uid);
     ret_digest[0] = '\0';
-    if (found == NULL || found->images_hash != 0) /* Then no other pod has its images. */
+    /* With images of its own, it follows no other pod. */
+    if (found == NULL || found->images_hash != 0)
         return;
     const struct wire_assignment own = *found; /* Looking up a stale assignment overwrites it. */
     struct search search = {.own = &own, .container = container, .digest = ret_digest};

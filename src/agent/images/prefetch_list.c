@@ -1,3 +1,4 @@
+/* Scans the pods for which this node is a successor, and lists their images for prefetch.c. */
 #include "src/agent/images/prefetch_list.h"
 
 #include <stdio.h>

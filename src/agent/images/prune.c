@@ -1,3 +1,5 @@
+/* Collects the image names and digests that the cluster's objects refer to, and removes the other
+ * images in a job. */
 #include "src/agent/images/prune.h"
 #include "shoal/durability.h"
 

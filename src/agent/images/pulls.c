@@ -450,7 +450,7 @@ static const char *reason_of(const struct pull *pull)
 {
     if (pull->state != PULL_FAILED)
         return pull->source != NULL ? "ContainerCreating" : "Pulling";
-    if (pull->source != NULL) /* The first reason moves the pod to another node. */
+    if (pull->source != NULL) /* CreateContainerError moves the pod to another node. */
         return pull->error.code == ERROR_NO_SPACE ? "CreateContainerError" : "FailedMount";
     return agent_now().boot_ms - pull->failed_boot_ms < TICK_MS ? "ErrImagePull"
                                                                 : "ImagePullBackOff";

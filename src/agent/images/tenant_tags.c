@@ -1,3 +1,5 @@
+/* Prevents a privilege escalation through tags. A user who may not create a privileged pod could
+ * otherwise move the tag of its image, and so run their own code in it. */
 #include "src/agent/images/tenant_tags.h"
 
 #include "api/tenants.h"

@@ -1,3 +1,5 @@
+/* Builds the proxy's entries for one Ingress: its routes, access rules, certificates and ACME
+ * challenges. Hosts that another namespace owns are left out. */
 #include "src/agent/ingress_proxy/ingress_entries.h"
 
 #include <stdio.h>

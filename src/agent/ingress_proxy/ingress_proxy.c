@@ -1,3 +1,6 @@
+/* Keeps the proxy's table up to date. A change only marks objects in the table cache. A timer then
+ * rebuilds their entries within a time budget, and sends the differences. The proxy outlives the
+ * agent, so a new agent sends nothing until it has synchronized with its peers. */
 #include "src/agent/ingress_proxy/ingress_proxy.h"
 
 #include <fcntl.h>
@@ -545,7 +548,8 @@ static void on_update_timer(uv_timer_t *timer)
         if (!is_synced(ingress_proxy) || !connect_ingress_proxy(ingress_proxy))
             schedule(ingress_proxy, CONNECT_RETRY_MS);
         if (ingress_proxy->pipe == NULL && ingress_proxy->problem[0] != '\0')
-            services_proxy_updated(ingress_proxy->agent, routing_sequence); /* It cannot run. */
+            /* The proxy cannot run, so do not wait for it. */
+            services_proxy_updated(ingress_proxy->agent, routing_sequence);
         return;
     }
     put_resolver(ingress_proxy, false, &frames);
@@ -621,7 +625,8 @@ void ingress_proxy_client_changed(struct agent *agent, uint32_t ip)
 
 void ingress_proxy_update_listeners(struct agent *agent)
 {
-    table_cache_mark(agent->ingress_proxy->mirror, DNS_SERVICE_OBJECT); /* It has the address. */
+    /* Its records contain the DNS server's address. */
+    table_cache_mark(agent->ingress_proxy->mirror, DNS_SERVICE_OBJECT);
     ingress_proxy_peers_changed(agent);
     const struct runtime_ingress_proxy served = {.dns_ip = dns_ip_of(agent),
                                                  .dns_port = PODNET_DNS_SERVER_PORT,

@@ -58,7 +58,8 @@ void table_entries_of_peers(const struct core *core, const struct seal_cluster *
 {
     buf_auto_t value = BUF_INIT;
     uint8_t greeting[INGRESS_GREETING_BYTES];
-    memset(greeting, 0xff, sizeof(greeting)); /* No DNS server takes this header for a query. */
+    /* The port is shared with DNS, and no query starts like this. */
+    memset(greeting, 0xff, sizeof(greeting));
     ingress_put_u32(&value, (uint32_t)(cluster->keys_count * sizeof(greeting)));
     for (size_t i = 0; i < cluster->keys_count; i++) {
         seal_text_derive(cluster->keys[(cluster->primary + i) % cluster->keys_count].bytes,

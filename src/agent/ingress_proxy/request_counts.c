@@ -1,3 +1,5 @@
+/* Keeps the request counters that the proxy reports, and computes their changes for autoscaling and
+ * for the checks of canaries. */
 #include "src/agent/ingress_proxy/request_counts.h"
 
 #include <string.h>

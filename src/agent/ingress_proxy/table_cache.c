@@ -1,3 +1,4 @@
+/* Mirrors the proxy's table in the agent, and limits each namespace's share of it. */
 #include "src/agent/ingress_proxy/table_cache.h"
 
 #include <stdlib.h>

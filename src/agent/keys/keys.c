@@ -1,3 +1,5 @@
+/* Gets the cluster's keys at startup: from the disk, from a peer in exchange for a join token, or
+ * by creating a new cluster. Later, it passes each change of the key ring on to the transport. */
 #include "src/agent/keys/keys.h"
 
 #include <errno.h>

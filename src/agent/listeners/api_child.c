@@ -1,4 +1,6 @@
-/* The proxy may be compromised. The agent takes no descriptors from it, never blocks on a socket
+/* Starts and supervises the API proxy process.
+ *
+ * The proxy may be compromised. The agent takes no descriptors from it, never blocks on a socket
  * that it shares with it, and treats each channel as an unauthenticated client. */
 #include "src/agent/listeners/api_child.h"
 

@@ -1,3 +1,5 @@
+/* Opens the API's listening sockets, and issues and renews this node's serving certificate. The API
+ * proxy accepts the connections (api_child.c). */
 #include "src/agent/listeners/api_port.h"
 
 #include <errno.h>

@@ -1,3 +1,5 @@
+/* Buffers the audit records, and writes, rotates and compacts their files. When space runs out,
+ * audit_shares.c chooses what to discard, so that no client can erase the records of others. */
 #include "src/agent/listeners/audit_log.h"
 
 #include <errno.h>

@@ -1,4 +1,6 @@
-/* `shares` maps groups to clients to bytes: first those in use, and then those to discard. */
+/* Divides the space for audit records among clients, as audit_shares.h describes. `shares` maps
+ * each group to its clients, and each client to a number of bytes. That is its usage until
+ * `audit_shares_divide`, and afterward the amount to discard. */
 #include "src/agent/listeners/audit_shares.h"
 
 #include <stdio.h>

@@ -1,3 +1,5 @@
+/* Connects the API server, which performs no I/O, to its two transports: Unix sockets for local
+ * clients and the API proxy, and tunnels for the requests that peers forward. */
 #include "src/agent/listeners/connections.h"
 
 #include <stdio.h>

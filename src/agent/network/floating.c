@@ -1,3 +1,5 @@
+/* Reports the node's links to the core, and turns the core's choice of holders into goals for
+ * floating_holder.c. */
 #include "src/agent/network/floating.h"
 
 #include <string.h>

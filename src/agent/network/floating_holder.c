@@ -1,3 +1,5 @@
+/* Probes, adds, announces and removes floating addresses. An address is added with a lifetime and
+ * must be renewed, so that it expires if the agent dies. */
 #include "src/agent/network/floating_holder.h"
 
 #include <string.h>

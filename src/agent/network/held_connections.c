@@ -1,3 +1,5 @@
+/* Holds the connections to a Service whose workload has scaled to zero, and releases them once a
+ * pod listens. */
 #include "src/agent/network/held_connections.h"
 
 #include <errno.h>

@@ -1,5 +1,6 @@
-/* A job resolves the name, connects and verifies the certificate, which can block or take long. The
- * event loop then takes over the connection. */
+/* Opens the API's TLS connections to webhooks and extension API servers. A job resolves the name,
+ * connects and verifies the certificate, which can block or take long. The event loop then takes
+ * over the connection. */
 #include "src/agent/network/https.h"
 
 #include <string.h>

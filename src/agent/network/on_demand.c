@@ -1,3 +1,5 @@
+/* Holds the connections to Services without pods, and searches for open connections to those with
+ * pods. The core uses the first to wake a workload, and the second to keep it running. */
 #include "src/agent/network/on_demand.h"
 
 #include <stdlib.h>

@@ -1,3 +1,5 @@
+/* Converts the compiled NetworkPolicies into rules, installs them in a worker, and reports those
+ * that are not in effect. */
 #include "src/agent/network/policies.h"
 
 #include <string.h>

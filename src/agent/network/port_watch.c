@@ -1,3 +1,5 @@
+/* Polls which processes and pods use this node's ports, so that a tenant cannot take a port while
+ * its owner restarts. */
 #include "src/agent/network/port_watch.h"
 
 #include <pthread.h>

@@ -1,3 +1,6 @@
+/* Sends the changed Services to the kernel in batches, and reports port conflicts. It also tells
+ * the core when the kernel and the proxy have caught up, because a terminating pod waits for
+ * that. */
 #include "src/agent/network/services.h"
 
 #include <string.h>

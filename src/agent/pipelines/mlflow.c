@@ -1,3 +1,5 @@
+/* Resolves and checks the address of a run's MLflow server, and records the outcome of the export.
+ * A tenant chooses that server, so a sandboxed worker talks to it (mlflow_worker.c). */
 #include "src/agent/pipelines/mlflow.h"
 
 #include <stdio.h>

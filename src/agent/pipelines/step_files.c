@@ -1,3 +1,5 @@
+/* Mounts the input files of a pipeline step, and prepares the volume for its output. step_outputs.c
+ * saves that output. */
 #include "src/agent/pipelines/step_files.h"
 
 #include <errno.h>

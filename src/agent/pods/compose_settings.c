@@ -1,3 +1,5 @@
+/* Applies the settings of Compose services that a pod spec cannot express, and warns about
+ * `VOLUME`s that nothing is mounted on. */
 #include "src/agent/pods/compose_settings.h"
 
 #include <stdio.h>

@@ -1,3 +1,6 @@
+/* Writes a pod's ConfigMap, Secret and projected volumes, and rewrites them when their objects
+ * change. Large volumes are written in a job, and updates have a time budget, so that neither
+ * blocks the event loop. */
 #include "src/agent/pods/configs.h"
 
 #include <errno.h>

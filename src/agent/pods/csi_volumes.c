@@ -1,3 +1,5 @@
+/* Builds the requests with which CSI drivers mount a pod's volumes, and releases the volumes when
+ * the pod has ended. */
 #include "src/agent/pods/csi_volumes.h"
 
 #include <string.h>

@@ -1,3 +1,5 @@
+/* Pulls the image of an ephemeral container, checks its privileges, and starts it in the running
+ * pod. */
 #include "src/agent/pods/ephemeral_containers.h"
 
 #include <string.h>

@@ -1,3 +1,5 @@
+/* Checks and pins a pod's images, and assembles everything that the runtime needs to start it
+ * (`podspec_build`). A pinned image cannot be pruned. */
 #include "src/agent/pods/pod_images.h"
 
 #include <stdio.h>

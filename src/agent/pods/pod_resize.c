@@ -1,3 +1,4 @@
+/* Passes a pod's new sizes to the runtime, and updates what the downward API says about them. */
 #include "src/agent/pods/pod_resize.h"
 
 #include <string.h>

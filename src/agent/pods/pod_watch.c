@@ -1,3 +1,5 @@
+/* Reports whether a model is in use. It also fetches the files of a pod with devices, or of an
+ * update, in advance, so that no GPU is idle during a download. */
 #include "src/agent/pods/pod_watch.h"
 
 #include <stdio.h>
@@ -160,7 +162,8 @@ void pod_watch_fetch(struct agent *agent, const struct effect *effect)
     if (earlier != NULL) /* A Pending pod keeps its UID when it is assigned again. */
         memset(earlier->watched_uid, 0, sizeof(earlier->watched_uid));
     struct pod_fetch *fetch = fetch_add(agent, effect->pod_uid, 0, effect->body);
-    memcpy(fetch->pod.uid, effect->pod_uid, sizeof(fetch->pod.uid)); /* For its pinned digests. */
+    /* The pinned digests are found by the pod's UID. */
+    memcpy(fetch->pod.uid, effect->pod_uid, sizeof(fetch->pod.uid));
     fetch->is_watched = true;
     if (timer->data != NULL && !agent->closing)
         uv_timer_start(timer, on_watch_timer, 0, 0);
@@ -201,6 +204,6 @@ void pod_watch_open(struct agent *agent)
 
 void pod_watch_close(struct agent *agent)
 {
-    fetches_sweep(agent); /* The first call spares those that have just been added. */
+    fetches_sweep(agent); /* Twice, because one sweep keeps the recent fetches. */
     fetches_sweep(agent);
 }

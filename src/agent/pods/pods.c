@@ -1,3 +1,6 @@
+/* Takes each pod from EFFECT_POD_START to the runtime, and reports its status back to the core.
+ * Until its images, configuration and volumes are available, a pod waits here with a reason that
+ * users can see. */
 #include "src/agent/pods/pods.h"
 
 #include <stdio.h>

@@ -1,3 +1,4 @@
+/* Adds the service account's volume and variables to a pod, and issues its tokens. */
 #include "src/agent/pods/service_account.h"
 
 #include <stdio.h>

@@ -1,3 +1,5 @@
+/* Updates a volume's files atomically, as the kubelet does: it writes a new directory, and then
+ * switches the links to it. */
 #include "src/agent/podspec/config_files.h"
 
 #include <dirent.h>

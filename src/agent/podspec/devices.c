@@ -1,3 +1,5 @@
+/* Holds the node's inventory of devices, and chooses those of each pod. The core only counts
+ * devices; which ones a pod gets is decided here. */
 #include "src/agent/podspec/devices.h"
 
 #include <inttypes.h>
@@ -148,7 +150,7 @@ void devices_close_plugins(struct agent *agent)
     device_plugins_publish(NULL, &agent->devices->table);
     device_plugins_close(agent->devices->plugins);
     agent->devices->plugins = NULL;
-    agent->devices->counts_count = 0; /* They may refer to the names of plugins. */
+    agent->devices->counts_count = 0; /* The counts may point to the plugins' freed names. */
 }
 
 const struct device_table *devices_inventory(const struct agent *agent)

@@ -1,3 +1,4 @@
+/* Reads a pod's Pod object, ConfigMaps, Secrets and stored description. */
 #include "src/agent/podspec/objects.h"
 
 #include <errno.h>

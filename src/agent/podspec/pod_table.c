@@ -85,7 +85,7 @@ void agent_pod_stop(struct agent *agent, const char *id, uint32_t grace_ms, cons
     pod_id_parse(id, uid);
     struct agent_pod *pod = agent_pod_find(agent, uid);
     if (pod != NULL && pod->state == AGENT_POD_STARTED)
-        agent_pod_set_state(pod, AGENT_POD_STOPPING); /* It is then replaced without backoff. */
+        agent_pod_set_state(pod, AGENT_POD_STOPPING); /* So that its replacement has no backoff. */
     (void)runtime_stop_pod(agent->runtime, id, grace_ms, reason, &gone);
 }
 

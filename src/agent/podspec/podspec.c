@@ -1,3 +1,5 @@
+/* Translates the pod-wide parts of a spec for the runtime. Containers are in podspec_container.c,
+ * and volumes in podspec_volumes.c. */
 #include "src/agent/podspec/podspec.h"
 
 #include <stdio.h>

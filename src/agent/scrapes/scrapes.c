@@ -1,3 +1,5 @@
+/* Sends the scrapes that the core asks for. Pods are not trusted, so a sandboxed worker parses
+ * their responses (scrape_worker.c). */
 #include "src/agent/scrapes/scrapes.h"
 
 #include <arpa/inet.h>

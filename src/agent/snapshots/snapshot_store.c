@@ -1,3 +1,5 @@
+/* Adds, expires and restores the snapshots in a volume's repository, which has the same format as
+ * an off-site backup. */
 #include "src/agent/snapshots/snapshot_store.h"
 
 #include <errno.h>

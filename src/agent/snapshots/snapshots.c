@@ -1,3 +1,5 @@
+/* Scans this node's PVCs for snapshots that are due. It captures each volume (volumes/capture.h),
+ * and has snapshot_store.c store the capture. */
 #include "src/agent/snapshots/snapshots.h"
 
 #include <stdio.h>

@@ -1,3 +1,6 @@
+/* The signal handlers and the watchdog thread that record which object the agent was processing
+ * when it crashed or hung. Every node has every object, so one that is not quarantined could crash
+ * them all, again and again. */
 #include "src/agent/state/crashes.h"
 
 #include <dirent.h>

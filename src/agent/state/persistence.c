@@ -1,3 +1,6 @@
+/* Loads the state at startup, and writes the core's changes. These collect in one batch while a
+ * worker commits the previous one, so that many writes share an fsync. EVENT_PERSISTED tells the
+ * core what is durable. */
 #include "src/agent/state/persistence.h"
 
 #include <inttypes.h>

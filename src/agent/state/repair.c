@@ -1,3 +1,6 @@
+/* Copies the intact records of a damaged state file to a new one, and reports what was lost. It
+ * then decides whether the node may start, or must first fetch its objects from a peer, because a
+ * missing object could delete data or grant access. */
 #include "src/agent/state/repair.h"
 
 #include <errno.h>
@@ -354,7 +357,8 @@ static int explain_full_disk(const char *path, struct error *error)
                      path, ((uint64_t)info.st_size >> 20) + 1);
 }
 
-/* No peer will ever respond if there is none, or if they are waiting themselves. */
+/* Lets the node run without its lost objects. Otherwise it would wait forever if it has no peers,
+ * or if they are all waiting too. */
 static int stop_waiting(const char *data_dir, struct buf *report, struct error *error)
 {
     struct disk *disk = NULL;

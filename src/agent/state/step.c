@@ -1,3 +1,5 @@
+/* The only place where the agent steps the core. A step is never nested: an event that arises while
+ * effects are executed is deferred, and follows when the step has ended. */
 #include "src/agent/state/step.h"
 
 #include <malloc.h>

@@ -1,3 +1,5 @@
+/* Matches the core's replies to the requests that wait for them. A reply's callback may submit the
+ * next request, so it runs only after the step. */
 #include "src/agent/state/submit.h"
 
 #include <stdio.h>

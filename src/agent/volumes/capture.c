@@ -1,4 +1,6 @@
-/* Answers requests for captures from existing trees, and starts rounds for the others. */
+/* Hands out captures, which are crash-consistent copies of volumes in use (capture.h). A *tree* is
+ * the directory that holds one. If no tree is recent enough for a request, a *round* brings one up
+ * to date (capture_round.c). */
 #include "src/agent/volumes/capture.h"
 
 #include <stdio.h>
@@ -19,7 +21,7 @@
 
 /* Requests that arrive within this time of each other can share a round. */
 #define GATHER_MS 50
-/* The same for clones, whose PVCs arrive one by one. */
+/* That time is longer for clones, because their PVCs arrive one by one. */
 #define GATHER_EXCLUSIVE_MS 500
 #define REVIEW_MS           5000
 /* A request waits in steps of this length while the volume's data is being replaced. */
@@ -121,7 +123,7 @@ static void decide(struct captures *captures, struct capture_hold *hold)
     }
     if (hold->tree != NULL) {
         hold->tree->holds_count++;
-        if (hold->is_exclusive) /* Its reader may take it away, so never hand it out again. */
+        if (hold->is_exclusive) /* The reader may move the tree, so never reuse it. */
             hold->tree->source.binding_hlc = 0;
     }
     if (hold->tree != NULL || hold->error.code != ERROR_NONE)

@@ -15,11 +15,11 @@
 #include "volume/volume.h"
 
 #define MEASURE_MS_MAX 2000
-/* An idle volume that is larger is read in place, although a pod that starts then fails the reader.
- */
+/* The largest idle volume that is copied. A larger one is read in place, and that read fails if a
+ * pod starts meanwhile. */
 #define IDLE_COPY_BYTES_MAX ((uint64_t)1 << 30)
-/* So is an idle volume whose dedicated file system has less free, because a snapshot may not fit.
- */
+/* The free space that a snapshot needs. If its dedicated file system has less, an idle volume is
+ * read in place. */
 #define IDLE_SNAPSHOT_FREE_BYTES_MIN ((uint64_t)32 << 20)
 
 uint64_t capture_new_id(void)
@@ -50,7 +50,8 @@ static int use_in_place(struct capture_tree *tree, int from_fd, struct error *er
     tree->mirror = NULL;
     (void)volume_capture_remove(tree->agent->options->data_dir, tree->id, &ERROR_INIT);
     tree->method = CAPTURE_IN_PLACE;
-    /* Elsewhere, a ctime can miss writes through memory mappings, so none is ever settled. */
+    /* On some file systems, a write through a memory mapping does not change the ctime. There, no
+     * ctime counts as proof that a file is unchanged. */
     tree->capture.tree.settled_wall_ms = dirtree_has_reliable_ctimes(from_fd) ? 0 : 1;
     tree->fd = fcntl(from_fd, F_DUPFD_CLOEXEC, 0);
     return tree->fd >= 0 ? 0 : error_set_errno(error, errno, "cannot open the volume");
@@ -70,7 +71,7 @@ static int choose_for_directory(struct capture_tree *tree, struct error *error)
     if (result < 0 || !dirtree_mirror_has_reflinks(tree->mirror) ||
         tree->sizing.dedicated_bytes > 0)
         dirtree_measure(from_fd, ".", MEASURE_MS_MAX, &size);
-    /* A file system of its own has its space already. */
+    /* A copy in a dedicated file system has already reserved its space. */
     const bool fits =
         result == 0 && (tree->free_level == SPACE_LAST || size.bytes <= available_bytes);
     const bool is_large = size.bytes > IDLE_COPY_BYTES_MAX || size.is_incomplete;

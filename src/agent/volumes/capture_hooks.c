@@ -1,3 +1,5 @@
+/* Runs the pods' commands before and after a capture. A file on disk marks each pod whose post hook
+ * is due, so that the next agent runs it after a crash. */
 #include "src/agent/volumes/capture_hooks.h"
 
 #include <limits.h>

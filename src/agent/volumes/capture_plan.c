@@ -1,4 +1,5 @@
-/* Chooses the trees that a round updates. */
+/* Chooses the trees that a round updates. Volumes that share a pod are captured under one freeze,
+ * so that they show the same instant. */
 #include <string.h>
 
 #include "base/memory.h"

@@ -1,3 +1,5 @@
+/* Copies a volume from a directory into a dedicated file system, and then stops its pods to replace
+ * the data. */
 #include "src/agent/volumes/conversions.h"
 
 #include <stdio.h>

@@ -1,3 +1,5 @@
+/* A periodic pass over the dedicated file systems, which mounts, extends and compacts them. It runs
+ * in a job, because those operations block. */
 #include "src/agent/volumes/filesystems.h"
 
 #include <errno.h>
@@ -51,7 +53,7 @@ struct filesystems {
 struct filesystems_pass {
     struct agent *agent;
     bool reviews_directories;
-    bool mounts; /* After an error, only reviews try to, so as not to flood the kernel's log. */
+    bool mounts;       /* After a failed mount, only reviews retry it, to spare the kernel's log. */
     struct space disk; /* Measured for a review. */
                        /* The volume that is being visited: */
     const char *name;

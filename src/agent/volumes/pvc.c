@@ -1,3 +1,5 @@
+/* Finds a PVC's binding and the directory of its data, and checks that the data really belongs to
+ * that PVC. */
 #include "src/agent/volumes/pvc.h"
 
 #include <stdio.h>
@@ -52,7 +54,7 @@ bool pvc_of_binding(const struct agent *agent, const struct store_object *bindin
                     struct bound_pvc *ret_bound)
 {
     struct model_owner owners[MODEL_OWNERS_MAX];
-    return MODEL_BINDING_OF(binding, &ret_bound->binding) && /* It is no reservation. */
+    return MODEL_BINDING_OF(binding, &ret_bound->binding) && /* Fails for a mere reservation. */
            model_owners_of(binding->body, owners) > 0 &&
            pvc_find(agent, owners[0].key, ret_bound) &&
            memcmp(ret_bound->claim.uid, owners[0].uid, sizeof(owners[0].uid)) == 0;

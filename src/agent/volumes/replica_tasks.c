@@ -1,3 +1,5 @@
+/* Refreshes, copies, promotes and removes this node's replicas in jobs, and reports each result to
+ * the core, which decides the next task. */
 #include "src/agent/volumes/replica_tasks.h"
 
 #include <stdio.h>
@@ -103,7 +105,8 @@ static void promote(struct replica_job *job, const char *uid)
         uv_mutex_unlock(job->review_lock);
 }
 
-/* Fails if the answer may soon be another. */
+/* Returns true if the former volume may become a replica. Sets the job's error if it is too early
+ * to tell. */
 static bool may_demote(struct replica_job *job, struct volume_inquiry *ret_inquiry)
 {
     if (job->review_lock != NULL && volume_facts_assess(job->agent, job->volume, ret_inquiry) &&

@@ -1,3 +1,5 @@
+/* Gives the data of an orphaned or restored volume to a PVC. The volume is reserved first, so that
+ * no pod runs while its data is replaced. */
 #include "src/agent/volumes/volume_adopt.h"
 
 #include <stdio.h>

@@ -1,3 +1,5 @@
+/* Finds the PVCs whose data source is on this node, copies or restores their data, and binds
+ * them. */
 #include "src/agent/volumes/volume_clone.h"
 
 #include <stdio.h>

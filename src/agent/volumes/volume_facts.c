@@ -1,3 +1,5 @@
+/* Reads the PVC, the binding and the pods of a volume on the event loop. From those facts,
+ * `volume_assess` decides what happens to the data. */
 #include "src/agent/volumes/volume_facts.h"
 
 #include <stdio.h>

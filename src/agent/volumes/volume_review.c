@@ -1,3 +1,5 @@
+/* The pass that compares each volume on the disk with the cluster's state, and acts on the verdict
+ * of `volume_assess`. It runs in a job, and also ages the trash. */
 #include "src/agent/volumes/volume_review.h"
 
 #include <dirent.h>
@@ -188,7 +190,8 @@ static bool review_replica(void *context, const struct replica *replica)
     struct volume_inquiry inquiry;
     if (volume_facts_replica_is_lost(review->agent, replica, &inquiry)) {
         json_object_set_new(review->lost, replica->pvc, json_true());
-        /* The core takes it for a replica of the new PVC with its UID, and would keep it. */
+        /* A new PVC has the same UID, so the core would mistake this replica for one of that PVC,
+         * and keep it. */
         if (inquiry.facts.binding.node != 0)
             (void)replica_orphan(review->agent->options->data_dir, replica->volume, closing,
                                  &review->error);

@@ -1,3 +1,5 @@
+/* Compares the volumes of a starting pod with those of the pods that the runtime still has, so that
+ * a replacement does not write to data that its predecessor still uses. */
 #include "src/agent/volumes/write_conflicts.h"
 
 #include <stdio.h>

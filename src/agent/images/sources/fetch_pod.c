@@ -1,3 +1,5 @@
+/* Creates the pod in which a source is downloaded, and starts the builder in it. The download thus
+ * has the NetworkPolicies and the quota of its namespace, not the agent's access. */
 #include "src/agent/images/sources/fetch_pod.h"
 
 #include <errno.h>

@@ -1,3 +1,5 @@
+/* Carries out the core's plan for one source, in rounds. A round ends when the plan changes, for
+ * example because the node that it reads from has failed. */
 #include "src/agent/images/sources/receive.h"
 
 #include <poll.h>
@@ -185,7 +187,7 @@ static int follow_peer(struct reception *reception, struct error *error)
     atomic_store(&reception->has_used_peers, true);
     while (replan(reception, error) == 0) {
         if (upstream->listing[0] == '\0')
-            heard_ms = monotonic_ms(); /* It is waiting for the listing itself. */
+            heard_ms = monotonic_ms(); /* The upstream node is still waiting for the listing. */
         else if (follower_list(&reception->follower, upstream->listing,
                                &reception->progress->cancelled, &reception->listing, error) == 0)
             return receive_source_files(reception, error);

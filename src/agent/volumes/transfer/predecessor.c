@@ -1,3 +1,5 @@
+/* Before a new PVC gets an empty volume, searches this node and its peers for the data of a lost
+ * PVC with the same name. */
 #include "src/agent/volumes/transfer/predecessor.h"
 
 #include <stdio.h>
@@ -66,7 +68,8 @@ struct predecessors {
     struct error advice; /* About the newest copy. */
 };
 
-/* Real epochs were lost with the PVC. The empty volume has epoch 0. */
+/* Returns true if this copy is the newest so far. The real epochs were lost with the PVC, so it
+ * uses substitutes that rank above the empty volume's epoch of 0. */
 static bool is_newest_predecessor(struct predecessors *search, bool is_last, uint64_t changed_ms)
 {
     const struct model_copy copy = {.epoch = is_last ? 2 : 1, .position = changed_ms};

@@ -1,3 +1,6 @@
+/* The receiving side of replicas and moves. It requests a delta from the volume's node and applies
+ * it to the local copy, in a job. If the sender does not know that copy, the request is repeated
+ * with an index of it. */
 #include "src/agent/volumes/transfer.h"
 
 #include <inttypes.h>

@@ -1,5 +1,6 @@
-/* A move first copies the data while the pods still run. Once they have stopped, it fetches the
- * last delta and promotes the copy. If there can be no delta, it streams the whole volume. */
+/* Receives the data of a PVC that moves to this node. A move first copies the data while the pods
+ * still run. Once they have stopped, it fetches the last delta and promotes the copy. If there can
+ * be no delta, it streams the whole volume. */
 #include "src/agent/volumes/transfer/volume_receive.h"
 
 #include "base/memory.h"
@@ -7,7 +8,7 @@
 #include "src/agent/agent_internal.h"
 #include "volume/import.h"
 
-/* The early copy is repeated until a round is this small, since the next one would not be. */
+/* The early copy is repeated until a round is this small. Another round would hardly be smaller. */
 #define SMALL_ROUND_BYTES ((uint64_t)4 << 20)
 #define ROUNDS_MAX        3
 
@@ -111,7 +112,7 @@ static int copy_whole(struct fetch *fetch, uint64_t *ret_digest, struct error *e
 
 int volume_receive_last(struct fetch *fetch, uint64_t *ret_digest, struct error *error)
 {
-    volume_forget_received(fetch->agent->options->data_dir); /* After a killed agent. */
+    volume_forget_received(fetch->agent->options->data_dir); /* Left by a killed agent. */
     if (copy_last_delta(fetch, ret_digest, error) == 0)
         return 0;
     if (!is_only_for_deltas(fetch, error))
