@@ -1,3 +1,4 @@
+/* Converts objects to the API version that a rule names. */
 #include "src/api/admission/versions.h"
 
 #include <stdio.h>

@@ -1,3 +1,5 @@
+/* Finds the token in a request. A browser cannot set headers on a WebSocket, so the token may also
+ * be in a subprotocol. */
 #include "src/api/auth/bearer.h"
 
 #include <string.h>

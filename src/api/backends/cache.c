@@ -1,3 +1,4 @@
+/* Takes what a backend returns into the cache, and reports the changes. */
 #include "src/api/backends/cache.h"
 
 #include "base/assert.h"

@@ -1,5 +1,6 @@
-/* A call waits until the limits admit it, runs on a link, and is then reported as `struct work`. A
- * link is a connection. It belongs to one call, or is idle. */
+/* Sends a request to a webhook or an extension API server, and collects its response. A call waits
+ * until the limits admit it, runs on a link, and is then reported as `struct work`. A link is a
+ * connection. It belongs to one call, or is idle. */
 #include "src/api/calls/call.h"
 
 #include <string.h>

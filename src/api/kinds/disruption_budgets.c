@@ -1,3 +1,4 @@
+/* Counts the pods that a PodDisruptionBudget selects. */
 #include "src/api/kinds/disruption_budgets.h"
 #include "src/api/kinds/kinds.h"
 

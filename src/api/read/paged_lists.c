@@ -1,3 +1,4 @@
+/* Keeps the progress of lists between their pages. */
 #include "src/api/read/paged_lists.h"
 
 #include "base/array.h"

@@ -1,5 +1,6 @@
-/* Every wait but that for a commit ends with `request_restart`. The request then gets its turn on
- * the event loop, and passes the router's checks again before its write resumes. */
+/* Runs each write (write/stages.h), and gets what it needs to continue, such as the answer of a
+ * webhook. Every wait but that for a commit ends with `request_restart`. The request then gets its
+ * turn on the event loop, and passes the router's checks again before its write resumes. */
 #include "src/api/server/writes.h"
 
 #include <string.h>

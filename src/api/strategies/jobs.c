@@ -1,4 +1,4 @@
-/* What Jobs add to a write. */
+/* Removes a Job's generated labels and selector from a write. */
 
 #include "src/api/kinds/jobs.h"
 #include "base/array.h"

@@ -1,3 +1,4 @@
+/* Records what a pod's logs belong to, and selects logs by it. */
 #include "src/api/streams/log_origin.h"
 
 #include <stdio.h>

@@ -1,3 +1,4 @@
+/* Renders the reported changes within a time budget, and decides which kinds are logged. */
 #include "src/api/watch/flush.h"
 #include "base/hash.h"
 #include "src/api/kinds/endpoints.h"

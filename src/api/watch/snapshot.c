@@ -1,4 +1,7 @@
-/* The store runs ahead of the log by the reports that wait to be rendered, and it changes between
+/* Visits the objects that existed at one position of the change log, for a list or for the initial
+ * events of a watch.
+ *
+ * The store runs ahead of the log by the reports that wait to be rendered, and it changes between
  * the slices of a list. A snapshot renders the reports that concern it, on the request's time. No
  * stage waits for reports that arrive after it began, so a busy kind cannot starve it. */
 #include "src/api/watch/snapshot.h"
