@@ -1,3 +1,4 @@
+/* Reads the arguments, labels and secrets of a build. */
 #include "src/cli/images/build_inputs.h"
 
 #include <fcntl.h>

@@ -1,4 +1,5 @@
-/* A record maps a path to {"size", "checksum", "sent"}. */
+/* Merges the untrusted files that come back from a run into a local directory. A record maps a path
+ * to {"size", "checksum", "sent"}. */
 #include "src/cli/run/results.h"
 
 #include <errno.h>

@@ -1,4 +1,4 @@
-/* The way back from a workspace, and its end. */
+/* Fetches the results of a run from its workspace, and deletes the workspace. */
 #include "src/cli/run/workspace.h"
 
 #include <dirent.h>

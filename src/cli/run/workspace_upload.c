@@ -1,4 +1,5 @@
-/* The way into a workspace: selects the files, records them, and uploads them as an image. */
+/* Sends a directory to a workspace: selects the files, records them, and uploads them as an
+ * image. */
 #include <errno.h>
 #include <limits.h>
 #include <stdlib.h>

@@ -1,3 +1,5 @@
+/* Walks the project model along the field table, and calls a visitor for each field that the table
+ * lists. */
 #include "base/text.h"
 #include "src/cli/compose/spec/spec.h"
 
