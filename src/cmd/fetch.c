@@ -1,3 +1,4 @@
+/* Sends HTTPS requests to an identity provider, for `shoal login`. */
 #include "http/client.h"
 #include "src/cmd/cmd_internal.h"
 

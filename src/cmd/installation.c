@@ -1,3 +1,4 @@
+/* Writes the installed files, and reads the options of the installed agent. */
 #include "src/cmd/installation.h"
 
 #include <errno.h>

@@ -1,3 +1,4 @@
+/* Checks whether an agent is installed or listening on this host. */
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>

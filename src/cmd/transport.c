@@ -1,3 +1,4 @@
+/* Selects the transport to the cluster from `--server`. */
 #include <string.h>
 
 #include "base/text.h"
