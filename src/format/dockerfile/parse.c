@@ -1,3 +1,5 @@
+/* Parses a Dockerfile into instructions, and groups them into stages. A table gives the syntax of
+ * each instruction's arguments. */
 #include <stdint.h>
 #include <string.h>
 

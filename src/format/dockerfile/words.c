@@ -1,3 +1,4 @@
+/* Splits the arguments of an instruction into words, or reads them from a JSON array. */
 #include <jansson.h>
 #include <string.h>
 

@@ -1,3 +1,4 @@
+/* Writes forwarded heads, redirects and error responses. */
 #include "http1/forward.h"
 
 #include <limits.h>

@@ -1,3 +1,4 @@
+/* Parses the PROXY protocol header that a load balancer sends before the first request. */
 #include "http1/proxy_protocol.h"
 
 #include <arpa/inet.h>

@@ -1,3 +1,4 @@
+/* Parses URLs, and resolves those of redirects. */
 #include "http1/url.h"
 
 #include <ctype.h>

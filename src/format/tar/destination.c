@@ -1,3 +1,4 @@
+/* Creates the unpacked files, directories and links safely. */
 #include "src/format/tar/destination.h"
 
 #include <errno.h>

@@ -1,3 +1,5 @@
+/* Writes a directory tree as a tar archive. The tree may change meanwhile, so each file gets
+ * exactly the size in its header. */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>

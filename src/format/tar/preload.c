@@ -1,5 +1,5 @@
-/* A file of its own, because iconv is a separate library on macOS, and the client does not need
- * it. */
+/* Loads what the tar writer needs before a process enters a container. This is a file of its own,
+ * because iconv is a separate library on macOS, and the client does not need it. */
 #include <iconv.h>
 #include <langinfo.h>
 

@@ -1,3 +1,5 @@
+/* Reads a tar archive and validates its entries, which must all be below the first. destination.c
+ * creates them. */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
