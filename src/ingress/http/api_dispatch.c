@@ -1,3 +1,4 @@
+/* Sends API requests to the agent, and limits unauthenticated clients. */
 #include "src/ingress/http/api_dispatch.h"
 
 #include <unistd.h>

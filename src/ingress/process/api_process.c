@@ -1,3 +1,5 @@
+/* The API proxy's `main()`, and its control socket to the agent. The process exits when it is idle,
+ * so that it costs an idle node no memory. */
 #include "ingress/api_proxy.h"
 
 #include <errno.h>

@@ -1,3 +1,5 @@
+/* The `main()` of the ingress proxy and DNS server. The shim holds its sockets, so that a new
+ * process can take over while this one finishes its requests. */
 #include "ingress/process.h"
 
 #include <signal.h>

@@ -1,3 +1,4 @@
+/* Drops privileges, file access and system calls. */
 #include "src/ingress/process/sandbox.h"
 
 #include <errno.h>

@@ -1,3 +1,4 @@
+/* Decides which client addresses are served, and reads the credentials of basic authentication. */
 #include "routing/access.h"
 
 #include <stdio.h>

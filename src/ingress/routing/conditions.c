@@ -1,3 +1,4 @@
+/* Checks the protocol, method, headers and query of a request. */
 #include "routing/conditions.h"
 
 #include <string.h>

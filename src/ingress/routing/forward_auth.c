@@ -1,3 +1,4 @@
+/* Finds the server of an `auth-url`, and writes the request to it. */
 #include "routing/forward_auth.h"
 
 #include <string.h>

@@ -1,3 +1,4 @@
+/* Finds the model in a JSON body or a form, and writes responses in OpenAI's format. */
 #include "routing/openai.h"
 
 #include <inttypes.h>

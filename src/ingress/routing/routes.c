@@ -1,3 +1,4 @@
+/* Matches a host and path to a route; normalizes and rewrites paths. */
 #include "routing/routes.h"
 
 #include <stdlib.h>
