@@ -1,3 +1,4 @@
+/* Checks Pod Security Standards and node privileges. */
 #include "model/admission/pod_security.h"
 
 #include <stdio.h>

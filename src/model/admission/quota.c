@@ -1,4 +1,5 @@
-/* Follows "Resource Quotas" in the Kubernetes documentation and pkg/quota/v1/evaluator/core. */
+/* Computes the ResourceQuota usage of an object. Follows "Resource Quotas" in the Kubernetes
+ * documentation and pkg/quota/v1/evaluator/core. */
 #include "model/admission/quota.h"
 #include "model/object/storage_class.h"
 

@@ -1,3 +1,4 @@
+/* Matches a request against the rules, selectors and conditions of webhooks and policies. */
 #include "model/admission/request.h"
 
 #include <string.h>

@@ -1,4 +1,5 @@
-/* Follows kube-apiserver, including the paths at which it reports errors. */
+/* The cross-field validation of a CustomResourceDefinition. Follows kube-apiserver, including the
+ * paths at which it reports errors. */
 #include "src/model/custom/definition_rules.h"
 
 #include <stdio.h>

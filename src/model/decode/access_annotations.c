@@ -1,3 +1,4 @@
+/* Validates and decodes an Ingress's authentication, address lists and rate limits. */
 #include "src/model/decode/access_annotations.h"
 
 #include <stdio.h>

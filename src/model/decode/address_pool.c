@@ -1,3 +1,4 @@
+/* Decodes AddressPools, and the floating address of a Service. */
 #include "model/decode/address_pool.h"
 
 #include <stdio.h>

@@ -1,3 +1,4 @@
+/* Decodes the objects of the Gateway API, whose schemas it does not trust. */
 #include "model/decode/gateway.h"
 
 #include <stdio.h>

@@ -1,3 +1,4 @@
+/* Finds a pod's template, and applies the defaults that depend on other fields. */
 #include "model/decode/pod.h"
 
 #include <stdlib.h>

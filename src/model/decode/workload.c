@@ -1,3 +1,4 @@
+/* Derives what the controllers need from a workload, and hashes its template. */
 #include "model/decode/workload.h"
 
 #include <stdio.h>

@@ -1,3 +1,4 @@
+/* Looks up kinds by their names, and builds and parses the keys of objects. */
 #include "model/kind.h"
 
 #include <inttypes.h>

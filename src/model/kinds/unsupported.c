@@ -1,3 +1,5 @@
+/* Lists the Kubernetes kinds that Shoal does not support, so that an error can say what to use
+ * instead. */
 #include "model/schema/unsupported_kinds.h"
 
 #include <string.h>

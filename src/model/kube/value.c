@@ -1,3 +1,4 @@
+/* Shares, copies and frees decoded values. */
 #include "model/kube/value.h"
 
 #include <string.h>

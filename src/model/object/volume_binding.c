@@ -1,3 +1,5 @@
+/* Encodes and compares the bindings of PersistentVolumeClaims, which say which node has the data
+ * and where it is moving. */
 #include "model/object/volume.h"
 
 #include <inttypes.h>

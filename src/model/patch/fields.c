@@ -1,3 +1,4 @@
+/* Computes field sets from documents, and removes fields from them. Lists the atomic types. */
 #include "src/model/patch/fields.h"
 
 #include <stdint.h>

@@ -1,3 +1,4 @@
+/* Validates, limits and sorts the entries of `managedFields`. */
 #include "src/model/patch/managed_entries.h"
 
 #include <string.h>

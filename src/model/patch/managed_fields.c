@@ -1,3 +1,4 @@
+/* Tracks field ownership in `metadata.managedFields`. */
 #include "model/patch/managed_fields.h"
 
 #include <string.h>

@@ -1,3 +1,4 @@
+/* Expands a step's parameter grid into combinations. */
 #include "model/pipeline/grid.h"
 
 #include <stdio.h>

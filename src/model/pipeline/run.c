@@ -1,3 +1,5 @@
+/* Builds a PipelineRun from its Pipeline and a Job from each step, and reads the outputs of a
+ * step. */
 #include "model/pipeline/pipeline.h"
 
 #include <stdio.h>

@@ -1,3 +1,4 @@
+/* Matches selectors and inter-pod rules against the labels of one pod. */
 #include "model/pod/labels.h"
 
 #include <inttypes.h>

@@ -1,3 +1,4 @@
+/* Builds, updates and releases the Pod object of a workload's pod. */
 #include "model/pod/mirror.h"
 
 #include <inttypes.h>

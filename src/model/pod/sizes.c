@@ -1,3 +1,4 @@
+/* Reads and replaces the CPU and memory of a pod's containers. */
 #include "model/pod/sizes.h"
 
 #include "base/array.h"

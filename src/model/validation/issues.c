@@ -1,3 +1,5 @@
+/* Collects, sorts and formats validation errors. Their messages quote user input, so control
+ * characters are escaped. */
 #include <stdarg.h>
 
 #include "base/memory.h"

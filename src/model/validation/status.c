@@ -1,3 +1,5 @@
+/* Validates a written status and normalizes a computed one, by the types in
+ * `proto/kubernetes.schema`. */
 #include "model/validation/status.h"
 
 #include <stdio.h>

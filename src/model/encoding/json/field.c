@@ -1,3 +1,4 @@
+/* Reads optional fields of a JSON document by dotted path. */
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
 

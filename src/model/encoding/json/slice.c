@@ -1,3 +1,5 @@
+/* Finds values in canonical JSON without parsing it into a tree, for readers that need only a few
+ * fields. */
 #include "model/encoding/json_slice.h"
 
 #include <string.h>

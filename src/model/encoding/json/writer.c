@@ -1,3 +1,4 @@
+/* A fast writer for compact JSON, optionally with sorted keys. */
 #include "model/encoding/json_writer.h"
 
 #include <stdlib.h>

@@ -1,3 +1,4 @@
+/* Evaluates kubectl's JSONPath, for the CLI's output and for printer columns. */
 #include "model/encoding/jsonpath.h"
 
 #include <stdlib.h>

@@ -1,3 +1,4 @@
+/* Parses kubectl's JSONPath templates, with their ranges and filters. */
 #include <stdlib.h>
 #include <string.h>
 

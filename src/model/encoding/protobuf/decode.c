@@ -1,3 +1,5 @@
+/* Converts the protobuf requests of Go clients to JSON, with tables from proto/kubernetes.schema
+ * (docs/adr/0058). The rest of Shoal then sees only JSON. */
 #include "model/encoding/protobuf.h"
 
 #include <inttypes.h>

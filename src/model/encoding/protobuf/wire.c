@@ -1,3 +1,4 @@
+/* Reads and writes the varints and records of protobuf's wire format. */
 #include "model/encoding/protobuf_wire.h"
 
 #include <string.h>

@@ -1,3 +1,4 @@
+/* Parses a YAML or JSON file into documents. */
 #include "src/model/encoding/yaml/document.h"
 
 #include <string.h>

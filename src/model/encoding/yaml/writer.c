@@ -1,3 +1,4 @@
+/* Writes JSON values as YAML. */
 #include "model/encoding/yaml_writer.h"
 
 #include <string.h>
