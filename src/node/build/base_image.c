@@ -1,3 +1,4 @@
+/* Finds or pulls the base image of a stage, and rejects one with inconsistent metadata. */
 #include <string.h>
 #include <unistd.h>
 

@@ -1,3 +1,4 @@
+/* Drives a build and manages the work directory. */
 #include "build/build.h"
 
 #include <dirent.h>

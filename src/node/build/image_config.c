@@ -1,3 +1,4 @@
+/* Edits the configuration of the image that is being built. */
 #include <string.h>
 
 #include "base/architecture.h"

@@ -1,3 +1,4 @@
+/* Mounts layers with overlayfs, such that everything a step changes can be packed into a layer. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>

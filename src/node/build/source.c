@@ -1,3 +1,4 @@
+/* Matches, filters, walks and hashes the files of the context or of a stage. */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>

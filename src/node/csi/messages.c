@@ -1,3 +1,4 @@
+/* Encodes requests and decodes responses. Performs no I/O. */
 #include "src/node/csi/messages.h"
 
 #include <stdio.h>

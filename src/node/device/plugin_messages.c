@@ -1,3 +1,4 @@
+/* Encodes and decodes the messages of plugins. */
 #include "src/node/device/plugin_messages.h"
 
 #include <limits.h>

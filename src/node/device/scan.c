@@ -1,3 +1,4 @@
+/* Builds the table of devices from all sources. */
 #include "src/node/device/internal.h"
 
 #define PROBLEMS_BYTES_MAX 4096

@@ -1,3 +1,4 @@
+/* Chooses devices, or shares of them, for a pod, and combines their edits. */
 #include "device/shares.h"
 
 #include <inttypes.h>

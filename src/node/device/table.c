@@ -1,3 +1,4 @@
+/* The table of devices by kind, and the explanation of why some are unavailable. */
 #include <stdarg.h>
 #include <string.h>
 

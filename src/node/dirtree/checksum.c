@@ -1,4 +1,5 @@
-/* Adds up a hash of each entry, so that the order of a directory does not matter. */
+/* Sums the metadata and contents of an image layer. It adds up a hash of each entry, so that the
+ * order of a directory does not matter. */
 #include "dirtree/checksum.h"
 
 #include <search.h>

@@ -1,3 +1,4 @@
+/* Reads the contents of files for `send.c`, or takes their hashes from an earlier index. */
 #include "src/node/dirtree/contents.h"
 
 #include <endian.h>

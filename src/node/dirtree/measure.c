@@ -1,3 +1,4 @@
+/* Measures the disk usage of a tree, counting a file with several hard links once. */
 #include "dirtree/dirtree.h"
 #include "os/clock.h"
 #include "src/node/dirtree/open.h"

@@ -1,4 +1,5 @@
-/* Creates, tidies and frees a mirror. */
+/* Creates, tidies and frees a mirror: a private copy of a tree that mirror_pass.c keeps up to
+ * date. */
 #include <linux/fs.h>
 #include <sys/ioctl.h>
 

@@ -1,3 +1,5 @@
+/* Applies a pod's fsGroup to a tree. A pod may replace files meanwhile, so they are changed through
+ * descriptors. */
 #include <errno.h>
 
 #include "dirtree/dirtree.h"

@@ -1,3 +1,4 @@
+/* Resets the times of the files in a tree. */
 #include <errno.h>
 
 #include "dirtree/dirtree.h"

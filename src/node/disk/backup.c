@@ -1,3 +1,4 @@
+/* Writes a backup of the state file, and opens one for reading. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>

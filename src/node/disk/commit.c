@@ -1,3 +1,4 @@
+/* Commits a batch in one transaction, and tells a full disk from other failures. */
 #include <errno.h>
 #include <inttypes.h>
 

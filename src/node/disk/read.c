@@ -1,3 +1,4 @@
+/* Lookups, iteration and size statistics. */
 #include <sys/stat.h>
 
 #include "base/assert.h"

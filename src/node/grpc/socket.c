@@ -1,3 +1,4 @@
+/* Connects, listens, and copies bytes between sockets and sessions. */
 #include "grpc/socket.h"
 
 #include <errno.h>

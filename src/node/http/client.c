@@ -1,3 +1,4 @@
+/* Sends requests and reads their responses. */
 #include "http/client.h"
 
 #include <string.h>

@@ -1,3 +1,4 @@
+/* Walks the sources, and skips files that the parent snapshot has. */
 #include "src/node/repository/archiver.h"
 
 #include <sys/xattr.h>

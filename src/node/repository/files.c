@@ -1,3 +1,4 @@
+/* Lists, reads and writes the stored files, and verifies them. */
 #include "src/node/repository/files.h"
 
 #include <stdio.h>

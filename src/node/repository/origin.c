@@ -1,3 +1,4 @@
+/* Finds a path in a snapshot, and reads single files. */
 #include "src/node/repository/origin.h"
 
 #include <stdio.h>

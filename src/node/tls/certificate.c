@@ -1,3 +1,4 @@
+/* Validates certificates and keys from users and from ACME servers. */
 #include "tls/certificate.h"
 
 #include <stdbool.h>

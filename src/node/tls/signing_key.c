@@ -1,3 +1,4 @@
+/* Generates keys for ACME, and signs its requests and CSRs. */
 #include "tls/signing_key.h"
 
 #include <string.h>

@@ -1,5 +1,6 @@
-/* A receipt is stored as the target of a symbolic link, which is written atomically and needs no
- * free block. A full disk is a common reason to move a volume. */
+/* Records that a volume was sent to another node. A receipt is stored as the target of a symbolic
+ * link, which is written atomically and needs no free block. A full disk is a common reason to move
+ * a volume. */
 #include "volume/receipt.h"
 
 #include <errno.h>

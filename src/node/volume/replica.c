@@ -1,3 +1,4 @@
+/* Lists, verifies, promotes and removes replicas, and turns a former volume into one. */
 #include "volume/replica.h"
 
 #include <errno.h>

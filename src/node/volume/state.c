@@ -1,3 +1,4 @@
+/* Decides whether a volume is bound, orphaned or deletable, from facts that the agent supplies. */
 #include "volume/state.h"
 
 #include "src/node/volume/volume_internal.h"

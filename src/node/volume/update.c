@@ -1,3 +1,4 @@
+/* Decides whether a replica accepts a delta, applies it, and finds damage. */
 #include "volume/update.h"
 
 #include <errno.h>

@@ -1,3 +1,4 @@
+/* Creates, lists and measures volumes, and stages incoming data. */
 #include "volume/volume.h"
 
 #include <dirent.h>

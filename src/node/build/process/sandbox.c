@@ -1,3 +1,4 @@
+/* Enters the pod's network and cgroup, a private root directory and a user namespace. */
 #include "src/node/build/process/sandbox.h"
 
 #include <errno.h>

@@ -1,3 +1,4 @@
+/* Transfers one blob of a pull, and resumes it with backoff after a temporary failure. */
 #include <time.h>
 
 #include "src/node/image/pull/pull.h"

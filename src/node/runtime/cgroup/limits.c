@@ -1,3 +1,4 @@
+/* Computes the cgroup v1 and v2 file names and values for resource limits. Writes nothing. */
 #include "src/node/runtime/cgroup/limits.h"
 
 #include <stdarg.h>

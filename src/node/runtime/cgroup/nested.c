@@ -1,3 +1,4 @@
+/* Enters and destroys the cgroup trees of local nodes. */
 #include "runtime/nested.h"
 
 #include <errno.h>

@@ -1,3 +1,4 @@
+/* Stops all pods and the shim for `shoal uninstall`. */
 #include "runtime/purge.h"
 
 #include <errno.h>

@@ -1,3 +1,4 @@
+/* Sets a container's user, resource limits, working directory, seccomp filter and capabilities. */
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>

@@ -1,3 +1,4 @@
+/* Hides the paths in /proc and /sys that a container must not see, and makes others read-only. */
 #include <errno.h>
 #include <fcntl.h>
 #include <unistd.h>

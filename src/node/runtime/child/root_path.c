@@ -1,3 +1,5 @@
+/* Resolves paths inside a container's root file system. Its symbolic links are untrusted, and must
+ * not lead out of it. */
 #include "runtime/root.h"
 
 #include <errno.h>

@@ -1,3 +1,4 @@
+/* Builds a container's overlay root file system, and pivots into it. */
 #include <errno.h>
 #include <fcntl.h>
 #include <unistd.h>

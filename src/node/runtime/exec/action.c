@@ -1,3 +1,5 @@
+/* Runs one handler of a probe or hook, with its timeout. Exec sessions and file copies start their
+ * processes in the same way. */
 #include <stdio.h>
 
 #include <sys/wait.h>

@@ -1,3 +1,4 @@
+/* Opens connections to ports in a pod, within each namespace's share of them. */
 #include "runtime/dial.h"
 
 #include <arpa/inet.h>

@@ -1,3 +1,5 @@
+/* Checks that the node can enforce a container's restrictions, and loads the default AppArmor
+ * profile. */
 #include "src/node/runtime/launch/confinement.h"
 
 #include <errno.h>

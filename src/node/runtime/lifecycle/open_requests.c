@@ -1,3 +1,4 @@
+/* Reads the sockets of a pod whose stop waits for its requests. */
 #include "src/node/runtime/lifecycle/open_requests.h"
 
 #include <fcntl.h>

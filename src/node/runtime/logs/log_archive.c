@@ -1,3 +1,4 @@
+/* Archives the logs of removed pods and earlier attempts. */
 #include "src/node/runtime/logs/log_archive.h"
 
 #include <dirent.h>

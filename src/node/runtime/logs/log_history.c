@@ -1,3 +1,4 @@
+/* Indexes the archives, and deletes them by age and size. */
 #include "src/node/runtime/logs/log_history.h"
 
 #include <string.h>

@@ -1,3 +1,4 @@
+/* Reads and follows the log of a container, whether it is running or archived. */
 #include "runtime/log.h"
 
 #include <dirent.h>

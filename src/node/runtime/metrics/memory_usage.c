@@ -1,3 +1,4 @@
+/* Reads the used and the available memory of a cgroup. */
 #include "src/node/runtime/metrics/memory_usage.h"
 
 #include <stdio.h>

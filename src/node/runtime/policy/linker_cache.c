@@ -1,4 +1,5 @@
-/* The format is that of glibc's sysdeps/generic/dl-cache.h, in the host's byte order. */
+/* Adds libraries to an image's /etc/ld.so.cache. The format is that of glibc's
+ * sysdeps/generic/dl-cache.h, in the host's byte order. */
 #include "src/node/runtime/policy/linker_cache.h"
 
 #include <limits.h>

@@ -1,3 +1,4 @@
+/* Checks the paths that users supply, in a child process. */
 #include "src/node/runtime/storage/host_paths.h"
 
 #include <errno.h>

@@ -1,4 +1,5 @@
-/* The volume drivers. The table is at the end. */
+/* The volume drivers, which validate, prepare and mount each kind of volume (docs/adr/0177). The
+ * table is at the end. */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>

@@ -1,3 +1,4 @@
+/* Lists the pods that use a host path. */
 #ifndef SHOAL_RUNTIME_MOUNT_USERS_H
 #define SHOAL_RUNTIME_MOUNT_USERS_H
 
