@@ -14,7 +14,8 @@ void port_watch_open(struct agent *agent, void (*on_lost_frontends)(struct agent
 void port_watch_changed(struct agent *agent, const char *key);
 /* Returns true if the namespace is trusted with the nodes. Any thread may call it. */
 bool port_watch_trusts(const struct agent *agent, const char *namespace_name);
-/* The same, but also if only an administrator can have asked for the host ports of its pods. */
+/* Returns true if the namespace is trusted, or if only an administrator can have asked for the host
+ * ports of its pods. */
 bool port_watch_approves_pods(const struct agent *agent, const char *namespace_name);
 /* Fails if the pod lacks that approval, and one of its host ports has another owner. */
 int port_watch_check(struct agent *agent, const struct model_pod *spec, struct error *error);

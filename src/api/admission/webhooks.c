@@ -152,7 +152,8 @@ static void apply_patch(struct admission_chain *chain, const struct review *revi
     const char *name = field_text(review->webhook, "name");
     struct error error = ERROR_INIT;
     json_t *before = NULL, *old_object = NULL;
-    (void)admission_objects(chain, review->api_version, &before, &old_object); /* It has them. */
+    /* Cannot fail here. */
+    (void)admission_objects(chain, review->api_version, &before, &old_object);
     json_auto_t *after = model_json_copy(before);
     if (before == NULL) {
         admission_fail_internal(chain,

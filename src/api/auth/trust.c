@@ -172,7 +172,7 @@ void trust_on_change(struct api *api, struct bytes key)
     const struct store_object *object = NULL;
     buf_auto_t found = BUF_INIT;
     references_on_change(api, key);
-    if (bytes_have_prefix(key, "clusterrole")) /* It may be a grant. */
+    if (bytes_have_prefix(key, "clusterrole")) /* A changed ClusterRole may be a grant. */
         json_object_clear(api->root_workloads);
     if (json_object_size(api->root_workloads) == 0 || !model_workload_key(key, &parsed))
         return;

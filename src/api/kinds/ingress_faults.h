@@ -44,7 +44,7 @@ struct ingress_faults {
 /* Release the result with `ingress_faults_fini`. */
 void ingress_faults_find(struct api *api, const struct store_object *object,
                          struct ingress_faults *ret_faults);
-/* Likewise for a Gateway or a route. It is served if it is Shoal's. */
+/* Finds the faults of a Gateway or a route, which counts as served if Shoal is its controller. */
 void gateway_faults_find(struct api *api, const struct store_object *object,
                          struct ingress_faults *ret_faults);
 void ingress_faults_fini(struct ingress_faults *faults);

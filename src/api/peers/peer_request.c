@@ -51,7 +51,7 @@ static void add_own_headers(struct head *head, const struct api_request *request
 {
     if (request->accept.size_bytes > 0)
         add_header(head, "Accept", buf_text(&request->accept));
-    if (request->user_agent.size_bytes > 0) /* It names the default field manager. */
+    if (request->user_agent.size_bytes > 0) /* The default field manager's name. */
         add_header(head, "User-Agent", buf_text(&request->user_agent));
     if (request->confirm.size_bytes > 0)
         add_header(head, MODEL_CONFIRM_HEADER, MODEL_CONFIRM_VALUE);

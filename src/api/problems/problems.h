@@ -40,7 +40,7 @@ struct problem_list {
     struct problem *items;
     size_t count, capacity;
     size_t namespaced_count;
-    bool omits_namespaced; /* It has the note about PROBLEMS_OF_NAMESPACES_MAX. */
+    bool omits_namespaced; /* PROBLEMS_OF_NAMESPACES_MAX was reached and noted. */
     size_t visited_count;  /* Stored objects. */
     size_t
         skipped_count; /* The Jobs and Pods that needed no diagnosis, mostly because they wait. */

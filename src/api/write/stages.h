@@ -99,7 +99,7 @@ struct write {
     uint64_t seed;   /* For generated names and UIDs, which must not change once reviewed. */
     json_t *answers; /* By the digest of their question. */
     boot_ms_t answers_deadline_boot_ms;
-    bool has_fetched;   /* It has needed a copy. */
+    bool has_fetched;   /* The coordinator's copy was requested. */
     bool has_forwarded; /* It was forwarded. If it runs again, that node has not responded. */
     bool has_committed; /* The first of two commits has succeeded. */
 

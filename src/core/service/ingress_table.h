@@ -44,10 +44,10 @@ struct host_owner {
     struct model_ingress_host host;
     const char *namespace_name;
     wall_ms_t since_wall_ms;
-    /* The same without regard to classes. It decides between claims that started together, and is
-     * what the namespace's other claims inherit. */
+    /* Like `since_wall_ms`, but ignoring GatewayClasses. It decides between claims that started
+     * together, and is what the namespace's other claims inherit. */
     wall_ms_t origin_wall_ms;
-    bool is_guest;     /* A route makes it that names a Gateway of another namespace. */
+    bool is_guest;     /* The claim of a route that names another namespace's Gateway. */
     bool spans_labels; /* For a winner: its namespace has the wildcard through the Gateway API. */
     const struct ingress_record *record;
 };

@@ -140,7 +140,7 @@ static void move(struct downstream *client, struct client_queue *to)
         return;
     (*(to == &queue->waiting ? &queue->waiting_count : &queue->released_count))++;
     if (from == &queue->released)
-        TAILQ_INSERT_HEAD(to, client, in_held); /* It keeps its place. */
+        TAILQ_INSERT_HEAD(to, client, in_held); /* The request keeps its place in line. */
     else
         TAILQ_INSERT_TAIL(to, client, in_held);
 }

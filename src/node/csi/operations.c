@@ -168,7 +168,7 @@ static void start_record(struct csi_volume *volume, const json_t *driver)
 
 static void on_call_response(void *user, struct bytes message)
 {
-    /* It has nothing that matters. */
+    /* Only the status of the call matters. */
 }
 
 /* A driver may write the files of an inline volume directly, and may stage in its own way. */

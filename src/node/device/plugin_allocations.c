@@ -126,7 +126,8 @@ static struct plugin_allocation *find_allocation(struct device_plugins *plugins,
     return NULL;
 }
 
-/* Likewise, unless it is for other devices. */
+/* Returns the container's allocation. If that is for other devices than the requested ones, frees
+ * it instead. */
 static struct plugin_allocation *current_allocation(struct device_plugins *plugins,
                                                     const struct device_request *request)
 {

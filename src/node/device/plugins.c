@@ -178,7 +178,6 @@ static int on_register(void *user, const char *method, struct bytes request, str
     struct plugin_registration registration;
     struct plugin *plugin = NULL;
     struct arena arena;
-    /* It is empty. */
     if (!string_equal(method, "/v1beta1.Registration/Register"))
         return error_set(error, ERROR_UNSUPPORTED, "unknown method");
     arena_init(&arena, SIZE_MAX);

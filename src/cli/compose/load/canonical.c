@@ -246,7 +246,7 @@ static void report_extension(struct compose_source *source, const struct spec_fi
         return;
     if (!string_equal(path->key, "x-shoal"))
         source_note(source, path, "ignored: did you mean x-shoal?");
-    else if (fields == spec_project) /* It may hold an anchor. */
+    else if (fields == spec_project) /* Only a note: it may hold a YAML anchor. */
         source_note(source, path, "ignored: it %s", place);
     else
         source_error(source, path, "%s", place);

@@ -15,8 +15,8 @@
 enum node_fault {
     NODE_HEALTHY,
     NODE_RUNTIME_STUCK,
-    NODE_STATE_DISK_FAILED, /* Or stuck. From here on, the node cannot vote. */
-    NODE_DISK_STUCK,        /* From here on, its volumes take no writes. */
+    NODE_STATE_DISK_FAILED, /* Or stuck. With this or a later fault, the node cannot vote. */
+    NODE_DISK_STUCK,        /* With this or a later fault, its volumes take no writes. */
     NODE_DISK_FAILED,
     NODE_FAULTS_COUNT,
 };

@@ -199,7 +199,7 @@ enum runtime_recursion {
     RUNTIME_RECURSION_DEFAULT = 0,
     RUNTIME_RECURSION_IF_POSSIBLE, /* Later mounts of the host, which are writable, do not appear.
                                     */
-    RUNTIME_RECURSION_REQUIRED,    /* Likewise, or else the container does not start. */
+    RUNTIME_RECURSION_REQUIRED,    /* As above, but the container fails if that is impossible. */
 };
 
 struct runtime_mount {
