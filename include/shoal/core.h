@@ -30,13 +30,6 @@
 #include "store/loops.h"
 #include "wire/wire.h"
 
-enum core_profile {
-    CORE_PROFILE_LAN, /* The default, with a 500 ms probe period. */
-    CORE_PROFILE_WAN,
-    CORE_PROFILE_LOCAL,
-    CORE_PROFILE_FAST,
-};
-
 /* The version of the wire schema that this build implements (proto/README.md, section 5). */
 #define CORE_SCHEMA 13
 
@@ -53,7 +46,6 @@ struct core_config {
     const struct core_feature *features;
     struct signer signer; /* If all zero, member records are neither signed nor verified. */
     uint64_t seed;        /* Seeds every random choice. */
-    enum core_profile profile;
     struct address seeds[CORE_SEEDS_MAX];
     size_t seeds_count;
     uint32_t forbidden; /* Privileges that no pod on this node may have

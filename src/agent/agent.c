@@ -221,7 +221,6 @@ static int open_core(struct agent *agent, struct error *error)
     config->signer = seal_signer(&agent->identity);
     memcpy(config->cluster_id, agent->cluster_id, sizeof(config->cluster_id));
     config->acme = acme_calls_open(agent);
-    config->profile = agent->options->profile;
     config->safe_mode = agent->options->safe_mode;
     config->objects_max = agent->options->objects_max;
     config->joining = agent->options->join_count > 0;

@@ -109,9 +109,6 @@ const struct cli_option agent_command_options[] = {
      .value = "SIZE",
      .help = "Disk space for images that a failover would need, such as 50Gi or 0 "
              "(default: " AGENT_PREFETCH_BUDGET_DEFAULT ")"},
-    {.name = "profile",
-     .value = "lan|wan|local|fast",
-     .help = "Timing profile for failure detection (default: lan)"},
     {.name = "zone", .value = "ZONE", .help = "Value of the topology.kubernetes.io/zone label"},
     {.name = "label",
      .value = "NAME=VALUE",
@@ -249,23 +246,6 @@ int agent_check_join(const struct cli_arguments *arguments, struct error *error)
     return result;
 }
 
-static enum core_profile profile_of(const char *name)
-{
-    static const struct {
-        const char *name;
-        enum core_profile profile;
-    } table[] = {
-        {"lan", CORE_PROFILE_LAN},
-        {"wan", CORE_PROFILE_WAN},
-        {"local", CORE_PROFILE_LOCAL},
-        {"fast", CORE_PROFILE_FAST},
-    };
-    for (size_t i = 0; name != NULL && i < ARRAY_LENGTH(table); i++)
-        if (string_equal(table[i].name, name))
-            return table[i].profile;
-    return CORE_PROFILE_LAN;
-}
-
 int agent_parse_port(const char *option, const char *text, uint16_t *ret_port, struct error *error)
 {
     char *close_stream = NULL;
@@ -400,7 +380,6 @@ static int run_agent(struct cli *cli, const struct cli_arguments *arguments)
         .encrypts = cli_flag(arguments, "encrypt-pods", false),
         .capacity = cli_value(arguments, "capacity"),
         .forbid = cli_value(arguments, "forbid"),
-        .profile = profile_of(cli_value(arguments, "profile")),
     };
     if ((agent.data_dir != NULL && agent.data_dir[0] != '/') ||
         (agent.run_dir != NULL && agent.run_dir[0] != '/')) {

@@ -48,7 +48,7 @@ agent() {
     name=$1
     shift
     inside "$name" shoal agent --name "$name" --data-dir "/var/lib/$name" --run-dir "/run/$name" --cgroup-parent "shoal-$name" \
-        --profile wan "$@" >"/run/$name.log" 2>&1 &
+        "$@" >"/run/$name.log" 2>&1 &
 }
 members_are() { [ "$(shoal get nodes --no-headers | grep -c ' Ready ')" = "$1" ]; }
 pods_are_ready() { [ "$(shoal get pods --no-headers | grep -c ' 1/1 ')" = "$1" ]; }

@@ -47,7 +47,7 @@ start_agent() {
     node=$1
     shift
     inside "$node" shoal agent --name "$node" --data-dir "/var/lib/$node/shoal" --run-dir "/run/$node" \
-        --cgroup-parent "shoal-$node" --profile wan "$@" >"/run/$node.log" 2>&1 &
+        --cgroup-parent "shoal-$node" "$@" >"/run/$node.log" 2>&1 &
 }
 both_ready() { [ "$(on "$1" get nodes --no-headers | grep -c ' Ready ')" = 2 ]; }
 claim_field() { on a get pvc "$1" -o "jsonpath=$2"; }

@@ -20,7 +20,7 @@ struct inquiry *inquiry_open(struct member_table *table, uint32_t slot, enum inq
     inquiry->slot = slot;
     inquiry->kind = kind;
     inquiry->timeout_ms = clock_timeout_ms(table, entry);
-    inquiry->period_ms = clock_period_ms(table);
+    inquiry->period_ms = clock_stretch_ms(table, entry, clock_period_ms(table));
     inquiry->started_ms = table->now_ms;
     inquiry->due_ms = table->now_ms;
     entry_peer(entry)->inquiry = inquiry;

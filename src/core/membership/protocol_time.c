@@ -3,7 +3,11 @@
  * the time by which this process is late, and resumes shortly before the overdue timer. After a gap
  * of more than two periods, this node accuses nobody until one of its pings is acknowledged. */
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "src/core/membership/table.h"
+
+/* The times grow up to this factor, which is reached at a round trip of 1 s. */
+#define STRETCH_MAX 10
 
 protocol_ms_t clock_earlier(protocol_ms_t a, protocol_ms_t b)
 {
@@ -70,16 +74,25 @@ uint32_t clock_period_ms(const struct member_table *table)
     return table->timing.period_ms * (1 + table->health);
 }
 
+/* Uses the shorter of two round trips, so that one stall of a member does not delay the detection
+ * of its death. */
+uint32_t clock_stretch_ms(const struct member_table *table, const struct entry *entry, uint32_t ms)
+{
+    const struct peer *peer = entry->peer;
+    const uint64_t usual_ms = table->timing.timeout_max_ms;
+    const uint64_t needed_ms = peer == NULL ? 0 : 2 * min_u64(peer->trips_ms[0], peer->trips_ms[1]);
+    return (uint32_t)(ms * min_u64(max_u64(needed_ms, usual_ms), STRETCH_MAX * usual_ms) /
+                      usual_ms);
+}
+
 uint32_t clock_timeout_ms(const struct member_table *table, const struct entry *entry)
 {
-    uint64_t ms = table->timing.timeout_max_ms;
+    const uint32_t max_ms = clock_stretch_ms(table, entry, table->timing.timeout_max_ms);
+    uint64_t ms = max_ms;
     const struct peer *peer = entry->peer;
     if (peer != NULL && peer->srtt_us != 0)
         ms = ((uint64_t)peer->srtt_us + 4 * (uint64_t)peer->rttvar_us + 999) / 1000;
-    if (ms < table->timing.timeout_min_ms)
-        ms = table->timing.timeout_min_ms;
-    if (ms > table->timing.timeout_max_ms)
-        ms = table->timing.timeout_max_ms;
+    ms = min_u64(max_u64(ms, clock_stretch_ms(table, entry, table->timing.timeout_min_ms)), max_ms);
     return (uint32_t)ms * (1 + table->health);
 }
 

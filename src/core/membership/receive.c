@@ -1,5 +1,6 @@
 /* Handles incoming SWIM messages and liveness evidence (proto/gossip.md 4). */
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "src/core/membership/table.h"
 
 /* A member is unresponsive once this many pings, over this much time, have had no ack. */
@@ -182,13 +183,24 @@ static void take_round_trip(const struct member_table *table, struct peer *peer,
     peer_rtt_sample(peer, rtt_us);
 }
 
+/* `srtt_us` would not do, because it learns only from acks that arrive within the timeouts. */
+static void take_timed_ack(const struct member_table *table, struct peer *peer, uint32_t seq)
+{
+    if (peer->timed_seq == 0 || seq != peer->timed_seq)
+        return;
+    peer->timed_seq = 0;
+    peer->trips_ms[1] = peer->trips_ms[0];
+    peer->trips_ms[0] = (uint16_t)min_u64(table->now_ms - peer->unanswered_ms, UINT16_MAX);
+}
+
 static void take_response(struct member_table *table, uint32_t slot, const struct wire_ack *ack,
                           enum member_via via, struct member_output *output)
 {
     struct entry *entry = roster_at(&table->roster, slot);
     struct inquiry *inquiry = entry_inquiry(entry);
+    take_timed_ack(table, entry_peer(entry), ack->seq);
     /* A late ack counts too, or a slow member would be everyone's next target. */
-    entry_peer(entry)->unanswered_count = 0;
+    entry->peer->unanswered_count = 0;
     entry->peer->responded_boot_ms = table->now_boot_ms;
     if (!is_our_ping(inquiry, ack->seq))
         return;

@@ -29,6 +29,8 @@ struct peer {
     boot_ms_t unanswered_ms; /* Protocol time of the first of `unanswered_count` pings. */
     uint32_t srtt_us;        /* Smoothed round-trip time; 0 before the first sample. */
     uint32_t rttvar_us;
+    uint32_t timed_seq;   /* The ping of `unanswered_ms`. Its ack is timed, however late it is. */
+    uint16_t trips_ms[2]; /* The last two round trips of such pings. */
     uint32_t unanswered_count; /* Pings sent since its last ack. */
     uint8_t unacked;           /* Consecutive failed probes. */
     bool knows_us; /* Its last ack had this node's view hash, so it knows this node's generation. */

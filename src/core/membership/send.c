@@ -77,8 +77,10 @@ void send_ping(struct member_table *table, struct inquiry *inquiry, enum member_
     inquiry->ping_view = ping.view;
     if (inquiry->kind != INQUIRY_CONTACT && table->unanswered_count++ == 0)
         table->unanswered_ms = table->now_ms;
-    if (entry_peer(entry)->unanswered_count++ == 0)
+    if (entry_peer(entry)->unanswered_count++ == 0) {
         entry->peer->unanswered_ms = table->now_ms;
+        entry->peer->timed_seq = ping.seq;
+    }
     send_to(table, inquiry->slot, via, buf, true, output);
 }
 

@@ -121,7 +121,8 @@ void suspect_enter(struct member_table *table, struct inquiry *inquiry, enum mem
     inquiry->evidence_ms = evidence_ms(table, inquiry);
     inquiry_become(table, inquiry, INQUIRY_SUSPECT);
     inquiry->own_failed = true;
-    inquiry->window_min_ms = window_min_ms(&table->timing, live_count);
+    inquiry->window_min_ms = clock_stretch_ms(table, roster_at(&table->roster, inquiry->slot),
+                                              window_min_ms(&table->timing, live_count));
     inquiry->confirmations_wanted = window_confirmations_wanted(live_count);
     inquiry->observers_count = live_count > 1 ? (uint32_t)live_count - 1 : 1;
     (void)inquiry_accuse(inquiry, member_self(table), inquiry->refused_count >= 2);

@@ -187,6 +187,8 @@ bool clock_is_muted(const struct member_table *table);
 void clock_unmute(struct member_table *table, protocol_ms_t ping_sent_ms);
 /* Returns the probe period, scaled by the local health multiplier. */
 uint32_t clock_period_ms(const struct member_table *table);
+/* Scales a time of `struct member_timing` to the member's round trip (proto/gossip.md 9). */
+uint32_t clock_stretch_ms(const struct member_table *table, const struct entry *entry, uint32_t ms);
 uint32_t clock_timeout_ms(const struct member_table *table, const struct entry *entry);
 void clock_health(struct member_table *table, int32_t change);
 protocol_ms_t clock_due(const struct member_table *table); /* The earliest of all timers. */

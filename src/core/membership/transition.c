@@ -144,8 +144,9 @@ void change_dead(struct member_table *table, uint32_t slot, enum member_change c
     table->stats.deaths++;
     if (status_old == MEMBER_UNKNOWN && change == MEMBER_CHANGE_REPORTED)
         return; /* The contact already in progress will verify the report. */
-    uint32_t hold_ms =
-        inquiry->refused ? table->timing.refused_hold_ms : table->timing.evict_hold_ms;
+    uint32_t hold_ms = inquiry->refused
+                           ? table->timing.refused_hold_ms
+                           : clock_stretch_ms(table, entry, table->timing.evict_hold_ms);
     protocol_ms_t due_ms = inquiry->evidence_ms + hold_ms;
     inquiry_due(table, inquiry, due_ms > table->now_ms ? due_ms : table->now_ms);
     if (status_old == MEMBER_SUSPECT)

@@ -116,7 +116,6 @@ static const struct {
     {{"agent", "--join", "root@m1"}, 2, "expected HOST or HOST:PORT"},
     {{"agent", "--label", "x"}, 2, "--label must be NAME=VALUE, not 'x'"},
     {{"agent", "--label", "=x"}, 2, "--label must be NAME=VALUE, not '=x'"},
-    {{"agent", "--profile", "slow"}, 2, "--profile must be one of lan|wan|local|fast, not 'slow'"},
     {{"agent", "--name", "a", "--name", "b"}, 2, "--name is given twice"},
     {{"agent", "--join",
       "1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24,25,26,27,28,29,30,31,32,33"},

@@ -86,7 +86,6 @@ struct agent_options {
     size_t labels_count;
     struct agent_shared_kind shared_kinds[AGENT_SHARED_KINDS_MAX];
     size_t shared_kinds_count;
-    enum core_profile profile;
     size_t objects_max; /* 0 selects the default. */
     bool safe_mode;     /* Run only gossip and the API, and leave pods untouched. */
     bool take_over;     /* Start even if the data directory is a stale copy. */

@@ -26,20 +26,7 @@ struct member_table *swim_new_table(const struct core_config *config, struct ins
     member->seed = hash64_pair(config->seed, 1);
     member->seeds_count = config->seeds_count;
     memcpy(member->seeds, config->seeds, sizeof(config->seeds[0]) * config->seeds_count);
-    switch (config->profile) {
-    case CORE_PROFILE_LAN:
-        member->timing = member_timing_lan();
-        break;
-    case CORE_PROFILE_WAN:
-        member->timing = member_timing_wan();
-        break;
-    case CORE_PROFILE_LOCAL:
-        member->timing = member_timing_local();
-        break;
-    case CORE_PROFILE_FAST:
-        member->timing = member_timing_fast();
-        break;
-    }
+    member->timing = member_timing_lan();
     return member_table_new(member, now);
 }
 

@@ -41,7 +41,7 @@ static void send(struct cluster *cluster, size_t from, const struct effect *effe
         return;
     MEM_GROW(cluster->packets, cluster->packets_count, cluster->packets_capacity);
     cluster->packets[cluster->packets_count++] = (struct packet){
-        .due_ms = cluster->now_ms + 1,
+        .due_ms = cluster->now_ms + 1 + peer->distance_ms + cluster->peers[to].distance_ms,
         .from = from,
         .to = to,
         .stream = stream,
@@ -247,7 +247,6 @@ void cluster_start(struct cluster *cluster, size_t index)
     config->features = cluster->features;
     config->acme = cluster->acme;
     memcpy(config->cluster_id, "0123456789abcdef", 16);
-    config->profile = cluster->profile;
     config->joining = index != 0;
     for (size_t i = 0; i < cluster->peers_count && i < CORE_SEEDS_MAX; i++)
         if (i != index && (index != 0 || cluster->peers[i].core != NULL))

@@ -44,6 +44,7 @@ struct peer {
     bool disk_stuck, traces_messages;
     bool is_paused;              /* It takes no steps, and loses what is sent to it. */
     bool blocks_udp, blocks_tcp; /* In both directions. */
+    uint64_t distance_ms;        /* Delays each message from or to it. */
     uint64_t disk_extra_ms;      /* Added to the duration of each commit. */
     /* Object blamed for crashes at the next start; an empty key means none. */
     struct trail_subject culprit;
@@ -81,7 +82,6 @@ struct cluster {
     bool cut[PEERS_MAX][PEERS_MAX]; /* [from][to] */
     struct packet *packets;
     size_t packets_count, packets_capacity;
-    enum core_profile profile;           /* Applies from the next start. */
     const struct acme_host *acme;        /* Applies from the next start. */
     const struct core_feature *features; /* Applies from the next start. */
     bool has_hostname_labels;            /* Applies from the next start. */

@@ -30,10 +30,9 @@ static const char web[] =
 
 static struct cluster c;
 
-static void start(size_t count, enum core_profile profile)
+static void start(size_t count)
 {
     cluster_init(&c, count, 1000);
-    c.profile = profile;
     for (size_t i = 0; i < count; i++)
         cluster_start(&c, i);
     cluster_agree(&c, 20000);
@@ -47,45 +46,41 @@ static enum core_member_status status_of(size_t observer, size_t subject)
     return member.status;
 }
 
-/* Each profile evicts a failed node within its time limit, and faster profiles do so sooner. */
-START_TEST(profiles_differ_in_detection_time)
+/* A distant node is never suspected, and only its own death takes longer to detect. */
+START_TEST(timeouts_follow_the_round_trip)
 {
     static const struct {
-        enum core_profile profile;
-        uint64_t most_ms;
-    } cases[] = {
-        {CORE_PROFILE_FAST, 1500},
-        {CORE_PROFILE_LOCAL, 2000},
-        {CORE_PROFILE_LAN, 3000},
-        {CORE_PROFILE_WAN, 13000},
-    };
-    uint64_t fastest_ms = 0;
-    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
-        struct core_member member = {.evictable = false};
-        start(4, cases[i].profile);
-        cluster_kill(&c, 3);
-        uint64_t began_ms = c.now_ms;
-        while (!member.evictable && c.now_ms < began_ms + 60000) {
-            cluster_run(&c, 10);
-            ck_assert(core_member(c.peers[0].core, c.peers[3].node, &member));
-        }
-        uint64_t took_ms = c.now_ms - began_ms;
-        ck_assert_msg(took_ms <= cases[i].most_ms, "profile %zu: %llu ms", i,
-                      (unsigned long long)took_ms);
-        if (i == 0)
-            fastest_ms = took_ms;
-        if (cases[i].profile == CORE_PROFILE_WAN)
-            ck_assert_uint_gt(took_ms, 3 * fastest_ms);
-        ck_assert_int_eq(status_of(0, 1), CORE_MEMBER_ALIVE);
-        cluster_fini(&c);
+        uint64_t distance_ms;
+        size_t victim;
+        uint64_t least_ms, most_ms;
+    } cases[] = {{0, 3, 1000, 3000}, {400, 2, 1000, 3000}, {400, 3, 8000, 25000}};
+    struct core_member member = {.evictable = false};
+    struct core_stats before, after;
+    start(4);
+    c.peers[3].distance_ms = cases[_i].distance_ms;
+    cluster_run(&c, 15000);
+    core_stats(c.peers[3].core, &before);
+    cluster_run(&c, 60000);
+    core_stats(c.peers[3].core, &after);
+    ck_assert_uint_eq(after.probes_failed, before.probes_failed);
+    ck_assert_uint_eq(after.refutations, before.refutations);
+    cluster_kill(&c, cases[_i].victim);
+    const uint64_t began_ms = c.now_ms;
+    while (!member.evictable && c.now_ms < began_ms + 60000) {
+        cluster_run(&c, 10);
+        ck_assert(core_member(c.peers[0].core, c.peers[cases[_i].victim].node, &member));
     }
+    ck_assert_uint_ge(c.now_ms - began_ms, cases[_i].least_ms);
+    ck_assert_uint_le(c.now_ms - began_ms, cases[_i].most_ms);
+    ck_assert_int_eq(status_of(0, 1), CORE_MEMBER_ALIVE);
+    cluster_fini(&c);
 }
 END_TEST
 
 /* A node restarts and is now cordoned. */
 START_TEST(assignments_from_before_a_restart_are_rescheduled)
 {
-    start(3, CORE_PROFILE_LAN);
+    start(3);
     cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 40000); /* Let all timers from the write expire. */
     ck_assert_uint_eq(c.peers[0].pods_started + c.peers[1].pods_started + c.peers[2].pods_started,
@@ -113,7 +108,7 @@ START_TEST(a_complete_status_triggers_a_reconcile_of_stale_assignments)
     struct core_member member;
     struct wire_node_status status;
     struct buf payload = BUF_INIT;
-    start(3, CORE_PROFILE_LAN);
+    start(3);
     cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 40000);
     size_t holder = c.peers[1].pods_started > 0 ? 1 : 2;
@@ -155,7 +150,7 @@ START_TEST(an_idle_core_rarely_wakes_up)
 {
     const uint64_t seconds = 60;
     uint64_t wakes = 0;
-    start(PEERS_COUNT, CORE_PROFILE_LAN);
+    start(PEERS_COUNT);
     cluster_run(&c, 20000);
     for (size_t i = 0; i < PEERS_COUNT; i++)
         wakes -= c.peers[i].wakes;
@@ -175,7 +170,7 @@ END_TEST
 START_TEST(an_up_to_date_node_learns_that_it_is_synchronized)
 {
     uint64_t longest_ms = 0;
-    start(PEERS_COUNT, CORE_PROFILE_LAN);
+    start(PEERS_COUNT);
     cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 10000);
     for (size_t i = 1; i < PEERS_COUNT; i++) {
@@ -201,7 +196,7 @@ START_TEST(deaths_trigger_reconciles_and_suspicions_do_not)
     char picky[sizeof(web) + 64];
     const char *pod = strstr(web, "\"restartPolicy\"");
     TEXT_FORMAT(picky, "%.*s\"nodeSelector\":{\"disk\":\"none\"},%s", (int)(pod - web), web, pod);
-    start(4, CORE_PROFILE_LAN);
+    start(4);
     cluster_write(&c, 0, CORE_APPLY, WEB, picky, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 40000);
     core_stats(c.peers[0].core, &before);
@@ -240,7 +235,7 @@ START_TEST(reconcile_interval_grows_with_pending_slots)
     const char *rest = count + strlen("\"replicas\":2");
     TEXT_FORMAT(many, "%.*s\"replicas\":4000%.*s\"nodeSelector\":{\"disk\":\"none\"},%s",
                 (int)(count - web), web, (int)(pod - rest), rest, pod);
-    start(4, CORE_PROFILE_LAN);
+    start(4);
     cluster_write(&c, 0, CORE_APPLY, WEB, many, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 40000);
     core_stats(c.peers[0].core, &before);
@@ -258,7 +253,7 @@ END_TEST
 
 START_TEST(a_departure_is_acknowledged_and_observed)
 {
-    start(3, CORE_PROFILE_LAN);
+    start(3);
     cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 3000);
     uint64_t request = ++c.requests;
@@ -313,7 +308,7 @@ END_TEST
 START_TEST(a_pod_with_a_foreign_tag_is_stopped)
 {
     static const uint8_t garbage[] = {0xc1};
-    start(1, CORE_PROFILE_LAN);
+    start(1);
     cluster_step(&c, 0,
                  &(struct event){.kind = EVENT_POD_ADOPTED,
                                  .payload = {garbage, 1},
@@ -342,7 +337,7 @@ static void note_pod(struct pods *pods, const struct wire_assignment *assignment
 START_TEST(one_pod_is_deleted_wherever_it_runs)
 {
     struct pods pods = {.count = 0};
-    start(3, CORE_PROFILE_LAN);
+    start(3);
     cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 3000);
     STORE_ASSIGNMENTS_FOREACH (assignment, core_store(c.peers[0].core))
@@ -371,7 +366,7 @@ END_TEST
 START_TEST(a_node_confirms_the_deletion_of_its_pod_once_that_is_on_disk)
 {
     struct pods pods = {.count = 0};
-    start(1, CORE_PROFILE_LAN);
+    start(1);
     cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 3000);
     STORE_ASSIGNMENTS_FOREACH (assignment, core_store(c.peers[0].core))
@@ -389,7 +384,7 @@ END_TEST
 /* Runs the Deployment, and returns a peer other than that of the first pod. */
 static size_t run_web(struct pods *pods, size_t *ret_host)
 {
-    start(3, CORE_PROFILE_LAN);
+    start(3);
     c.pods_run = true;
     cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 3000);
@@ -520,7 +515,7 @@ END_TEST
 START_TEST(messages_are_traced_only_while_watched)
 {
     static const uint8_t garbage[] = {0xc1};
-    start(2, CORE_PROFILE_LAN);
+    start(2);
     ck_assert_uint_eq(c.peers[0].traces_fine, 0);
     c.peers[0].traces_messages = true;
     cluster_write(&c, 1, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
@@ -553,7 +548,7 @@ END_TEST
 START_TEST(round_trip_times_are_learned)
 {
     struct core_member member;
-    start(3, CORE_PROFILE_LAN);
+    start(3);
     cluster_run(&c, 20000);
     ck_assert(core_member(c.peers[0].core, c.peers[1].node, &member));
     ck_assert_uint_gt(member.rtt_us, 0);
@@ -569,7 +564,7 @@ END_TEST
 START_TEST(nothing_starts_before_it_is_on_disk)
 {
     uint64_t started = 0;
-    start(3, CORE_PROFILE_LAN);
+    start(3);
     for (size_t i = 0; i < 3; i++)
         c.peers[i].disk_stuck = true;
     cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
@@ -590,7 +585,7 @@ END_TEST
 
 START_TEST(pods_start_although_every_disk_is_slow)
 {
-    start(3, CORE_PROFILE_LAN);
+    start(3);
     for (size_t i = 0; i < 3; i++)
         c.peers[i].disk_extra_ms = 3000;
     cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
@@ -610,7 +605,7 @@ START_TEST(an_unschedulable_slot_has_a_reason)
     ck_assert_ptr_nonnull(container);
     TEXT_FORMAT(body, "%.*s\"name\":\"web\",\"resources\":{\"requests\":{\"cpu\":\"100\"}}}],%s",
                 (int)(container - web), web, container + strlen("\"name\":\"web\"}],"));
-    start(3, CORE_PROFILE_LAN);
+    start(3);
     cluster_write(&c, 0, CORE_APPLY, WEB, body, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 5000);
     struct store_object object = existing_object(c.peers[0].core, WEB);
@@ -631,7 +626,7 @@ START_TEST(a_waiting_pod_reports_its_reason)
     bool found = false;
     memset(reason, 'r', sizeof(reason) - 1);
     memset(message, 'm', sizeof(message) - 1);
-    start(2, CORE_PROFILE_LAN);
+    start(2);
     cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 3000);
     STORE_ASSIGNMENTS_FOREACH (each, core_store(c.peers[0].core)) {
@@ -666,7 +661,7 @@ START_TEST(a_large_workload_is_offered_by_stream)
     memset(note, 'n', sizeof(note) - 1);
     TEXT_FORMAT(body, "%.*s\"annotations\":{\"note\":\"%s\"},%s",
                 (int)(strstr(web, "\"name\"") - web), web, note, strstr(web, "\"name\""));
-    start(3, CORE_PROFILE_LAN);
+    start(3);
     uint64_t request = cluster_write(&c, 0, CORE_APPLY, WEB, body, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 3000);
     ck_assert_int_eq(cluster_response(&c, request)->code, ERROR_NONE);
@@ -684,7 +679,7 @@ START_TEST(an_unknown_local_assignment_is_released)
 {
     struct buf bytes = BUF_INIT;
     struct core_member member;
-    start(2, CORE_PROFILE_LAN);
+    start(2);
     ck_assert(core_member(c.peers[0].core, c.peers[0].node, &member));
     struct wire_assignment assignment = {
         .node = c.peers[0].node,
@@ -720,7 +715,7 @@ END_TEST
 START_TEST(new_seeds_and_duplicate_identities_are_handled)
 {
     struct address seed = {.ip = {[10] = 0xff, [11] = 0xff, [12] = 10, [15] = 2}, .port = 7600};
-    start(2, CORE_PROFILE_LAN);
+    start(2);
     cluster_step(&c, 0, &(struct event){.kind = EVENT_SEEDS, .seeds = &seed, .seeds_count = 1});
     cluster_step(&c, 0, &(struct event){.kind = EVENT_DUPLICATE_IDENTITY, .address = seed});
     cluster_run(&c, 2000);
@@ -734,7 +729,7 @@ START_TEST(an_address_change_is_announced)
     const struct address new = {.ip = {[10] = 0xff, [11] = 0xff, [12] = 10, [15] = 77},
                                 .port = 7600};
     struct core_member member;
-    start(3, CORE_PROFILE_LAN);
+    start(3);
     cluster_step(&c, 0, &(struct event){.kind = EVENT_MOVED, .address = new});
     cluster_run(&c, 1000);
     for (size_t i = 0; i < 3; i++) {
@@ -749,7 +744,7 @@ END_TEST
 static size_t start_with_pods(size_t count)
 {
     size_t peer = 0;
-    start(count, CORE_PROFILE_LAN);
+    start(count);
     c.pods_run = true;
     cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 40000);
@@ -826,7 +821,7 @@ int main(void)
     Suite *suite = suite_create("core/step/lifecycle");
     TCase *tcase = tcase_create("lifecycle");
     tcase_set_timeout(tcase, 120);
-    tcase_add_test(tcase, profiles_differ_in_detection_time);
+    tcase_add_loop_test(tcase, timeouts_follow_the_round_trip, 0, 3);
     tcase_add_test(tcase, assignments_from_before_a_restart_are_rescheduled);
     tcase_add_test(tcase, a_complete_status_triggers_a_reconcile_of_stale_assignments);
     tcase_add_test(tcase, an_idle_core_rarely_wakes_up);

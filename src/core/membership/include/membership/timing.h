@@ -1,4 +1,5 @@
-/* Timing profiles of the membership protocol. proto/gossip.md 9 explains each value. */
+/* The times of the membership protocol on a LAN. Those that wait for a member grow with its round
+ * trip. proto/gossip.md 9 explains each value. */
 #ifndef SHOAL_MEMBERSHIP_TIMING_H
 #define SHOAL_MEMBERSHIP_TIMING_H
 
@@ -30,8 +31,5 @@ struct member_timing {
 };
 
 struct member_timing member_timing_lan(void);
-struct member_timing member_timing_wan(void);
-struct member_timing member_timing_local(void);
-struct member_timing member_timing_fast(void);
 
 #endif
