@@ -84,6 +84,8 @@ static const struct {
      "Install the version of {name} on the host in the message, or stop its agent."},
     {"IngressUnavailable", "Fix the error in the message. If a port is in use on {name}, free it "
                            "or change the agent's --http-port or --https-port."},
+    {"LinkDegraded", "Open the port in the message. `shoal gossip status` on {name} shows the "
+                     "path to each node."},
     {"LockedOut", "Copy a new join token to /etc/shoal/token on {name}, and restart its agent with "
                   "--join and --token-file /etc/shoal/token."},
     {"LogDiskFull",

@@ -97,7 +97,11 @@ void member_heard(struct member_table *table, struct instant now, uint64_t node,
             unknown_node_note(table, node, node, address, NULL, table->timing.timeout_min_ms / 5);
         return;
     }
-    entry_peer(roster_at(&table->roster, slot))->heard_boot_ms = table->now_boot_ms;
+    struct entry *entry = roster_at(&table->roster, slot);
+    struct peer *peer = entry_peer(entry);
+    peer->heard_boot_ms = peer->direct_boot_ms = table->now_boot_ms;
+    if (via == MEMBER_VIA_DATAGRAM && entry->record->value.behind_nat)
+        peer->endpoint = *address;
     note_alive(table, slot, false, output);
     if (via == MEMBER_VIA_DATAGRAM)
         probe_woken(table);
@@ -199,6 +203,8 @@ static void take_response(struct member_table *table, uint32_t slot, const struc
     struct entry *entry = roster_at(&table->roster, slot);
     struct inquiry *inquiry = entry_inquiry(entry);
     take_timed_ack(table, entry_peer(entry), ack->seq);
+    if (entry->peer->acks_count < entry->peer->pings_count)
+        entry->peer->acks_count++;
     /* A late ack counts too, or a slow member would be everyone's next target. */
     entry->peer->unanswered_count = 0;
     entry->peer->responded_boot_ms = table->now_boot_ms;
@@ -355,7 +361,8 @@ void member_unreachable(struct member_table *table, struct instant now,
     for (size_t i = at; i < at + count; i++) {
         uint32_t slot = table->roster.by_address.items[i];
         const struct entry *entry = roster_at(&table->roster, slot);
-        if (slot == table->roster.self)
+        /* At this node's site, a private address may belong to any host. */
+        if (slot == table->roster.self || entry->record->value.behind_nat)
             continue;
         if (refused && entry_inquiry(entry) == NULL && entry->status == MEMBER_ALIVE)
             verify_open(table, slot, output);

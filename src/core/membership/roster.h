@@ -21,6 +21,7 @@ struct inquiry;
 struct peer {
     struct inquiry *inquiry;     /* The open inquiry, or NULL. */
     boot_ms_t heard_boot_ms;     /* When its last packet arrived; 0 if never. */
+    boot_ms_t direct_boot_ms;    /* Likewise, without the acks that other members have relayed. */
     boot_ms_t responded_boot_ms; /* When the member last acknowledged a ping; 0 if never. */
     /* When this node last contacted the member or told it that it is marked dead, in protocol time.
      * For rate limiting. */
@@ -32,7 +33,10 @@ struct peer {
     uint32_t timed_seq;   /* The ping of `unanswered_ms`. Its ack is timed, however late it is. */
     uint16_t trips_ms[2]; /* The last two round trips of such pings. */
     uint32_t unanswered_count; /* Pings sent since its last ack. */
-    uint8_t unacked;           /* Consecutive failed probes. */
+    struct address
+        endpoint;    /* The source of its last datagram, if it is behind NAT and not dead. */
+    uint8_t unacked; /* Consecutive failed probes. */
+    uint8_t pings_count, acks_count; /* Of recent pings while it was alive. */
     bool knows_us; /* Its last ack had this node's view hash, so it knows this node's generation. */
 };
 

@@ -2,6 +2,9 @@
 #include "effect/effects.h"
 #include "src/core/membership/table.h"
 
+/* After this many pings, the counts from which the loss is computed are halved. */
+#define LOSS_PINGS_MAX 32
+
 const struct wire_member *self_value(struct member_table *table)
 {
     return &roster_at(&table->roster, table->roster.self)->record->value;
@@ -81,6 +84,12 @@ void send_ping(struct member_table *table, struct inquiry *inquiry, enum member_
         entry->peer->unanswered_ms = table->now_ms;
         entry->peer->timed_seq = ping.seq;
     }
+    if (entry->peer->pings_count == LOSS_PINGS_MAX) {
+        entry->peer->pings_count /= 2;
+        entry->peer->acks_count = (uint8_t)((entry->peer->acks_count + 1) / 2);
+    }
+    if (entry->status == MEMBER_ALIVE)
+        entry->peer->pings_count++;
     send_to(table, inquiry->slot, via, buf, true, output);
 }
 

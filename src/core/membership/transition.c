@@ -135,6 +135,7 @@ void change_dead(struct member_table *table, uint32_t slot, enum member_change c
     if (change != MEMBER_CHANGE_REPORTED)
         inquiry_become(table, inquiry, INQUIRY_DEAD);
     roster_set_status(&table->roster, slot, MEMBER_DEAD);
+    entry->peer->endpoint = (struct address){.port = 0}; /* It may return at this node's site. */
     emit_changed(table, entry, status_old, change, output);
     if (roster_live_count(&table->roster) <= 1)
         table->unanswered_count = 0;

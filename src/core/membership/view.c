@@ -28,6 +28,30 @@ static void fill_view(const struct member_table *table, uint32_t slot, struct me
         ret->accusers[i] = inquiry->accusers[i];
 }
 
+void member_translate(const struct member_table *table, uint64_t node, struct address *address)
+{
+    const uint32_t slot = roster_find(&table->roster, node);
+    const struct entry *entry = slot != SLOT_NONE ? &table->roster.entries[slot] : NULL;
+    if (entry != NULL && entry->record->value.behind_nat && entry->peer != NULL &&
+        entry->peer->endpoint.port != 0)
+        *address = entry->peer->endpoint;
+}
+
+struct member_link member_link(const struct member_table *table, uint64_t node)
+{
+    const uint32_t slot = roster_find(&table->roster, node);
+    const struct peer *peer = slot != SLOT_NONE ? table->roster.entries[slot].peer : NULL;
+    if (peer == NULL)
+        return (struct member_link){.loss_percent = 0};
+    const uint32_t lost_count = (uint32_t)(peer->pings_count - peer->acks_count);
+    const uint32_t awaited_count = peer->unanswered_count == 1; /* Its ack may be on its way. */
+    return (struct member_link){.direct_boot_ms = peer->direct_boot_ms,
+                                .loss_percent =
+                                    lost_count > awaited_count
+                                        ? 100 * (lost_count - awaited_count) / peer->pings_count
+                                        : 0};
+}
+
 bool member_name_is_shared(const struct member_table *table, uint64_t node)
 {
     uint32_t slot = roster_find(&table->roster, node);

@@ -151,6 +151,7 @@ struct core {
     /* ---- members/ */
     struct capacity capacity;
     struct paths *paths;
+    struct links *links;
     uint64_t *streamless; /* The nodes whose status has `lacks_streams`. */
     size_t streamless_count, streamless_capacity;
 

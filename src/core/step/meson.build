@@ -35,6 +35,7 @@ step_lib = static_library('step', combine ? units : files(
     'members/capacity.c',
     'members/detour.c',
     'members/exclusions.c',
+    'members/links.c',
     'members/majority.c',
     'members/outbox.c',
     'members/paths.c',

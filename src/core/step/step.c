@@ -29,6 +29,7 @@
 #include "src/core/step/controllers.h"
 #include "src/core/step/keys/keys.h"
 #include "src/core/step/local_pods.h"
+#include "src/core/step/members/links.h"
 #include "src/core/step/members/members.h"
 #include "src/core/step/members/paths.h"
 #include "src/core/step/problems.h"
@@ -126,6 +127,7 @@ struct core *core_new(const struct core_config *config, struct instant now)
     core->services = services_new(config->service_range.last != 0 ? config->service_range
                                                                   : MODEL_SERVICE_RANGE_DEFAULT);
     core->paths = paths_new();
+    core->links = links_new();
     core->commits = commits_new(config, now);
     cluster_controllers_init(core);
     member_output_init(&core->member_output);
@@ -163,6 +165,7 @@ void core_free(struct core *core)
     registers_free(core->registers);
     datagram_outbox_fini(&core->outbox);
     paths_free(core->paths);
+    links_free(core->links);
     mem_free(core->streamless);
     services_free(core->services);
     mem_free(core->voter_candidates);
@@ -314,6 +317,8 @@ static void report_to_membership(struct core *core, const struct event *event)
         return;
     case EVENT_STREAM_FAILED:
         member_stream_failed(core->members, core->now, event->node);
+        if (path_relays_streams(core, event->node))
+            return; /* Only a probe has taken the direct path. */
         path_doubt(core, event->node);
         transfers_stream_failed(core, event->node);
         return;

@@ -118,6 +118,9 @@ static void member_changed(struct core *core, const struct member_output_item *i
     if (is_live_status(item->status_old) != is_live_status(item->status_new) ||
         item->change == MEMBER_CHANGE_RESTARTED)
         coordinator_members_changed(core, is_live_status(item->status_new) ? item->node : 0);
+    if (is_live_status(item->status_old) != is_live_status(item->status_new) ||
+        item->status_new == MEMBER_LEFT)
+        path_member_changed(core, item->node, item->status_new);
     majority_member_changed(core, item);
     if (!member_find(core->members, item->node, &view))
         return;
@@ -196,6 +199,7 @@ static void member_forgotten(struct core *core, uint64_t node)
     swim_refresh_candidate(core, node);
     coordinator_status_changed(core, node);
     digests_forget(core, node);
+    path_member_changed(core, node, MEMBER_LEFT);
     core->unknown_nodes_stale = true;
     effects_persist(core->effects, ++core->persist_sequence, EFFECT_TABLE_MEMBER,
                     node_key(node, key), (struct bytes){.data = NULL});

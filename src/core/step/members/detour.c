@@ -7,16 +7,21 @@
 /* Only unknown fields need the arena. */
 #define PEEK_ARENA_BYTES ((size_t)1 << 20)
 
-static void send_hop(struct core *core, uint64_t node, bool is_stream, struct bytes payload)
+void direct_send(struct core *core, uint64_t node, struct address address, bool is_stream,
+                 struct bytes payload)
 {
-    struct member_view view;
-    if (!member_find(core->members, node, &view) || view.self || view.status == MEMBER_LEFT)
-        return;
-    const struct address address = swim_address_of(&view.record->address);
+    member_translate(core->members, node, &address);
     if (is_stream || payload.size_bytes > DATAGRAM_BYTES_MAX)
         effects_stream(core->effects, node, &address, payload);
     else
         effects_datagram(core->effects, node, &address, payload);
+}
+
+static void send_hop(struct core *core, uint64_t node, bool is_stream, struct bytes payload)
+{
+    struct member_view view;
+    if (member_find(core->members, node, &view) && !view.self && view.status != MEMBER_LEFT)
+        direct_send(core, node, swim_address_of(&view.record->address), is_stream, payload);
 }
 
 /* The generation keeps a relay from replaying acks to a later run, which reuses their numbers. No

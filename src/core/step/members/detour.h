@@ -12,6 +12,9 @@ struct peer_path {
     bool is_stream;
 };
 
+/* Sends one hop, to `address` or to the router of a node behind NAT. */
+void direct_send(struct core *core, uint64_t node, struct address address, bool is_stream,
+                 struct bytes payload);
 /* The target handles the payload as if it had arrived directly, on a stream if `is_stream`. */
 void detour_send(struct core *core, uint64_t target, struct peer_path path, bool is_stream,
                  struct bytes payload);

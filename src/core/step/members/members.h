@@ -19,6 +19,7 @@ bool swim_may_heal(const struct core *core);
 boot_ms_t swim_hold_deadline(const struct core *core);
 /* Returns true if the node's status says that it has no stream to any peer. */
 bool peer_lacks_streams(const struct core *core, uint64_t node);
+bool peer_is_behind_nat(const struct core *core, uint64_t node);
 /* Returns true if the node has reported that it is still receiving the state. */
 bool peer_lacks_state(const struct core *core, uint64_t node);
 /* Returns true if its current run has reported the opposite (proto/state.md 6.10). */

@@ -3,7 +3,9 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "shoal/paths.h"
 #include "src/core/step/members/detour.h"
+#include "src/core/step/members/links.h"
 #include "src/core/step/members/members.h"
 
 /* Beyond this many peers, a new one replaces a random one. */
@@ -75,6 +77,7 @@ static struct tested_peer *ensure_tested(struct core *core, uint64_t node)
         return peer;
     if (paths->count == TESTED_PEERS_MAX) {
         peer = &paths->peers[prng_below(&core->prng, paths->count)];
+        link_forget(core, peer->node);
     } else {
         MEM_GROW(paths->peers, paths->count, paths->capacity);
         peer = &paths->peers[paths->count++];
@@ -125,10 +128,14 @@ void path_send(struct core *core, uint64_t node, const struct address *address, 
                                                : peer->small.path;
     if (!is_same_path(path, usual))
         detour_send(core, node, path, is_stream, payload);
-    else if (is_stream)
-        effects_stream(core->effects, node, address, payload);
     else
-        effects_datagram(core->effects, node, address, payload);
+        direct_send(core, node, *address, is_stream, payload);
+}
+
+bool path_relays_streams(const struct core *core, uint64_t node)
+{
+    const struct tested_peer *peer = find_tested(core->paths, node);
+    return peer != NULL && peer->large.state == LANE_WORKS && peer->large.path.relay != 0;
 }
 
 static void send_over(struct core *core, uint64_t node, struct peer_path path,
@@ -144,15 +151,33 @@ static void send_over(struct core *core, uint64_t node, struct peer_path path,
     detour_send(core, node, path, path.is_stream, bytes_of_buf(&payload));
 }
 
+static bool may_relay(void *context, const struct member_view *view)
+{
+    return !link_is_indirect(context, view->node);
+}
+
+/* The pods of a node behind NAT are reached only through WireGuard. */
+static bool may_relay_tunnels(void *context, const struct member_view *view)
+{
+    return view->record->tunnel_key.size_bytes > 0 && may_relay(context, view);
+}
+
 /* Chooses random relays for `node`, and the peer that this node is most likely to reach. */
 static size_t choose_relays(struct core *core, uint64_t node,
                             uint64_t ret_relays[static TRIED_RELAYS_COUNT + 1])
 {
-    struct member_view views[MEMBER_PICK_MAX];
+    struct member_view views[MEMBER_PICK_MAX], view;
     const uint64_t likely = core->paths->stream_peer;
-    const size_t picked = member_pick(core->members, TRIED_RELAYS_COUNT, node, NULL, NULL, views);
-    size_t count = 0;
-    if (likely != node && member_is_live(core->members, likely))
+    member_filter filter = may_relay_tunnels;
+    size_t picked = 0, count = 0;
+    if (core->config.self.behind_nat || peer_is_behind_nat(core, node))
+        picked = member_pick(core->members, TRIED_RELAYS_COUNT, node, filter, core, views);
+    if (picked == 0) {
+        filter = may_relay;
+        picked = member_pick(core->members, TRIED_RELAYS_COUNT, node, filter, core, views);
+    }
+    if (likely != node && member_find(core->members, likely, &view) &&
+        is_live_status(view.status) && filter(core, &view))
         ret_relays[count++] = likely;
     for (size_t i = 0; i < picked; i++)
         if (views[i].node != likely)
@@ -166,6 +191,15 @@ void path_doubt(struct core *core, uint64_t node)
 {
     if (node != core->node && member_is_live(core->members, node))
         ensure_tested(core, node)->is_doubted = true;
+}
+
+void path_member_changed(struct core *core, uint64_t node, enum member_status status)
+{
+    if (status == MEMBER_LEFT)
+        link_forget(core, node);
+    else if (core->config.self.behind_nat || link_is_indirect(core, node))
+        path_doubt(core, node);
+    links_members_changed(core);
 }
 
 /* A lane keeps its path until that fails or a cheaper one works. Returns true if it was broken. */
@@ -334,10 +368,27 @@ static void begin_path_round(struct core *core, struct tested_peer *peer, uint32
         peer->round_ms = round_ms_for(rtt_us / 1000);
 }
 
-/* Returns false if the peer needs no more rounds. */
-static bool end_path_round(struct core *core, struct tested_peer *peer, bool is_live)
+static struct link_round result_of(const struct core *core, const struct tested_peer *peer)
 {
-    if ((is_reached_directly(peer) && !peer->is_doubted) || (!is_live && !peer->small.is_confirmed))
+    const struct lane *small = &peer->small, *large = &peer->large;
+    const struct lane *relayed = large->is_confirmed ? large : small;
+    return (struct link_round){.datagrams_work =
+                                   small->is_confirmed && path_cost(small->path) == 0 &&
+                                   member_link(core->members, peer->node).direct_boot_ms >=
+                                       peer->round_boot_ms,
+                               .streams_work = large->is_confirmed && large->path.relay == 0,
+                               .relay = relayed->is_confirmed ? relayed->path.relay : 0};
+}
+
+/* Returns false if the peer needs no more rounds. Those of a node behind NAT never end, because
+ * they keep its router's mappings and its connections open. */
+static bool end_path_round(struct core *core, struct tested_peer *peer,
+                           const struct member_view *view)
+{
+    const bool is_direct = is_reached_directly(peer) && !peer->is_doubted;
+    link_take_round(core, view, result_of(core, peer));
+    if ((is_direct && !core->config.self.behind_nat) ||
+        (!is_live_status(view->status) && !peer->small.is_confirmed))
         return false;
     peer->failed_rounds = is_reached(peer) ? 0 : peer->failed_rounds + 1;
     if (!peer->small.is_confirmed)
@@ -351,8 +402,11 @@ static bool end_path_round(struct core *core, struct tested_peer *peer, bool is_
 }
 
 /* A peer that responds late has explained the doubts about it. */
-static boot_ms_t round_end_of(const struct tested_peer *peer)
+static boot_ms_t round_end_of(const struct core *core, const struct tested_peer *peer)
 {
+    if (core->config.self.behind_nat && is_reached(peer) && !peer->is_doubted &&
+        peer->failed_rounds == 0)
+        return peer->round_boot_ms + PATH_ROUND_MS_MAX;
     const bool is_only_slow = is_reached_directly(peer) && peer->round_ms > PATH_ROUND_MS;
     const bool is_searching = (peer->is_doubted || !is_reached(peer)) && !is_only_slow &&
                               peer->failed_rounds <= SEARCH_ROUNDS;
@@ -369,13 +423,18 @@ void paths_settle(struct core *core)
         path_doubt(core, views[0].node);
     for (size_t i = paths->count; i-- > 0;) {
         struct tested_peer *peer = &paths->peers[i];
-        if (core->now.boot_ms < round_end_of(peer))
+        if (core->now.boot_ms < round_end_of(core, peer))
             continue;
-        if (member_find(core->members, peer->node, &view) &&
-            (peer->round_ms == 0 || end_path_round(core, peer, is_live_status(view.status))))
+        const bool is_known = member_find(core->members, peer->node, &view);
+        if (is_known && (peer->round_ms == 0 || end_path_round(core, peer, &view))) {
             begin_path_round(core, peer, view.rtt_us);
-        else
-            *peer = paths->peers[--paths->count];
+            continue;
+        }
+        /* Its pods may outlive its agent, and still need their relay. */
+        if (!is_known || view.status != MEMBER_DEAD ||
+            core_link(core, peer->node).path != CORE_PATH_RELAY)
+            link_forget(core, peer->node);
+        *peer = paths->peers[--paths->count];
     }
 }
 
@@ -383,6 +442,6 @@ boot_ms_t paths_deadline(const struct core *core)
 {
     boot_ms_t deadline = BOOT_MS_NEVER;
     for (size_t i = 0; i < core->paths->count; i++)
-        deadline = min_u64(deadline, round_end_of(&core->paths->peers[i]));
+        deadline = min_u64(deadline, round_end_of(core, &core->paths->peers[i]));
     return max_u64(deadline, core->now.boot_ms);
 }

@@ -18,6 +18,11 @@ void path_send(struct core *core, uint64_t node, const struct address *address, 
 size_t path_datagram_bytes(const struct core *core, uint64_t node);
 /* Tests the paths to a live peer whose response is overdue. Calls may be frequent. */
 void path_doubt(struct core *core, uint64_t node);
+/* Call this when a member has become live or stopped being so, and with MEMBER_LEFT once it is
+ * forgotten. */
+void path_member_changed(struct core *core, uint64_t node, enum member_status status);
+/* Returns true if stream messages for `node` pass through a relay that works. */
+bool path_relays_streams(const struct core *core, uint64_t node);
 /* Returns true if a detour has just replaced a broken path, so that requests should be repeated. */
 bool path_take_probe(struct core *core, uint64_t node, const struct wire_path_probe *probe);
 /* Notes that a message has arrived on a connection with `node`. */

@@ -97,6 +97,12 @@ bool peer_lacks_streams(const struct core *core, uint64_t node)
     return false;
 }
 
+bool peer_is_behind_nat(const struct core *core, uint64_t node)
+{
+    struct member_view view;
+    return member_find(core->members, node, &view) && view.record->behind_nat;
+}
+
 bool peer_lacks_state(const struct core *core, uint64_t node)
 {
     struct wire_node_status space;

@@ -10,6 +10,7 @@
 #include "model/kind.h"
 #include "model/object/status_register.h"
 #include "shoal/durability.h"
+#include "src/core/step/members/links.h"
 #include "src/core/step/members/members.h"
 #include "src/core/step/members/paths.h"
 #include "src/core/step/problems.h"
@@ -51,6 +52,7 @@ void records_publish_status(struct core *core)
     };
     place_allocator_report(control_allocator(core->control), &space, &status);
     floating_publish(core, &status);
+    links_publish(core, &status);
     core->status_unpublished = false;
     (void)store_write_node_status(core->store, core->now, &status, &change);
     record_changed(core, &change);

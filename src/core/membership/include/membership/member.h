@@ -181,6 +181,17 @@ const struct wire_member *member_record_at(const struct member_table *table, siz
 uint64_t member_revision(const struct member_table *table);
 /* Returns false if there is no such member. O(log n). */
 bool member_find(const struct member_table *table, uint64_t node, struct member_view *ret_view);
+/* Replaces `address` with the source of the member's last datagram, if the member is behind NAT
+ * (proto/gossip.md 2.5). O(log n). */
+void member_translate(const struct member_table *table, uint64_t node, struct address *address);
+
+struct member_link {
+    boot_ms_t direct_boot_ms; /* When the member's last packet arrived without a relay, or 0. */
+    uint32_t loss_percent;    /* Of recent pings. */
+};
+/* Returns zeros for an unknown member. O(log n). */
+struct member_link member_link(const struct member_table *table, uint64_t node);
+
 /* Returns the number of alive and suspect members, including this node unless it has left. This is
  * N in the protocol's formulas. */
 size_t member_live_count(const struct member_table *table);

@@ -1,0 +1,251 @@
+#include "src/core/step/members/links.h"
+
+#include "base/integer.h"
+#include "base/memory.h"
+#include "base/minmax.h"
+#include "shoal/paths.h"
+#include "src/core/step/members/members.h"
+#include "src/core/step/problems.h"
+
+/* A path counts as lost once it has failed for this many rounds and this long. By then, a peer that
+ * has died is no longer alive. */
+#define LOST_ROUNDS 3
+#define LOST_MS     5000
+#define WARNING_MS  10000
+#define LINKS_MAX   1024
+/* A longer name would push the remedy out of the warning. */
+#define NAME_SHOWN_BYTES 63
+
+/* Consecutive rounds in which a path has failed. */
+struct outage {
+    uint32_t rounds_count;
+    boot_ms_t since_boot_ms;
+};
+
+/* A link that has failed in its last round, at least in part. */
+struct link {
+    uint64_t node;
+    struct outage datagrams, streams, relays;
+    boot_ms_t direct_boot_ms;
+    uint64_t own_relay; /* This node's choice, which its status names. */
+    enum core_path path;
+    uint64_t relay;
+    bool needs_udp, needs_tcp; /* The warning asks for these. */
+};
+
+struct links {
+    struct link *items;
+    size_t count, capacity;
+    bool is_remote;
+    struct wire_relayed_peer published[WIRE_NODE_STATUS_DETOURS_COUNT_MAX];
+};
+
+struct links *links_new(void)
+{
+    return MEM_NEW(struct links);
+}
+
+void links_free(struct links *links)
+{
+    mem_free(links->items);
+    mem_free(links);
+}
+
+static struct link *find_link(const struct links *links, uint64_t node)
+{
+    for (size_t i = 0; i < links->count; i++)
+        if (links->items[i].node == node)
+            return &links->items[i];
+    return NULL;
+}
+
+bool link_is_indirect(const struct core *core, uint64_t node)
+{
+    const struct link *link = find_link(core->links, node);
+    return link != NULL && link->path >= CORE_PATH_RELAY;
+}
+
+struct core_link core_link(const struct core *core, uint64_t node)
+{
+    const struct link *link = find_link(core->links, node);
+    const struct member_link measured = member_link(core->members, node);
+    struct core_link result = {.direct_boot_ms = measured.direct_boot_ms,
+                               .loss_percent = measured.loss_percent};
+    (void)swim_address(core, node, &result.endpoint);
+    member_translate(core->members, node, &result.endpoint);
+    if (link != NULL) {
+        result.path = link->path;
+        result.relay = link->relay;
+        result.direct_boot_ms = link->direct_boot_ms;
+    }
+    return result;
+}
+
+/* ---- What other nodes and users see */
+
+void links_publish(struct core *core, struct wire_node_status *status)
+{
+    struct links *links = core->links;
+    status->is_remote = links->is_remote;
+    status->detours = links->published;
+    for (size_t i = 0; i < links->count; i++)
+        if (links->items[i].path >= CORE_PATH_RELAY &&
+            status->detours_count < WIRE_NODE_STATUS_DETOURS_COUNT_MAX)
+            links->published[status->detours_count++] = (struct wire_relayed_peer){
+                .node = links->items[i].node, .relay = links->items[i].own_relay};
+}
+
+/* Names the peer's port, unless only the peer can open connections. */
+static void explain_link(const struct core *core, const struct link *link, size_t others_count,
+                         struct buf *text)
+{
+    const struct wire_member *peer = core_member_record(core, link->node);
+    const struct wire_member *server =
+        peer->behind_nat ? core_member_record(core, core->node) : peer;
+    const struct address address = swim_address_of(&server->address);
+    const char *protocols = !link->needs_tcp ? "UDP" : !link->needs_udp ? "TCP" : "UDP and TCP";
+    char where[ADDRESS_TEXT_BYTES_MAX];
+    buf_printf(text, "no direct %s to %.*s", protocols,
+               (int)min_u64(peer->name.size_bytes, NAME_SHOWN_BYTES),
+               (const char *)peer->name.data);
+    if (others_count > 0)
+        buf_printf(text, " (degraded links: %zu)", others_count + 1);
+    buf_printf(text, "; open %s port %u between the two nodes, in both directions (%s)", protocols,
+               address.port, address_format(&address, where));
+}
+
+static void review_links(struct core *core)
+{
+    struct links *links = core->links;
+    const struct link *shown = NULL;
+    size_t indirect_count = 0, degraded_count = 0;
+    buf_auto_t text = BUF_INIT;
+    for (size_t i = 0; i < links->count; i++) {
+        const struct link *link = &links->items[i];
+        const bool is_degraded = link->needs_udp || link->needs_tcp;
+        if ((link->path < CORE_PATH_RELAY && !is_degraded) ||
+            !member_is_live(core->members, link->node))
+            continue;
+        indirect_count += link->path >= CORE_PATH_RELAY;
+        degraded_count += is_degraded;
+        if (is_degraded && (shown == NULL || link->node < shown->node))
+            shown = link;
+    }
+    const bool is_remote =
+        indirect_count > 0 && 2 * indirect_count >= member_live_count(core->members) - 1;
+    core->status_unpublished |= is_remote != links->is_remote;
+    links->is_remote = is_remote;
+    if (shown != NULL)
+        explain_link(core, shown, degraded_count - 1, &text);
+    if (problems_set(core, "LinkDegraded", PROBLEM_WARNING, buf_text(&text)) && shown != NULL)
+        effects_warn(core->effects, "%s", buf_text(&text));
+}
+
+static void announce_link(struct core *core, const struct link *old, const struct link *new)
+{
+    uint8_t key[8];
+    store_be(key, old->node, sizeof(key));
+    const bool was_indirect = old->path >= CORE_PATH_RELAY,
+               is_indirect = new->path >= CORE_PATH_RELAY;
+    if (was_indirect != is_indirect)
+        services_node_changed(core->services, core->store, old->node);
+    if (was_indirect != is_indirect || (is_indirect && old->own_relay != new->own_relay))
+        core->status_unpublished = true;
+    if (old->path != new->path || old->relay != new->relay)
+        effects_notify(core->effects, EFFECT_TABLE_MEMBER, EFFECT_CHANGED,
+                       (struct bytes){key, sizeof(key)}, (struct bytes){.data = NULL});
+    if (was_indirect != is_indirect || old->needs_udp != new->needs_udp ||
+        old->needs_tcp != new->needs_tcp)
+        review_links(core);
+}
+
+void links_members_changed(struct core *core)
+{
+    if (core->links->count > 0)
+        review_links(core);
+}
+
+/* ---- Rounds */
+
+void link_forget(struct core *core, uint64_t node)
+{
+    struct link *link = find_link(core->links, node);
+    if (link == NULL)
+        return;
+    const struct link old = *link;
+    *link = core->links->items[--core->links->count];
+    announce_link(core, &old, &(struct link){.node = node});
+}
+
+static void count_round(const struct core *core, struct outage *outage, bool works)
+{
+    if (works || outage->rounds_count == 0)
+        *outage = (struct outage){.since_boot_ms = core->now.boot_ms};
+    outage->rounds_count += !works;
+}
+
+static bool has_lasted(const struct core *core, const struct outage *outage, uint64_t ms)
+{
+    return outage->rounds_count >= LOST_ROUNDS && core->now.boot_ms >= outage->since_boot_ms + ms;
+}
+
+/* The routes of pods need one relay for both directions, so the lower node ID chooses it. */
+static uint64_t agreed_relay(const struct core *core, const struct link *link)
+{
+    struct wire_node_status space;
+    const struct wire_node_status *status =
+        link->node < core->node ? store_node_status_transient(core->store, link->node, &space)
+                                : NULL;
+    for (size_t i = 0; status != NULL && i < status->detours_count; i++) {
+        const uint64_t relay = status->detours[i].relay;
+        if (status->detours[i].node == core->node && relay != core->node && relay != link->node &&
+            member_is_live(core->members, relay) && !link_is_indirect(core, relay))
+            return relay;
+    }
+    return link->own_relay;
+}
+
+/* `is_natural` means that both nodes are behind NAT, where a relay is no fault. */
+static void settle_link(const struct core *core, struct link *link, bool is_natural)
+{
+    const bool is_expected = is_natural && link->direct_boot_ms == 0 && link->own_relay != 0;
+    const bool lacks_datagrams = is_expected || has_lasted(core, &link->datagrams, LOST_MS);
+    const bool lacks_streams = is_expected || has_lasted(core, &link->streams, LOST_MS);
+    link->path = !lacks_datagrams       ? CORE_PATH_DATAGRAM
+                 : !lacks_streams       ? CORE_PATH_STREAM
+                 : link->own_relay != 0 ? CORE_PATH_RELAY
+                                        : CORE_PATH_NONE;
+    link->relay = link->path == CORE_PATH_RELAY ? agreed_relay(core, link)
+                  : lacks_streams               ? link->own_relay
+                                                : 0;
+    link->needs_udp = !is_natural && has_lasted(core, &link->datagrams, WARNING_MS);
+    link->needs_tcp = !is_natural && has_lasted(core, &link->streams, WARNING_MS);
+}
+
+void link_take_round(struct core *core, const struct member_view *peer, struct link_round round)
+{
+    struct links *links = core->links;
+    struct link *link = find_link(links, peer->node);
+    if (round.datagrams_work && round.streams_work) {
+        link_forget(core, peer->node);
+        return;
+    }
+    if (peer->status != MEMBER_ALIVE || (link == NULL && links->count == LINKS_MAX))
+        return;
+    const bool is_new = link == NULL;
+    if (is_new) {
+        MEM_GROW(links->items, links->count, links->capacity);
+        link = &links->items[links->count++];
+        *link = (struct link){.node = peer->node};
+    }
+    const struct link old = *link;
+    if (is_new || round.datagrams_work || round.streams_work)
+        link->direct_boot_ms = member_link(core->members, peer->node).direct_boot_ms;
+    count_round(core, &link->datagrams, round.datagrams_work);
+    count_round(core, &link->streams, round.streams_work);
+    count_round(core, &link->relays, round.relay != 0);
+    if (round.relay != 0 || has_lasted(core, &link->relays, LOST_MS))
+        link->own_relay = round.relay;
+    settle_link(core, link, peer->record->behind_nat && core->config.self.behind_nat);
+    announce_link(core, &old, link);
+}

@@ -1,0 +1,25 @@
+/* Turns the rounds of paths.c, whose choices follow each lost packet, into a settled state of each
+ * link (proto/gossip.md 2.4). Routes, endpoints, placement and warnings use that state. */
+#ifndef SHOAL_STEP_MEMBERS_LINKS_H
+#define SHOAL_STEP_MEMBERS_LINKS_H
+
+#include "src/core/step/core_internal.h"
+
+struct link_round {
+    bool datagrams_work, streams_work; /* Directly, and in both directions. */
+    uint64_t relay;                    /* A relay that has worked, or 0. */
+};
+
+struct links *links_new(void);
+void links_free(struct links *links);
+void link_take_round(struct core *core, const struct member_view *peer, struct link_round round);
+/* Makes the link direct again. */
+void link_forget(struct core *core, uint64_t node);
+/* Returns true if the link has settled on a relay, or on no path at all. */
+bool link_is_indirect(const struct core *core, uint64_t node);
+/* Call this when a member has become live or stopped being so. */
+void links_members_changed(struct core *core);
+/* Adds the links to this node's status, which then points into the core. */
+void links_publish(struct core *core, struct wire_node_status *status);
+
+#endif
