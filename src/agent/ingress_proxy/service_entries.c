@@ -234,13 +234,15 @@ static void put_pods(const struct service *service, size_t index, struct buf *po
     const struct service_endpoint *endpoints = service->endpoints;
     bool any_ready = false;
     for (size_t i = 0; i < service->endpoints_count; i++)
-        any_ready = any_ready || (endpoints[i].ready && endpoints[i].ports[index] != 0);
+        any_ready = any_ready ||
+                    (service_endpoint_is_used(&endpoints[i]) && endpoints[i].ports[index] != 0);
     for (size_t i = 0; i < service->endpoints_count; i++) {
         if (endpoints[i].ports[index] == 0)
             continue;
         ingress_put_u32(pods, endpoints[i].ip);
         ingress_put_u16(pods, endpoints[i].ports[index]);
-        const bool takes = any_ready ? endpoints[i].ready : endpoints[i].serving;
+        const bool takes =
+            any_ready ? service_endpoint_is_used(&endpoints[i]) : endpoints[i].serving;
         ingress_put_u8(pods, !takes                     ? INGRESS_POD_DRAINING
                              : endpoints[i].terminating ? INGRESS_POD_LAST_RESORT
                              : endpoints[i].is_silent   ? INGRESS_POD_SILENT

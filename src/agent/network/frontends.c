@@ -80,7 +80,8 @@ static void put_backends(struct frontends *batch, const struct service *service,
         arena_alloc(&batch->arena, service->endpoints_count + 1, sizeof(backends[0]));
     for (size_t i = 0; i < service->endpoints_count; i++) {
         const struct service_endpoint *endpoint = &service->endpoints[i];
-        if (!(selection == SELECT_LOCAL_SERVING ? endpoint->serving : endpoint->ready) ||
+        if (!(selection == SELECT_LOCAL_SERVING ? endpoint->serving
+                                                : service_endpoint_is_used(endpoint)) ||
             endpoint->ports[port] == 0 || (selection != SELECT_READY && !is_local(batch, endpoint)))
             continue;
         backends[frontend->backends_count++] = (struct podnet_backend){
@@ -236,7 +237,8 @@ static void put_all_ports(struct frontends *batch, const struct service *service
          pass <= ANY && frontend->backends_count == 0; pass++)
         for (size_t i = 0; i < service->endpoints_count; i++) {
             const struct service_endpoint *endpoint = &service->endpoints[i];
-            if ((pass != ANY && !endpoint->ready) || endpoint->pod_name[0] == '\0' ||
+            if ((pass != ANY && !service_endpoint_is_used(endpoint)) ||
+                endpoint->pod_name[0] == '\0' ||
                 ((service->spec->internal_local || pass == LOCAL_READY) &&
                  !is_local(batch, endpoint)))
                 continue;

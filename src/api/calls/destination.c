@@ -45,7 +45,8 @@ static int choose_endpoint(struct call_destination *destination, struct api *api
     api->host.random(api->host.context, &random, sizeof(random));
     for (size_t i = 0; i < service->endpoints_count; i++) {
         const struct service_endpoint *endpoint = &service->endpoints[i];
-        if (endpoint->ready && endpoint->ports[index] != 0 && hash64_pair(random, i) % ++count == 0)
+        if (service_endpoint_is_used(endpoint) && endpoint->ports[index] != 0 &&
+            hash64_pair(random, i) % ++count == 0)
             chosen = endpoint;
     }
     if (chosen == NULL)

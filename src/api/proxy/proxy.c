@@ -195,8 +195,8 @@ static const struct service_endpoint *choose_pod(struct api_request *request,
     host->random(host->context, &random, sizeof(random));
     for (size_t i = 0; i < service->endpoints_count; i++) {
         const struct service_endpoint *endpoint = &service->endpoints[i];
-        if (endpoint->node != 0 && endpoint->ready && endpoint->ports[port] != 0 &&
-            (!request->client.from_peer || endpoint->node == self) &&
+        if (endpoint->node != 0 && service_endpoint_is_used(endpoint) &&
+            endpoint->ports[port] != 0 && (!request->client.from_peer || endpoint->node == self) &&
             hash64_pair(random, i) % ++count == 0)
             chosen = endpoint;
     }

@@ -247,6 +247,20 @@ static void keep_serving(struct gathering *gathering)
         gathering->endpoints[i].ready = gathering->endpoints[i].serving;
 }
 
+/* A relay is slower than a direct path, and not every network has one for pods. */
+static void avoid_indirect(const struct services_source *source, struct gathering *gathering)
+{
+    bool has_direct = false;
+    for (size_t i = 0; i < gathering->count; i++) {
+        struct service_endpoint *endpoint = &gathering->endpoints[i];
+        endpoint->is_avoided =
+            source->is_indirect != NULL && source->is_indirect(source->context, endpoint->node);
+        has_direct |= service_endpoint_is_used(endpoint) && endpoint->serving;
+    }
+    for (size_t i = 0; i < gathering->count && !has_direct; i++)
+        gathering->endpoints[i].is_avoided = false;
+}
+
 /* Orders endpoints by UID. Among duplicates, the ready endpoint comes first. */
 static int compare(const void *a, const void *b)
 {
@@ -263,7 +277,7 @@ static bool is_same(const struct service_endpoint *a, const struct service_endpo
     return memcmp(a->pod_uid, b->pod_uid, sizeof(a->pod_uid)) == 0 &&
            memcmp(a->object_uid, b->object_uid, sizeof(a->object_uid)) == 0 && a->node == b->node &&
            a->ip == b->ip && a->serving == b->serving && a->terminating == b->terminating &&
-           a->ready == b->ready && a->is_silent == b->is_silent &&
+           a->ready == b->ready && a->is_silent == b->is_silent && a->is_avoided == b->is_avoided &&
            string_equal(a->pod_name, b->pod_name) && string_equal(a->hostname, b->hostname) &&
            string_equal(a->node_name, b->node_name) &&
            memcmp(a->ports, b->ports, ports_count * sizeof(a->ports[0])) == 0;
@@ -369,6 +383,7 @@ void services_read_endpoints(struct services *services, const struct services_so
         keep_silent(services, &gathering);
     settle_budget(services, entry, &gathering, allowance);
     keep_serving(&gathering);
+    avoid_indirect(source, &gathering);
     if (gathering.count > 1)
         qsort(gathering.endpoints, gathering.count, sizeof(gathering.endpoints[0]), compare);
     drop_repeated(&gathering);

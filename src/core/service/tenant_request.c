@@ -50,7 +50,7 @@ static bool choose_endpoint(const struct service *service, struct address *to)
         for (size_t j = 0;
              matches && port->protocol == MODEL_PROTOCOL_TCP && j < service->endpoints_count; j++) {
             const struct service_endpoint *endpoint = &service->endpoints[j];
-            if (!endpoint->ready || endpoint->ports[i] == 0)
+            if (!service_endpoint_is_used(endpoint) || endpoint->ports[i] == 0)
                 continue;
             store_be(to->ip + 12, endpoint->ip, 4);
             to->port = endpoint->ports[i];
@@ -59,7 +59,8 @@ static bool choose_endpoint(const struct service *service, struct address *to)
     }
     bool all_ports = service->spec->all_ports && ip_of(to) == service->cluster_ip;
     for (size_t i = 0; all_ports && i < service->endpoints_count; i++)
-        if (service->endpoints[i].ready && service->endpoints[i].pod_name[0] != '\0') {
+        if (service_endpoint_is_used(&service->endpoints[i]) &&
+            service->endpoints[i].pod_name[0] != '\0') {
             store_be(to->ip + 12, service->endpoints[i].ip, 4);
             return true;
         }

@@ -24,6 +24,7 @@
 #include "shoal/successors.h"
 #include "shoal/volume_moves.h"
 #include "src/core/step/controllers.h"
+#include "src/core/step/members/links.h"
 #include "src/core/step/members/members.h"
 #include "src/core/step/replication/replication.h"
 #include "store/deleted_version.h"
@@ -261,11 +262,17 @@ static struct bytes assignment_body(void *context, const struct wire_assignment 
     return core_assignment_body(context, assignment);
 }
 
+static bool is_indirect(void *context, uint64_t node)
+{
+    return link_is_indirect(context, node);
+}
+
 static struct services_source source_of(struct core *core)
 {
     return (struct services_source){
         .store = core->store,
         .assignment_body = assignment_body,
+        .is_indirect = is_indirect,
         .context = core,
         .agent_ports = core->config.agent_ports,
         .ingress_ports = {core->config.ingress_ports[0], core->config.ingress_ports[1]}};

@@ -1,5 +1,6 @@
 /* The cluster's Services, resolved to addresses, ports and endpoints. The result is the same on
  * every node that has the same objects and assignments, and presumes the same about silent nodes.
+ * Only `is_avoided` differs.
  *
  * Callers get the table from `core_services` (shoal/core.h), after an EFFECT_SERVICES or at any
  * time. It is valid until the next `core_step` or `core_services`. To follow changes, call
@@ -33,11 +34,19 @@ struct service_endpoint {
     bool ready;
     /* Its node is unreachable, and it is ready only because no other endpoint is. */
     bool is_silent;
+    /* This node has no direct path to its node, but has one to another ready endpoint. */
+    bool is_avoided;
     /* The target port for each Service port, in host byte order; 0 if the pod has no port of that
      * name. */
     const uint16_t *ports;
     uint64_t source_hash; /* Private: identifies the assignment and template that it came from. */
 };
+
+/* Returns true if this node sends new requests to the endpoint. */
+static inline bool service_endpoint_is_used(const struct service_endpoint *endpoint)
+{
+    return endpoint->ready && !endpoint->is_avoided;
+}
 
 /* Host ports that the agents use and no Service can have; 0 for none. */
 struct service_agent_ports {
