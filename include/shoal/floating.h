@@ -42,7 +42,7 @@ struct floating_nodes;
 /* The result is allocated in `arena`, and valid until the next `core_step`. O(members). */
 const struct floating_nodes *core_floating_nodes(const struct core *core, struct arena *arena);
 /* Returns the first live node in the address's preference list that has a link in its subnet and
- * can serve it. Draining nodes come last. O(nodes + endpoints). */
+ * can serve it. Remote nodes come late, and draining ones last. O(nodes + endpoints). */
 struct floating_choice floating_choose(const struct floating_nodes *nodes,
                                        const struct floating_address *address);
 /* Returns the addresses of nodes, their routers, and the first and last address of their

@@ -8,6 +8,7 @@
 #include "src/core/controllers/admission/admission.h"
 #include "src/core/controllers/candidates/candidates.h"
 #include "src/core/controllers/candidates/configs.h"
+#include "src/core/controllers/candidates/relays.h"
 #include "src/core/controllers/candidates/room.h"
 #include "src/core/controllers/claims/constraints.h"
 #include "src/core/controllers/state/members.h"
@@ -238,6 +239,8 @@ struct preferences slot_unsorted_list(const struct reconcile_context *ctx,
     for (size_t i = 0; i < candidates->affinity.count && workload->is_gang; i++)
         demote_small_domains(ctx->view, &candidates->affinity.rules[i], workload->vacancies_count,
                              &preferences);
+    if (workload->is_gang)
+        relays_prefer_site(ctx->view, candidates, workload->vacancies_count, &preferences);
     return preferences;
 }
 

@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "src/core/controllers/candidates/relays.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/volumes/replication.h"
 
@@ -19,7 +20,8 @@
 enum tier {
     TIER_KEPT,
     TIER_NEW,
-    TIER_NEW_BUSY, /* The pods would have to wait for resources. */
+    TIER_NEW_BUSY,    /* The pods would have to wait for resources. */
+    TIER_NEW_RELAYED, /* The data would pass through a relay. */
     TIER_KEPT_UNFIT,
     TIER_NEW_UNFIT,
     TIER_FAILED, /* The node is down or full. It is listed only if nothing can replace it. */
@@ -124,6 +126,8 @@ static enum tier tier_of(const struct survey *survey, const struct candidate *ca
     enum mounter_fit fit = group_fit(survey->ctx->control, view, survey->group, member, reason);
     if (candidate->is_listed || candidate->has_data)
         return fit == FIT_NEVER ? TIER_KEPT_UNFIT : TIER_KEPT;
+    if (fit != FIT_NEVER && relays_separate(view, survey->ctx->control->config.node, member->node))
+        return TIER_NEW_RELAYED;
     return fit == FIT_NOW ? TIER_NEW : fit == FIT_LATER ? TIER_NEW_BUSY : TIER_NEW_UNFIT;
 }
 

@@ -61,7 +61,7 @@ bool core_is_draining(const struct core *core)
 struct holder {
     uint64_t node;
     struct bytes name;
-    bool is_self, serves_api, serves_ingress, draining;
+    bool is_self, serves_api, serves_ingress, draining, is_remote;
     const struct wire_link *links;
     const struct wire_conflict *conflicts;
     size_t links_count, conflicts_count;
@@ -128,6 +128,7 @@ static void add_member(const struct core *core, const struct member_view *view, 
                                 sizeof(status->conflicts[0])),
         .conflicts_count = status->conflicts_count,
     };
+    nodes->holders[nodes->holders_count - 1].is_remote = peer_is_remote(core, view);
 }
 
 const struct floating_nodes *core_floating_nodes(const struct core *core, struct arena *arena)
@@ -197,6 +198,8 @@ static const struct holder *prefer(const struct holder *best, const struct holde
         return other;
     if (best->draining != other->draining)
         return best->draining ? other : best;
+    if (best->is_remote != other->is_remote)
+        return best->is_remote ? other : best;
     return hash64_pair(ip, other->node) > hash64_pair(ip, best->node) ? other : best;
 }
 

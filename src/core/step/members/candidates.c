@@ -15,6 +15,7 @@ static void read_allocated(const struct core *core, struct control_member *candi
     const struct wire_node_status *status =
         store_node_status_transient(core->store, candidate->node, &space);
     candidate->allocated = (struct wire_resources){.pods = 0};
+    candidate->has_detours = status != NULL && status->detours_count > 0;
     if (status == NULL)
         return;
     candidate->allocated = status->allocated;
@@ -61,13 +62,14 @@ static void list_candidates(struct core *core)
             continue;
         MEM_GROW(core->candidates, core->candidates_count, core->candidates_capacity);
         struct control_member *candidate = &core->candidates[core->candidates_count++];
-        *candidate = (struct control_member){.node = record->node, .record = record};
+        *candidate = (struct control_member){.node = record->node};
         while (at < old_count && old[at].node < record->node)
             at++;
         if (at < old_count && old[at].node == record->node)
-            candidate->allocated = old[at].allocated;
+            *candidate = old[at];
         else
             read_allocated(core, candidate);
+        candidate->record = record;
         core->repelled = core->repelled || place_has_no_execute_taint(record);
     }
 }

@@ -20,6 +20,8 @@ boot_ms_t swim_hold_deadline(const struct core *core);
 /* Returns true if the node's status says that it has no stream to any peer. */
 bool peer_lacks_streams(const struct core *core, uint64_t node);
 bool peer_is_behind_nat(const struct core *core, uint64_t node);
+/* Returns true if the node is behind NAT, or lacks a direct path to half of its peers. */
+bool peer_is_remote(const struct core *core, const struct member_view *view);
 /* Returns true if the node has reported that it is still receiving the state. */
 bool peer_lacks_state(const struct core *core, uint64_t node);
 /* Returns true if its current run has reported the opposite (proto/state.md 6.10). */

@@ -103,6 +103,14 @@ bool peer_is_behind_nat(const struct core *core, uint64_t node)
     return member_find(core->members, node, &view) && view.record->behind_nat;
 }
 
+bool peer_is_remote(const struct core *core, const struct member_view *view)
+{
+    struct wire_node_status space;
+    const struct wire_node_status *status =
+        store_node_status_transient(core->store, view->node, &space);
+    return view->record->behind_nat || (status != NULL && status->is_remote);
+}
+
 bool peer_lacks_state(const struct core *core, uint64_t node)
 {
     struct wire_node_status space;

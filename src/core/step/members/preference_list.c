@@ -34,6 +34,12 @@ static uint64_t seed_of(const char *key, const char *companion_key)
     return hash64(key, strlen(key), 0);
 }
 
+/* Nodes behind NAT come last. The record decides that, because the view hash covers it. */
+static uint64_t score_of(uint64_t seed, const struct member_view *view)
+{
+    return (uint64_t)!view->record->behind_nat << 63 | hash64_pair(seed, view->node) >> 1;
+}
+
 static bool may_coordinate(const struct core *core, const struct member_view *view)
 {
     return (view->self || is_live_status(view->status)) && !peer_lacks_streams(core, view->node);
@@ -63,7 +69,7 @@ struct preference_list coordinator_list(const struct core *core, const char *key
         member_at(core->members, i, &view);
         if (has_choice ? !may_coordinate(core, &view) : !view.self && !is_live_status(view.status))
             continue;
-        uint64_t score = hash64_pair(seed, view.node);
+        uint64_t score = score_of(seed, &view);
         size_t at = list.count;
         list.count += list.count < PREFERRED_MAX;
         for (; at > 0 && scores[at - 1] < score; at--) {
@@ -127,7 +133,7 @@ uint64_t coordinator_incumbent(const struct core *core, const char *key, const c
     for (size_t i = 0; i < member_count(core->members); i++) {
         struct member_view view;
         member_at(core->members, i, &view);
-        const uint64_t score = hash64_pair(seed, view.node);
+        const uint64_t score = score_of(seed, &view);
         if (score >= best_score && is_live_status(view.status) &&
             !peer_lacks_streams(core, view.node) && !has_just_arrived(core, view.node)) {
             node = view.node;

@@ -27,8 +27,9 @@ static enum register_handicap handicap_of(const struct core *core, const struct 
         return REGISTER_STOPPING;
     if (fault >= NODE_STATE_DISK_FAILED && registers_roster(core->registers)->voters_count > 1)
         return REGISTER_STOPPING;
-    return view->record->unschedulable || fault == NODE_RUNTIME_STUCK ? REGISTER_CORDONED
-                                                                      : REGISTER_FIT;
+    if (view->record->unschedulable || fault == NODE_RUNTIME_STUCK)
+        return REGISTER_CORDONED;
+    return peer_is_remote(core, view) ? REGISTER_REMOTE : REGISTER_FIT;
 }
 
 static struct register_member describe_member(const struct core *core,
@@ -64,7 +65,7 @@ static void check_sole_successor(const struct core *core, const struct member_vi
     if (equal_boot_ms < view->since_boot_ms &&
         core->now.boot_ms < view->since_boot_ms + VOTER_CATCH_UP_MS)
         member->stable = false;
-    if (status != NULL && status->pressure.size_bytes > 0 && member->handicap == REGISTER_FIT)
+    if (status != NULL && status->pressure.size_bytes > 0 && member->handicap < REGISTER_CORDONED)
         member->handicap = REGISTER_CORDONED;
 }
 
@@ -126,7 +127,7 @@ bool voters_can_replace(const struct core *core, uint64_t node)
     for (size_t i = 0; i < count; i++) {
         struct register_member *member = &members[i];
         member->stable = member->live;
-        if (member->node == node && member->handicap == REGISTER_FIT)
+        if (member->node == node && member->handicap < REGISTER_CORDONED)
             member->handicap = REGISTER_CORDONED;
     }
     planned.voters_count = register_roster_plan(roster, members, count, planned.voters);

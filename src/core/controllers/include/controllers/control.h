@@ -34,6 +34,7 @@ struct control_member {
     uint64_t node;
     const struct wire_member *record;
     struct wire_resources allocated; /* Allocated resources, without devices; zero until known. */
+    bool has_detours;                /* Its status names peers to which it has no direct path. */
 };
 
 /* The membership state of any node, whether or not it is a candidate. */

@@ -70,6 +70,7 @@ uint32_t register_quorum_count(uint32_t mask);
 /* A voter hands its vote to a member with a lower value. If there is none, it keeps the vote. */
 enum register_handicap {
     REGISTER_FIT,
+    REGISTER_REMOTE, /* Many nodes reach it only through a relay. */
     REGISTER_CORDONED,
     REGISTER_STOPPING, /* Only the voter itself knows this. Also an unhealthy member. */
     REGISTER_ABSENT,   /* Down for longer than a reboot takes. */
