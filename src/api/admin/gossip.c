@@ -9,6 +9,7 @@
 #include "api/host/node.h"
 #include "base/text.h"
 #include "shoal/majority.h"
+#include "shoal/paths.h"
 #include "src/api/admin/admin.h"
 #include "src/api/admin/offsite.h"
 #include "src/api/lookup/lookup.h"
@@ -26,6 +27,26 @@ static void add_ago(json_t *json, const char *name, boot_ms_t now_boot_ms, boot_
 {
     if (at_boot_ms != 0)
         json_object_set_new(json, name, json_integer((json_int_t)(now_boot_ms - at_boot_ms)));
+}
+
+static void add_link(struct api *api, json_t *json, const struct core_member *member)
+{
+    static const char *const names[] = {[CORE_PATH_DATAGRAM] = "direct",
+                                        [CORE_PATH_STREAM] = "tcp",
+                                        [CORE_PATH_RELAY] = "relay",
+                                        [CORE_PATH_NONE] = "none"};
+    const struct core_link link = core_link(api->host.core, member->node);
+    char text[ADDRESS_TEXT_BYTES_MAX];
+    add_ago(json, "lastDirectMsAgo", api_now(api).boot_ms, link.direct_boot_ms);
+    json_object_set_new(json, "behindNat", json_boolean(member->record->behind_nat));
+    if (member->self ||
+        (member->status != CORE_MEMBER_ALIVE && member->status != CORE_MEMBER_SUSPECT))
+        return;
+    json_object_set_new(json, "path", json_string(names[link.path]));
+    json_object_set_new(json, "endpoint", json_string(address_format(&link.endpoint, text)));
+    json_object_set_new(json, "lossPercent", json_integer(link.loss_percent));
+    if (link.relay != 0)
+        json_object_set_new(json, "relay", id_of(link.relay));
 }
 
 static void add_member(struct api *api, json_t *items, const struct core_member *member)
@@ -52,6 +73,7 @@ static void add_member(struct api *api, json_t *items, const struct core_member 
         "software", present_text(member->record->software), "assignmentsComplete",
         (int)details.assignments_complete);
     add_ago(json, "lastHeardMsAgo", now_boot_ms, member->last_heard_boot_ms);
+    add_link(api, json, member);
     add_ago(json, "digestEqualMsAgo", now_boot_ms, details.digest_equal_boot_ms);
     add_ago(json, "digestDiffersMsAgo", now_boot_ms, details.digest_differs_boot_ms);
     wall_ms_t now_wall_ms = api_now(api).wall_ms;

@@ -38,6 +38,19 @@ static void add_state(const json_t *member, struct table *table)
     table_cell(table, tone, "%s", state);
 }
 
+static void add_path(const json_t *members, const json_t *member, struct table *table)
+{
+    const char *path = field_text(member, "path"), *relay = field_text(member, "relay");
+    const bool is_direct = string_equal(path, "direct");
+    if (path[0] == '\0')
+        table_cell(table, TONE_NONE, "-");
+    else if (relay[0] == '\0')
+        table_cell(table, is_direct ? TONE_NONE : TONE_WARN, "%s", path);
+    else
+        table_cell(table, TONE_WARN, "%s:%s", is_direct ? "tcp-relay" : "relay",
+                   name_of(members, relay));
+}
+
 /* Adds a round-trip time in milliseconds, or "-" for the local node and unknown values. */
 static void add_rtt(const json_t *member, struct table *table)
 {
@@ -89,6 +102,7 @@ static void add_wide(const json_t *member, struct table *table)
 {
     buf_auto_t software = BUF_INIT;
     table_cell(table, TONE_NONE, "%lld", (long long)field_number(member, "generation", 0));
+    add_ago(member, "lastHeardMsAgo", table);
     add_ago(member, "newestRecordMsAgo", table);
     add_ago(member, "digestEqualMsAgo", table);
     output_plain(&software, field_text(member, "software"));
@@ -106,8 +120,13 @@ static void add_member(const json_t *members, const json_t *member, bool wide, s
     add_state(member, table);
     table_cell(table, TONE_NONE, "%s", duration_format(for_ms > 0 ? (uint64_t)for_ms : 0, text));
     table_cell(table, TONE_NONE, "%lld", (long long)field_number(member, "incarnation", 0));
+    add_path(members, member, table);
     add_rtt(member, table);
-    add_ago(member, "lastHeardMsAgo", table);
+    if (field_at(member, "lossPercent") == NULL)
+        table_cell(table, TONE_NONE, "-");
+    else
+        table_cell(table, TONE_NONE, "%lld%%", (long long)field_number(member, "lossPercent", 0));
+    add_ago(member, "lastDirectMsAgo", table);
     if (wide)
         add_wide(member, table);
     add_accusers(members, member, table);
@@ -115,8 +134,9 @@ static void add_member(const json_t *members, const json_t *member, bool wide, s
 
 static void add_columns(struct table *table, bool wide)
 {
-    static const char *const more[] = {"GENERATION", "RECORD", "AGREED", "SOFTWARE"};
-    TABLE_COLUMNS(table, "NAME", "ID", "ADDRESS", "STATE", "FOR", "INCARNATION", "RTT", "HEARD");
+    static const char *const more[] = {"GENERATION", "HEARD", "RECORD", "AGREED", "SOFTWARE"};
+    TABLE_COLUMNS(table, "NAME", "ID", "ADDRESS", "STATE", "FOR", "INCARNATION", "PATH", "RTT",
+                  "LOSS", "DIRECT");
     for (size_t i = 0; wide && i < ARRAY_LENGTH(more); i++)
         table_column(table, more[i]);
     table_column(table, "ACCUSERS");
@@ -263,13 +283,15 @@ const struct cli_command command_gossip_status = {
     .synopsis = "",
     .summary = "Show gossip membership, suspicions and counters",
     .description =
-        "For each node, shows its state, incarnation (the number of refutations), round-trip "
-        "time,\n"
-        "last contact and, while it is suspect, its accusers. Nodes with the same state have the\n"
-        "same digest. Rejected packets are counted by reason.\n"
-        "-o wide adds the generation (start time), the age of its newest record, when its digest\n"
-        "last matched, and its version.\n"
-        "Prometheus can scrape the same values from /metrics.",
+        "For each node, shows its state, its incarnation (the number of refutations), the link\n"
+        "to it and, while it is suspect, its accusers. PATH is direct, tcp if UDP is blocked,\n"
+        "tcp-relay:NODE if TCP is blocked, relay:NODE if both are, or none. RTT and LOSS describe\n"
+        "that path, and DIRECT is the age of the last response that needed no relay. Nodes with\n"
+        "the same state have the same digest. Rejected packets are counted by reason.\n"
+        "-o wide adds the generation (start time), the last contact, the age of its newest "
+        "record,\n"
+        "when its digest last matched, and its version.\n"
+        "Prometheus can scrape the counters from /metrics.",
     .examples = "shoal gossip status\n"
                 "shoal gossip status -w\n"
                 "curl --unix-socket /run/shoal/shoal.sock http://shoal/metrics",

@@ -377,9 +377,12 @@ START_TEST(test_gossip_status)
         "Keys: 1 (seals), 2\n"
         "Local health: 0 (0 is healthy)\n"
         "\n"
-        "NAME   ID      ADDRESS         STATE     FOR   INCARNATION   RTT       HEARD   ACCUSERS\n"
-        "m1 *   id-m1   10.0.0.1:7600   alive     61s   1             -         -       \n"
-        "m2     id-m2   10.0.0.2:7600   suspect   1s    4             1.23 ms   3.2 s   m1\n"
+        "NAME   ID      ADDRESS         STATE     FOR   INCARNATION   PATH       RTT       LOSS   "
+        "DIRECT   ACCUSERS\n"
+        "m1 *   id-m1   10.0.0.1:7600   alive     61s   1             -          -         -      "
+        "-        \n"
+        "m2     id-m2   10.0.0.2:7600   suspect   1s    4             relay:m1   1.23 ms   12%    "
+        "8.1 s    m1\n"
         "Name conflict: id-m2 has the same name as another live node\n"
         "\n"
         "Protocol\n"
@@ -399,8 +402,8 @@ START_TEST(test_gossip_status)
     EXPECT_HAS(run.out, "clusterId: 0123456789abcdef\n");
     fake_run_fini(&run);
     run = FAKE_RUN(script, "gossip", "status", "-o", "wide");
-    EXPECT_HAS(run.out, "HEARD   GENERATION   RECORD   AGREED   SOFTWARE   ACCUSERS\n");
-    EXPECT_HAS(run.out, "3.2 s   7            9.0 s    1.5 s    shoal/1?   m1\n");
+    EXPECT_HAS(run.out, "DIRECT   GENERATION   HEARD   RECORD   AGREED   SOFTWARE   ACCUSERS\n");
+    EXPECT_HAS(run.out, "8.1 s    7            3.2 s   9.0 s    1.5 s    shoal/1?   m1\n");
     fake_run_fini(&run);
 }
 END_TEST
