@@ -32,6 +32,8 @@ static const char usage[] =
     "slow-disk,full-disk,crash,power,lost-disk,restart,all-restart,mass-start,versions,\n"
     "                      slow-cpu,slow-sync\n"
     "  --no-faults         same as --faults none\n"
+    "  --nat COUNT         put each of the last COUNT nodes behind a NAT router\n"
+    "  --distance MS       delay each packet of those nodes, or else of the last node\n"
     "  --liar              add a malicious node that forges records and accusations\n"
     "  --writes COUNT      limit user writes (default: one every 0.3 to 3 s)\n"
     "  --run-once          create only Pods and CronJobs that must not run twice\n"
@@ -93,6 +95,8 @@ enum option_id {
     DURATION,
     LOSS,
     CRON_RUNS,
+    NAT,
+    DISTANCE,
     WRITES,
     FAULTS,
     NO_FAULTS,
@@ -132,6 +136,8 @@ static const struct option long_options[] = {
     {"loss", required_argument, NULL, LOSS},
     {"writes", required_argument, NULL, WRITES},
     {"faults", required_argument, NULL, FAULTS},
+    {"nat", required_argument, NULL, NAT},
+    {"distance", required_argument, NULL, DISTANCE},
     {"liar", no_argument, NULL, LIAR},
     {"run-once", no_argument, NULL, RUN_ONCE},
     {"admission", no_argument, NULL, ADMISSION},
@@ -213,9 +219,9 @@ static int take_number(struct command *command, int id, const char *value)
         if (option->val == id)
             name = option->name;
     static const uint64_t limits[] = {
-        [NODES] = SIM_NODES_MAX, [SEED] = UINT64_MAX, [SEEDS] = UINT64_MAX,
-        [DURATION] = 86400,      [LOSS] = 100,        [WRITES] = UINT32_MAX,
-        [CRON_RUNS] = UINT32_MAX};
+        [NODES] = SIM_NODES_MAX,  [SEED] = UINT64_MAX, [SEEDS] = UINT64_MAX,
+        [DURATION] = 86400,       [LOSS] = 100,        [WRITES] = UINT32_MAX,
+        [CRON_RUNS] = UINT32_MAX, [NAT] = 100,         [DISTANCE] = 10000};
     if (!parse_number(value, limits[id], &number))
         return bad_value(name, value);
     switch (id) {
@@ -233,6 +239,12 @@ static int take_number(struct command *command, int id, const char *value)
         return -1;
     case LOSS:
         command->options.loss_ppm = (uint32_t)number * 10000;
+        return -1;
+    case NAT:
+        command->options.nat_count = (uint32_t)number;
+        return -1;
+    case DISTANCE:
+        command->options.distance_ms = (uint32_t)number;
         return -1;
     case CRON_RUNS:
         command->options.cron_runs = (uint32_t)number;
@@ -316,6 +328,8 @@ static void print_replay(const struct sim_options *options)
     print_faults(options->faults);
     if (options->writes_max != UINT32_MAX)
         printf(" --writes %" PRIu32, options->writes_max);
+    if (options->nat_count > 0 || options->distance_ms > 0)
+        printf(" --nat %" PRIu32 " --distance %" PRIu32, options->nat_count, options->distance_ms);
     if (options->admission)
         fputs(" --admission", stdout);
     if (options->run_once)

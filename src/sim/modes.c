@@ -7,11 +7,13 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "src/sim/blips/blips.h"
 #include "src/sim/checks/coordinators.h"
 #include "src/sim/checks/identity.h"
 #include "src/sim/cluster/api_host.h"
 #include "src/sim/cluster/connections.h"
+#include "src/sim/cluster/nat.h"
 #include "src/sim/edits/edits.h"
 #include "src/sim/history/history.h"
 #include "src/sim/queue/queue.h"
@@ -97,9 +99,13 @@ static void init(struct sim *sim, const struct sim_options *options, struct sim_
     prng_seed(&sim->slowdown_prng, hash64_pair(options->seed, 176));
     TAILQ_INIT(&sim->woken);
     effects_init(&sim->effects);
+    /* The first node is everyone's seed. */
+    sim->options.nat_count = (uint32_t)min_u64(options->nat_count, sim->options.nodes - 1);
     sim->shared = intern_new();
     sim->nodes = MEM_NEW_ARRAY(struct sim_node, sim->options.nodes);
     sim->side = MEM_NEW_ARRAY(uint32_t, sim->options.nodes);
+    sim->mappings =
+        MEM_NEW_ARRAY(struct nat_mapping, (size_t)options->nat_count * sim->options.nodes + 1);
     for (uint32_t i = 0; i < sim->options.nodes; i++)
         node_init(sim, i);
     mix_init(sim);
@@ -196,6 +202,7 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result)
     effects_fini(&sim->effects);
     mem_free(sim->nodes);
     mem_free(sim->side);
+    mem_free(sim->mappings);
     mem_free(sim->pending);
     mem_free(sim->volumes);
     mem_free(sim->once);

@@ -258,7 +258,8 @@ struct sim {
     struct effects effects;
     struct intern *shared; /* Deduplicated storage for the records of all nodes and disks. */
     uint32_t *side;        /* Each node's side of the partition. */
-    struct sim_firewall *firewall; /* NULL outside checks/links.c. */
+    struct sim_firewall *firewall; /* NULL outside checks/links.c and checks/relays.c. */
+    struct nat_mapping *mappings;  /* For each router and each node. */
     bool one_way;                  /* Side 0 does not receive from side 1. */
     bool partitioned;              /* False while a flapping partition is in its healed phase. */
     uint32_t bridge; /* The node that reaches all sides of the partition, or `SIM_NO_NODE`. */
@@ -791,6 +792,10 @@ void phases_agent_killed(struct sim *sim, struct sim_node *node);
 /* ---- checks/links.c */
 /* Needs at least three nodes, all of them running. */
 void check_links(struct sim *sim, uint64_t rounds_count);
+
+/* ---- checks/relays.c */
+/* Needs four nodes that are not behind NAT. All nodes must be running. */
+void check_relays(struct sim *sim, uint64_t rounds_count);
 
 /* ---- checks/quotas.c */
 void check_quotas(struct sim *sim);

@@ -95,7 +95,7 @@ test('sim/shrink', executable('test_sim_shrink', 'test_shrink.c', dependencies: 
 test('sim/queue-order', executable('test_sim_queue_order', 'test_queue_order.c', dependencies: [sim_dep, step_dep, register_dep, http1_dep, api_dep, check_dep]), suite: 'unit')
 test('sim/script', executable('test_sim_script', 'test_script.c', dependencies: [sim_dep, check_dep],
     c_args: gnu_source), suite: 'unit', timeout: 120)
-foreach name : ['absences', 'addresses-inherited', 'addresses-rotated', 'full-restart', 'healing', 'joins', 'kill-refused', 'kill-restart', 'kill-silent', 'links-seven', 'links-three', 'loss', 'mass-start', 'partition-60s', 'partition-one-way', 'sleepers', 'turnover']
+foreach name : ['absences', 'addresses-inherited', 'addresses-rotated', 'full-restart', 'healing', 'joins', 'kill-refused', 'kill-restart', 'kill-silent', 'links-seven', 'links-three', 'loss', 'mass-start', 'partition-60s', 'partition-one-way', 'relays', 'sleepers', 'turnover']
   test('sim/scenario-' + name, sim_run, args: ['--quiet', '--scenario', files('scenarios/' + name + '.sim')], suite: 'scenario', timeout: 600)
 endforeach
 # The first level runs the seeds that detect a planted bug. See ../mutations/README.md.

@@ -1,8 +1,5 @@
 #include "src/sim/cluster/firewall.h"
 
-/* The transport closes a connection that has been idle for this long. */
-#define CONNECTION_IDLE_MS 10000
-
 static struct firewall_link *link_between(const struct sim *sim, uint32_t from, uint32_t to)
 {
     const struct sim_firewall *firewall = sim->firewall;

@@ -4,6 +4,9 @@
 
 #include "src/sim/sim_internal.h"
 
+/* The transport closes a connection that has been idle for this long. */
+#define CONNECTION_IDLE_MS 10000
+
 /* For TCP, the direction is that in which a connection is opened. */
 enum { BLOCK_UDP_IN = 1, BLOCK_UDP_OUT = 2, BLOCK_TCP_IN = 4, BLOCK_TCP_OUT = 8, BLOCK_ALL = 15 };
 

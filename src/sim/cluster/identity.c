@@ -6,6 +6,7 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "src/sim/cluster/acme_server.h"
+#include "src/sim/cluster/nat.h"
 #include "src/sim/sim_internal.h"
 
 #define API_PORT 6443
@@ -77,6 +78,7 @@ void node_configure(struct sim *sim, struct sim_node *node, char name[static 16]
     config->self.name = bytes_of_string(name);
     memcpy(config->self.address.ip, address.ip, sizeof(address.ip));
     config->self.address.port = address.port;
+    config->self.behind_nat = nat_hides(sim, node->index);
     config->self.api_port = sim->options.no_api ? 0 : API_PORT;
     config->self.capacity = (struct wire_resources){.cpu_milli = SIM_CPU_MILLI,
                                                     .memory_bytes = node_memory_bytes(node->index),

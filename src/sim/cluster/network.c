@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "src/sim/cluster/firewall.h"
+#include "src/sim/cluster/nat.h"
 #include "src/sim/sim_internal.h"
 
 #define LATENCY_MIN_MS 0
@@ -78,15 +79,22 @@ static uint64_t latency_ms(struct sim *sim)
     return sim_latency_ms(sim, &sim->prng);
 }
 
+/* The distant nodes are those behind NAT, or else the last one. */
+static uint64_t distance_ms(const struct sim *sim, uint32_t node)
+{
+    return nat_hides(sim, node) || node + 1 == sim->options.nodes ? sim->options.distance_ms : 0;
+}
+
 static struct sim_event event_to(const struct sim *sim, enum sim_event_kind kind, uint32_t from,
                                  uint32_t to, uint64_t in_ms)
 {
     return (struct sim_event){.kind = kind,
                               .from = from,
                               .to = to,
-                              .at_ms = node_time_ms(sim, &sim->nodes[from]) + in_ms,
+                              .at_ms = node_time_ms(sim, &sim->nodes[from]) + in_ms +
+                                       distance_ms(sim, from) + distance_ms(sim, to),
                               .incarnation = sim->nodes[to].incarnation,
-                              .address = sim_current_address(sim, from)};
+                              .address = nat_source(sim, from)};
 }
 
 static struct bytes payload_of(const struct sim_node *node, struct bytes payload)
@@ -152,7 +160,8 @@ void sim_send_datagram(struct sim *sim, uint32_t from, const struct effect *effe
     sim->result->datagram_bytes += effect->payload.size_bytes;
     bool lost = prng_chance_ppm(&sim->prng, sim->loss_ppm);
     bool twice = prng_chance_ppm(&sim->prng, sim->mix.duplicate_ppm);
-    if (lost || !sim_reaches(sim, from, to) || !firewall_passes_datagram(sim, from, to))
+    if (lost || !sim_reaches(sim, from, to) || !firewall_passes_datagram(sim, from, to) ||
+        !nat_passes_datagram(sim, from, to, &effect->address))
         return;
     if (sim->nodes[to].core == NULL) { /* No agent runs, so the host reports a closed port. */
         if (sim_reaches(sim, to, from)) {
@@ -178,7 +187,7 @@ void sim_send_stream(struct sim *sim, uint32_t from, const struct effect *effect
     sim->result->streams++;
     sim->result->stream_bytes += effect->payload.size_bytes;
     bool both = sim_reaches(sim, from, to) && sim_reaches(sim, to, from) &&
-                firewall_passes_stream(sim, from, to);
+                firewall_passes_stream(sim, from, to) && nat_passes_stream(sim, from, to);
     const uint8_t key_id = key_of(&sim->nodes[from], effect);
     if (both && sim->nodes[to].core != NULL && sim_has_key(&sim->nodes[to], key_id) &&
         !is_misdirected(sim, to, effect)) {
@@ -209,7 +218,7 @@ void sim_watch(struct sim *sim, struct sim_node *node, const struct effect *effe
         return;
     uint32_t to = node_at(sim, &effect->address);
     bool both = sim_reaches(sim, node->index, to) && sim_reaches(sim, to, node->index) &&
-                firewall_lets_connect(sim, node->index, to);
+                firewall_lets_connect(sim, node->index, to) && !nat_hides(sim, to);
     if (both && sim->nodes[to].core != NULL && sim->nodes[to].node_id == effect->node)
         node->watched = to;
     else

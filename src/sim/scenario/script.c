@@ -340,6 +340,7 @@ static const struct {
     {"loss", SCRIPT_LOSS, read_loss},
     {"absences", SCRIPT_ABSENCES, read_absences},
     {"links", SCRIPT_LINKS, read_links},
+    {"relays", SCRIPT_RELAYS, read_links},
     {"turnover", SCRIPT_TURNOVER, read_turnover},
     {"joins", SCRIPT_JOINS, read_joins},
     {"no-seeds", SCRIPT_NO_SEEDS, read_nothing},

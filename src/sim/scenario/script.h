@@ -24,6 +24,7 @@ enum script_verb {
     SCRIPT_LOSS,     /* `number` is the loss in ppm. */
     SCRIPT_ABSENCES, /* `count` is the number of rounds. */
     SCRIPT_LINKS,    /* `count` is the number of rounds. */
+    SCRIPT_RELAYS,   /* `count` is the number of rounds. */
     SCRIPT_TURNOVER, /* `count` is the number of rounds. */
     SCRIPT_JOINS,    /* `count` is the number of rounds. */
     SCRIPT_NO_SEEDS,

@@ -378,6 +378,9 @@ static uint32_t act(struct player *player, uint32_t at)
     case SCRIPT_LINKS:
         check_links(sim, statement->count);
         break;
+    case SCRIPT_RELAYS:
+        check_relays(sim, statement->count);
+        break;
     case SCRIPT_TURNOVER:
         turnover_run(sim, statement->count);
         break;

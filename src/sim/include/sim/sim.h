@@ -53,6 +53,8 @@ struct sim_options {
     uint32_t loss_ppm;     /* Constant datagram loss. */
     uint32_t faults;       /* Bit mask of `enum sim_fault` values. */
     uint32_t writes_max;   /* The limit on user writes. */
+    uint32_t nat_count;    /* How many nodes are behind NAT. */
+    uint32_t distance_ms;  /* Delays each packet of those nodes, or else of the last node. */
     bool liar;             /* The last node is malicious. Needs at least three nodes. */
     bool run_once;         /* Users create only work that must not run twice. */
     bool admission;        /* An unreliable webhook mutates all pods. */
