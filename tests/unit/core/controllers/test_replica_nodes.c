@@ -19,7 +19,7 @@
 #include "tests/unit/core/controllers/world.h"
 
 static struct world world;
-static struct control_member members[2];
+static struct control_member members[3];
 static struct control_view view;
 static struct reconcile_context ctx;
 static struct model_replication published;
@@ -130,6 +130,22 @@ START_TEST(a_tainted_node_keeps_its_replica_but_gets_no_new_one)
     ck_assert(model_replica_key(volume->claim.key, volume->claim.binding.claim_uid, 2, key));
     (void)put(key, model_replica_encode(&(struct model_replica){.node = 2, .instant_wall_ms = 1}));
     ck_assert_uint_eq(count_chosen(volume), 1);
+}
+END_TEST
+
+START_TEST(a_new_replica_goes_through_a_relay_only_if_it_must)
+{
+    struct wire_relayed_peer detour = {.node = 2 + (uint64_t)_i};
+    struct wire_node_status status = {.detours = &detour, .detours_count = 1};
+    struct store_change change;
+    (void)store_write_node_status(world.nodes[0].store, view.now, &status, &change);
+    members[0].has_detours = true;
+    members[2] = (struct control_member){.node = 3, .record = members[1].record};
+    view.members_count = 3;
+    ck_assert_uint_eq(count_chosen(add_volume("data", 1)), 1);
+    ck_assert_uint_ne(published.nodes[0], detour.node);
+    view.members_count = 2;
+    ck_assert_uint_eq(count_chosen(add_volume("more", 2)), 1);
 }
 END_TEST
 
@@ -779,6 +795,7 @@ int main(void)
     tcase_set_timeout(tcase, 60);
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_loop_test(tcase, a_tainted_node_keeps_its_replica_but_gets_no_new_one, 0, 2);
+    tcase_add_loop_test(tcase, a_new_replica_goes_through_a_relay_only_if_it_must, 0, 2);
     tcase_add_loop_test(tcase, a_node_that_is_down_stays_listed_until_it_is_removed, 0, 2);
     tcase_add_loop_test(tcase, a_failover_prefers_a_complete_replica_and_names_a_newer_one, 0, 2);
     tcase_add_loop_test(tcase, a_former_node_that_lost_nothing_gets_a_minute_to_become_the_replica,

@@ -238,6 +238,7 @@ void cluster_start(struct cluster *cluster, size_t index)
     config->self.capacity.devices = &gpu;
     config->self.capacity.devices_count = peer->has_gpu;
     config->self.unschedulable = peer->cordoned;
+    config->self.behind_nat = peer->behind_nat;
     config->self.schema = peer->schema;
     config->objects_max = peer->objects_max;
     config->assignments_max = peer->assignments_max;

@@ -52,6 +52,7 @@ struct peer {
     size_t assignments_max;      /* Likewise. */
     uint16_t schema;             /* Likewise. */
     struct signer signer;        /* Likewise. */
+    bool behind_nat;             /* Likewise. Only its record says so. */
     bool has_gpu;                /* Applies from the next start. */
     bool cordoned;               /* Applies from the next start. */
     bool safe_mode;              /* Applies from the next start. */
