@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/text.h"
 #include "model/load.h"
 #include "shoal/coordinator.h"
@@ -65,17 +66,19 @@ START_TEST(a_degraded_link_names_its_port_until_it_is_repaired)
     start(3, 0);
     c.cut[0][2] = _i < 2;
     c.cut[2][0] = _i == 0;
+    c.peers[2].blocks_tcp = _i == 1; /* TCP needs both directions. */
     c.peers[2].blocks_udp = _i == 2;
     cluster_run(&c, 4000);
     ck_assert_int_eq(link_of(0, 2).path, CORE_PATH_DATAGRAM);
     cluster_run(&c, 16000);
     ck_assert_int_eq(link_of(0, 2).path, cases[_i].path);
     ck_assert_uint_eq(link_of(0, 2).relay, _i < 2 ? c.peers[1].node : 0);
+    ck_assert_int_eq(link_of(2, 0).path, cases[_i].path);
     ck_assert(warns(0, cases[_i].remedy));
     if (_i == 0)
         ck_assert_uint_le(link_of(0, 2).direct_boot_ms, cluster_now(&c, 0).boot_ms - 20000);
     cluster_cut(&c, 0, 2, false);
-    c.peers[2].blocks_udp = false;
+    c.peers[2].blocks_udp = c.peers[2].blocks_tcp = false;
     cluster_run(&c, 4000);
     ck_assert_int_eq(link_of(0, 2).path, CORE_PATH_DATAGRAM);
     ck_assert_uint_eq(link_of(0, 2).relay, 0);
