@@ -156,10 +156,15 @@ static bool may_relay(void *context, const struct member_view *view)
     return !link_is_indirect(context, view->node);
 }
 
-/* The pods of a node behind NAT are reached only through WireGuard. */
-static bool may_relay_tunnels(void *context, const struct member_view *view)
+static bool is_open_relay(void *context, const struct member_view *view)
 {
-    return view->record->tunnel_key.size_bytes > 0 && may_relay(context, view);
+    return !view->record->behind_nat && may_relay(context, view);
+}
+
+/* The pods of a node behind NAT are reached only through WireGuard. */
+static bool is_tunnel_relay(void *context, const struct member_view *view)
+{
+    return view->record->tunnel_key.size_bytes > 0 && is_open_relay(context, view);
 }
 
 /* Chooses random relays for `node`, and the peer that this node is most likely to reach. */
@@ -168,10 +173,10 @@ static size_t choose_relays(struct core *core, uint64_t node,
 {
     struct member_view views[MEMBER_PICK_MAX], view;
     const uint64_t likely = core->paths->stream_peer;
-    member_filter filter = may_relay_tunnels;
-    size_t picked = 0, count = 0;
-    if (core->config.self.behind_nat || peer_is_behind_nat(core, node))
-        picked = member_pick(core->members, TRIED_RELAYS_COUNT, node, filter, core, views);
+    const bool has_nat = core->config.self.behind_nat || peer_is_behind_nat(core, node);
+    member_filter filter = has_nat ? is_tunnel_relay : is_open_relay;
+    size_t picked = member_pick(core->members, TRIED_RELAYS_COUNT, node, filter, core, views);
+    size_t count = 0;
     if (picked == 0) {
         filter = may_relay;
         picked = member_pick(core->members, TRIED_RELAYS_COUNT, node, filter, core, views);
