@@ -164,7 +164,7 @@ static void send_poll(struct core *core, const struct register_quorum *voters)
         poll.target_generation = view.record->generation;
         buf_clear(&payload);
         wire_put_commit(&payload, &poll);
-        if (majority->waited_ms >= PATH_OVERDUE_MS)
+        if (majority->waited_ms >= path_overdue_ms(core, view.node))
             path_doubt(core, view.node);
         send_to_node(core, view.node, (struct bytes){payload.data, payload.size_bytes});
     }

@@ -8,6 +8,7 @@
 #include "src/core/step/members/links.h"
 #include "src/core/step/members/members.h"
 
+#define OVERDUE_MS_MIN 100
 /* Beyond this many peers, a new one replaces a random one. */
 #define TESTED_PEERS_MAX 256
 /* A round of probes lasts this long, or this many round trips if that is longer, so that the
@@ -191,6 +192,13 @@ static size_t choose_relays(struct core *core, uint64_t node,
 }
 
 /* ---- Evidence */
+
+uint64_t path_overdue_ms(const struct core *core, uint64_t node)
+{
+    struct member_view view;
+    const uint64_t rtt_ms = member_find(core->members, node, &view) ? view.rtt_us / 1000 : 0;
+    return max_u64(OVERDUE_MS_MIN, 2 * rtt_ms);
+}
 
 void path_doubt(struct core *core, uint64_t node)
 {

@@ -5,9 +5,6 @@
 
 #include "src/core/step/core_internal.h"
 
-/* A response that needs no disk is overdue after this time. */
-#define PATH_OVERDUE_MS 100
-
 struct paths *paths_new(void);
 void paths_free(struct paths *paths);
 /* `node` may be 0 or unknown. A payload that does not fit in a datagram becomes a stream message,
@@ -16,6 +13,8 @@ void path_send(struct core *core, uint64_t node, const struct address *address, 
                struct bytes payload);
 /* Returns the size of the largest payload for `node` that needs no stream. */
 size_t path_datagram_bytes(const struct core *core, uint64_t node);
+/* Returns the time after which a response of `node` that needs no disk is overdue. */
+uint64_t path_overdue_ms(const struct core *core, uint64_t node);
 /* Tests the paths to a live peer whose response is overdue. Calls may be frequent. */
 void path_doubt(struct core *core, uint64_t node);
 /* Call this when a member has become live or stopped being so, and with MEMBER_LEFT once it is

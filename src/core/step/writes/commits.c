@@ -252,7 +252,7 @@ static void transmit(struct core *core, struct commit *commit)
         const struct bytes bytes = {payload.data, payload.size_bytes};
         follows_pages |= bytes.size_bytes > DATAGRAM_BYTES_MAX &&
                          digests_should_spare(core, message.target, bytes.size_bytes);
-        if (core->now.boot_ms >= commit->round_boot_ms + PATH_OVERDUE_MS)
+        if (core->now.boot_ms >= commit->round_boot_ms + path_overdue_ms(core, message.target))
             path_doubt(core, message.target);
         datagram_outbox_add(core, message.target, bytes);
     }
