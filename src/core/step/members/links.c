@@ -81,6 +81,45 @@ struct core_link core_link(const struct core *core, uint64_t node)
     return result;
 }
 
+/* ---- Relays */
+
+static bool may_relay(void *context, const struct member_view *view)
+{
+    return !link_is_indirect(context, view->node);
+}
+
+static bool is_open_relay(void *context, const struct member_view *view)
+{
+    return !view->record->behind_nat && may_relay(context, view);
+}
+
+/* The pods of a node behind NAT are reached only through WireGuard. */
+static bool is_tunnel_relay(void *context, const struct member_view *view)
+{
+    return view->record->tunnel_key.size_bytes > 0 && is_open_relay(context, view);
+}
+
+size_t links_pick_relays(struct core *core, uint64_t node, uint64_t likely,
+                         uint64_t ret_relays[static TRIED_RELAYS_COUNT + 1])
+{
+    struct member_view views[MEMBER_PICK_MAX], view;
+    const bool has_nat = core->config.self.behind_nat || peer_is_behind_nat(core, node);
+    member_filter filter = has_nat ? is_tunnel_relay : is_open_relay;
+    size_t picked = member_pick(core->members, TRIED_RELAYS_COUNT, node, filter, core, views);
+    size_t count = 0;
+    if (picked == 0) {
+        filter = may_relay;
+        picked = member_pick(core->members, TRIED_RELAYS_COUNT, node, filter, core, views);
+    }
+    if (likely != node && member_find(core->members, likely, &view) &&
+        is_live_status(view.status) && filter(core, &view))
+        ret_relays[count++] = likely;
+    for (size_t i = 0; i < picked; i++)
+        if (views[i].node != likely)
+            ret_relays[count++] = views[i].node;
+    return count;
+}
+
 /* ---- What other nodes and users see */
 
 void links_publish(struct core *core, struct wire_node_status *status)

@@ -5,6 +5,9 @@
 
 #include "src/core/step/core_internal.h"
 
+/* Few nodes may reach both ends, so a round tries as many relays as an indirect probe does. */
+#define TRIED_RELAYS_COUNT 3
+
 struct link_round {
     bool datagrams_work, streams_work; /* Directly, and in both directions. */
     uint64_t relay;                    /* A relay that has worked, or 0. */
@@ -17,6 +20,9 @@ void link_take_round(struct core *core, const struct member_view *peer, struct l
 void link_forget(struct core *core, uint64_t node);
 /* Returns true if the link has settled on a relay, or on no path at all. */
 bool link_is_indirect(const struct core *core, uint64_t node);
+/* Chooses random relays for `node`, and `likely` first if it qualifies. Returns their number. */
+size_t links_pick_relays(struct core *core, uint64_t node, uint64_t likely,
+                         uint64_t ret_relays[static TRIED_RELAYS_COUNT + 1]);
 /* Call this when a member has become live or stopped being so. */
 void links_members_changed(struct core *core);
 /* Adds the links to this node's status, which then points into the core. */

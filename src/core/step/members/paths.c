@@ -18,8 +18,6 @@
 #define PATH_ROUND_MS_MAX 5000
 /* A search takes this many rounds. Other rounds last as long as a whole search. */
 #define SEARCH_ROUNDS 6
-/* Few nodes may reach both ends, so a round tries as many relays as an indirect probe does. */
-#define TRIED_RELAYS_COUNT 3
 
 enum lane_state { LANE_UNTESTED, LANE_WORKS, LANE_BROKEN };
 
@@ -152,45 +150,6 @@ static void send_over(struct core *core, uint64_t node, struct peer_path path,
     detour_send(core, node, path, path.is_stream, bytes_of_buf(&payload));
 }
 
-static bool may_relay(void *context, const struct member_view *view)
-{
-    return !link_is_indirect(context, view->node);
-}
-
-static bool is_open_relay(void *context, const struct member_view *view)
-{
-    return !view->record->behind_nat && may_relay(context, view);
-}
-
-/* The pods of a node behind NAT are reached only through WireGuard. */
-static bool is_tunnel_relay(void *context, const struct member_view *view)
-{
-    return view->record->tunnel_key.size_bytes > 0 && is_open_relay(context, view);
-}
-
-/* Chooses random relays for `node`, and the peer that this node is most likely to reach. */
-static size_t choose_relays(struct core *core, uint64_t node,
-                            uint64_t ret_relays[static TRIED_RELAYS_COUNT + 1])
-{
-    struct member_view views[MEMBER_PICK_MAX], view;
-    const uint64_t likely = core->paths->stream_peer;
-    const bool has_nat = core->config.self.behind_nat || peer_is_behind_nat(core, node);
-    member_filter filter = has_nat ? is_tunnel_relay : is_open_relay;
-    size_t picked = member_pick(core->members, TRIED_RELAYS_COUNT, node, filter, core, views);
-    size_t count = 0;
-    if (picked == 0) {
-        filter = may_relay;
-        picked = member_pick(core->members, TRIED_RELAYS_COUNT, node, filter, core, views);
-    }
-    if (likely != node && member_find(core->members, likely, &view) &&
-        is_live_status(view.status) && filter(core, &view))
-        ret_relays[count++] = likely;
-    for (size_t i = 0; i < picked; i++)
-        if (views[i].node != likely)
-            ret_relays[count++] = views[i].node;
-    return count;
-}
-
 /* ---- Evidence */
 
 uint64_t path_overdue_ms(const struct core *core, uint64_t node)
@@ -281,7 +240,7 @@ static void answer_probe(struct core *core, uint64_t node, const struct wire_pat
         send_over(core, node, own, response);
     if (!probe->is_unanswered || peer == NULL || peer->small.state != LANE_BROKEN)
         return;
-    for (size_t i = choose_relays(core, node, relays); i > 0; i--)
+    for (size_t i = links_pick_relays(core, node, core->paths->stream_peer, relays); i > 0; i--)
         send_over(core, node, (struct peer_path){.relay = relays[i - 1]}, response);
 }
 
@@ -332,7 +291,7 @@ static void probe_relays(struct core *core, const struct tested_peer *peer,
                          struct wire_path_probe probe)
 {
     uint64_t relays[TRIED_RELAYS_COUNT + 1];
-    const size_t count = choose_relays(core, peer->node, relays);
+    const size_t count = links_pick_relays(core, peer->node, core->paths->stream_peer, relays);
     for (size_t i = 0; i < count; i++) {
         if (!peer->small.is_confirmed)
             send_over(core, peer->node, (struct peer_path){relays[i], false}, probe);
