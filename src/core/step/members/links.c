@@ -244,6 +244,16 @@ static uint64_t agreed_relay(const struct core *core, const struct link *link)
     return link->own_relay;
 }
 
+void link_status_changed(struct core *core, uint64_t node)
+{
+    struct link *link = find_link(core->links, node);
+    if (link == NULL || link->path != CORE_PATH_RELAY)
+        return;
+    const struct link old = *link;
+    link->relay = agreed_relay(core, link);
+    announce_link(core, &old, link);
+}
+
 /* `is_natural` means that both nodes are behind NAT, where a relay is no fault. */
 static void settle_link(const struct core *core, struct link *link, bool is_natural)
 {

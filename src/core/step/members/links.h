@@ -23,6 +23,8 @@ bool link_is_indirect(const struct core *core, uint64_t node);
 /* Chooses random relays for `node`, and `likely` first if it qualifies. Returns their number. */
 size_t links_pick_relays(struct core *core, uint64_t node, uint64_t likely,
                          uint64_t ret_relays[static TRIED_RELAYS_COUNT + 1]);
+/* Call this when the node's status has changed. */
+void link_status_changed(struct core *core, uint64_t node);
 /* Call this when a member has become live or stopped being so. */
 void links_members_changed(struct core *core);
 /* Adds the links to this node's status, which then points into the core. */

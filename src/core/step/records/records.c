@@ -173,6 +173,7 @@ static void mark(struct core *core, const struct store_change *change)
         const uint64_t node = change->node_status->node;
         swim_refresh_candidate(core, node);
         coordinator_status_changed(core, node);
+        link_status_changed(core, node);
     }
 }
 
