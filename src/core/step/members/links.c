@@ -228,13 +228,15 @@ static bool has_lasted(const struct core *core, const struct outage *outage, uin
     return outage->rounds_count >= LOST_ROUNDS && core->now.boot_ms >= outage->since_boot_ms + ms;
 }
 
-/* The routes of pods need one relay for both directions, so the lower node ID chooses it. */
+/* The routes of pods need one relay for both directions, so the lower node ID chooses it.
+ * A node whose own datagrams arrive may have found none, and takes its peer's. */
 static uint64_t agreed_relay(const struct core *core, const struct link *link)
 {
     struct wire_node_status space;
     const struct wire_node_status *status =
-        link->node < core->node ? store_node_status_transient(core->store, link->node, &space)
-                                : NULL;
+        link->node < core->node || link->own_relay == 0
+            ? store_node_status_transient(core->store, link->node, &space)
+            : NULL;
     for (size_t i = 0; status != NULL && i < status->detours_count; i++) {
         const uint64_t relay = status->detours[i].relay;
         if (status->detours[i].node == core->node && relay != core->node && relay != link->node &&
@@ -244,13 +246,19 @@ static uint64_t agreed_relay(const struct core *core, const struct link *link)
     return link->own_relay;
 }
 
+static void make_indirect(const struct core *core, struct link *link)
+{
+    link->relay = agreed_relay(core, link);
+    link->path = link->relay != 0 ? CORE_PATH_RELAY : CORE_PATH_NONE;
+}
+
 void link_status_changed(struct core *core, uint64_t node)
 {
     struct link *link = find_link(core->links, node);
-    if (link == NULL || link->path != CORE_PATH_RELAY)
+    if (link == NULL || link->path < CORE_PATH_RELAY)
         return;
     const struct link old = *link;
-    link->relay = agreed_relay(core, link);
+    make_indirect(core, link);
     announce_link(core, &old, link);
 }
 
@@ -260,13 +268,10 @@ static void settle_link(const struct core *core, struct link *link, bool is_natu
     const bool is_expected = is_natural && link->direct_boot_ms == 0 && link->own_relay != 0;
     const bool lacks_datagrams = is_expected || has_lasted(core, &link->datagrams, LOST_MS);
     const bool lacks_streams = is_expected || has_lasted(core, &link->streams, LOST_MS);
-    link->path = !lacks_datagrams       ? CORE_PATH_DATAGRAM
-                 : !lacks_streams       ? CORE_PATH_STREAM
-                 : link->own_relay != 0 ? CORE_PATH_RELAY
-                                        : CORE_PATH_NONE;
-    link->relay = link->path == CORE_PATH_RELAY ? agreed_relay(core, link)
-                  : lacks_streams               ? link->own_relay
-                                                : 0;
+    link->path = lacks_datagrams ? CORE_PATH_STREAM : CORE_PATH_DATAGRAM;
+    link->relay = lacks_streams ? link->own_relay : 0;
+    if (lacks_datagrams && lacks_streams)
+        make_indirect(core, link);
     link->needs_udp = !is_natural && has_lasted(core, &link->datagrams, WARNING_MS);
     link->needs_tcp = !is_natural && has_lasted(core, &link->streams, WARNING_MS);
 }
