@@ -5,6 +5,7 @@
 
 #include "base/array.h"
 #include "base/text.h"
+#include "shoal/problems.h"
 #include "tests/unit/core/step/cluster.h"
 
 #define KEY  "configmaps/default/a"
@@ -61,8 +62,9 @@ START_TEST(new_nodes_wait_for_a_synchronized_peer)
     for (size_t i = 1; i < 3; i++) {
         ck_assert(cluster_has(&c, i, KEY) && !c.peers[i].unsynchronized);
         ck_assert_int_eq(write_at(i, KEY), ERROR_NONE);
-        ck_assert_uint_eq(problems_of(i), 0);
+        ck_assert_uint_eq(problems_of(i), i == 2);
     }
+    ck_assert_str_ne(core_problem(c.peers[2].core, "LinkDegraded").message, "");
 }
 END_TEST
 
