@@ -138,7 +138,7 @@ START_TEST(invalid_rosters_are_rejected)
 END_TEST
 
 /* In `members`, a lowercase letter is a stable node, an uppercase letter is live but new, and "-x"
- * is gone. A digit is the handicap of the next node. */
+ * is gone. A digit is the handicap of the next node, from 0 for a remote one. */
 static const struct {
     const char *voters, *members;
     size_t size;
@@ -168,6 +168,8 @@ static const struct {
     {"a", "2a1b", 1, "b"},
     {"abc", "2a1bc", 3, "abc"},
     {"abc", "1abcd", 3, "bcd"},
+    {"abc", "0abcd", 3, "bcd"},
+    {"a", "1a0b", 1, "b"},
 };
 
 START_TEST(plans_the_voters)
@@ -179,8 +181,8 @@ START_TEST(plans_the_voters)
     enum register_handicap handicap = REGISTER_FIT;
     for (const char *at = plans[_i].members; *at != '\0'; at++) {
         bool fresh = *at >= 'A' && *at <= 'Z';
-        if (*at >= '1' && *at <= '3') {
-            handicap = (enum register_handicap)(*at - '0');
+        if (*at >= '0' && *at <= '3') {
+            handicap = (enum register_handicap)(REGISTER_REMOTE + (*at - '0'));
             continue;
         }
         if (*at == '-') {
