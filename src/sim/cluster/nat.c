@@ -17,9 +17,8 @@ static uint8_t router_byte(const struct sim *sim, uint32_t node)
     return (uint8_t)(11 + (sim->now_ms + (uint64_t)node * ADDRESS_OFFSET_MS) / ADDRESS_MS % 100);
 }
 
-struct address nat_source(const struct sim *sim, uint32_t node)
+struct address nat_source(const struct sim *sim, uint32_t node, struct address address)
 {
-    struct address address = sim_current_address(sim, node);
     if (nat_hides(sim, node))
         address.ip[12] = router_byte(sim, node);
     return address;

@@ -13,8 +13,8 @@ struct nat_mapping {
 };
 
 bool nat_hides(const struct sim *sim, uint32_t node);
-/* Returns the source address that peers see in the node's packets. */
-struct address nat_source(const struct sim *sim, uint32_t node);
+/* Translates the node's own address into the source that peers see in its packets. */
+struct address nat_source(const struct sim *sim, uint32_t node, struct address address);
 bool nat_passes_datagram(struct sim *sim, uint32_t from, uint32_t to,
                          const struct address *address);
 /* As in the transport, a message may use a connection that its receiver has opened. */

@@ -94,7 +94,7 @@ static struct sim_event event_to(const struct sim *sim, enum sim_event_kind kind
                               .at_ms = node_time_ms(sim, &sim->nodes[from]) + in_ms +
                                        distance_ms(sim, from) + distance_ms(sim, to),
                               .incarnation = sim->nodes[to].incarnation,
-                              .address = nat_source(sim, from)};
+                              .address = nat_source(sim, from, sim_current_address(sim, from))};
 }
 
 static struct bytes payload_of(const struct sim_node *node, struct bytes payload)

@@ -1,5 +1,6 @@
 #include "src/core/step/members/links.h"
 
+#include "base/assert.h"
 #include "base/integer.h"
 #include "base/memory.h"
 #include "base/minmax.h"
@@ -138,10 +139,11 @@ void links_publish(struct core *core, struct wire_node_status *status)
 static void explain_link(const struct core *core, const struct link *link, size_t others_count,
                          struct buf *text)
 {
-    const struct wire_member *peer = core_member_record(core, link->node);
-    const struct wire_member *server =
-        peer->behind_nat ? core_member_record(core, core->node) : peer;
-    const struct address address = swim_address_of(&server->address);
+    struct member_view view;
+    struct address address = {.port = 0};
+    ASSERT(member_find(core->members, link->node, &view));
+    const struct wire_member *peer = view.record;
+    (void)swim_address(core, peer->behind_nat ? core->node : link->node, &address);
     const char *protocols = !link->needs_tcp ? "UDP" : !link->needs_udp ? "TCP" : "UDP and TCP";
     char where[ADDRESS_TEXT_BYTES_MAX];
     buf_printf(text, "no direct %s to %.*s", protocols,
