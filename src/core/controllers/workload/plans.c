@@ -156,6 +156,14 @@ static struct effective_plan effective_plan_of(const struct reconcile_context *c
     return effective;
 }
 
+/* A pod that has moved is Ready, but not yet available, when it becomes the only one in its slot.
+ */
+static bool runs_new_pod(const struct slot_assignments *slot, uint64_t template_hash)
+{
+    return slot->updated || (slot->kept != NULL && slot->kept->ready &&
+                             slot_count_pods(slot, template_hash) == slot->running);
+}
+
 /* The other side of a partition may have updated a slot that this plan has not reached. Its new pod
  * stays and takes the old one's place, unless the workload is paused and the old pod still runs.
  * This node may also have missed the plan's last steps. If it sees that the rollout is complete, it
@@ -167,7 +175,7 @@ void plan_keep_updated(struct effective_plan *effective, const struct workload_v
     ASSERT(view->nodes == NULL);
     for (uint32_t i = 0; i < view->slots_count && !effective->is_ahead; i++) {
         const struct slot_assignments *slot = &view->slots[i];
-        if (!slot->updated)
+        if (!runs_new_pod(slot, view->spec->template_hash))
             continue;
         const uint32_t current = plan_ensure(plan, view->spec->template_hash);
         const bool is_planned = plan_has(plan, current, i);
