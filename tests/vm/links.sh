@@ -3,8 +3,9 @@
 # that a router connects: a, b and c on one, and d and e on the other. /opt/ip is from iproute2.
 # The kernel is booted with ipv6.disable=1.
 set -u
+# shellcheck source=tests/vm/machines.sh
+. /test/machines.sh
 
-say() { echo "[$(cut -d' ' -f1 /proc/uptime)] $*"; }
 fail() {
     say "FAILED: $*"
     shoal get pods -o wide
@@ -12,47 +13,18 @@ fail() {
     for name in a b c d e; do echo "--- $name" && tail -n 12 "/run/$name.log"; done
     exit 1
 }
-# soon SECONDS WHAT COMMAND...
-soon() {
-    seconds=$1 what=$2
-    shift 2
-    until=$(($(cut -d. -f1 /proc/uptime) + seconds))
-    while ! "$@" >/dev/null 2>&1; do
-        [ "$(cut -d. -f1 /proc/uptime)" -lt "$until" ] || fail "not within $seconds s: $what"
-        sleep 0.5
-    done
-    say "ok: $what"
-}
-# inside NAME COMMAND...: runs the command in that machine's network namespace.
-inside() {
-    machine=$1
-    shift
-    nsenter -n -t "$(cat "/run/$machine.pid")" "$@"
-}
 
 # machine NAME LINK: creates an interface on that link, with the router as its default gateway.
 machine() {
     number=$((number + 1))
-    unshare -n sh -c "echo \$\$ >/run/$1.pid; exec sleep 100000" &
-    until [ -s "/run/$1.pid" ]; do sleep 0.1; done
+    namespace "$1"
     /opt/ip link add "port-$1" type veth peer name eth0 netns "$(cat "/run/$1.pid")"
     /opt/ip link set "port-$1" master "link$2" up
     inside "$1" /opt/ip address add "10.$2.0.1$number/24" dev eth0
-    inside "$1" sh -c 'echo 0 >/proc/sys/net/ipv4/ip_forward; echo 1 >/proc/sys/net/ipv4/conf/all/rp_filter'
-    inside "$1" /opt/ip link set lo up
     inside "$1" /opt/ip link set eth0 up
     inside "$1" /opt/ip route add default via "10.$2.0.1"
     echo "10.$2.0.1$number" >"/run/$1.address"
 }
-agent() {
-    name=$1
-    shift
-    inside "$name" shoal agent --name "$name" --data-dir "/var/lib/$name" --run-dir "/run/$name" --cgroup-parent "shoal-$name" \
-        "$@" >"/run/$name.log" 2>&1 &
-}
-members_are() { [ "$(shoal get nodes --no-headers | grep -c ' Ready ')" = "$1" ]; }
-pods_are_ready() { [ "$(shoal get pods --no-headers | grep -c ' 1/1 ')" = "$1" ]; }
-field() { shoal get "$1" -o "jsonpath=$2"; }
 
 [ ! -e /proc/sys/net/ipv6 ] || fail "the kernel has IPv6"
 number=0
