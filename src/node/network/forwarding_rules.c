@@ -7,6 +7,7 @@
  *       iifname "sh*" accept
  *       oifname "sh*" accept    # pod_rules.c decides
  *       ct status dnat accept   # Services, and ports that Docker has published
+ *       ct mark & 0x1000 != 0 accept   # pods that this node relays (guard_rules.c)
  *       meta iifkind "bridge" iif . iif != @uplinks accept   # docker0, virbr0
  *       iif . oif @uplinks accept   # bridged frames, which br_netfilter passes to this hook
  *       drop }
@@ -110,6 +111,10 @@ static void put_forwarding_rules(struct nft *nft)
 
     nft_rule_begin(nft, "forward");
     nft_match_status(nft, IPS_DST_NAT);
+    end_forwarding_rule(nft, NF_ACCEPT);
+
+    nft_rule_begin(nft, "forward");
+    nft_match_mark(nft, PODNET_CONNECTION_MARK);
     end_forwarding_rule(nft, NF_ACCEPT);
 
     nft_rule_begin(nft, "forward");

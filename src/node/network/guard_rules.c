@@ -13,7 +13,7 @@
  *       iifname "sh*" jump metadata
  *       iifname "sh*" jump own-ports
  *       ct status dnat jump own-ports
- *       ip daddr 10.1.2.1 jump own-ports   # pods of other nodes
+ *       ip daddr 10.1.2.1 ip saddr != @gateways jump own-ports   # pods of other nodes
  *       ip daddr 10.1.2.1 th dport 553 jump dns-clients }
  *   chain dns-clients { ct mark set ct mark | 0x1000
  *       iifname { "sh*", "lo" } return; ip saddr { @pods, @nodes } return; drop }
@@ -21,6 +21,7 @@
  *   chain guard-forward { type filter hook forward priority filter - 4;
  *       ct state established,related accept
  *       ct status dnat ip daddr @pods ct mark set ct mark | 0x1000   # PODNET_CONNECTION_MARK
+ *       ip saddr @pods ip daddr @pods fib saddr . iif oif exists ct mark set ct mark | 0x1000
  *       ip daddr @pods accept
  *       iifname "sh*" jump metadata
  *       iifname "sh*" jump other-ports
@@ -153,6 +154,8 @@ static void put_input(const struct podnet *podnet, struct nft *nft)
     jump_for_tenants(nft, "guard-input", "own-ports");
     nft_rule_begin(nft, "guard-input");
     nft_match_address(nft, NFT_DESTINATION, podnet_gateway_ip(podnet), 32, true);
+    nft_load_address(nft, NFT_SOURCE, 0);
+    nft_match_set(nft, "gateways", 0, false);
     end_rule(nft, NFT_JUMP, "own-ports");
     drop_ports(nft, "own-ports", podnet->agents_port);
 }
@@ -187,9 +190,23 @@ static void put_dns_clients(const struct podnet *podnet, struct nft *nft)
     end_rule(nft, NF_DROP, NULL);
 }
 
+/* The mark lets a connection between the pods of two other nodes pass the host's firewalls. */
+static void mark_relayed(struct nft *nft)
+{
+    nft_rule_begin(nft, "guard-forward");
+    for (enum nft_end end = NFT_SOURCE; end <= NFT_DESTINATION; end++) {
+        nft_load_address(nft, end, 0);
+        nft_match_set(nft, "pods", 0, true);
+    }
+    nft_match_reverse_path(nft);
+    nft_mark_connection(nft, PODNET_CONNECTION_MARK);
+    nft_rule_end(nft);
+}
+
 static void put_forward(struct nft *nft)
 {
     accept_established(nft, "guard-forward");
+    mark_relayed(nft);
     nft_rule_begin(nft, "guard-forward");
     nft_match_status(nft, IPS_DST_NAT);
     nft_load_address(nft, NFT_DESTINATION, 0);
@@ -314,5 +331,9 @@ void podnet_put_gossip_peers(const struct podnet *podnet, struct nft *nft)
                  {htons(peer->gossip_port != 0 ? peer->gossip_port : podnet->agents_port)}};
         nft_element_add(nft, "gossip",
                         &(struct nft_element){.key = &key, .key_bytes = sizeof(key)});
+        const uint32_t gateway = htonl(peer->network + POOL_GATEWAY);
+        if (peer->prefix_bits != 0)
+            nft_element_add(nft, "gateways",
+                            &(struct nft_element){.key = &gateway, .key_bytes = sizeof(gateway)});
     }
 }

@@ -174,11 +174,14 @@ void nft_match_output(struct nft *nft, const char *name);
 /* Matches packets from addresses that the host routes to the interface `name`, unless they arrived
  * on it. */
 void nft_match_bypass(struct nft *nft, const char *name);
+/* Matches packets that arrived on the interface that leads to their source (RFC 3704 2.2). */
+void nft_match_reverse_path(struct nft *nft);
 /* Matches addresses that are local to the host. */
 void nft_match_local(struct nft *nft, enum nft_end end);
-/* Match any of `bits` in the conntrack state (NF_CT_STATE_BIT) or status (IPS_*). */
+/* Match any of `bits` in the conntrack state (NF_CT_STATE_BIT), status (IPS_*) or mark. */
 void nft_match_state(struct nft *nft, uint32_t bits);
 void nft_match_status(struct nft *nft, uint32_t bits);
+void nft_match_mark(struct nft *nft, uint32_t bits);
 /* Matches if the key that starts at `reg` is in the set. If `inside` is false, the match is
  * inverted. */
 void nft_match_set(struct nft *nft, const char *set, uint32_t reg, bool inside);

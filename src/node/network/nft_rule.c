@@ -287,6 +287,16 @@ void nft_match_bypass(struct nft *nft, const char *name)
     compare_name(nft, NFT_CMP_EQ, name, true);
 }
 
+void nft_match_reverse_path(struct nft *nft)
+{
+    struct expression expression = begin(nft, "fib");
+    nft_put_u32(nft->message, NFTA_FIB_FLAGS, NFTA_FIB_F_SADDR | NFTA_FIB_F_IIF);
+    nft_put_u32(nft->message, NFTA_FIB_RESULT, NFT_FIB_RESULT_OIF);
+    nft_put_u32(nft->message, NFTA_FIB_DREG, register_number(REG_SCRATCH));
+    end(nft, expression);
+    compare(nft, NFT_CMP_NEQ, &(uint32_t){0}, sizeof(uint32_t));
+}
+
 void nft_match_local(struct nft *nft, enum nft_end of)
 {
     const uint32_t local = RTN_LOCAL;
@@ -323,6 +333,11 @@ void nft_match_state(struct nft *nft, uint32_t bits)
 void nft_match_status(struct nft *nft, uint32_t bits)
 {
     match_connection(nft, NFT_CT_STATUS, bits);
+}
+
+void nft_match_mark(struct nft *nft, uint32_t bits)
+{
+    match_connection(nft, NFT_CT_MARK, bits);
 }
 
 void nft_match_set(struct nft *nft, const char *set, uint32_t reg, bool inside)

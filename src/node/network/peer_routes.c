@@ -4,7 +4,9 @@
  *
  *   10.1.3.0/24 via 192.168.0.13 dev eth0 mtu 1400   # pods, as chosen
  *   10.1.3.255  via 192.168.0.13 dev eth0            # PATH_DIRECT
- *   10.1.3.0    dev wgshoal0                         # PATH_TUNNEL */
+ *   10.1.3.0    dev wgshoal0                         # PATH_TUNNEL
+ *
+ * The whole subnet of a relayed peer takes the route of the relay's pods (docs/adr/0325). */
 #include <string.h>
 
 #include <netlink/route/nexthop.h>
@@ -82,7 +84,7 @@ int podnet_disconnect_peer(struct podnet *podnet, const struct podnet_peer *peer
 
 /* ---- Opening the paths */
 
-static bool have_wireguard(const struct podnet *podnet, const struct podnet_peer *peer)
+bool podnet_shares_wireguard(const struct podnet *podnet, const struct podnet_peer *peer)
 {
     static const uint8_t none[PODNET_KEY_BYTES] = {0};
     return podnet->wireguard_index != 0 && memcmp(peer->key, none, sizeof(none)) != 0;
@@ -90,7 +92,8 @@ static bool have_wireguard(const struct podnet *podnet, const struct podnet_peer
 
 bool podnet_must_encrypt(const struct podnet *podnet, const struct podnet_peer *peer)
 {
-    return podnet->encrypts || peer->encrypts || (peer->is_public && have_wireguard(podnet, peer));
+    return podnet->encrypts || peer->encrypts ||
+           (peer->is_public && podnet_shares_wireguard(podnet, peer));
 }
 
 /* Returns what the kernels, the link and the need for encryption allow for a path of `kind`. */
@@ -100,7 +103,7 @@ static enum podnet_path allowed_path(const struct podnet *podnet, const struct p
     const bool encrypts = podnet_must_encrypt(podnet, peer);
     if (kind == PATH_DIRECT)
         return on_link && !encrypts ? PODNET_PATH_LINK : PODNET_PATH_NONE;
-    if (have_wireguard(podnet, peer))
+    if (podnet_shares_wireguard(podnet, peer))
         return PODNET_PATH_WIREGUARD;
     return peer->may_tunnel && !encrypts ? PODNET_PATH_VXLAN : PODNET_PATH_NONE;
 }
@@ -154,12 +157,12 @@ static int connect_path(struct podnet *podnet, struct podnet_peer *peer, enum pa
         return -1;
     /* One tunnel device serves all interfaces, whose MTUs may differ. */
     const uint16_t device_mtu = clamp_mtu(podnet_mtu_of(podnet, route.index));
-    const uint16_t inner_mtu = clamp_mtu(podnet_mtu_of(podnet, hop->index) - (unsigned)added_bytes);
+    const uint16_t inner_mtu =
+        hop->index == 0 ? device_mtu
+                        : clamp_mtu(podnet_mtu_of(podnet, hop->index) - (unsigned)added_bytes);
     peer->paths[kind] = path;
     peer->mtu_max[kind] = inner_mtu < device_mtu ? inner_mtu : device_mtu;
     *ret_route = route;
-    ret_route->network = peer->network;
-    ret_route->prefix_bits = peer->prefix_bits;
     ret_route->mtu = inner_mtu < device_mtu ? inner_mtu : 0;
     return 0;
 }
@@ -175,14 +178,27 @@ static struct path_choice read_choice(struct podnet *podnet, const struct podnet
     return (struct path_choice){.kind = kind, .mtu = is_reduced ? (uint16_t)hop.mtu : 0};
 }
 
+static int route_pods(struct podnet *podnet, struct podnet_peer *peer,
+                      const struct podnet_route *route, struct error *error)
+{
+    peer->route = *route;
+    peer->route.network = peer->network;
+    peer->route.prefix_bits = peer->prefix_bits;
+    if (peer->choice.mtu != 0 && peer->choice.mtu < peer->mtu_max[peer->choice.kind])
+        peer->route.mtu = peer->choice.mtu;
+    return podnet_add_route(podnet->socket, &peer->route, error);
+}
+
 /* Fails only if no path can be opened. */
 static int connect_peer(struct podnet *podnet, struct podnet_peer *peer, struct error *error)
 {
-    const struct next_hop hop = find_next_hop(podnet, peer->node);
+    const struct next_hop hop = peer->behind_nat && !podnet->behind_nat
+                                    ? (struct next_hop){.index = 0}
+                                    : find_next_hop(podnet, peer->node);
     struct podnet_route routes[PATH_KINDS] = {{.index = 0}};
     struct error failure = ERROR_INIT;
-    peer->dirty = false;
-    peer->has_route = hop.index != 0;
+    peer->is_relayed = false;
+    peer->has_route = hop.index != 0 || peer->behind_nat;
     for (enum path_kind kind = 0; kind < PATH_KINDS; kind++) {
         peer->paths[kind] = PODNET_PATH_NONE;
         peer->mtu_max[kind] = 0;
@@ -202,11 +218,41 @@ static int connect_peer(struct podnet *podnet, struct podnet_peer *peer, struct 
     peer->has_choice = true;
     if (peer->paths[peer->choice.kind] == PODNET_PATH_NONE)
         peer->choice = (struct path_choice){.kind = !peer->choice.kind};
-    struct podnet_route *route = &routes[peer->choice.kind];
-    if (peer->choice.mtu != 0 && peer->choice.mtu < peer->mtu_max[peer->choice.kind])
-        route->mtu = peer->choice.mtu;
-    return podnet_add_route(podnet->socket, route, error);
+    return route_pods(podnet, peer, &routes[peer->choice.kind], error);
 }
+
+/* ---- Relays */
+
+/* Returns NULL unless the relay has a direct path. */
+static const struct podnet_peer *find_relay(const struct podnet *podnet,
+                                            const struct podnet_peer *peer)
+{
+    for (size_t i = 0; i < podnet->peers_count && peer->relay != 0; i++) {
+        const struct podnet_peer *relay = &podnet->peers[i];
+        if (relay->network == peer->relay && relay->relay == 0 && podnet_is_connected(relay))
+            return relay;
+    }
+    return NULL;
+}
+
+static int connect_relayed(struct podnet *podnet, struct podnet_peer *peer,
+                           const struct podnet_peer *relay, struct error *error)
+{
+    const enum podnet_path path = relay->paths[relay->choice.kind];
+    if (path == PODNET_PATH_WIREGUARD &&
+        podnet_relay_wireguard_peer(podnet, peer, relay, error) < 0)
+        return -1;
+    /* Both probes take this route. Which one passes depends on how the relay routes them. */
+    for (enum path_kind kind = 0; kind < PATH_KINDS; kind++) {
+        remove_probe_route(podnet, peer, kind);
+        peer->paths[kind] = path;
+        peer->mtu_max[kind] = relay->mtu_max[relay->choice.kind];
+    }
+    peer->has_route = peer->is_relayed = true;
+    return route_pods(podnet, peer, &relay->route, error);
+}
+
+/* ---- All peers */
 
 /* With offload, TCP segments cross a virtual network as one large packet, which a filter that
  * limits the size drops even though each segment would fit. WireGuard always sends them singly. */
@@ -215,19 +261,26 @@ static bool needs_single_packets(const struct podnet_peer *peer)
     return peer->choice.mtu != 0 && peer->paths[peer->choice.kind] == PODNET_PATH_VXLAN;
 }
 
+/* Relayed peers come last, because their routes follow those of the others. */
 int podnet_repair_peers(struct podnet *podnet, struct error *error)
 {
     bool has_changed = false, may_offload = true;
     int result = 0;
-    for (size_t i = 0; i < podnet->peers_count; i++) {
-        struct podnet_peer *peer = &podnet->peers[i];
-        if (peer->prefix_bits != 0 && peer->dirty) {
-            has_changed = true;
-            if (connect_peer(podnet, peer, error) < 0)
-                result = -1; /* Continue with the other peers. */
+    for (int is_last = 0; is_last <= 1; is_last++)
+        for (size_t i = 0; i < podnet->peers_count; i++) {
+            struct podnet_peer *peer = &podnet->peers[i];
+            if (peer->prefix_bits == 0 || (peer->relay != 0) != is_last)
+                continue;
+            if (peer->dirty || (is_last && has_changed)) {
+                const struct podnet_peer *relay = find_relay(podnet, peer);
+                has_changed = true;
+                peer->dirty = false;
+                if ((relay != NULL ? connect_relayed(podnet, peer, relay, error)
+                                   : connect_peer(podnet, peer, error)) < 0)
+                    result = -1; /* Continue with the other peers. */
+            }
+            may_offload = may_offload && !needs_single_packets(peer);
         }
-        may_offload = may_offload && !needs_single_packets(peer);
-    }
     if (has_changed)
         podnet_set_tunnel_offload(podnet, may_offload);
     return result;
@@ -240,7 +293,7 @@ enum podnet_path podnet_chosen_path(const struct podnet_paths *paths)
     const enum path_kind kind = paths->peer.choice.kind;
     if (paths->peer.mtu_max[kind] == 0)
         return PODNET_PATH_NONE;
-    return kind == PATH_DIRECT ? PODNET_PATH_LINK : paths->tunnel;
+    return kind == PATH_DIRECT && !paths->is_relayed ? PODNET_PATH_LINK : paths->tunnel;
 }
 
 struct podnet_paths *podnet_list_paths(struct podnet *podnet, size_t *ret_count)
@@ -260,7 +313,8 @@ struct podnet_paths *podnet_list_paths(struct podnet *podnet, size_t *ret_count)
                      .choice = peer->choice},
             .tunnel = peer->paths[PATH_TUNNEL],
             .has_route = peer->has_route,
-            .is_public = peer->is_public};
+            .is_public = peer->is_public,
+            .is_relayed = peer->is_relayed};
     }
     pthread_mutex_unlock(&podnet->lock);
     *ret_count = count;
@@ -277,7 +331,7 @@ int podnet_choose_paths(struct podnet *podnet, const struct path_peer *peers, si
         while (given < peers + count - 1 && given->network < peer->network)
             given++;
         if (given->network != peer->network || given->node != peer->node ||
-            given->mtu_max[given->choice.kind] == 0 ||
+            memcmp(given->mtu_max, peer->mtu_max, sizeof(peer->mtu_max)) != 0 ||
             peer->paths[given->choice.kind] == PODNET_PATH_NONE)
             continue;
         peer->dirty |=

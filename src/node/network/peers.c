@@ -51,15 +51,18 @@ static struct podnet_peer *copy_nodes(struct podnet *podnet, const struct podnet
         bool has_pods = address_is_ipv4(&node->subnet) &&
                         node->prefix_bits >= PODNET_PREFIX_BITS_MIN &&
                         node->prefix_bits <= PODNET_PREFIX_BITS_MAX;
-        peers[count++] = (struct podnet_peer){.node = podnet_ip_of(&node->node),
-                                              .gossip_port = node->node.port,
-                                              .network = has_pods ? podnet_ip_of(&node->subnet) : 0,
-                                              .prefix_bits = has_pods ? node->prefix_bits : 0,
-                                              .may_tunnel = node->may_tunnel,
-                                              .encrypts = node->encrypts,
-                                              .is_public = node->is_public,
-                                              .rank = i,
-                                              .dirty = true};
+        peers[count++] = (struct podnet_peer){
+            .node = podnet_ip_of(&node->node),
+            .gossip_port = node->node.port,
+            .network = has_pods ? podnet_ip_of(&node->subnet) : 0,
+            .prefix_bits = has_pods ? node->prefix_bits : 0,
+            .may_tunnel = node->may_tunnel,
+            .encrypts = node->encrypts,
+            .is_public = node->is_public,
+            .behind_nat = node->behind_nat,
+            .relay = address_is_ipv4(&node->relay) ? podnet_ip_of(&node->relay) : 0,
+            .rank = i,
+            .dirty = true};
         memcpy(peers[count - 1].key, node->key, sizeof(node->key));
     }
     if (count > 1)
@@ -74,6 +77,7 @@ static bool is_same(const struct podnet_peer *a, const struct podnet_peer *b)
     return a->node == b->node && a->gossip_port == b->gossip_port && a->network == b->network &&
            a->prefix_bits == b->prefix_bits && a->may_tunnel == b->may_tunnel &&
            a->encrypts == b->encrypts && a->is_public == b->is_public &&
+           a->behind_nat == b->behind_nat && a->relay == b->relay &&
            memcmp(a->key, b->key, sizeof(a->key)) == 0;
 }
 
@@ -96,7 +100,9 @@ static size_t merge_peers(struct podnet *podnet, struct podnet_peer *peers, size
                          before->prefix_bits == peers[i].prefix_bits;
             if (before->prefix_bits != 0 && podnet_is_connected(before) && !again)
                 (void)podnet_disconnect_peer(podnet, before, &ignored);
-            if (before->paths[PATH_TUNNEL] == PODNET_PATH_WIREGUARD)
+            /* Only the kernel knows the endpoint of a peer behind NAT. */
+            if (podnet_shares_wireguard(podnet, before) &&
+                !(again && memcmp(before->key, peers[i].key, sizeof(before->key)) == 0))
                 podnet_remove_wireguard_peer(podnet, before);
             old++;
         } else {

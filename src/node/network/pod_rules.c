@@ -16,17 +16,14 @@
  *       ct status dnat ip saddr @pods ip daddr @pods snat to ip saddr
  *       # A tunneled client must not get the gateway IP, which policies trust:
  *       ct status dnat oifname { "wgshoal0", "vxshoal0" } snat to 10.1.2.0
- *       # Replies from a remote pod to an outside client must return through this node:
- *       ct status dnat ip daddr != 10.1.2.0/24 ip daddr @pods ip saddr != @pods masquerade
- *       # Traffic that leaves the cluster:
- *       ip saddr 10.1.2.0/24 ip saddr != 10.1.2.1 ip daddr != @pods counter left masquerade }
- *   chain forward { type filter hook forward priority filter - 1;
- *       # A client outside the cluster may never get the ICMP error for a path's MTU:
- *       tcp flags syn jump syn
- *       iifname "sh*" ct state new ip daddr != @pods counter name tried
- *       ip daddr != 10.1.2.0/24 accept
- *       ct state established,related accept
- *       ct status dnat accept
+ *       # A relayed pod cannot reply to this node's own address. The relay routes this one
+ * directly: ct status dnat ip daddr @relayed snat to 10.1.2.255 # Replies from a remote pod to an
+ * outside client must return through this node: ct status dnat ip daddr != 10.1.2.0/24 ip daddr
+ * @pods ip saddr != @pods masquerade # Traffic that leaves the cluster: ip saddr 10.1.2.0/24 ip
+ * saddr != 10.1.2.1 ip daddr != @pods counter left masquerade } chain forward { type filter hook
+ * forward priority filter - 1; # A client outside the cluster may never get the ICMP error for a
+ * path's MTU: tcp flags syn jump syn iifname "sh*" ct state new ip daddr != @pods counter name
+ * tried ip daddr != 10.1.2.0/24 accept ct state established,related accept ct status dnat accept
  *       iifname "sh*" accept    # local pods
  *       ip saddr @pods accept   # remote pods
  *       ip saddr @nodes accept  # those that need no encryption
@@ -57,6 +54,8 @@
 
 static const struct nft_set sets[] = {
     {.name = "pods", .key_type = NFT_TYPE_ADDRESS, .key_bytes = 4, .ranges = true},
+    {.name = "relayed", .key_type = NFT_TYPE_ADDRESS, .key_bytes = 4, .ranges = true},
+    {.name = "gateways", .key_type = NFT_TYPE_ADDRESS, .key_bytes = 4},
     {.name = "nodes", .key_type = NFT_TYPE_ADDRESS, .key_bytes = 4},
     {.name = "gossip", .key_type = NFT_TYPE_2(NFT_TYPE_ADDRESS, NFT_TYPE_PORT), .key_bytes = 8},
     {.name = "hairpins",
@@ -187,6 +186,15 @@ static void put_source_preservation(const struct podnet *podnet, struct nft *nft
         nft_translate_source(nft, 0);
         nft_rule_end(nft);
     }
+
+    const uint32_t last = htonl(path_probe_ip(podnet->network, podnet->prefix_bits, PATH_DIRECT));
+    nft_rule_begin(nft, "postrouting");
+    nft_match_status(nft, IPS_DST_NAT);
+    nft_load_address(nft, NFT_DESTINATION, 0);
+    nft_match_set(nft, "relayed", 0, true);
+    nft_load_value(nft, &last, sizeof(last), 0);
+    nft_translate_source(nft, 0);
+    nft_rule_end(nft);
 }
 
 static void put_postrouting(const struct podnet *podnet, struct nft *nft)
@@ -304,6 +312,7 @@ static void put_range(struct nft *nft, const char *set, uint64_t begin, uint64_t
 /* Adjacent subnets, merged into one range. Merging is required, because one set key cannot both end
  * a range and start the next. */
 struct range {
+    const char *set;
     uint64_t begin, end;
 };
 
@@ -312,7 +321,7 @@ static void extend(struct nft *nft, struct range *range, uint32_t network, uint8
     uint64_t end = (uint64_t)network + (UINT64_C(1) << (32 - prefix_bits));
     if (range->end != network) {
         if (range->end != 0)
-            put_range(nft, "pods", range->begin, range->end);
+            put_range(nft, range->set, range->begin, range->end);
         range->begin = network;
     }
     range->end = end;
@@ -337,7 +346,7 @@ static void put_nodes(const struct podnet *podnet, struct nft *nft)
 /* Adds the node addresses and all pod subnets, including this node's. */
 static void put_peers(const struct podnet *podnet, struct nft *nft)
 {
-    struct range range = {.end = 0};
+    struct range range = {.set = "pods"}, relayed = {.set = "relayed"};
     bool own_put = false;
     put_nodes(podnet, nft);
     podnet_put_gossip_peers(podnet, nft);
@@ -350,7 +359,11 @@ static void put_peers(const struct podnet *podnet, struct nft *nft)
             own_put = true;
         }
         extend(nft, &range, peer->network, peer->prefix_bits);
+        if (peer->relay != 0)
+            extend(nft, &relayed, peer->network, peer->prefix_bits);
     }
+    if (relayed.end != 0)
+        put_range(nft, relayed.set, relayed.begin, relayed.end);
     if (!own_put)
         extend(nft, &range, podnet->network, podnet->prefix_bits);
     put_range(nft, "pods", range.begin, range.end);
@@ -468,7 +481,9 @@ int podnet_write_peers(struct podnet *podnet, struct error *error)
     nft_init(&nft, podnet->name);
     nft_set_clear(&nft, "nodes");
     nft_set_clear(&nft, "gossip");
+    nft_set_clear(&nft, "gateways");
     nft_set_clear(&nft, "pods");
+    nft_set_clear(&nft, "relayed");
     put_peers(podnet, &nft);
     int result = podnet_commit_elements(podnet, &nft, error);
     remove_backup_table(podnet, name);

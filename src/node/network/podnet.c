@@ -34,6 +34,7 @@ int podnet_open(const struct podnet_config *config, struct podnet **ret_podnet, 
     podnet->mtu = config->mtu;
     podnet->agents_port = config->agents_port;
     podnet->encrypts = config->encrypts;
+    podnet->behind_nat = config->behind_nat;
     podnet->virtual_network = podnet_ip_of(&config->virtual_network);
     podnet->virtual_bits = config->virtual_bits;
     podnet->watch_fd = -1;

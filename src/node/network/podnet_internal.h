@@ -32,20 +32,34 @@ struct podnet_attached {
     bool dirty; /* podnet_repair() must check this interface. */
 };
 
+struct podnet_route {
+    uint32_t network;
+    uint8_t prefix_bits;
+    int index;       /* Interface index. 0 creates an "unreachable" route. */
+    uint32_t via;    /* Next hop, or 0 for a directly connected destination. */
+    bool on_link;    /* Treat `via` as on-link, regardless of the interface's addresses. */
+    uint32_t source; /* Source address, or 0 to let the kernel choose. */
+    uint32_t mtu;    /* 0 for that of the interface. */
+    uint8_t origin;  /* Route protocol, or 0 for the kernel's default protocol and metric. */
+    uint8_t table;   /* 0 for PODNET_ROUTE_TABLE. */
+};
+
 struct podnet_peer {
     uint32_t node; /* Node IP. This and `network` are in host byte order. */
     uint16_t gossip_port;
     uint32_t network;
     uint8_t prefix_bits; /* 0 if the node has no subnet or another node has the same one. */
-    bool may_tunnel, encrypts, is_public;
+    bool may_tunnel, encrypts, is_public, behind_nat;
+    uint32_t relay;                     /* The relay's `network`, or 0. */
     uint8_t key[PODNET_KEY_BYTES];      /* WireGuard public key; all zeros if none. */
     size_t rank;                        /* The lower rank wins if subnets overlap. */
     bool has_route;                     /* To `node`. */
     enum podnet_path paths[PATH_KINDS]; /* Those that are open. */
     uint16_t mtu_max[PATH_KINDS];
     struct path_choice choice; /* Names an open path, if there is one. */
-    bool has_choice;
-    bool dirty; /* The routes must be created or restored. */
+    bool has_choice, is_relayed;
+    struct podnet_route route; /* That of the pods, if a path is open. */
+    bool dirty;                /* The routes must be created or restored. */
 };
 
 static inline bool podnet_peer_contains(const struct podnet_peer *peer, uint32_t ip)
@@ -144,7 +158,7 @@ struct podnet {
     int tunnel_index;    /* The VXLAN device; 0 until it is needed. */
     int wireguard_index; /* 0 if the kernel lacks WireGuard. */
     uint8_t private_key[PODNET_KEY_BYTES], public_key[PODNET_KEY_BYTES];
-    bool encrypts;
+    bool encrypts, behind_nat;
     bool synced; /* The nftables table matches `published`. */
     /* Counter values at the last check: packets that pods sent, and packets that left the host. */
     uint64_t tried_count, left_count;
@@ -196,17 +210,6 @@ int podnet_add_subnet_address(struct nl_sock *socket, int index, uint32_t ip, in
                               struct error *error);
 /* Adds a neighbor entry. It is permanent, because the host limits the number of dynamic entries. */
 int podnet_add_neighbor(struct nl_sock *socket, int index, uint32_t ip, struct error *error);
-struct podnet_route {
-    uint32_t network;
-    uint8_t prefix_bits;
-    int index;       /* Interface index. 0 creates an "unreachable" route. */
-    uint32_t via;    /* Next hop, or 0 for a directly connected destination. */
-    bool on_link;    /* Treat `via` as on-link, regardless of the interface's addresses. */
-    uint32_t source; /* Source address, or 0 to let the kernel choose. */
-    uint32_t mtu;    /* 0 for that of the interface. */
-    uint8_t origin;  /* Route protocol, or 0 for the kernel's default protocol and metric. */
-    uint8_t table;   /* 0 for PODNET_ROUTE_TABLE. */
-};
 int podnet_add_route(struct nl_sock *socket, const struct podnet_route *route, struct error *error);
 
 /* ---- sysctl.c */
@@ -360,6 +363,7 @@ int podnet_forget_routes(struct podnet *podnet, bool all, struct error *error);
 bool podnet_find_overlaps(struct podnet *podnet);
 
 /* ---- peer_routes.c */
+bool podnet_shares_wireguard(const struct podnet *podnet, const struct podnet_peer *peer);
 bool podnet_must_encrypt(const struct podnet *podnet, const struct podnet_peer *peer);
 int podnet_disconnect_peer(struct podnet *podnet, const struct podnet_peer *peer,
                            struct error *error);
@@ -386,9 +390,12 @@ void podnet_name_wireguard(const struct podnet *podnet, char name[static IFNAMSI
 /* Creates or adopts the device. */
 int podnet_open_wireguard(struct podnet *podnet, struct error *error);
 int podnet_remove_wireguard(struct podnet *podnet, struct error *error);
-/* `index` is the interface that leads to the peer. */
+/* `index` is the interface that leads to the peer, or 0 if that is unknown. */
 int podnet_add_wireguard_peer(struct podnet *podnet, const struct podnet_peer *peer, int index,
                               struct error *error);
+/* Exchanges the packets of the peer's subnet with `relay` alone, until the peer is added again. */
+int podnet_relay_wireguard_peer(struct podnet *podnet, const struct podnet_peer *peer,
+                                const struct podnet_peer *relay, struct error *error);
 void podnet_remove_wireguard_peer(struct podnet *podnet, const struct podnet_peer *peer);
 /* Removes stale peers left by a previous agent. */
 int podnet_forget_wireguard_peers(struct podnet *podnet, struct error *error);
@@ -414,7 +421,7 @@ void podnet_put_guard(const struct podnet *podnet, struct nft *nft);
 /* The set of the pods that may reach metadata services. */
 bool podnet_allows_metadata(const struct podnet *podnet, uint64_t tenant);
 int podnet_write_metadata_clients(struct podnet *podnet, struct error *error);
-/* Fills the "gossip" set with the addresses and ports of the other agents. */
+/* Fills the sets "gossip" and "gateways" with the addresses of the other agents. */
 void podnet_put_gossip_peers(const struct podnet *podnet, struct nft *nft);
 
 /* ---- host_listeners.c */

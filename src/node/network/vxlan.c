@@ -17,7 +17,7 @@
 unsigned podnet_mtu_of(struct podnet *podnet, int index)
 {
     struct rtnl_link *link;
-    if (rtnl_link_get_kernel(podnet->socket, index, NULL, &link) < 0)
+    if (index == 0 || rtnl_link_get_kernel(podnet->socket, index, NULL, &link) < 0)
         return 0;
     unsigned mtu = rtnl_link_get_mtu(link);
     rtnl_link_put(link);

@@ -16,6 +16,8 @@
 #include "base/memory.h"
 
 #define IPV6_MTU_MIN 1280 /* RFC 8200 5; also applies inside the tunnel. */
+/* Keeps a router's mapping open, and bounds the time until peers learn its new address. */
+#define KEEPALIVE_S 10
 
 _Static_assert(PODNET_KEY_BYTES == WG_KEY_LEN, "key sizes must match");
 
@@ -39,6 +41,15 @@ static int open_socket(struct nl_sock **ret_socket, int *ret_family, struct erro
     *ret_socket = socket;
     *ret_family = family;
     return 0;
+}
+
+/* The kernel loads the module when its family is requested. */
+bool podnet_has_wireguard(void)
+{
+    struct nl_sock *socket = NULL;
+    const bool has_family = open_socket(&socket, &(int){0}, &ERROR_INIT) == 0;
+    nl_socket_free(socket);
+    return has_family;
 }
 
 static struct nl_msg *begin(const struct podnet *podnet, int family, uint8_t command, int flags)
@@ -205,8 +216,12 @@ static void limit_mtu(struct podnet *podnet, int index)
 /* ---- Peers */
 
 struct peer_change {
-    const struct podnet_peer *peer;
-    bool removed;
+    const uint8_t *key;
+    uint32_t flags;
+    uint32_t endpoint; /* 0 keeps the source of the peer's last authenticated packet. */
+    uint16_t keepalive_s;
+    bool sets_keepalive;
+    const struct podnet_peer *allowed; /* Its subnet is taken from any other peer. May be NULL. */
 };
 
 static void put_allowed(struct nl_msg *message, const struct podnet_peer *peer)
@@ -225,28 +240,35 @@ static void put_allowed(struct nl_msg *message, const struct podnet_peer *peer)
 static void put_peer(struct nl_msg *message, const void *context)
 {
     const struct peer_change *change = context;
-    const struct podnet_peer *peer = change->peer;
     const struct sockaddr_in endpoint = {.sin_family = AF_INET,
                                          .sin_port = htons(PODNET_WIREGUARD_PORT),
-                                         .sin_addr.s_addr = htonl(peer->node)};
+                                         .sin_addr.s_addr = htonl(change->endpoint)};
     struct nlattr *list = nla_nest_start(message, WGDEVICE_A_PEERS);
     struct nlattr *item = nla_nest_start(message, 1);
-    uint32_t flags = change->removed ? WGPEER_F_REMOVE_ME : WGPEER_F_REPLACE_ALLOWEDIPS;
     ASSERT(list != NULL && item != NULL &&
-           nla_put(message, WGPEER_A_PUBLIC_KEY, PODNET_KEY_BYTES, peer->key) == 0 &&
-           nla_put_u32(message, WGPEER_A_FLAGS, flags) == 0);
-    if (!change->removed) {
+           nla_put(message, WGPEER_A_PUBLIC_KEY, PODNET_KEY_BYTES, change->key) == 0 &&
+           nla_put_u32(message, WGPEER_A_FLAGS, change->flags) == 0);
+    if (change->endpoint != 0)
         ASSERT(nla_put(message, WGPEER_A_ENDPOINT, sizeof(endpoint), &endpoint) == 0);
-        put_allowed(message, peer);
-    }
+    if (change->sets_keepalive)
+        ASSERT(nla_put_u16(message, WGPEER_A_PERSISTENT_KEEPALIVE_INTERVAL, change->keepalive_s) ==
+               0);
+    if (change->allowed != NULL)
+        put_allowed(message, change->allowed);
     nla_nest_end(message, item);
     nla_nest_end(message, list);
 }
 
+/* A peer behind NAT sends first, unless this node is behind NAT too and may share its site. */
 int podnet_add_wireguard_peer(struct podnet *podnet, const struct podnet_peer *peer, int index,
                               struct error *error)
 {
-    const struct peer_change addition = {.peer = peer};
+    const struct peer_change addition = {
+        .key = peer->key,
+        .endpoint = peer->behind_nat && !podnet->behind_nat ? 0 : peer->node,
+        .keepalive_s = podnet->behind_nat && !peer->behind_nat ? KEEPALIVE_S : 0,
+        .sets_keepalive = true,
+        .allowed = peer};
     if (podnet_mtu_of(podnet, podnet->wireguard_index) == 0 && /* Recreate a deleted device. */
         podnet_open_wireguard(podnet, error) < 0)
         return -1;
@@ -254,12 +276,18 @@ int podnet_add_wireguard_peer(struct podnet *podnet, const struct podnet_peer *p
     return change(podnet, put_peer, &addition, error);
 }
 
+int podnet_relay_wireguard_peer(struct podnet *podnet, const struct podnet_peer *peer,
+                                const struct podnet_peer *relay, struct error *error)
+{
+    return change(podnet, put_peer, &(struct peer_change){.key = relay->key, .allowed = peer},
+                  error);
+}
+
 void podnet_remove_wireguard_peer(struct podnet *podnet, const struct podnet_peer *peer)
 {
-    const struct peer_change removal = {.peer = peer, .removed = true};
+    const struct peer_change removal = {.key = peer->key, .flags = WGPEER_F_REMOVE_ME};
     struct error ignored = ERROR_INIT; /* Ignore errors; the device may have been deleted. */
-    if (podnet->wireguard_index != 0)
-        (void)change(podnet, put_peer, &removal, &ignored);
+    (void)change(podnet, put_peer, &removal, &ignored);
 }
 
 /* ---- Peers left by a previous agent */
@@ -273,7 +301,7 @@ struct leftovers {
 static bool is_known(const struct podnet *podnet, const uint8_t key[static PODNET_KEY_BYTES])
 {
     for (size_t i = 0; i < podnet->peers_count; i++)
-        if (podnet->peers[i].paths[PATH_TUNNEL] == PODNET_PATH_WIREGUARD &&
+        if (podnet->peers[i].prefix_bits != 0 &&
             memcmp(podnet->peers[i].key, key, PODNET_KEY_BYTES) == 0)
             return true;
     return false;

@@ -313,6 +313,138 @@ START_TEST(service_traffic_does_not_use_the_gateway_address)
 }
 END_TEST
 
+/* ---- Relays */
+
+enum medium { MEDIUM_LINK, MEDIUM_VXLAN, MEDIUM_WIREGUARD };
+
+static const char *const trio_cidrs[] = {"10.77.1.0/24", "10.77.2.0/24", "10.77.3.0/24"};
+
+/* In the virtual machine, the shell would prefer the `ip` of busybox. */
+static void run_in(int netns, const char *command)
+{
+    char script[1024];
+    TEXT_FORMAT(script, "ip() { /sbin/ip \"$@\"; }; %s", command);
+    netns_enter(netns);
+    ck_assert_msg(system(script) == 0, "%s", command);
+}
+
+/* Connects a host to the bridge of `between`. For a tunnel, it sends everything to that router. */
+static void plug(int between, unsigned number, enum medium medium, struct side *side)
+{
+    char text[512];
+    side->netns = netns_new();
+    TEXT_FORMAT(
+        text, "ip link add name port%u up master lan type veth peer name eth0 netns /proc/%d/fd/%d",
+        number, getpid(), side->netns);
+    run_in(between, text);
+    TEXT_FORMAT(text,
+                "echo 0 >/proc/sys/net/ipv4/ip_forward && ip link set eth0 up && "
+                "ip address add 10.99.0.%u/%d dev eth0 && ip route add default via 10.99.0.9 dev "
+                "eth0 onlink",
+                number, medium == MEDIUM_LINK ? 24 : 32);
+    run_in(side->netns, text);
+    TEXT_FORMAT(text, "10.99.0.%u", number);
+    ck_assert_int_eq(address_parse(text, 0, &side->node, &ERROR_INIT), 0);
+}
+
+/* Tells each node about the others. If `is_relayed`, the last one relays between the first two. */
+static void tell_trio(struct side sides[static 3], enum medium medium, bool is_relayed)
+{
+    struct error error = ERROR_INIT;
+    for (size_t i = 0; i < 3; i++) {
+        struct podnet_node nodes[2];
+        for (size_t j = 0; j < 2; j++) {
+            const size_t other = j < i ? j : j + 1;
+            nodes[j] = node_of(&sides[other], trio_cidrs[other], true);
+            ck_assert(medium != MEDIUM_WIREGUARD || podnet_key(sides[other].network, nodes[j].key));
+        }
+        if (is_relayed && i < 2)
+            nodes[0].relay = nodes[1].subnet;
+        netns_enter(sides[i].netns);
+        ck_assert_msg(podnet_set_nodes(sides[i].network, nodes, 2, &error) == 0, "%s",
+                      error.message);
+    }
+}
+
+/* Returns the router between the nodes. */
+static int set_up_trio(struct side sides[static 3], enum medium medium)
+{
+    struct error error = ERROR_INIT;
+    const int between = netns_new();
+    run_in(between, "ip link add name lan up type bridge && ip address add 10.99.0.9/24 dev lan && "
+                    "cd /proc/sys/net/ipv4 && echo 1 >ip_forward && "
+                    "echo 0 | tee conf/all/send_redirects >conf/lan/send_redirects");
+    for (unsigned i = 0; i < 3; i++) {
+        plug(between, i + 1, medium, &sides[i]);
+        sides[i].network = netns_network(trio_cidrs[i]);
+        ck_assert_msg(podnet_sync(sides[i].network, &error) == 0, "%s", error.message);
+        sides[i].pod = netns_new();
+        netns_attach(sides[i].network, sides[i].pod, i, NULL, 0, &sides[i].pod_address);
+    }
+    return between;
+}
+
+/* Loses what the second node sends directly to the first. */
+static void break_link(const struct side sides[static 3], enum medium medium, bool is_broken)
+{
+    const char *verb = is_broken ? "add" : "delete";
+    char text[128];
+    if (medium == MEDIUM_LINK)
+        TEXT_FORMAT(text, "ip neighbor %s 10.99.0.1 lladdr 2:0:0:0:0:1 dev eth0", verb);
+    else
+        TEXT_FORMAT(text, "ip route %s 10.99.0.1 via 10.99.0.8 dev eth0 onlink", verb);
+    run_in(sides[1].netns, text);
+}
+
+START_TEST(a_third_node_relays_between_two_others)
+{
+    struct side sides[3];
+    struct address gateway;
+    struct error error = ERROR_INIT;
+    const enum medium medium = (enum medium)_i;
+    const int between = set_up_trio(sides, medium);
+    break_link(sides, medium, true);
+    tell_trio(sides, medium, false);
+    ck_assert(!datagram_arrives(sides[1].pod, &sides[1].pod_address, &sides[0]));
+    tell_trio(sides, medium, true);
+    transfer(&sides[0], &sides[1]);
+    transfer(&sides[1], &sides[0]);
+    transfer(&sides[0], &sides[2]);
+
+    /* Agents reach each other at their gateways, but pods do not. */
+    podnet_gateway(sides[1].network, &gateway);
+    (void)netns_listen(sides[1].netns, &gateway, SOCK_STREAM, NETNS_AGENTS_PORT);
+    ck_assert_int_eq(netns_connect(sides[0].netns, &gateway, NETNS_AGENTS_PORT), 0);
+    ck_assert(netns_is_unreachable(sides[0].pod, &gateway, NETNS_AGENTS_PORT));
+
+    /* The replies to a client outside the cluster take the relay too. */
+    const struct podnet_backend backend = {0x0a4d0200u + sides[1].pod_address.ip[15], 90};
+    struct podnet_frontend frontend = {
+        .protocol = IPPROTO_TCP, .port = 30080, .backends = &backend, .backends_count = 1};
+    const struct podnet_owner owner = {.frontends = &frontend, .frontends_count = 1};
+    (void)netns_listen(sides[1].pod, &sides[1].pod_address, SOCK_STREAM, 90);
+    netns_enter(sides[0].netns);
+    ck_assert_int_eq(podnet_set_frontends(sides[0].network, &owner, 1, &error), 0);
+    ck_assert_int_eq(podnet_sync_frontends(sides[0].network, &error), 0);
+    ck_assert_int_eq(netns_connect(between, &sides[0].node, 30080), 0);
+
+    /* The relay forwards nothing from a host outside the cluster. */
+    struct address forged = sides[1].pod_address;
+    forged.ip[15] = 99;
+    run_in(between, "ip route add 10.77.1.0/24 via 10.99.0.3 && ip address add 10.77.2.99 dev lan");
+    ck_assert(!datagram_arrives(between, &(struct address){.ip = {[10] = 0xff, 0xff, 10, 99, 0, 9}},
+                                &sides[0]));
+    ck_assert(medium == MEDIUM_LINK || !datagram_arrives(between, &forged, &sides[0]));
+
+    break_link(sides, medium, false);
+    tell_trio(sides, medium, false);
+    run_in(sides[2].netns, "ip link set eth0 down");
+    transfer(&sides[0], &sides[1]);
+    for (size_t i = 0; i < 3; i++)
+        podnet_close(sides[i].network);
+}
+END_TEST
+
 int main(int count, char **arguments)
 {
     Suite *suite = suite_create("node/network/tunnel");
@@ -322,7 +454,11 @@ int main(int count, char **arguments)
         tcase_add_test(tcase, wireguard_survives_restarts_and_key_changes);
         tcase_add_loop_test(tcase, service_traffic_does_not_use_the_gateway_address, 1, 2);
         tcase_add_test(tcase, encryption_applies_on_a_direct_link);
+        tcase_add_loop_test(tcase, a_third_node_relays_between_two_others, MEDIUM_WIREGUARD,
+                            MEDIUM_WIREGUARD + 1);
     }
+    tcase_add_loop_test(tcase, a_third_node_relays_between_two_others, MEDIUM_LINK,
+                        MEDIUM_VXLAN + 1);
     tcase_add_test(tcase, pods_behind_a_router_reach_each_other);
     tcase_add_loop_test(tcase, service_traffic_does_not_use_the_gateway_address, 0, 1);
     suite_add_tcase(suite, tcase);

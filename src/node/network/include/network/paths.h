@@ -22,6 +22,7 @@ struct podnet_paths {
     enum podnet_path tunnel; /* What PATH_TUNNEL uses. */
     bool has_route;          /* The peer is another host, and this one has a route to it. */
     bool is_public;          /* As in `struct podnet_node`. */
+    bool is_relayed;         /* `tunnel` is then the pods' path to the relay, for both kinds. */
 };
 /* Returns what the pods use to reach the peer. */
 enum podnet_path podnet_chosen_path(const struct podnet_paths *paths);

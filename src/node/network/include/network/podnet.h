@@ -33,8 +33,8 @@
  * digits of the pod ID's hash. */
 #define PODNET_LINK_PREFIX "sh"
 /* A bit of the conntrack mark, for the rules of a host firewall. It is set on connections that are
- * translated to a pod's address, and on those to the DNS server. Kubernetes, Tailscale and wg-quick
- * use other bits. */
+ * translated to a pod's address, on those to the DNS server, and on those that this node relays.
+ * Kubernetes, Tailscale and wg-quick use other bits. */
 #define PODNET_CONNECTION_MARK 0x1000
 
 struct podnet;
@@ -54,6 +54,7 @@ struct podnet_config {
     uint16_t agents_port;
     /* Require WireGuard for pod traffic to other nodes, even on the same link. */
     bool encrypts;
+    bool behind_nat; /* Other nodes cannot send first, so keep the tunnels to them open. */
 };
 
 /* Parses a subnet such as "10.42.7.0/24". Fails with ERROR_INVALID if it is not IPv4, has host bits
@@ -150,13 +151,18 @@ struct podnet_node {
     bool may_tunnel; /* Unencrypted VXLAN is allowed if direct routing does not work. */
     bool encrypts;   /* The node requires WireGuard for pod traffic. */
     bool is_public; /* Traffic to the node may cross the internet: use WireGuard if both have it. */
+    bool behind_nat;               /* `node` is valid only at its own site. Requires `encrypts`. */
     uint8_t key[PODNET_KEY_BYTES]; /* The node's WireGuard public key; all zeros if it has none. */
+    /* The `subnet` of the node that forwards the traffic; unset for a direct path. With WireGuard,
+     * both ends must name the same relay. The caller ensures that both hops are safe enough. */
+    struct address relay;
 };
 /* Replaces the list of nodes. If subnets overlap, the node listed first wins. Takes about 50 us per
  * new node. */
 int podnet_set_nodes(struct podnet *podnet, const struct podnet_node *nodes, size_t nodes_count,
                      struct error *error);
 
+bool podnet_has_wireguard(void);
 /* Returns this node's WireGuard public key, or false if the kernel lacks WireGuard. */
 bool podnet_key(struct podnet *podnet, uint8_t ret_key[static PODNET_KEY_BYTES]);
 
