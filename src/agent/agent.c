@@ -216,6 +216,7 @@ static int open_core(struct agent *agent, struct error *error)
     if (podnet_key(agent->podnet, tunnel_key))
         self->tunnel_key = (struct bytes){tunnel_key, sizeof(tunnel_key)};
     self->wireguard_only = agent->options->encrypts;
+    self->behind_nat = agent->behind_nat;
     self->public_key =
         (struct bytes){agent->identity.public_key, sizeof(agent->identity.public_key)};
     config->signer = seal_signer(&agent->identity);

@@ -48,6 +48,7 @@ struct agent {
     struct address local_address;         /* On this host. Differs from `advertise` behind NAT. */
     struct address seeds[CORE_SEEDS_MAX]; /* Through which it joins (cluster/seeds.h). */
     size_t seeds_count;
+    bool behind_nat;  /* Peers cannot connect to `advertise` (cluster/reachability.h). */
     bool serves_api;  /* The API accepts clients. */
     bool serves_http; /* The cluster has Ingresses, which the ingress proxy serves. */
 

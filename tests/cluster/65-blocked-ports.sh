@@ -53,11 +53,33 @@ case_a_blocked_link_stops_no_write_under_a_quota() {
     expect_match "the reason" "exceeded quota" "$output"
 }
 
+case_a_third_node_relays_pods_and_logs_over_a_broken_link() {
+    local address
+    given_disposable_cluster
+    machine_exec m1 shoal apply -f - <<'YAML'
+{apiVersion: v1, kind: Pod, metadata: {name: far}, spec: {nodeName: m3, terminationGracePeriodSeconds: 1,
+  containers: [{name: main, image: "shoal.example/busybox:1", command: [sh, -c, "echo started; echo here >/tmp/page; exec httpd -f -h /tmp"]}]}}
+YAML
+    await_ready m1 1
+    address=$(pods m1 '.items[0].status.podIP')
+    nsenter -t "$(<"$MACHINES_DIR/switch.pid")" -n nft -f - <<'RULES'
+table bridge broken { chain ports { type filter hook forward priority 0; iifname . oifname { "port-m1" . "port-m3", "port-m3" . "port-m1" } drop; }; }
+RULES
+    expect_soon_equal 30 "the pod's response" here machine_exec m1 curl -sm 1 "http://$address/page"
+    expect_soon_equal 10 "its log" started machine_exec m1 shoal logs far
+    nsenter -t "$(<"$MACHINES_DIR/switch.pid")" -n nft delete table bridge broken
+    expect_soon_match 30 "the direct route" "via $(machine_address m3) " machine_exec m1 ip route get "$address"
+}
+
 case_a_node_that_accepts_no_connections_cannot_join() {
     given_cluster
     _block m6 "ip daddr $(machine_address m6) tcp dport 7600"
-    expect_fail 1 machine_exec m6 timeout 60 shoal agent --join m1 --token-file /etc/shoal/token
-    expect_match "the reason" "cannot connect to this node at $(machine_address m6):7600.*NAT" "$output"
+    expect_fail 1 machine_exec m6 timeout 60 shoal agent --join m1 --token-file /etc/shoal/token --advertise "$(machine_address m6)"
+    expect_match "the reason" "cannot connect to this node at $(machine_address m6):7600.*NAT, omit the address" "$output"
+    if ! machine_exec m1 ip link show wgshoal0; then # tests/release/nat has a kernel with WireGuard.
+        expect_fail 1 machine_exec m6 timeout 60 shoal agent --join m1 --token-file /etc/shoal/token
+        expect_match "the remedy" "behind NAT, this node needs WireGuard" "$output"
+    fi
     machine_exec m6 nft delete table ip blocked
     reset_spare
 }

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "src/agent/agent_internal.h"
+#include "src/agent/network/peer_nodes.h"
 #include "transport/tunnel.h"
 
 #define READ_BYTES 4096 /* Read buffer size; small because requests are short. */
@@ -121,8 +122,7 @@ static int open_tunnel(struct agent *agent, uint64_t node, struct bridge *bridge
         .context = bridge, .on_data = on_data, .on_eof = on_eof, .on_closed = on_tunnel_closed};
     if (agent->closing || !core_member(agent->core, node, &member))
         return -1;
-    struct address address = {.port = member.record->address.port};
-    memcpy(address.ip, member.record->address.ip, sizeof(address.ip));
+    const struct address address = peer_node_address(agent->core, member.record);
     return net_tunnel_open(agent->net, node, &address, &callbacks, &bridge->tunnel, &error);
 }
 

@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "disk/disk.h"
 #include "os/file.h"
+#include "shoal/paths.h"
 #include "src/agent/agent_internal.h"
 #include "transport/net.h"
 
@@ -91,6 +92,9 @@ static size_t list_peers(const struct agent *agent, bool wants_dead, size_t coun
         char text[ADDRESS_TEXT_BYTES_MAX];
         struct address address = {.port = member->record->address.port};
         memcpy(address.ip, member->record->address.ip, sizeof(address.ip));
+        if (member->record
+                ->behind_nat) /* Its own address may be on another network of this host. */
+            address = core_link(agent->core, member->node).endpoint;
         if (count == PEER_FILE_PEERS_MAX)
             break;
         if (!member->self && !member->banned && !member->superseded &&

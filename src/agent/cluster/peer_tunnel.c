@@ -4,6 +4,7 @@
 
 #include "base/memory.h"
 #include "src/agent/agent_internal.h"
+#include "src/agent/network/peer_nodes.h"
 #include "transport/tunnel.h"
 
 struct peer {
@@ -57,8 +58,7 @@ static int host_peer_open(void *context, uint64_t node, const struct api_peer_ca
     if (!core_member(agent->core, node, &member))
         return error_set(error, ERROR_NOT_FOUND, "cannot connect to unknown node %016llx",
                          (unsigned long long)node);
-    struct address address = {.port = member.record->address.port};
-    memcpy(address.ip, member.record->address.ip, sizeof(address.ip));
+    const struct address address = peer_node_address(agent->core, member.record);
     struct peer *peer = MEM_NEW(struct peer);
     peer->callbacks = *callbacks;
     const struct net_tunnel_callbacks tunnel = {

@@ -2,12 +2,15 @@
 
 #include <string.h>
 
+#include "base/big_endian.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "disk/disk.h"
+#include "network/podnet.h"
 #include "seal/random.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/keys/keys.h"
+#include "src/agent/network/node_address.h"
 #include "transport/net.h"
 
 #define DIAL_INTERVAL_MS 500
@@ -15,6 +18,7 @@
 #define ANSWERED_DIALS_MAX 14
 /* If no seed responds for this many intervals, the agent starts and keeps trying them. */
 #define SILENT_DIALS_MAX 6
+#define ARENA_BYTES_MAX  ((size_t)1 << 20)
 
 struct dial_check {
     struct agent *agent;
@@ -22,12 +26,19 @@ struct dial_check {
     struct address advertised;
     uv_timer_t timer;
     unsigned answered_count, silent_count;
-    bool is_reached;
+    bool is_reached, seed_has_wireguard;
 };
 
 static void on_dial_message(void *context, const struct net_origin *from, struct bytes payload)
 {
     struct dial_check *check = context;
+    struct wire_message message;
+    struct wire_arena arena;
+    wire_arena_init(&arena, ARENA_BYTES_MAX);
+    check->seed_has_wireguard |=
+        wire_message_decode(payload, &arena, &message, &(size_t){0}) == WIRE_OK &&
+        message.type == WIRE_MESSAGE_DIAL_BACK && message.as.dial_back.has_wireguard;
+    wire_arena_fini(&arena);
     check->is_reached |= from->local.port == net_address(check->net).port;
     check->answered_count += check->silent_count > 0;
     check->silent_count = 0;
@@ -72,18 +83,55 @@ static void on_dial_net_closed(void *context)
     check->net = NULL;
 }
 
-static int reject_unreachable(const struct address *advertised, struct error *error)
+/* Returns NULL if the node can join without accepting connections. */
+static const char *find_nat_obstacle(const struct dial_check *check, const struct address *listen)
+{
+    if (node_address_is_given(check->agent, listen))
+        return "omit the address from --advertise and --listen";
+    if (!podnet_has_wireguard())
+        return "this node needs WireGuard: run `modprobe wireguard`";
+    return check->seed_has_wireguard ? NULL
+                                     : "the nodes of --join need WireGuard: run `modprobe "
+                                       "wireguard` there, and restart their agents";
+}
+
+static int accept_nat(const struct dial_check *check, const struct address *listen,
+                      struct error *error)
 {
     char text[ADDRESS_TEXT_BYTES_MAX];
-    return error_set(error, ERROR_DENIED,
-                     "cannot join the cluster: its nodes cannot connect to this node at %s. Allow "
-                     "incoming TCP and UDP on that port. If the address is wrong, set --advertise. "
-                     "A node behind NAT is not supported without port forwarding",
-                     address_format(advertised, text));
+    const char *obstacle = find_nat_obstacle(check, listen);
+    address_format(&check->advertised, text);
+    if (obstacle != NULL)
+        return error_set(error, ERROR_DENIED,
+                         "cannot join the cluster: its nodes cannot connect to this node at %s. "
+                         "Allow incoming TCP and UDP on that port, or correct the address with "
+                         "--advertise. To join from behind NAT, %s",
+                         text, obstacle);
+    agent_log("other nodes cannot connect to %s; joining as a node behind NAT", text);
+    check->agent->behind_nat = true;
+    return 0;
+}
+
+/* Reads the result of the first check from the node's stored record. */
+static bool was_behind_nat(const struct agent *agent)
+{
+    uint8_t key[8];
+    buf_auto_t value = BUF_INIT;
+    struct wire_arena arena;
+    struct wire_member record;
+    store_be(key, agent->identity.id, sizeof(key));
+    wire_arena_init(&arena, ARENA_BYTES_MAX);
+    const bool was_behind = disk_get(agent->disk, DISK_MEMBERS, (struct bytes){key, sizeof(key)},
+                                     &value, &ERROR_INIT) == 0 &&
+                            wire_member_decode(bytes_of_buf(&value), &arena, &record) == WIRE_OK &&
+                            record.behind_nat;
+    wire_arena_fini(&arena);
+    return was_behind;
 }
 
 int reachability_check(struct agent *agent, const struct address *listen, struct error *error)
 {
+    agent->behind_nat = !node_address_is_given(agent, listen) && was_behind_nat(agent);
     if (agent->seeds_count == 0 || disk_count(agent->disk, DISK_MEMBERS) > 1)
         return 0;
     struct dial_check *check = MEM_NEW(struct dial_check);
@@ -104,8 +152,8 @@ int reachability_check(struct agent *agent, const struct address *listen, struct
     net_close(check->net, on_dial_net_closed, check);
     while (check->net != NULL) /* The agent needs the port next. */
         uv_run(agent->loop, UV_RUN_ONCE);
-    const bool is_rejected = !check->is_reached && check->answered_count >= ANSWERED_DIALS_MAX;
-    const int result = is_rejected ? reject_unreachable(&check->advertised, error) : 0;
+    const bool is_hidden = !check->is_reached && check->answered_count >= ANSWERED_DIALS_MAX;
+    const int result = is_hidden ? accept_nat(check, listen, error) : 0;
     uv_close((uv_handle_t *)&check->timer, loop_free_data);
     return result;
 }

@@ -1,4 +1,4 @@
-/* Keeps a node from joining if its peers cannot connect to it (proto/gossip.md 5.3). */
+/* Finds out whether peers can connect to this node (proto/gossip.md 5.3). */
 #ifndef SHOAL_AGENT_CLUSTER_REACHABILITY_H
 #define SHOAL_AGENT_CLUSTER_REACHABILITY_H
 
@@ -8,7 +8,8 @@
 struct agent;
 
 /* Before a node's first contact with members, listens on `listen` and runs the event loop until a
- * seed has connected to the advertised address. Returns -1 if seeds respond, but none connects. */
+ * seed has connected to the advertised address. If seeds respond but none connects, the node is
+ * behind NAT, which fails without WireGuard. Sets `agent->behind_nat`, also on later starts. */
 int reachability_check(struct agent *agent, const struct address *listen, struct error *error);
 
 #endif

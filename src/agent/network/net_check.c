@@ -16,6 +16,7 @@
 #include "service/service.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/network/net_probes.h"
+#include "src/agent/network/peer_nodes.h"
 #include "src/agent/network/peer_paths.h"
 
 /* Maximum nodes and Services to probe. In a large cluster, a sample is enough. */
@@ -53,7 +54,7 @@ static void add_pods_probe(struct net_check *check, const struct podnet_paths *p
     probe->port = PATH_PROBE_PORT;
     probe->size_bytes = mtu != 0 ? mtu : PATH_MTU_MIN;
     probe->what = "pods";
-    probe->hint = hints[path];
+    probe->hint = paths->is_relayed ? "packets pass through another node" : hints[path];
     probe->is_plain = path == PODNET_PATH_VXLAN;
     probe->traffic = path != PODNET_PATH_NONE ? FIREWALL_FORWARDED | FIREWALL_TUNNELS : 0;
     (void)net_probes_add(&check->probes, probe);
@@ -62,9 +63,8 @@ static void add_pods_probe(struct net_check *check, const struct podnet_paths *p
 static void add_member(struct net_check *check, const struct core_member *member)
 {
     const struct wire_member *record = member->record;
-    struct address node = {.port = 0};
+    const struct address node = peer_node_address(check->agent->core, record);
     struct podnet_paths paths;
-    memcpy(node.ip, record->address.ip, sizeof(node.ip));
     if (member->self || !address_is_ipv4(&node) ||
         (member->status != CORE_MEMBER_ALIVE && member->status != CORE_MEMBER_SUSPECT))
         return;

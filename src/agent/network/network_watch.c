@@ -6,15 +6,14 @@
 #include "base/assert.h"
 #include "base/backoff.h"
 #include "base/bytes.h"
-#include "base/integer.h"
 #include "base/memory.h"
-#include "model/decode/service_range.h"
 #include "pool/pool.h"
 #include "runtime/runtime.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/network/floating.h"
 #include "src/agent/network/network_internal.h"
 #include "src/agent/network/node_address.h"
+#include "src/agent/network/peer_nodes.h"
 #include "src/agent/network/peer_paths.h"
 #include "src/agent/network/policies.h"
 #include "src/agent/network/self_test.h"
@@ -52,8 +51,7 @@ struct network_watch {
     const char *found_problem;
     struct podnet_node *nodes;
     size_t nodes_count, nodes_capacity;
-    bool is_public; /* This node advertises a public address. */
-    bool move;      /* Another node has this node's pod subnet. */
+    bool move; /* Another node has this node's pod subnet. */
     struct subnet move_to;
     struct path_peer *choices;
     size_t choices_count;
@@ -196,57 +194,25 @@ static void back_off(struct network_watch *watch)
 
 /* ---- Peers */
 
-/* Allows VXLAN only within a zone, because its packets can be read and forged in transit. */
-static bool may_tunnel(const struct agent *agent, const struct core_member *member)
-{
-    const char *zone = agent->options->zone != NULL ? agent->options->zone : "";
-    return bytes_equal_string(member->record->zone, zone);
-}
-
-/* Returns false for the ranges of RFC 1918, 6598 (overlays such as Tailscale), 3927 and loopback.
- */
-static bool has_public_address(const struct core_member *member)
-{
-    const uint32_t ip = load_be32(member->record->address.ip + 12);
-    return !model_service_range_may_contain(ip) && ip >> 16 != 0xa9fe && ip >> 24 != 127;
-}
-
-static void gather_node(struct network_watch *watch, const struct core_member *member)
-{
-    const struct agent *agent = watch->agent;
-    struct subnet subnet;
-    if (member->self || member->banned || member->status == CORE_MEMBER_LEFT)
-        return;
-    MEM_GROW(watch->nodes, watch->nodes_count, watch->nodes_capacity);
-    struct podnet_node *node = &watch->nodes[watch->nodes_count++];
-    *node = (struct podnet_node){.may_tunnel = may_tunnel(agent, member)};
-    /* Both nodes decide from the advertised addresses, so they agree even behind NAT. */
-    node->is_public = watch->is_public || has_public_address(member);
-    node->encrypts = member->record->wireguard_only;
-    if (member->record->tunnel_key.size_bytes == sizeof(node->key))
-        memcpy(node->key, member->record->tunnel_key.data, sizeof(node->key));
-    memcpy(node->node.ip, member->record->address.ip, sizeof(node->node.ip));
-    node->node.port = member->record->address.port;
-    if (!subnet_decode(member->record->pod_subnet, &subnet))
-        return;
-    node->subnet = subnet.network;
-    node->prefix_bits = subnet.prefix_bits;
-    /* The node with the larger ID changes its subnet. */
-    if (subnet_overlaps(&subnet, &agent->network->pod_subnet) && member->node < agent->identity.id)
-        watch->move = agent->options->pod_cidr == NULL;
-}
-
 static void gather_nodes(struct network_watch *watch)
 {
-    struct core_member self;
-    watch->is_public = core_member(watch->agent->core, watch->agent->identity.id, &self) &&
-                       has_public_address(&self);
+    const struct agent *agent = watch->agent;
     watch->nodes_count = 0;
     watch->move = false;
-    CORE_MEMBERS_FOREACH (member, watch->agent->core)
-        gather_node(watch, member);
+    CORE_MEMBERS_FOREACH (member, agent->core) {
+        struct subnet subnet;
+        if (member->self || member->banned || member->status == CORE_MEMBER_LEFT)
+            continue;
+        MEM_GROW(watch->nodes, watch->nodes_count, watch->nodes_capacity);
+        watch->nodes[watch->nodes_count++] = peer_node_of(agent->core, member->record);
+        /* The node with the larger ID changes its subnet. */
+        if (subnet_decode(member->record->pod_subnet, &subnet) &&
+            subnet_overlaps(&subnet, &agent->network->pod_subnet) &&
+            member->node < agent->identity.id)
+            watch->move = agent->options->pod_cidr == NULL;
+    }
     if (watch->move)
-        subnet_choose(watch->agent, &watch->move_to);
+        subnet_choose(agent, &watch->move_to);
 }
 
 static void finish_subnet_change(struct network_watch *watch)

@@ -174,6 +174,11 @@ int node_address_choose(struct agent *agent, const struct address *bound, struct
     return 0;
 }
 
+bool node_address_is_given(const struct agent *agent, const struct address *bound)
+{
+    return agent->options->advertise != NULL || !is_wildcard(bound);
+}
+
 static bool is_bound_everywhere(const struct agent *agent)
 {
     const struct address bound = net_address(agent->net);
@@ -220,7 +225,8 @@ static struct survey survey_members(const struct agent *agent)
         if (member->self || member->status == CORE_MEMBER_LEFT)
             continue;
         survey.has_peers = true;
-        if (!address_towards(&peer, &source) || !is_external(agent, &source))
+        if (member->record->behind_nat || !address_towards(&peer, &source) ||
+            !is_external(agent, &source))
             continue;
         if (!address_is_set(&survey.source))
             survey.source = source;

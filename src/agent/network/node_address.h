@@ -10,6 +10,8 @@ struct agent;
 /* Sets both addresses at startup. `bound` is the transport's address. Fails if an option is invalid
  * or the host has only IPv6. A host without any address uses 127.0.0.1 until it gets one. */
 int node_address_choose(struct agent *agent, const struct address *bound, struct error *error);
+/* Returns true if --advertise or --listen names the address. */
+bool node_address_is_given(const struct agent *agent, const struct address *bound);
 /* Returns false if --listen or --interface confines the API to the local address and loopback. */
 bool node_address_serves_api_everywhere(const struct agent *agent);
 /* Call after the host's addresses or routes have changed. Moves the node if its address is gone, or

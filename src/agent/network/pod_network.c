@@ -48,6 +48,7 @@ int network_open(struct agent *agent, struct error *error)
     config.subnet = agent->network->pod_subnet.network;
     config.prefix_bits = agent->network->pod_subnet.prefix_bits;
     config.encrypts = agent->options->encrypts;
+    config.behind_nat = agent->behind_nat;
     config.virtual_network = subnet_of_range(agent->service_range).network;
     config.virtual_bits = model_service_range_bits(agent->service_range);
     if (podnet_open(&config, &agent->podnet, error) < 0)

@@ -150,7 +150,11 @@ static bool report_peers(const struct self_test *test)
     if (unreachable->count > 0 && !keeps_failing(test, NET_LOCAL_POD))
         report_blocked(test, reason,
                        name_affected(unreachable, "pods cannot reach those of",
-                                     advice[unreachable->first.tunnel], &text),
+                                     unreachable->first.is_relayed
+                                         ? " through a relay; check the firewall of the relay that "
+                                           "`shoal gossip status` names"
+                                         : advice[unreachable->first.tunnel],
+                                     &text),
                        FIREWALL_FORWARDED | FIREWALL_TUNNELS);
     else
         agent_problem(test->agent, reason, PROBLEM_ERROR,

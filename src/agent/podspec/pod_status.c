@@ -227,10 +227,14 @@ void pod_status_from_runtime(struct agent *agent, const struct runtime_status *s
     };
     memcpy(ret_pod->pod_uid, uid, sizeof(uid));
     static const uint8_t none[16];
-    /* Behind NAT, other nodes reach a pod on the host network at the advertised address. */
+    /* Other nodes reach a pod on the host network at the advertised address, or else the gateway.
+     */
+    struct address host = agent->advertise;
+    if (agent->behind_nat)
+        podnet_gateway(agent->podnet, &host);
     const bool is_host = memcmp(status->ip.ip, agent->local_address.ip, sizeof(none)) == 0;
     if (memcmp(status->ip.ip, none, sizeof(none)) != 0)
-        memcpy(ret_pod->ip, is_host ? agent->advertise.ip : status->ip.ip, sizeof(ret_pod->ip));
+        memcpy(ret_pod->ip, is_host ? host.ip : status->ip.ip, sizeof(ret_pod->ip));
     summarize(status, report, &ret_pod->reason, &ret_pod->message);
 }
 

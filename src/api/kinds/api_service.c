@@ -45,6 +45,7 @@ static void add_members(const struct core *core, struct collector *collector)
         bool is_wanted =
             collector->nodes != (member->self ? API_SERVICE_OTHER_NODES : API_SERVICE_THIS_NODE);
         if (is_wanted && is_live && !member->banned && record->api_port != 0 &&
+            (member->self || !record->behind_nat) &&
             memcmp(record->address.ip, ipv4, sizeof(ipv4)) == 0)
             add(collector, member);
         if (collector->count == ENDPOINTS_MAX)

@@ -268,9 +268,11 @@ static void dial_back(struct core *core, const struct wire_address *wanted, stru
     const struct address address = swim_address_of(wanted);
     if (response->size_bytes > 0 || !address_is_set(&address))
         return; /* One stream message opens at most one connection. */
-    wire_put_dial_back(response, &(struct wire_dial_back){.has_address = false});
-    effects_stream(core->effects, 0, &address,
-                   (struct bytes){response->data, response->size_bytes});
+    const struct wire_member *self = &core->config.self;
+    wire_put_dial_back(response,
+                       &(struct wire_dial_back){.has_wireguard = self->tunnel_key.size_bytes > 0});
+    if (!self->behind_nat) /* Otherwise a connection would prove nothing about the other sites. */
+        effects_stream(core->effects, 0, &address, bytes_of_buf(response));
 }
 
 /* Returns false if the rest of the payload must be dropped. */

@@ -16,7 +16,7 @@ test('agent/prefetch_plan', executable('test_agent_prefetch_plan', 'test_prefetc
   include_directories: agent_test_inc, dependencies: agent_test_deps), suite: 'unit', timeout: 60)
 test('agent/ingress_proxy', executable('test_agent_ingress_proxy', 'test_ingress_proxy.c',
   include_directories: agent_test_inc, dependencies: [agent_test_deps, api_dep, ingress_dep, dns_dep, service_values_dep]), suite: 'unit', timeout: 60)
-foreach name : ['audit_log', 'builder_process', 'configs', 'dispatch', 'faults', 'image_load', 'labels', 'limits', 'peer_file', 'peer_source', 'pod_status', 'predecessor', 'spool', 'state_repair', 'volume_findings', 'volume_send', 'walkers']
+foreach name : ['audit_log', 'builder_process', 'configs', 'dispatch', 'faults', 'image_load', 'labels', 'limits', 'peer_file', 'peer_nodes', 'peer_source', 'pod_status', 'predecessor', 'spool', 'state_repair', 'volume_findings', 'volume_send', 'walkers']
   test('agent/' + name, executable('test_agent_' + name, 'test_' + name + '.c', c_args: gnu_source,
     link_args: {'dispatch': ['-Wl,--wrap=api_flush,--wrap=api_deadline'],
       'audit_log': ['-Wl,--wrap=api_start_audit,--wrap=agent_failure'],
@@ -27,6 +27,7 @@ foreach name : ['audit_log', 'builder_process', 'configs', 'dispatch', 'faults',
         '-Wl,--wrap=pool_progress,--wrap=pool_submit,--wrap=unlinkat'],
       'labels': ['-Wl,--wrap=state_put_meta,--wrap=core_member'],
       'peer_file': ['-Wl,--wrap=core_next_member,--wrap=core_has_synchronized'],
+      'peer_nodes': ['-Wl,--wrap=core_self,--wrap=core_member_record,--wrap=core_link'],
       'peer_source': ['-Wl,--wrap=jobs_call,--wrap=ranking_add_members,--wrap=bridge_open,--wrap=image_store_list_users'],
       'predecessor': ['-Wl,--wrap=agent_problem,--wrap=jobs_call,--wrap=core_next_member,--wrap=peer_get,--wrap=http_read_all',
         '-Wl,--wrap=core_member_is_listed,--wrap=core_member_details',
