@@ -40,6 +40,9 @@ bool attempts_merge(struct control_run *run, const struct kube_job_progress_gang
         gang->outcome.failures = recorded->failures;
         gang->outcome.failed_boot_ms = now_boot_ms;
     }
+    /* The record of a finished Job never changes, so no other node could learn a higher count. */
+    if (run->progress.result[0] != '\0')
+        gang->outcome.failures = recorded->failures;
     return !recorded->is_set || recorded->begun == gang->begun;
 }
 

@@ -3,6 +3,8 @@
 
 #include "controllers/gangs.h"
 #include "model/encoding/json_field.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/workload/attempts.h"
 #include "store/loops.h"
 #include "tests/unit/core/controllers/world.h"
 
@@ -84,6 +86,19 @@ START_TEST(a_failure_restarts_all_ranks_and_counts_once)
     ck_assert_uint_eq(world_allocated(&world, 0).pods + world_allocated(&world, 1).pods, SIZE);
     world_run(&world, RESTART_MS - 5000);
     expect_attempt(2, 1);
+}
+END_TEST
+
+/* The node that recorded the end was cut off when this one counted a failure. */
+START_TEST(the_record_of_a_finished_gang_has_the_last_word)
+{
+    const struct kube_job_progress_gang recorded = {.is_set = true, .begun = 2, .ended = 1};
+    struct control_run run = {.progress.gang.outcome.failures = 1};
+    ck_assert(attempts_merge(&run, &recorded, 1));
+    ck_assert_uint_eq(run.progress.gang.outcome.failures, 1);
+    strcpy(run.progress.result, "Complete");
+    ck_assert(attempts_merge(&run, &recorded, 1));
+    ck_assert_uint_eq(run.progress.gang.outcome.failures, 0);
 }
 END_TEST
 
@@ -350,6 +365,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_set_timeout(tcase, 60);
     tcase_add_loop_test(tcase, a_failure_restarts_all_ranks_and_counts_once, 0, 2);
+    tcase_add_test(tcase, the_record_of_a_finished_gang_has_the_last_word);
     tcase_add_test(tcase, ranks_that_have_succeeded_run_again);
     tcase_add_loop_test(tcase, a_rank_that_has_succeeded_keeps_its_place_until_the_end, 0, 2);
     tcase_add_loop_test(tcase, an_urgent_pod_takes_the_place_of_a_rank_that_has_succeeded, 0, SIZE);
