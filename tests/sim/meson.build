@@ -74,6 +74,7 @@ foreach name, options : {
   'surge-on-tainted-node': '--nodes 4 --seed 5240 --edits',
   'first-stable-template-lost': '--nodes 4 --seed 3987 --edits',
   'moved-pod-before-the-plan': '--nodes 4 --seed 71110963 --no-faults --rollouts',
+  'api-endpoints-behind-nat': '--nodes 5 --seed 5 --nat 2',
   'finished-without-serving': '--nodes 4 --seed 3796 --edits',
   'old-pods-unknown-after-restart': '--nodes 4 --seed 3022 --edits',
   'surge-left-on-a-tainted-node': '--nodes 4 --seed 11837 --edits',

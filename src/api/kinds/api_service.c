@@ -44,8 +44,10 @@ static void add_members(const struct core *core, struct collector *collector)
         bool is_live = member->status == CORE_MEMBER_ALIVE || member->status == CORE_MEMBER_SUSPECT;
         bool is_wanted =
             collector->nodes != (member->self ? API_SERVICE_OTHER_NODES : API_SERVICE_THIS_NODE);
-        if (is_wanted && is_live && !member->banned && record->api_port != 0 &&
-            (member->self || !record->behind_nat) &&
+        /* Only its own pods can use a node behind NAT. The list of all nodes is the same on each.
+         */
+        bool is_reachable = !record->behind_nat || collector->nodes == API_SERVICE_THIS_NODE;
+        if (is_wanted && is_live && is_reachable && !member->banned && record->api_port != 0 &&
             memcmp(record->address.ip, ipv4, sizeof(ipv4)) == 0)
             add(collector, member);
         if (collector->count == ENDPOINTS_MAX)
