@@ -308,7 +308,8 @@ static int open_all(struct agent *agent, struct error *error)
     if ((!agent->closing && join_run(agent, error) < 0) ||
         (!agent->closing &&
          (node_address_choose(agent, &listen, error) < 0 || identity_open(agent, error) < 0)) ||
-        (!agent->closing && reachability_check(agent, &listen, error) < 0))
+        (!agent->closing &&
+         reachability_check(agent, &listen, node_address_is_given(agent, &listen), error) < 0))
         return -1;
     if (agent->closing)
         return 0;

@@ -125,7 +125,8 @@ echo '{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data, annot
 pod writer office 'volumes: [{name: data, persistentVolumeClaim: {claimName: data}}],' 'volumeMounts: [{name: data, mountPath: /www}],'
 has_replicas() { [ "$(shoal volume list | grep -oE '(server|desk|home):[0-9]' | wc -l)" = 3 ]; }
 soon 120 "a volume has replicas on all other nodes" has_replicas
-shoal delete pod writer --grace-period 1 && shoal delete pvc data --yes
+soon 60 "its pod is deleted" shoal delete pod writer --now --ignore-not-found
+soon 60 "the volume is deleted" shoal delete pvc data --ignore-not-found --yes
 
 echo '{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: model}, spec: {podSelector: {matchLabels: {app: model}},
     ingress: [{from: [{podSelector: {matchLabels: {app: server}}}]}]}}' | shoal apply -f -
@@ -134,7 +135,7 @@ soon 30 "a NetworkPolicy blocks a relayed pod" is_blocked home model 80
 calls server model 80 || fail "the policy blocks the wrong pod"
 shoal label pod home app=server --overwrite
 soon 30 "and admits it by its label" calls home model 80
-shoal delete networkpolicy model
+soon 60 "the policy is deleted" shoal delete networkpolicy model --ignore-not-found
 gateway=$(field pod/host '{.status.podIP}')
 at home exec home -- timeout 3 nc "$gateway" 7600 -e true && fail "a pod reaches the agent of another node"
 

@@ -5,8 +5,8 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "src/agent/addresses/peer_nodes.h"
 #include "src/agent/agent_internal.h"
-#include "src/agent/network/peer_nodes.h"
 #include "transport/tunnel.h"
 
 #define READ_BYTES 4096 /* Read buffer size; small because requests are short. */

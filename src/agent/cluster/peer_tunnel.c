@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "src/agent/addresses/peer_nodes.h"
 #include "src/agent/agent_internal.h"
-#include "src/agent/network/peer_nodes.h"
 #include "transport/tunnel.h"
 
 struct peer {

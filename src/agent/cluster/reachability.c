@@ -10,7 +10,6 @@
 #include "seal/random.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/keys/keys.h"
-#include "src/agent/network/node_address.h"
 #include "transport/net.h"
 
 #define DIAL_INTERVAL_MS 500
@@ -84,9 +83,9 @@ static void on_dial_net_closed(void *context)
 }
 
 /* Returns NULL if the node can join without accepting connections. */
-static const char *find_nat_obstacle(const struct dial_check *check, const struct address *listen)
+static const char *find_nat_obstacle(const struct dial_check *check, bool is_given)
 {
-    if (node_address_is_given(check->agent, listen))
+    if (is_given)
         return "omit the address from --advertise and --listen";
     if (!podnet_has_wireguard())
         return "this node needs WireGuard: run `modprobe wireguard`";
@@ -95,11 +94,10 @@ static const char *find_nat_obstacle(const struct dial_check *check, const struc
                                        "wireguard` there, and restart their agents";
 }
 
-static int accept_nat(const struct dial_check *check, const struct address *listen,
-                      struct error *error)
+static int accept_nat(const struct dial_check *check, bool is_given, struct error *error)
 {
     char text[ADDRESS_TEXT_BYTES_MAX];
-    const char *obstacle = find_nat_obstacle(check, listen);
+    const char *obstacle = find_nat_obstacle(check, is_given);
     address_format(&check->advertised, text);
     if (obstacle != NULL)
         return error_set(error, ERROR_DENIED,
@@ -129,9 +127,10 @@ static bool was_behind_nat(const struct agent *agent)
     return was_behind;
 }
 
-int reachability_check(struct agent *agent, const struct address *listen, struct error *error)
+int reachability_check(struct agent *agent, const struct address *listen, bool is_given,
+                       struct error *error)
 {
-    agent->behind_nat = !node_address_is_given(agent, listen) && was_behind_nat(agent);
+    agent->behind_nat = !is_given && was_behind_nat(agent);
     if (agent->seeds_count == 0 || disk_count(agent->disk, DISK_MEMBERS) > 1)
         return 0;
     struct dial_check *check = MEM_NEW(struct dial_check);
@@ -153,7 +152,7 @@ int reachability_check(struct agent *agent, const struct address *listen, struct
     while (check->net != NULL) /* The agent needs the port next. */
         uv_run(agent->loop, UV_RUN_ONCE);
     const bool is_hidden = !check->is_reached && check->answered_count >= ANSWERED_DIALS_MAX;
-    const int result = is_hidden ? accept_nat(check, listen, error) : 0;
+    const int result = is_hidden ? accept_nat(check, is_given, error) : 0;
     uv_close((uv_handle_t *)&check->timer, loop_free_data);
     return result;
 }

@@ -14,9 +14,9 @@
 #include "os/file.h"
 #include "runtime/runtime.h"
 #include "service/service.h"
+#include "src/agent/addresses/peer_nodes.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/network/net_probes.h"
-#include "src/agent/network/peer_nodes.h"
 #include "src/agent/network/peer_paths.h"
 
 /* Maximum nodes and Services to probe. In a large cluster, a sample is enough. */

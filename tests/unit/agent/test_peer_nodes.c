@@ -5,7 +5,7 @@
 
 #include "base/array.h"
 #include "shoal/paths.h"
-#include "src/agent/network/peer_nodes.h"
+#include "src/agent/addresses/peer_nodes.h"
 
 enum { SELF = 1, PEER, RELAY };
 enum trait { PUBLIC = 1, NAT = 2, ENCRYPTS = 4, NO_KEY = 8 };

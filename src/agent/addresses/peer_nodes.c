@@ -1,4 +1,4 @@
-#include "src/agent/network/peer_nodes.h"
+#include "src/agent/addresses/peer_nodes.h"
 
 #include <string.h>
 

@@ -1,6 +1,6 @@
 /* Translates what the core knows about a member into the terms of the pod network. */
-#ifndef SHOAL_AGENT_NETWORK_PEER_NODES_H
-#define SHOAL_AGENT_NETWORK_PEER_NODES_H
+#ifndef SHOAL_AGENT_ADDRESSES_PEER_NODES_H
+#define SHOAL_AGENT_ADDRESSES_PEER_NODES_H
 
 #include "network/podnet.h"
 #include "shoal/core.h"
