@@ -111,8 +111,8 @@ static void owner(const struct describe *describe, const json_t *pod)
     if (json_array_size(list) > 0)
         describe_format(describe, "Controlled by", "%s/%s%s%s",
                         field_text(json_array_get(list, 0), "kind"),
-                        field_text(json_array_get(list, 0), "name"), slot != NULL ? ", replica " : "",
-                        slot != NULL ? slot : "");
+                        field_text(json_array_get(list, 0), "name"),
+                        slot != NULL ? ", replica " : "", slot != NULL ? slot : "");
     if (adopted != NULL && string_equal(adopted, "true"))
         describe_line(describe, "Adopted", "yes: it was already running when its agent restarted");
 }

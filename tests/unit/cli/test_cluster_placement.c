@@ -77,8 +77,8 @@ START_TEST(pods_that_must_be_apart_wait_with_the_reason)
     EXPECT_MATCH(SHOAL(4, "describe deployment web"),
                  "podAntiAffinity: a conflicting pod has the same kubernetes.io/hostname");
     MEM_AUTO char *why = mem_strdup(SHOAL(4, "why web"));
-    EXPECT_MATCH(why,
-                 "Replica .*\nNODE +VERDICT.*\nn3 +podAntiAffinity.*Next: the pod starts as soon as");
+    EXPECT_MATCH(
+        why, "Replica .*\nNODE +VERDICT.*\nn3 +podAntiAffinity.*Next: the pod starts as soon as");
     ck_assert_str_eq(SHOAL(1, "why deployment/web"), why);
     EXPECT_MATCH(SHOAL(5, "events"), "podAntiAffinity");
     EXPECT_MATCH(SHOAL(3, "get pods --field-selector status.phase=Pending -o name"),
