@@ -33,15 +33,10 @@ bool configs_are_missing(const struct store *store, const struct control_workloa
 
 void configs_changed(struct control *control, const char *key, boot_ms_t now_boot_ms)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key parsed;
-    if (!model_key_parse(key, &parsed) ||
-        (parsed.kind != MODEL_KIND_SECRET && parsed.kind != MODEL_KIND_CONFIGMAP))
+    if (!model_key_parse(key, &parsed) || !model_kind_info(parsed.kind)->holds_data)
         return;
-    model_key_prefix(&model_kind_job, parsed.namespace_name, prefix);
-    for (struct control_workload *workload = unfinished_from(control, prefix);
-         workload != NULL && string_has_prefix(workload->key, prefix);
-         workload = unfinished_after(workload))
+    UNFINISHED_FOREACH (workload, control, KEY_PREFIX(&model_kind_job, parsed.namespace_name))
         if (awaits_configs(workload) && workload->vacancies_count > 0 &&
             workload->vacancies[0].entry == 0)
             workload_schedule(control, workload, now_boot_ms);

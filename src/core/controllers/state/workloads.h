@@ -283,15 +283,15 @@ struct control_workload *workloads_from(const struct control *control, const cha
 struct control_workload *workloads_after(const struct control_workload *workload);
 /* The workloads whose keys start with a prefix, in key order. */
 #define WORKLOADS_FOREACH(workload, control, prefix)                                               \
-    WORKLOADS_LOOP(workload, control, prefix, workloads, string_has_prefix)
+    WORKLOADS_LOOP(workload, control, prefix, workloads_from, workloads_after, string_has_prefix)
 /* Those that have this key. A deleted one can have a namesake. */
 #define NAMESAKES_FOREACH(workload, control, key)                                                  \
-    WORKLOADS_LOOP(workload, control, key, workloads, string_equal)
-#define WORKLOADS_LOOP(workload, control, text, index, matches)                                    \
+    WORKLOADS_LOOP(workload, control, key, workloads_from, workloads_after, string_equal)
+#define WORKLOADS_LOOP(workload, control, text, from, after, matches)                              \
     for (const char *workload##_text = (text); workload##_text != NULL; workload##_text = NULL)    \
-        for (struct control_workload *workload = index##_from(control, workload##_text);           \
+        for (struct control_workload *workload = from(control, workload##_text);                   \
              workload != NULL && matches(workload->key, workload##_text);                          \
-             workload = index##_after(workload))
+             workload = after(workload))
 /* Returns true if the namespace of the object `key` has a workload of this kind. */
 bool namespace_has_workloads(const struct control *control, const struct model_kind_info *kind,
                              const char *key);
@@ -303,7 +303,7 @@ void workload_set_finished(struct control *control, struct control_workload *wor
 struct control_workload *unfinished_from(const struct control *control, const char *key);
 struct control_workload *unfinished_after(const struct control_workload *workload);
 #define UNFINISHED_FOREACH(workload, control, prefix)                                              \
-    WORKLOADS_LOOP(workload, control, prefix, unfinished, string_has_prefix)
+    WORKLOADS_LOOP(workload, control, prefix, unfinished_from, unfinished_after, string_has_prefix)
 /* Iterate over those of them that may have pods, in UID order. That leaves out a queue of Jobs. */
 struct control_workload *placed_from(const struct control *control, const uint8_t uid[static 16]);
 struct control_workload *placed_after(const struct control_workload *workload);
