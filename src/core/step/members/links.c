@@ -1,6 +1,7 @@
 #include "src/core/step/members/links.h"
 
 #include "base/assert.h"
+#include "base/big_endian.h"
 #include "base/integer.h"
 #include "base/memory.h"
 #include "base/minmax.h"
