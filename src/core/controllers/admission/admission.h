@@ -51,7 +51,6 @@ struct workload_admission {
 struct admission_need {
     uint32_t ordinal;
     bool is_vacant;
-    bool has_fallback; /* The slot's base has a fresh record. */
     uint64_t template_hash;
 };
 

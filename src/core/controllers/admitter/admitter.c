@@ -177,11 +177,14 @@ static void serve(const struct reconcile_context *ctx, struct control_workload *
     const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
     const bool is_late =
         slot->lost_boot_ms != 0 && now_boot_ms >= slot->lost_boot_ms + FAILOVER_WAIT_MS;
-    const bool falls_back = need->is_vacant && !need->has_fallback &&
-                            !workload->controller->per_node && history.template_hash != 0 &&
+    struct admission_record fallback;
+    const bool falls_back = need->is_vacant && !workload->controller->per_node &&
+                            history.template_hash != 0 &&
                             (need->template_hash == history.template_hash || is_late ||
                              now_boot_ms < state->retry_boot_ms) &&
-                            version_is_stored(ctx->view, workload, history);
+                            version_is_stored(ctx->view, workload, history) &&
+                            !admission_find_fresh(ctx->control, ctx->view->store, workload,
+                                                  need->ordinal, history.template_hash, &fallback);
     const struct slot_history wanted =
         falls_back ? history : (struct slot_history){.template_hash = need->template_hash};
     const bool is_first_attempt =

@@ -116,8 +116,7 @@ static bool restrict_new(const struct reconcile_context *ctx, struct control_wor
     /* The slot runs its last template if only that is admitted. That may fit on no node, however.
      */
     const enum grant fallback = grant_of(ctx, workload, slot, need->ordinal, last.template_hash);
-    need->has_fallback = fallback != GRANT_NONE;
-    if (need->has_fallback) {
+    if (fallback != GRANT_NONE) {
         action->new_template = last.template_hash;
         action->awaits_record = fallback != GRANT_FULL;
     }
