@@ -8,6 +8,7 @@
 #include "base/utf8.h"
 #include "device/shares.h"
 #include "image/shared_digest.h"
+#include "network/podnet.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/podspec/pod_table.h"
 
