@@ -128,7 +128,7 @@ START_TEST(test_describe_deployment_and_node)
     struct fake_run run = FAKE_RUN(deployment, "describe", "deploy", "web");
     ck_assert_int_eq(run.code, 0);
     EXPECT_HAS(run.out, "3 desired, 2 total, 2 up to date, 2 ready, 1 available");
-    EXPECT_HAS(run.out, "2      no node has enough cpu\n");
+    EXPECT_HAS(run.out, "2         no node has enough cpu\n");
     EXPECT_HAS(run.out, "  web-0   m1     1/1     Running");
     EXPECT_HAS_NOT(run.out, "  eater"); /* Not listed in the pod table. */
     EXPECT_HAS(run.out, "Events:");
