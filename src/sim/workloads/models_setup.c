@@ -27,7 +27,9 @@ int models_work_of(const struct sim_pod *pod)
 
 int models_work_of_assignment(const struct wire_assignment *pod)
 {
-    return (int)strtol((const char *)pod->pod_name.data + 1, NULL, 10); /* As in "w12-x7k2p". */
+    char name[16]; /* It begins as in "w12-x7k2p". */
+    TEXT_FORMAT(name, "%.*s", (int)pod->pod_name.size_bytes, (const char *)pod->pod_name.data);
+    return (int)strtol(name + 1, NULL, 10);
 }
 
 /* In every fourth seed, the slowest models load for a minute. */
