@@ -82,12 +82,12 @@ modules = [
   'base', 'base/os',
   'format/wire', 'format/seal', 'format/http1', 'format/websocket', 'format/spdy', 'format/dns', 'format/tar',
   'format/dockerfile', 'format/htpasswd', 'format/jwt',
-  'model',
+  'features', 'model',
   'core/effect', 'core/membership', 'core/gossip', 'core/store', 'core/register', 'core/placement', 'core/service',
-  'core/controllers', 'core/alerts', 'core/acme', 'core/gateway', 'core/step',
+  'core/controllers', 'core/gateway', 'core/step',
   'node/pool', 'node/worker', 'node/dirtree', 'node/tls', 'node/tcp', 'node/resolver', 'node/transport', 'node/disk', 'node/grpc',
   'node/runtime', 'node/image', 'node/network', 'node/http',
-  'node/registry', 'node/repository', 'node/source', 'node/build', 'node/device', 'node/csi', 'node/volume',
+  'node/registry', 'node/repository', 'node/source', 'node/builder', 'node/device', 'node/csi', 'node/volume',
   'ingress/routing', 'ingress',
   'dashboard', 'api',
   'agent',
@@ -97,8 +97,8 @@ modules = [
 ]
 if client_only
   modules = [
-    'base', 'base/os', 'format/http1', 'format/websocket', 'format/tar', 'format/dockerfile', 'format/jwt', 'model',
-    'node/image', 'node/http', 'node/registry', 'cli/compose', 'cli', 'cmd',
+    'base', 'base/os', 'format/http1', 'format/websocket', 'format/tar', 'format/dockerfile', 'format/jwt',
+    'features', 'model', 'node/image', 'node/http', 'node/registry', 'cli/compose', 'cli', 'cmd',
   ]
 endif
 # A large module lists its sources as `combine ? units : files(...)`. See docs/adr/archive/0150-unity-builds.md.

@@ -32,6 +32,7 @@ subdir('fuzz')
 subdir('bench')
 subdir('bench/load')
 subdir('bench/thousand')
+subdir('cluster/bare')
 subdir('cluster/planted')
 alias_target('test-tools', load_exe, peers_exe, planted_exe, repository_tool)
 

@@ -65,9 +65,9 @@ struct core_config {
     /* Pool of immutable records shared by the cores of one process. Must outlive them; may be
      * NULL. */
     struct intern *shared;
-    char cluster_id[33]; /* 32 hex digits, which alerts name. */
-    /* Must outlive the core. If NULL, certificates are neither watched nor ordered (acme/io.h). */
-    const struct acme_host *acme;
+    char cluster_id[33]; /* 32 hex digits. */
+    /* Must outlive the core. If NULL, controllers read no Secret (effect/secrets.h). */
+    const struct secrets_host *secrets;
 };
 
 struct core;
@@ -136,8 +136,7 @@ enum event_kind {
     EVENT_CANARY,   /* `canary` counts failed requests of an Ingress (effect/canary_errors.h). */
     EVENT_POD_USE,  /* `pod_use` describes a watched pod (shoal/autoscaling.h). */
     EVENT_EVICTION, /* A client's `eviction` was allowed (shoal/evictions.h). */
-    EVENT_ALERTS,   /* `alerts` is the result of a scan or request (alerts/alerts.h). */
-    EVENT_ACME,     /* `acme` is the result of an EFFECT_ACME_CALL (acme/call.h). */
+    EVENT_FEATURE,  /* `content` is the result of an EFFECT_FEATURE of `feature`. */
     EVENT_EXIT,     /* The agent is about to exit, on request. Its pods keep running. */
     /* Traffic follows a Service table that is as new as `sequence` (`core_routing_sequence`). A
      * driver that needs time to install a table sends 0 at startup. Others never send this. */
@@ -331,9 +330,9 @@ struct event {
         const struct canary_errors *canary;
         const struct pod_use *pod_use;
         const struct eviction *eviction;
-        const struct alerts_event *alerts;
-        const struct acme_result *acme;
+        const void *content;
     };
+    const struct core_hooks *feature;
     struct core_request request;
     struct core_pod pod;
 };

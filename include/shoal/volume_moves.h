@@ -15,4 +15,9 @@ bool core_pvc_can_move(struct core *core, const char *pvc_key, uint64_t node,
 
 bool core_is_voter(const struct core *core);
 
+/* Returns true if an unbound PVC may get its data on `node`; otherwise appends the reason to `why`.
+ * Considers the node selectors, tolerations and other volumes of every pod template that mounts the
+ * PVC, or another PVC that must be on the same node. O(workloads in the namespace). */
+bool core_pvc_can_bind(struct core *core, const char *pvc_key, uint64_t node, struct buf *why);
+
 #endif

@@ -21,9 +21,6 @@
 #include "src/agent/addresses/service_range.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/api_host.h"
-#include "src/agent/backup/backups.h"
-#include "src/agent/builds/builds.h"
-#include "src/agent/certificates/acme_calls.h"
 #include "src/agent/cluster/cluster.h"
 #include "src/agent/cluster/identity_check.h"
 #include "src/agent/cluster/join.h"
@@ -34,6 +31,7 @@
 #include "src/agent/containers.h"
 #include "src/agent/dispatch.h"
 #include "src/agent/health.h"
+#include "src/agent/hooks.h"
 #include "src/agent/host_info.h"
 #include "src/agent/host_settings.h"
 #include "src/agent/image_api.h"
@@ -221,7 +219,7 @@ static int open_core(struct agent *agent, struct error *error)
         (struct bytes){agent->identity.public_key, sizeof(agent->identity.public_key)};
     config->signer = seal_signer(&agent->identity);
     memcpy(config->cluster_id, agent->cluster_id, sizeof(config->cluster_id));
-    config->acme = acme_calls_open(agent);
+    config->secrets = host_secrets(agent);
     config->safe_mode = agent->options->safe_mode;
     config->objects_max = agent->options->objects_max;
     config->joining = agent->options->join_count > 0;
@@ -277,7 +275,6 @@ static int open_workloads(struct agent *agent, struct error *error)
     usage_open(agent);
     pod_watch_open(agent);
     snapshots_open(agent);
-    backups_open(agent);
     return 0;
 }
 
@@ -358,17 +355,16 @@ static void close_all(struct agent *agent)
     agent->closing = agent->shut_down = true;
     listeners_close(agent);
     https_close(agent);
-    builds_close(agent);
+    HOOKS_CALL(features_agent, cancel, agent);
     captures_close(agent);
     identity_close(agent);
     ingress_drain_close(agent);
     network_close(agent);
     ingress_proxy_close(agent);
-    acme_calls_close(agent);
     scrapes_close(agent);
     if (agent->runtime != NULL)
         containers_close(agent);
-    backups_close(agent);
+    HOOKS_CALL(features_agent, close, agent);
     image_api_close(agent);
     images_close(agent);
     snapshots_close(agent);
@@ -390,12 +386,11 @@ static void free_all(struct agent *agent)
     history_file_free(agent);
     listeners_free(agent);
     snapshots_free(agent);
-    backups_free(agent);
+    HOOKS_FOREACH (table, features_agent, destroy)
+        (*table)->destroy(agent->feature_states[table - features_agent]);
     volumes_free(agent);
     network_free(agent);
     ingress_proxy_free(agent);
-    acme_calls_free(agent);
-    builds_free(agent);
     images_free(agent);
     state_free(agent);
     agent_pods_free(agent);
@@ -428,11 +423,11 @@ static void init_all(struct agent *agent)
     listeners_init(agent);
     agent_pods_init(agent);
     images_init(agent);
-    builds_init(agent);
     volumes_init(agent);
     snapshots_init(agent);
-    backups_init(agent);
     network_init(agent);
+    HOOKS_FOREACH (table, features_agent, create)
+        agent->feature_states[table - features_agent] = (*table)->create(agent);
 }
 
 static void log_startup(const struct agent *agent)
@@ -503,4 +498,11 @@ int agent_run(const struct agent_options *options, struct error *error)
     free_all(agent);
     ASSERT(uv_loop_close(&loop) == 0);
     return result;
+}
+
+int agent_build(const json_t *setup, const struct error *why_root, struct error *error)
+{
+    HOOKS_FOREACH (table, features_agent, build)
+        return (*table)->build(setup, why_root, error);
+    return error_set(error, ERROR_UNSUPPORTED, "this binary cannot build images");
 }

@@ -11,7 +11,9 @@
 
 #include "agent/agent.h"
 #include "api/host.h"
+#include "base/hooks.h"
 #include "base/tree.h"
+#include "effect/secrets.h"
 #include "model/decode/service_range.h"
 #include "seal/identity.h"
 #include "shoal/core.h"
@@ -22,7 +24,7 @@ enum agent_work {
     WORK_WAITING_PODS,  /* Something that pods may be waiting for is now available. */
     WORK_ENDED_PODS,    /* Pods have finished or are gone. */
     WORK_PULL_PROGRESS, /* Image pulls have advanced. */
-    WORK_SAVED_FILES,   /* The output files of a pipeline step have been saved. */
+    WORK_SAVED_FILES,   /* The output files of a finished pod have been saved. */
     WORK_DNS_ADDRESS,   /* The pod subnet has changed, and with it the DNS server's address. */
     WORK_API_ADDRESSES, /* The host's addresses may differ from those in the API's certificate. */
     WORK_API_PORT,      /* The API port's listeners or certificate are out of date. */
@@ -63,6 +65,7 @@ struct agent {
     struct runtime *runtime;
     struct jobs *jobs;
     struct csi *csi;
+    void *feature_states[FEATURES_MAX]; /* In the order of `features_agent` (hooks.h). */
 
     /* Startup and shutdown. */
     boot_ms_t opened_boot_ms;
@@ -84,20 +87,17 @@ struct agent {
     struct listeners *listeners;
     struct pods *pods;
     struct images *images;
-    struct builds *builds;
     struct volumes *volumes;
     struct snapshots *snapshots;
-    struct backups *backups;
     struct network *network;
-    struct ingress_proxy *ingress_proxy;  /* NULL in safe mode. */
-    struct csi_node *csi_node;            /* NULL while `csi` is. */
-    struct acme_calls *acme_calls;        /* NULL in safe mode. */
-    struct ingress_drain *ingress_drain;  /* NULL unless ingress requests are draining. */
-    struct scrapes *scrapes;              /* NULL unless pods are being scraped. */
-    struct mlflow_export *mlflow_exports; /* Exports in progress. */
+    struct ingress_proxy *ingress_proxy; /* NULL in safe mode. */
+    struct csi_node *csi_node;           /* NULL while `csi` is. */
+    struct ingress_drain *ingress_drain; /* NULL unless ingress requests are draining. */
+    struct scrapes *scrapes;             /* NULL unless pods are being scraped. */
     LIST_HEAD(, https_stream) https_streams;
     struct agent_pods pod_table;
     struct history_file *history_file;
+    uint64_t state_copies_count; /* Numbers the files of online copies of the state. */
     bool stepping;
     bool leaves; /* The Ingress ports are closing. */
     uv_timer_t usage_timer;
@@ -105,6 +105,7 @@ struct agent {
 
     /* Private to the files of this directory. */
     struct shutdown *shutdown;
+    struct secrets_host secrets_host;
     uv_prepare_t dispatcher;
     uint32_t due; /* A bit for each `agent_work`. */
     uv_timer_t sweep_timer;

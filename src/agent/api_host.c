@@ -3,14 +3,14 @@
 #include "src/agent/api_host.h"
 
 #include "api/host/node.h"
+#include "api/vault.h"
 #include "runtime/runtime.h"
 #include "seal/random.h"
 #include "src/agent/agent_internal.h"
-#include "src/agent/backup/online_backup.h"
 #include "src/agent/cluster/labels.h"
 #include "src/agent/cluster/peer_file.h"
 #include "src/agent/cluster/peer_tunnel.h"
-#include "src/agent/cluster/webhook.h"
+#include "src/agent/hooks.h"
 #include "src/agent/image_api.h"
 #include "src/agent/ingress_proxy/ingress_proxy.h"
 #include "src/agent/keys/purpose_keys.h"
@@ -24,7 +24,9 @@
 #include "src/agent/scrapes/usage.h"
 #include "src/agent/state/step.h"
 #include "src/agent/state/submit.h"
+#include "src/agent/state_copies/online_backup.h"
 #include "src/agent/volumes/volumes.h"
+#include "tls/certificate.h"
 
 /* Delay between the response to `shoal leave` and the agent's exit. */
 #define LEFT_PAUSE_MS 200
@@ -54,7 +56,6 @@ static const struct api_host_node host_node = {
     .set_metadata = labels_set,
     .authority = api_port_authority,
     .net_check = net_check_begin,
-    .post = webhook_post,
     .has_outdated_shim = host_has_outdated_shim,
     .left = host_left,
     .port_owner = port_watch_owner,
@@ -129,4 +130,23 @@ void host_init(struct agent *agent)
         .ingress = &host_ingress,
         .backup = &host_backup,
     };
+    HOOKS_CALL(features_agent, extend_api, &agent->api_host);
+}
+
+static int open_object(void *context, const char *key, json_t *object, struct error *error)
+{
+    return vault_open(&((struct agent *)context)->api_host, key, object, error);
+}
+
+static int seal_object(void *context, const char *key, struct bytes canonical, struct buf *sealed,
+                       struct error *error)
+{
+    return vault_seal(&((struct agent *)context)->api_host, key, canonical, sealed, error);
+}
+
+const struct secrets_host *host_secrets(struct agent *agent)
+{
+    agent->secrets_host = (struct secrets_host){
+        tls_certificate_read_validity, tls_certificate_covers, agent, open_object, seal_object};
+    return &agent->secrets_host;
 }

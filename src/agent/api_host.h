@@ -8,4 +8,7 @@ struct agent;
 
 void host_init(struct agent *agent);
 
+/* Returns the core's `secrets` setting. Its functions work once `host_init` has run. */
+const struct secrets_host *host_secrets(struct agent *agent);
+
 #endif

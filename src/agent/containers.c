@@ -12,10 +12,10 @@
 #include "shoal/problems.h"
 #include "shoal/shutdown.h"
 #include "src/agent/agent_internal.h"
-#include "src/agent/builds/builds.h"
 #include "src/agent/cluster/labels.h"
 #include "src/agent/csi_node.h"
 #include "src/agent/device_scan.h"
+#include "src/agent/hooks.h"
 #include "src/agent/host_info.h"
 #include "src/agent/images/images.h"
 #include "src/agent/images/namespace_images.h"
@@ -27,7 +27,6 @@
 #include "src/agent/network/network_watch.h"
 #include "src/agent/network/pod_network.h"
 #include "src/agent/network/services.h"
-#include "src/agent/pipelines/step_files.h"
 #include "src/agent/pods/configs.h"
 #include "src/agent/pods/csi_volumes.h"
 #include "src/agent/pods/pod_object.h"
@@ -63,7 +62,7 @@ static void on_adoption_done(void *user)
     const bool serves_plugins = device_scan_open_plugins(agent);
     csi_node_open(agent, serves_plugins);
     pods_unpin_unknown(agent);
-    step_files_remove_orphans(agent);
+    HOOKS_CALL(features_agent, adopted, agent);
     network_start_reconciling(agent);
     configs_refresh(agent); /* Tokens may have expired while the agent was down. */
     agent_step(agent, &(struct event){.kind = EVENT_ADOPTION_DONE});
@@ -123,13 +122,17 @@ static void on_image_timer(uv_timer_t *timer)
     device_scan_start(timer->data);
     pods_try_waiting(timer->data);
     loaded_reconcile(timer->data);
-    step_files_prune(timer->data);
     namespace_gc_run(timer->data);
     source_expiry_run(timer->data);
-    builds_sweep(timer->data);
+    HOOKS_CALL(features_agent, sweep, timer->data);
     volume_clone_reconcile(timer->data);
     scrub_run(timer->data);
     prune_if_full(timer->data);
+}
+
+static void keep_volumes(void *agent, const char *pod_id, const char *directory)
+{
+    HOOKS_CALL(features_agent, pod_keep_volumes, agent, pod_id, directory);
 }
 
 int containers_open(struct agent *agent, struct error *error)
@@ -164,11 +167,12 @@ int containers_open(struct agent *agent, struct error *error)
         .pods_pids_max = host_pods_pids(),
         .network = network_of_runtime(agent),
         .cipher = pod_vault_of(agent),
-        .keep_volumes = step_files_save,
+        .keep_volumes = keep_volumes,
         .keep_volumes_user = agent,
     };
-    if (step_files_open(agent, error) < 0)
-        return -1;
+    HOOKS_FOREACH (table, features_agent, open)
+        if ((*table)->open(agent, error) < 0)
+            return -1;
     agent->jobs = jobs_new(agent->loop, agent);
     images_open(agent);
     if (runtime_open(&config, &callbacks, &agent->runtime, error) < 0)

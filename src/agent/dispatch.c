@@ -4,14 +4,13 @@
 
 #include <string.h>
 
-#include "acme/certificate.h"
 #include "base/assert.h"
+#include "base/memory.h"
 #include "model/decode/gateway.h"
 #include "shoal/quarantine.h"
 #include "src/agent/agent_internal.h"
-#include "src/agent/backup/backups.h"
-#include "src/agent/certificates/acme_calls.h"
 #include "src/agent/cluster/peer_file.h"
+#include "src/agent/hooks.h"
 #include "src/agent/images/loaded_images.h"
 #include "src/agent/images/pulls.h"
 #include "src/agent/ingress_proxy/ingress_proxy.h"
@@ -22,7 +21,6 @@
 #include "src/agent/network/network_watch.h"
 #include "src/agent/network/port_watch.h"
 #include "src/agent/network/services.h"
-#include "src/agent/pipelines/mlflow.h"
 #include "src/agent/pods/configs.h"
 #include "src/agent/pods/csi_volumes.h"
 #include "src/agent/pods/pod_object.h"
@@ -37,7 +35,7 @@
 
 /* For each kind, what this node must update when an object changes. */
 static const struct dependents {
-    bool pod, pod_files, pull_credentials, clones, volumes, challenges, autoscalers, backends;
+    bool pod, pod_files, pull_credentials, clones, volumes, autoscalers, backends;
     bool frontends, backoffs;
     enum ingress_scope ingresses;
 } dependents_by_kind[MODEL_KINDS_COUNT] = {
@@ -56,20 +54,8 @@ static const struct dependents {
     [MODEL_KIND_HORIZONTALPODAUTOSCALER] = {.ingresses = INGRESS_SCOPE_ON_DEMAND},
     [MODEL_KIND_SCALEDECISION] = {.backoffs = true},
     [MODEL_KIND_CANARYPROGRESS] = {.ingresses = INGRESS_SCOPE_NAMESPACE},
-    [MODEL_KIND_ACMEORDER] = {.challenges = true},
     [MODEL_KIND_INGRESSCLASS] = {.ingresses = INGRESS_SCOPE_ALL},
 };
-
-static void update_challenges(struct agent *agent, const char *order_key)
-{
-    struct acme_subject subject;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key ingress;
-    if (acme_order_subject(core_get(agent->core, order_key), &subject) &&
-        model_ingress_key(subject.namespace_name, subject.ingress, text) &&
-        model_key_parse(text, &ingress))
-        ingress_proxy_object_changed(agent, &ingress, INGRESS_SCOPE_OBJECT);
-}
 
 static void update_dependents(struct agent *agent, const char *text)
 {
@@ -87,8 +73,6 @@ static void update_dependents(struct agent *agent, const char *text)
         services_namespace_changed(agent, key.name);
     if (dependents->clones)
         volume_clone_check_soon(agent);
-    if (dependents->challenges)
-        update_challenges(agent, text);
     if (dependents->backends)
         ingress_proxy_service_changed(agent, &key);
     if (dependents->backoffs)
@@ -115,7 +99,7 @@ static void on_object(struct agent *agent, struct bytes key)
     loaded_changed(agent, key);
     metadata_access_changed(agent, text);
     port_watch_changed(agent, text);
-    backups_changed(agent, text);
+    HOOKS_CALL(features_agent, object_changed, agent, text);
     update_dependents(agent, text);
     core_leave(agent->core);
 }
@@ -160,10 +144,10 @@ static void execute_effect(struct agent *agent, const struct effect *effect)
     case EFFECT_POD_UNTIL:
         pods_limit(agent, effect);
         return;
-    case EFFECT_TRACK:
-        core_enter(agent->core, (const char *)effect->key.data);
-        mlflow_send(agent, (const char *)effect->key.data);
-        core_leave(agent->core);
+    case EFFECT_FEATURE:
+        HOOKS_FOREACH (table, features_agent, execute)
+            if ((*table)->core == effect->feature)
+                (*table)->execute(agent, effect);
         return;
     case EFFECT_SERVICES:
         ingress_proxy_services_changed(agent);
@@ -172,9 +156,6 @@ static void execute_effect(struct agent *agent, const struct effect *effect)
         return;
     case EFFECT_REPLICA_TASK:
         replica_tasks_start(agent, effect->replica_task);
-        return;
-    case EFFECT_ACME_CALL:
-        acme_calls_start(agent, effect);
         return;
     case EFFECT_KEYS:
         renew_credentials(agent);
@@ -208,7 +189,7 @@ static bool dispatch_one(struct agent *agent)
     struct queued_effect *queued = stepper_take_effect(agent);
     if (queued != NULL) {
         execute_effect(agent, &queued->effect);
-        queued_effect_free(queued);
+        mem_free(queued);
         return true;
     }
     if (agent_flush(agent))

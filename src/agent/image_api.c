@@ -11,7 +11,6 @@
 #include "base/text.h"
 #include "model/object/upload_part.h"
 #include "src/agent/agent_internal.h"
-#include "src/agent/builds/builds.h"
 #include "src/agent/images/blob_server.h"
 #include "src/agent/images/namespace_images.h"
 #include "src/agent/images/prefetch.h"
@@ -260,7 +259,6 @@ static int host_image_pull(void *context, const char *namespace_name, const char
 }
 
 const struct api_host_images host_images = {
-    .builds = &host_builds,
     .load_begin = host_image_begin,
     .load_write = host_image_write,
     .load_finish = host_image_finish,

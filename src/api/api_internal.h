@@ -7,6 +7,7 @@
 
 #include "api/api.h"
 #include "api/audit.h"
+#include "base/hooks.h"
 #include "model/kind.h"
 #include "model/object/owner.h"
 #include "src/api/auth/roles.h"
@@ -53,7 +54,7 @@ struct api {
     struct rate_limiter *rates; /* Of the requests of users and tenants. */
     struct recorder *recorder;
     struct history_store *history;
-    struct alerter *alerter;
+    void *feature_states[FEATURES_MAX]; /* In the order of `features_api` (hooks.h). */
     struct definitions *definitions;
     struct extensions *extensions;
     bool has_new_extension; /* One has become available, and may serve metrics. */

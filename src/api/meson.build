@@ -1,4 +1,9 @@
 api_inc = include_directories('include')
+api_options = {
+  'include_directories': api_inc,
+  'dependencies': [base_dep, effect_dep, wire_dep, model_dep, seal_dep, websocket_dep, spdy_dep, step_dep, http1_dep, htpasswd_dep, jwt_dep, dashboard_dep, jansson_dep],
+  'c_args': gnu_source,
+}
 api_lib = static_library('api',
   combine ? units : files(
     'admin/backup.c',
@@ -12,7 +17,6 @@ api_lib = static_library('api',
     'admin/keys.c',
     'admin/leave.c',
     'admin/net_check.c',
-    'admin/offsite.c',
     'admin/provider_restore.c',
     'admin/reseal.c',
     'admin/reviews.c',
@@ -35,8 +39,6 @@ api_lib = static_library('api',
     'admission/versions.c',
     'admission/webhooks.c',
     'aggregation/extensions.c',
-    'alerts/alerter.c',
-    'alerts/receivers.c',
     'audit/policy.c',
     'audit/record.c',
     'auth/access_review.c',
@@ -135,7 +137,6 @@ api_lib = static_library('api',
     'metrics/core_stats.c',
     'metrics/ingress_requests.c',
     'metrics/metrics.c',
-    'metrics/metrics_backups.c',
     'metrics/metrics_pods.c',
     'metrics/metrics_requests.c',
     'metrics/state.c',
@@ -229,7 +230,6 @@ api_lib = static_library('api',
     'strategies/compose_revisions.c',
     'strategies/jobs.c',
     'strategies/namespace_lifecycle.c',
-    'strategies/pipelines.c',
     'strategies/pods.c',
     'strategies/roles.c',
     'strategies/secrets.c',
@@ -296,6 +296,6 @@ api_lib = static_library('api',
     'write/validate.c',
     'write/write.c',
   ),
-  include_directories: api_inc, dependencies: [base_dep, effect_dep, wire_dep, model_dep, seal_dep, websocket_dep, spdy_dep, step_dep, http1_dep, htpasswd_dep, jwt_dep, dashboard_dep, jansson_dep],
-  c_args: gnu_source)
-api_dep = declare_dependency(link_with: api_lib, include_directories: api_inc, dependencies: [base_dep, step_dep, http1_dep, model_dep])
+  kwargs: api_options)
+api_features_lib = static_library('api_features', feature_sources['api'], kwargs: api_options)
+api_dep = declare_dependency(link_with: [api_lib, api_features_lib], include_directories: api_inc, dependencies: [base_dep, step_dep, http1_dep, model_dep])

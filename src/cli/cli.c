@@ -14,6 +14,7 @@
 #include "model/validation/suggest.h"
 #include "os/clock.h"
 #include "src/cli/arguments.h"
+#include "src/cli/hooks.h"
 #include "src/cli/objects/convert.h"
 #include "src/cli/output/output.h"
 
@@ -44,6 +45,15 @@ static const struct {
     const struct cli_command *command;
 } command_rows[] = {CLI_COMMANDS(HEADING_ROW, COMMAND_ROW)};
 
+static bool each_feature_command(cli_command_visit visit, void *context)
+{
+    HOOKS_FOREACH (table, features_cli, commands)
+        for (size_t i = 0; (*table)->commands[i] != NULL; i++)
+            if (!visit(context, (*table)->heading, (*table)->commands[i]))
+                return false;
+    return true;
+}
+
 void cli_each_command(const struct cli *cli, cli_command_visit visit, void *context)
 {
     const struct cli_command *const *command = cli->program->commands;
@@ -55,6 +65,8 @@ void cli_each_command(const struct cli *cli, cli_command_visit visit, void *cont
         if (command_rows[i].heading != NULL)
             heading = command_rows[i].heading;
         else if (!visit(context, heading, command_rows[i].command))
+            return;
+        if (string_equal(heading, CLI_HEADING_FEATURES) && !each_feature_command(visit, context))
             return;
     }
 }

@@ -79,4 +79,7 @@ void help_overview(const struct cli *cli, FILE *out);
 void help_group(const struct cli *cli, const char *group);
 void help_command(const struct cli *cli, const struct cli_command *command, FILE *out);
 
+/* The exit code of a restore that has skipped something, but has not failed. */
+#define RESTORE_EXIT_SKIPPED 3
+
 #endif

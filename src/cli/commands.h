@@ -7,6 +7,9 @@
 /* The commands that `shoal help admin` lists. */
 #define CLI_HEADING_ADMIN "Internals and rare recovery"
 
+/* Stands for the headings and commands of the features (hooks.h). */
+#define CLI_HEADING_FEATURES ""
+
 /* COMMAND(name) stands for the `struct cli_command` that is called command_name. */
 /* clang-format off */
 #define CLI_COMMANDS(HEADING, COMMAND) \
@@ -49,7 +52,6 @@
         COMMAND(rollout_resume) \
         COMMAND(rollout_history) \
         COMMAND(rollout_undo) \
-        COMMAND(pipeline_run) \
     HEADING("Pods") \
         COMMAND(logs) \
         COMMAND(exec) \
@@ -65,7 +67,6 @@
         COMMAND(dashboard) \
         COMMAND(net_check) \
     HEADING("Images and volumes") \
-        COMMAND(image_build) \
         COMMAND(image_load) \
         COMMAND(image_list) \
         COMMAND(image_pull) \
@@ -81,7 +82,6 @@
         COMMAND(volume_failover) \
         COMMAND(volume_snapshot) \
         COMMAND(volume_snapshots) \
-        COMMAND(volume_restore) \
     HEADING("Nodes") \
         COMMAND(node_add) \
         COMMAND(node_remove) \
@@ -92,19 +92,7 @@
         COMMAND(leave) \
         COMMAND(node_ban) \
         COMMAND(node_unban) \
-    HEADING("Alerts") \
-        COMMAND(alert_add) \
-        COMMAND(alert_list) \
-        COMMAND(alert_test) \
-        COMMAND(alert_remove) \
-    HEADING("Backups") \
-        COMMAND(backup_configure) \
-        COMMAND(backup_status) \
-        COMMAND(backup_run) \
-        COMMAND(backup_list) \
-        COMMAND(backup_verify) \
-        COMMAND(backup_disable) \
-        COMMAND(restore) \
+    HEADING(CLI_HEADING_FEATURES) \
     HEADING("Access and keys") \
         COMMAND(login) \
         COMMAND(kubeconfig) \

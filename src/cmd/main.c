@@ -3,9 +3,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "agent/agent.h"
 #include "agent/backup.h"
 #include "base/text.h"
-#include "build/builder.h"
+#include "builder/builder.h"
 #include "ingress/api_proxy.h"
 #include "ingress/process.h"
 #include "runtime/shim.h"
@@ -65,7 +66,7 @@ int main(int argc, char **argv)
     if (api_proxy_wanted(argc, argv))
         return api_proxy_main();
     if (builder_wanted(argc, argv))
-        return builder_main();
+        return builder_main(agent_build);
     cli_io_standard(&io);
     return cli_main(&program, &io, drop_removed_option(argc, argv), argv);
 }

@@ -10,7 +10,7 @@ if client_only
   subdir_done()
 endif
 
-cmd_deps = [base_dep, os_dep, seal_dep, dns_dep, dirtree_dep, transport_dep, runtime_dep, ingress_dep, network_dep, device_dep, build_dep, registry_dep, agent_dep, cli_dep, uv_dep]
+cmd_deps = [base_dep, os_dep, seal_dep, dns_dep, dirtree_dep, transport_dep, runtime_dep, ingress_dep, network_dep, device_dep, builder_dep, registry_dep, agent_dep, cli_dep, uv_dep]
 service = custom_target('service.h', input: 'shoal.service', output: 'service.h',
   command: [import('python').find_installation(), files('../node/runtime/child/embed.py'), '@INPUT@', '@OUTPUT@', 'shoal_service'])
 pods_service = custom_target('pods_service.h', input: 'shoal-pods.service', output: 'pods_service.h',
@@ -51,9 +51,9 @@ if static_exe
     command: [find_program('../../scripts/generate/packages'), '@OUTPUT@', '@DEPFILE@',
               meson.get_external_property('sys_root', '/'), cc.cmd_array()])
 endif
-shoal_exe = executable('shoal', files('build_info.c', 'main.c'), linked_packages,
-  dependencies: [cmd_dep, archive_dep, cares_dep, crypto_dep, lmdb_dep, nghttp2_dep, nl_dep, sodium_dep, xcrypt_dep, yaml_dep,
-                 zlib_dep, zstd_dep, lzma_dep, bzip2_dep],
+shoal_deps = [cmd_dep, archive_dep, cares_dep, crypto_dep, lmdb_dep, nghttp2_dep, nl_dep, sodium_dep, xcrypt_dep, yaml_dep,
+                 zlib_dep, zstd_dep, lzma_dep, bzip2_dep]
+shoal_exe = executable('shoal', files('build_info.c', 'main.c'), linked_packages, dependencies: shoal_deps,
   c_args: cmd_args + (static_exe ? ['-DSHOAL_STATIC'] : []) + [
                       '-DSHOAL_LIBCAP_VERSION="@0@"'.format(cap_dep.version()),
                       '-DSHOAL_LIBCGROUP_VERSION="@0@"'.format(cgroup_dep.version())],

@@ -623,12 +623,12 @@ void leases_check(struct sim *sim); /* Call after the faults have ended. */
 
 /* ---- workloads/certificates.c */
 void check_certificates(struct sim *sim);
-/* Executes an EFFECT_ACME_CALL. */
+/* Executes an EFFECT_FEATURE of `certificates_core`. */
 void certificates_execute(struct sim *sim, struct sim_node *node, const struct effect *effect);
 
 /* ---- workloads/alerts.c */
 void check_alerts(struct sim *sim);
-/* Executes EFFECT_PROBLEM_SCAN or EFFECT_ALERT_POST. */
+/* Executes an EFFECT_FEATURE of `alerts_core`. */
 void alerts_execute(struct sim *sim, const struct sim_node *node, const struct effect *effect);
 
 /* ---- workloads/counter.c */

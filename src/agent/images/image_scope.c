@@ -16,8 +16,8 @@
 #include "image/digest.h"
 #include "image/namespace.h"
 #include "image/tree.h"
-#include "model/pipeline/pipeline.h"
 #include "os/file.h"
+#include "src/features/pipelines/model/pipeline.h"
 
 #define GRANTS_DIRECTORY  "private-images"
 #define ORIGINS_DIRECTORY "image-origins"

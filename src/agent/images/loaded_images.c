@@ -20,7 +20,6 @@
 #include "model/kube/shoal.h"
 #include "model/object/namespace.h"
 #include "model/object/owner.h"
-#include "model/pipeline/pipeline.h"
 #include "shoal/quarantine.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/images/images_internal.h"
@@ -29,6 +28,7 @@
 #include "src/agent/images/ranking.h"
 #include "src/agent/jobs.h"
 #include "src/agent/state/submit.h"
+#include "src/features/pipelines/model/pipeline.h"
 
 /* Key prefix of LoadedImage objects, one per image name. */
 #define KEY_PREFIX "images.shoal.dev//"

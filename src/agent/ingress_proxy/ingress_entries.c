@@ -15,8 +15,8 @@
 #include "routing/routes.h"
 #include "service/ingress.h"
 #include "shoal/autoscaling.h"
-#include "shoal/certificates.h"
 #include "src/agent/agent_internal.h"
+#include "src/agent/hooks.h"
 #include "src/agent/ingress_proxy/service_entries.h"
 #include "tls/certificate.h"
 
@@ -224,42 +224,6 @@ static void put_certificates(struct agent *agent, const struct model_ingress *in
     ingress_certificate_fini(&pem);
 }
 
-struct challenges {
-    const struct model_ingress *ingress;
-    size_t index; /* Of the TLS entry. */
-    struct buf *frames;
-};
-
-static void put_challenge(void *context, const char *host, const char *token, const char *response)
-{
-    const struct challenges *challenges = context;
-    buf_auto_t key = BUF_INIT;
-    buf_printf(&key, "%s %s %s/%s %zu", host, token, challenges->ingress->namespace_name,
-               challenges->ingress->name, challenges->index);
-    ingress_put_frame(challenges->frames, INGRESS_CHALLENGE, bytes_of_buf(&key),
-                      bytes_of_string(response));
-}
-
-/* Returns true if no earlier TLS entry names the same Secret. */
-static bool is_first_use(const struct model_ingress *ingress, size_t index)
-{
-    for (size_t i = 0; i < index; i++)
-        if (string_equal(ingress->certificates[i].secret, ingress->certificates[index].secret))
-            return false;
-    return true;
-}
-
-static void put_challenges(struct agent *agent, const struct model_ingress *ingress,
-                           struct buf *frames)
-{
-    (void)core_services(agent->core); /* For the owners of the hosts. */
-    for (size_t i = 0; i < ingress->certificates_count; i++)
-        if (is_first_use(ingress, i))
-            core_each_challenge(agent->core, ingress->namespace_name, ingress->name,
-                                ingress->certificates[i].secret, put_challenge,
-                                &(struct challenges){ingress, i, frames});
-}
-
 void table_entries_of_ingress(struct agent *agent, const char *key, struct buf *frames)
 {
     struct model_ingress ingress;
@@ -271,7 +235,7 @@ void table_entries_of_ingress(struct agent *agent, const char *key, struct buf *
         (void)ingress_apply_canary_step(agent->core, object->uid, &ingress);
         put_routes(agent, services, &ingress, object->created_wall_ms, frames);
         put_certificates(agent, &ingress, object->created_wall_ms, frames);
-        put_challenges(agent, &ingress, frames);
+        HOOKS_CALL(features_agent, put_ingress, agent, &ingress, frames);
         model_ingress_fini(&ingress);
     }
     arena_fini(&arena);

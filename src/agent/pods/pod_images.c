@@ -14,6 +14,7 @@
 #include "shoal/gangs.h"
 #include "shoal/priority.h"
 #include "src/agent/agent_internal.h"
+#include "src/agent/hooks.h"
 #include "src/agent/host_info.h"
 #include "src/agent/images/image_scope.h"
 #include "src/agent/images/namespace_images.h"
@@ -23,7 +24,6 @@
 #include "src/agent/images/sources/copies.h"
 #include "src/agent/images/tenant_tags.h"
 #include "src/agent/network/port_watch.h"
-#include "src/agent/pipelines/step_files.h"
 #include "src/agent/pods/compose_settings.h"
 #include "src/agent/pods/configs.h"
 #include "src/agent/pods/csi_volumes.h"
@@ -152,12 +152,22 @@ bool pod_images_fetch(struct agent *agent, struct agent_pod *pod, const struct p
     return ready;
 }
 
+static int prepare_for_features(struct agent *agent, const struct agent_pod *pod,
+                                struct podspec *podspec, struct error *error)
+{
+    HOOKS_FOREACH (table, features_agent, pod_prepare)
+        if ((*table)->pod_prepare(agent, pod, podspec, error) < 0)
+            return -1;
+    return 0;
+}
+
 /* If it returns false, `ret_wait` describes the pull in progress or the failure. */
 static bool all_are_available(struct agent *agent, struct agent_pod *pod,
                               const struct podspec *podspec, struct pulls_wait *ret_wait)
 {
     bool ready = pod_images_fetch(agent, pod, podspec, false, ret_wait);
-    ready = step_files_are_available(agent, pod, &podspec->spec, ret_wait) && ready;
+    HOOKS_FOREACH (table, features_agent, pod_is_ready)
+        ready = (*table)->pod_is_ready(agent, pod, &podspec->spec, ret_wait) && ready;
     if (!ready && ret_wait->reason[0] == '\0')
         pulls_describe(pod, ret_wait);
     return ready;
@@ -372,7 +382,7 @@ int podspec_build(struct agent *agent, struct agent_pod *pod, struct podspec **r
     }
     pod->is_misplaced = podspec->has_claim_elsewhere;
     if (result == 0 && pin_images(agent, podspec, pod, error) == 0 &&
-        step_files_add(agent, pod, podspec, error) == 0 &&
+        prepare_for_features(agent, pod, podspec, error) == 0 &&
         devices_grant(agent, pod->uid, podspec, wait, error) == 0 &&
         podspec_choose_users(agent, podspec, &place, error) == 0 &&
         podspec_translate(podspec, &place, error) == 0 &&

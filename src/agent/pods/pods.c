@@ -17,11 +17,11 @@
 #include "shoal/gangs.h"
 #include "shoal/leases.h"
 #include "src/agent/agent_internal.h"
+#include "src/agent/hooks.h"
 #include "src/agent/images/images.h"
 #include "src/agent/images/pulls.h"
 #include "src/agent/ingress_proxy/ingress_proxy.h"
 #include "src/agent/network/policies.h"
-#include "src/agent/pipelines/step_files.h"
 #include "src/agent/pods/configs.h"
 #include "src/agent/pods/csi_volumes.h"
 #include "src/agent/pods/pod_images.h"
@@ -154,11 +154,11 @@ static void release_inputs(struct agent *agent, const uint8_t uid[static 16])
     image_store_unpin_prefix(agent->image_store, id);
 }
 
-/* Releases the pod's image pins, config files and step files. */
+/* Releases the pod's image pins, config files, and what features keep for it. */
 static void pods_unpin(struct agent *agent, const uint8_t uid[static 16])
 {
     release_inputs(agent, uid);
-    step_files_forget(agent, uid);
+    HOOKS_CALL(features_agent, pod_forget, agent, uid);
 }
 
 void pods_unpin_unknown(struct agent *agent)
@@ -562,7 +562,7 @@ void pods_on_status(void *user, const struct runtime_status *status)
     if (status->gone)
         on_gone(agent, pod, &event);
     else if (pod != NULL && is_healthy)
-        step_files_adjust_status(agent, pod, &report, &event.pod);
+        HOOKS_CALL(features_agent, pod_adjust_status, agent, pod, &report, &event.pod);
     core_leave(agent->core);
     bool ended = status->gone || status->phase == RUNTIME_PHASE_SUCCEEDED ||
                  status->phase == RUNTIME_PHASE_FAILED;
@@ -631,7 +631,7 @@ void pods_on_adopted(void *user, const struct runtime_status *status, bool lost)
         agent_warn("pod %s is no longer running", status->id);
         return;
     }
-    step_files_adjust_status(agent, pod, &report, &event.pod);
+    HOOKS_CALL(features_agent, pod_adjust_status, agent, pod, &report, &event.pod);
     pods_set_ip(agent, pod, finished ? 0 : load_be32(event.pod.ip + 12));
     agent_log("adopted pod %s", status->id);
     agent_step(agent, &event);

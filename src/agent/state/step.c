@@ -7,7 +7,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api/alerts.h"
 #include "api/api.h"
 #include "base/array.h"
 #include "base/assert.h"
@@ -109,10 +108,6 @@ static void enqueue(struct agent *agent, const struct effect *effect)
         queued->replica_task.volume = (const char *)queued->effect.text.data;
         queued->effect.replica_task = &queued->replica_task;
     }
-    if (effect->kind == EFFECT_ACME_CALL) {
-        queued->acme_step = acme_step_copy(effect->acme_step);
-        queued->effect.acme_step = &queued->acme_step;
-    }
     STAILQ_INSERT_TAIL(&agent->stepper->queue, queued, link);
 }
 
@@ -122,13 +117,6 @@ struct queued_effect *stepper_take_effect(struct agent *agent)
     if (queued != NULL)
         STAILQ_REMOVE_HEAD(&agent->stepper->queue, link);
     return queued;
-}
-
-void queued_effect_free(struct queued_effect *queued)
-{
-    if (queued->effect.kind == EFFECT_ACME_CALL)
-        acme_step_fini(&queued->acme_step);
-    mem_free(queued);
 }
 
 /* The API must see each change before the next step, or watches would miss versions. */
@@ -191,10 +179,9 @@ static void execute_effect(struct agent *agent, const struct effect *effect)
     case EFFECT_POD_STOP:
     case EFFECT_POD_UNTIL:
     case EFFECT_POD_RESIZE:
-    case EFFECT_TRACK:
     case EFFECT_SERVICES:
     case EFFECT_REPLICA_TASK:
-    case EFFECT_ACME_CALL:
+    case EFFECT_FEATURE:
         enqueue(agent, effect);
         return;
     case EFFECT_NOTIFY:
@@ -203,14 +190,6 @@ static void execute_effect(struct agent *agent, const struct effect *effect)
     case EFFECT_ADMIT:
         if (agent->api != NULL)
             api_admit(agent->api, effect);
-        return;
-    case EFFECT_PROBLEM_SCAN:
-        if (agent->api != NULL)
-            api_scan_problems(agent->api);
-        return;
-    case EFFECT_ALERT_POST:
-        if (agent->api != NULL)
-            api_post_alert(agent->api, effect);
         return;
     case EFFECT_OBJECT_EVENT:
         if (agent->api != NULL)
@@ -448,7 +427,7 @@ void stepper_free(struct agent *agent)
 {
     struct queued_effect *queued = NULL;
     while ((queued = stepper_take_effect(agent)) != NULL)
-        queued_effect_free(queued);
+        mem_free(queued);
     effects_fini(&agent->stepper->effects);
     inbox_free(agent->stepper->inbox);
     mem_free(agent->stepper->deferred);

@@ -5,7 +5,6 @@
 
 #include <sys/queue.h>
 
-#include "acme/call.h"
 #include "effect/replica_task.h"
 #include "runtime/pod.h"
 #include "shoal/problems.h"
@@ -30,10 +29,7 @@ struct deferred {
 struct queued_effect {
     STAILQ_ENTRY(queued_effect) link;
     struct effect effect;
-    union {
-        struct replica_task replica_task;
-        struct acme_step acme_step;
-    };
+    struct replica_task replica_task;
     uint8_t data[];
 };
 
@@ -56,6 +52,5 @@ void agent_count_traffic(struct agent *agent, size_t size_bytes);
 bool agent_flush(struct agent *agent);
 /* Removes the oldest queued effect. Returns NULL if there is none. */
 struct queued_effect *stepper_take_effect(struct agent *agent);
-void queued_effect_free(struct queued_effect *queued);
 
 #endif

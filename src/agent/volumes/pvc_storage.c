@@ -5,11 +5,11 @@
 #include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
 #include "model/object/volume.h"
-#include "shoal/backups.h"
 #include "shoal/volume_replicas.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/jobs.h"
 #include "src/agent/volumes/pvc.h"
+#include "src/features/backups/model/backup.h"
 #include "volume/filesystem.h"
 
 bool pvc_storage_read(const struct agent *agent, const char *claim_key,
@@ -18,14 +18,13 @@ bool pvc_storage_read(const struct agent *agent, const char *claim_key,
     const struct store_object *pvc = core_get(agent->core, claim_key);
     struct model_claim claim;
     struct model_volume_policy policy;
-    struct model_backup_plan backups;
     if (pvc == NULL || !model_claim_decode(KUBE_OF(persistent_volume_claim, pvc), &claim))
         return false;
     core_volume_policy(agent->core, pvc, &policy);
     *ret_storage = (struct pvc_storage){
         .size_bytes = claim.size_bytes,
         .plan = model_volume_storage_of(&policy, claim.size_bytes,
-                                        core_backup_plan(agent->core, &backups)),
+                                        core_get(agent->core, MODEL_BACKUP_SETTINGS_KEY) != NULL),
         .freeze_ms_max = policy.freeze_ms_max};
     return true;
 }

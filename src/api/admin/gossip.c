@@ -11,7 +11,7 @@
 #include "shoal/majority.h"
 #include "shoal/paths.h"
 #include "src/api/admin/admin.h"
-#include "src/api/admin/offsite.h"
+#include "src/api/hooks.h"
 #include "src/api/lookup/lookup.h"
 #include "src/api/metrics/core_stats.h"
 
@@ -200,16 +200,16 @@ void gossip_handle(struct api_request *request)
     host->keys->each(host->context, add_key, keys);
     TEXT_FORMAT(digest, "%016" PRIx64, stats.digest_root);
     TEXT_FORMAT(view, "%016" PRIx64, stats.members_hash);
-    respond_json(
-        request, 200,
-        json_pack("{s:s, s:s, s:s, s:s, s:s, s:I, s:b, s:b, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o,"
-                  " s:o*, s:b, s:o*}",
-                  "kind", "GossipStatus", "node", host->node_name, "clusterId", host->cluster_id,
-                  "digest", digest, "view", view, "localHealth", (json_int_t)stats.local_health,
-                  "failoverPaused", (int)stats.holding, "synced", (int)core_synced(host->core),
-                  "hasState", (int)core_has_synchronized(host->core), "members", members,
-                  "protocol", protocol_of(&stats), "net", net, "rejected",
-                  rejected_of(host, &stats), "keys", keys, "clock", clock_of(host->core), "limits",
-                  limits_of(host), "backup", offsite_summary(api), "shimOutdated",
-                  (int)host->node->has_outdated_shim(host->context), "roster", roster_of(api)));
+    json_t *status = json_pack(
+        "{s:s, s:s, s:s, s:s, s:s, s:I, s:b, s:b, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o,"
+        " s:b, s:o*}",
+        "kind", "GossipStatus", "node", host->node_name, "clusterId", host->cluster_id, "digest",
+        digest, "view", view, "localHealth", (json_int_t)stats.local_health, "failoverPaused",
+        (int)stats.holding, "synced", (int)core_synced(host->core), "hasState",
+        (int)core_has_synchronized(host->core), "members", members, "protocol", protocol_of(&stats),
+        "net", net, "rejected", rejected_of(host, &stats), "keys", keys, "clock",
+        clock_of(host->core), "limits", limits_of(host), "shimOutdated",
+        (int)host->node->has_outdated_shim(host->context), "roster", roster_of(api));
+    HOOKS_CALL(features_api, describe_cluster, api, status);
+    respond_json(request, 200, status);
 }

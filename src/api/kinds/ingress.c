@@ -21,8 +21,8 @@
 #include "model/object/status_register.h"
 #include "service/gateway.h"
 #include "service/ingress.h"
-#include "shoal/certificates.h"
 #include "src/api/floating/floating.h"
+#include "src/api/hooks.h"
 #include "src/api/kinds/autoscalers.h"
 #include "src/api/kinds/ingress_faults.h"
 #include "src/api/kinds/kinds.h"
@@ -80,10 +80,8 @@ size_t ingress_apply_canary_step(const struct core *core, const uint8_t uid[stat
 
 /* ---- Problems */
 
-__attribute__((format(printf, 4, 5))) static void add_fault(struct ingress_faults *faults,
-                                                            enum ingress_fault fault,
-                                                            const char *subject, const char *format,
-                                                            ...)
+void ingress_fault_add(struct ingress_faults *faults, enum ingress_fault fault, const char *subject,
+                       const char *format, ...)
 {
     buf_auto_t text = BUF_INIT;
     va_list arguments;
@@ -104,12 +102,12 @@ __attribute__((format(printf, 4, 5))) static void add_fault(struct ingress_fault
 
 static void add_table_problem(void *faults, const char *reason, const char *message)
 {
-    add_fault(faults,
-              string_equal(reason, "OverBudget")    ? INGRESS_FAULT_OVER_BUDGET
-              : string_equal(reason, "HostTaken")   ? INGRESS_FAULT_HOST_TAKEN
-              : string_equal(reason, "NotEnforced") ? INGRESS_FAULT_NOT_ENFORCED
-                                                    : INGRESS_FAULT_SETTING,
-              "", "%s", message);
+    ingress_fault_add(faults,
+                      string_equal(reason, "OverBudget")    ? INGRESS_FAULT_OVER_BUDGET
+                      : string_equal(reason, "HostTaken")   ? INGRESS_FAULT_HOST_TAKEN
+                      : string_equal(reason, "NotEnforced") ? INGRESS_FAULT_NOT_ENFORCED
+                                                            : INGRESS_FAULT_SETTING,
+                      "", "%s", message);
 }
 
 static void check_ports(const struct services *services, struct ingress_faults *faults)
@@ -117,7 +115,7 @@ static void check_ports(const struct services *services, struct ingress_faults *
     buf_auto_t text = BUF_INIT;
     services_ingress_ports_taken(services, &text);
     if (text.size_bytes > 0)
-        add_fault(faults, INGRESS_FAULT_PORT_TAKEN, "", "%s", buf_text(&text));
+        ingress_fault_add(faults, INGRESS_FAULT_PORT_TAKEN, "", "%s", buf_text(&text));
 }
 
 static void check_floating(struct api *api, struct ingress_faults *faults)
@@ -131,7 +129,7 @@ static void check_floating(struct api *api, struct ingress_faults *faults)
         if (addresses[i].ingress)
             (void)floating_why(api, &addresses[i], &text);
         if (text.size_bytes > 0)
-            add_fault(faults, INGRESS_FAULT_FLOATING_ADDRESS, "", "%s", buf_text(&text));
+            ingress_fault_add(faults, INGRESS_FAULT_FLOATING_ADDRESS, "", "%s", buf_text(&text));
     }
 }
 
@@ -150,29 +148,30 @@ static void check_backend(struct api *api, const struct services *services,
     const struct service *service = services_find(services, namespace_name, route->service);
     size_t port = 0, ready_count = 0;
     if (service == NULL || service->spec == NULL) {
-        add_fault(faults, INGRESS_FAULT_BACKEND, route->service, "Service %s does not exist",
-                  route->service);
+        ingress_fault_add(faults, INGRESS_FAULT_BACKEND, route->service,
+                          "Service %s does not exist", route->service);
         return;
     }
     if (service->spec->type == KUBE_SERVICE_TYPE_EXTERNAL_NAME) {
-        add_fault(faults, INGRESS_FAULT_BACKEND, route->service,
-                  "Service %s has type ExternalName, which an Ingress cannot route to: use a "
-                  "Service without a selector and an EndpointSlice",
-                  route->service);
+        ingress_fault_add(
+            faults, INGRESS_FAULT_BACKEND, route->service,
+            "Service %s has type ExternalName, which an Ingress cannot route to: use a "
+            "Service without a selector and an EndpointSlice",
+            route->service);
         return;
     }
     while (port < service->spec->ports_count && !is_port(&service->spec->ports[port], route->port))
         port++;
     if (port == service->spec->ports_count) {
-        add_fault(faults, INGRESS_FAULT_BACKEND, route->service, "Service %s has no TCP port %s",
-                  route->service, route->port);
+        ingress_fault_add(faults, INGRESS_FAULT_BACKEND, route->service,
+                          "Service %s has no TCP port %s", route->service, route->port);
         return;
     }
     for (size_t i = 0; i < service->endpoints_count; i++)
         ready_count += service->endpoints[i].ready && service->endpoints[i].ports[port] != 0;
     if (ready_count == 0 && !autoscaled_service_is_idle(api, service, spent_bytes))
-        add_fault(faults, INGRESS_FAULT_NO_PODS, route->service, "Service %s has no ready pods",
-                  route->service);
+        ingress_fault_add(faults, INGRESS_FAULT_NO_PODS, route->service,
+                          "Service %s has no ready pods", route->service);
 }
 
 /* Appends the decoded value of a Secret key. */
@@ -258,23 +257,13 @@ static void check_secrets(struct api *api, const struct model_ingress *ingress,
                                                        buf_text(&certificate.chain),
                                                        buf_text(&certificate.key), &error);
         if (error.code == ERROR_NOT_FOUND)
-            add_fault(faults, INGRESS_FAULT_CERTIFICATE_INVALID, name,
-                      "%s: its hosts have no certificate", error.message);
+            ingress_fault_add(faults, INGRESS_FAULT_CERTIFICATE_INVALID, name,
+                              "%s: its hosts have no certificate", error.message);
         else if (error.code != 0)
-            add_fault(faults, INGRESS_FAULT_CERTIFICATE_INVALID, name,
-                      "cannot serve the certificate in Secret %s: %s", name, error.message);
+            ingress_fault_add(faults, INGRESS_FAULT_CERTIFICATE_INVALID, name,
+                              "cannot serve the certificate in Secret %s: %s", name, error.message);
     }
     ingress_certificate_fini(&certificate);
-}
-
-static void add_certificate_problems(void *context, const struct acme_certificate *certificate)
-{
-    struct ingress_faults *faults = context;
-    faults->is_ordering |= certificate->is_ordering && certificate->problem[0] == '\0';
-    add_fault(faults, INGRESS_FAULT_CERTIFICATE_FAILED, certificate->secret, "%s",
-              certificate->problem);
-    add_fault(faults, INGRESS_FAULT_CERTIFICATE_EXPIRING, certificate->secret, "%s",
-              certificate->expiry_warning);
 }
 
 static void check_certificates(struct api *api, const struct model_ingress *ingress,
@@ -282,7 +271,7 @@ static void check_certificates(struct api *api, const struct model_ingress *ingr
 {
     char name[MODEL_KEY_TEXT_BYTES_MAX];
     TEXT_FORMAT(name, "%s/%s", ingress->namespace_name, ingress->name);
-    core_each_certificate(api->host.core, name, add_certificate_problems, faults);
+    HOOKS_CALL(features_api, check_ingress, api, name, faults);
 }
 
 /* Reports TLS hosts that another namespace owns, because no certificate is served for them. */
@@ -294,9 +283,10 @@ static void check_tls_hosts(const struct services *services, const struct model_
             const char *host = ingress->certificates[i].hosts[j];
             const char *owner = host[0] != '*' ? services_host_owner(services, host) : NULL;
             if (owner != NULL && !string_equal(owner, ingress->namespace_name))
-                add_fault(faults, INGRESS_FAULT_HOST_TAKEN, "",
-                          "the certificate is not served for %s, which belongs to namespace %s",
-                          host, owner);
+                ingress_fault_add(
+                    faults, INGRESS_FAULT_HOST_TAKEN, "",
+                    "the certificate is not served for %s, which belongs to namespace %s", host,
+                    owner);
         }
 }
 
@@ -345,12 +335,13 @@ static void check_users(struct api *api, const struct model_ingress *ingress,
     buf_auto_t users = BUF_INIT;
     struct error error = ERROR_INIT;
     if (ingress_users_read(&api->host, ingress, &users, &error) < 0)
-        add_fault(faults, INGRESS_FAULT_USERS, ingress->access.secret,
-                  "all requests are rejected, because the users in Secret %s cannot be read: %s",
-                  ingress->access.secret, error.message);
+        ingress_fault_add(
+            faults, INGRESS_FAULT_USERS, ingress->access.secret,
+            "all requests are rejected, because the users in Secret %s cannot be read: %s",
+            ingress->access.secret, error.message);
     else if (htpasswd_check(bytes_of_buf(&users), &error) < 0)
-        add_fault(faults, INGRESS_FAULT_USERS, ingress->access.secret, "Secret %s: %s",
-                  ingress->access.secret, error.message);
+        ingress_fault_add(faults, INGRESS_FAULT_USERS, ingress->access.secret, "Secret %s: %s",
+                          ingress->access.secret, error.message);
 }
 
 static void check_auth_server(struct api *api, const struct model_ingress *ingress,
@@ -364,19 +355,21 @@ static void check_auth_server(struct api *api, const struct model_ingress *ingre
         TEXT_FORMAT(host, "%.*s", (int)strcspn(auth->host, ":"), auth->host);
         const char *owner = services_host_owner(services, host);
         if (host[0] != '\0' && (owner == NULL || !string_equal(owner, ingress->namespace_name)))
-            add_fault(faults, INGRESS_FAULT_SETTING, "",
-                      "no Ingress of this namespace serves %s, the host of auth-url; name the "
-                      "server as http://SERVICE.NAMESPACE.svc:PORT/PATH",
-                      host);
+            ingress_fault_add(
+                faults, INGRESS_FAULT_SETTING, "",
+                "no Ingress of this namespace serves %s, the host of auth-url; name the "
+                "server as http://SERVICE.NAMESPACE.svc:PORT/PATH",
+                host);
     } else if (string_equal(auth->namespace_name, ingress->namespace_name)) {
         check_backend(api, services, auth->namespace_name,
                       &(struct model_ingress_route){.service = auth->service, .port = auth->port},
                       &spent_bytes, faults);
     } else if (!ingress_is_auth_server(api->host.core, auth->namespace_name, auth->service)) {
-        add_fault(faults, INGRESS_FAULT_SETTING, "",
-                  "all requests are rejected until Service %s/%s, which auth-url names, has the "
-                  "annotation " MODEL_ANNOTATION_AUTH_SERVER ": \"true\"",
-                  auth->namespace_name, auth->service);
+        ingress_fault_add(
+            faults, INGRESS_FAULT_SETTING, "",
+            "all requests are rejected until Service %s/%s, which auth-url names, has the "
+            "annotation " MODEL_ANNOTATION_AUTH_SERVER ": \"true\"",
+            auth->namespace_name, auth->service);
     }
 }
 
@@ -385,8 +378,8 @@ static void check_access(struct api *api, const struct model_ingress *ingress,
 {
     const struct model_ingress_access *access = &ingress->access;
     if (access->problem[0] != '\0')
-        add_fault(faults, INGRESS_FAULT_SETTING, "", "%s; %s", access->problem,
-                  access->is_closed ? "all requests are rejected" : "it is ignored");
+        ingress_fault_add(faults, INGRESS_FAULT_SETTING, "", "%s; %s", access->problem,
+                          access->is_closed ? "all requests are rejected" : "it is ignored");
     if (access->secret[0] != '\0')
         check_users(api, ingress, faults);
     check_auth_server(api, ingress, faults);
@@ -435,15 +428,15 @@ static json_t *canary_status(const struct core *core, const struct store_object 
         return NULL;
     size_t step = ingress_apply_canary_step(core, object->uid, ingress);
     if (canary->stopped[0] != '\0')
-        add_fault(
+        ingress_fault_add(
             faults, INGRESS_FAULT_CANARY_STOPPED, "",
             "this canary is stopped: %s. Remove its annotation " MODEL_ANNOTATION_CANARY_STOPPED
             " to resume it",
             canary->stopped);
     else if (canary->steps.count > 0 && step == 0)
-        add_fault(faults, INGRESS_FAULT_CANARY_WAITING, "",
-                  "the first step starts when the canary's Services select pods and "
-                  "all of them are Ready");
+        ingress_fault_add(faults, INGRESS_FAULT_CANARY_WAITING, "",
+                          "the first step starts when the canary's Services select pods and "
+                          "all of them are Ready");
     return json_pack("{s:I, s:I}", "weight", (json_int_t)canary->weight, "step", (json_int_t)step);
 }
 
@@ -479,10 +472,10 @@ void ingress_faults_find(struct api *api, const struct store_object *object,
     struct error error = ERROR_INIT;
     *faults = (struct ingress_faults){.count = 0};
     if (model_ingress_decode(object->body, &ingress, &error) < 0) {
-        add_fault(faults, INGRESS_FAULT_SETTING, "", "%s", error.message);
+        ingress_fault_add(faults, INGRESS_FAULT_SETTING, "", "%s", error.message);
     } else if (!ingress_is_served(core, ingress.class_name)) {
-        add_fault(faults, INGRESS_FAULT_SETTING, "",
-                  "IngressClass %s belongs to another controller", ingress.class_name);
+        ingress_fault_add(faults, INGRESS_FAULT_SETTING, "",
+                          "IngressClass %s belongs to another controller", ingress.class_name);
     } else {
         const struct services *services = core_services(core);
         size_t spent_bytes = 0;
@@ -514,7 +507,8 @@ static void check_conditions(const json_t *holder, struct ingress_faults *faults
 {
     JSON_ARRAY_FOREACH (condition, json_object_get(holder, "conditions"))
         if (strchr(field_text(condition, "type"), '/') == NULL)
-            add_fault(faults, INGRESS_FAULT_SETTING, "", "%s", field_text(condition, "message"));
+            ingress_fault_add(faults, INGRESS_FAULT_SETTING, "", "%s",
+                              field_text(condition, "message"));
 }
 
 void gateway_faults_find(struct api *api, const struct store_object *object,

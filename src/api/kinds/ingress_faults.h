@@ -49,4 +49,8 @@ void gateway_faults_find(struct api *api, const struct store_object *object,
                          struct ingress_faults *ret_faults);
 void ingress_faults_fini(struct ingress_faults *faults);
 
+/* Ignores an empty message, and one that `faults` has already. */
+void ingress_fault_add(struct ingress_faults *faults, enum ingress_fault fault, const char *subject,
+                       const char *format, ...) __attribute__((format(printf, 4, 5)));
+
 #endif

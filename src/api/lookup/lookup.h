@@ -36,8 +36,6 @@ bool quarantine_is_marked(const json_t *json);
 void quarantine_warn(struct api_request *request, const json_t *json);
 /* Returns false if the token is bound to a Secret that no longer exists, or no longer has it. */
 bool secret_holds_token(struct api *api, const json_t *claims, const char *token);
-/* Adds the time of the PVC's last backup, if any, to its `status.shoal`. */
-void offsite_add_time(struct api *api, const struct store_object *pvc, json_t *status);
 bool namespace_is_terminating(struct api *api, const char *name);
 /* Returns the fields that a pod gets from the PriorityClass `name`, or from the default class. */
 json_t *priorityclasses_pod_fields(struct api *api, const char *name);

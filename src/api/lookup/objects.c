@@ -14,7 +14,6 @@
 #include "model/object/implied.h"
 #include "model/object/namespace.h"
 #include "model/object/owner.h"
-#include "shoal/backups.h"
 #include "shoal/durability.h"
 #include "shoal/quarantine.h"
 #include "src/api/lookup/lookup.h"
@@ -135,14 +134,6 @@ bool secret_holds_token(struct api *api, const json_t *claims, const char *token
            (json_int_t)(object->created_wall_ms / 1000) <=
                field_number(claims, "iat", 0) + WRITE_S_MAX &&
            stores_token(api, object, token);
-}
-
-void offsite_add_time(struct api *api, const struct store_object *pvc, json_t *status)
-{
-    struct core_backup backup;
-    if (core_get(api->host.core, MODEL_BACKUP_SETTINGS_KEY) != NULL &&
-        core_backup_of_volume(api->host.core, pvc, &backup))
-        field_set_time(status, "lastBackupTime", backup.record.data_wall_ms);
 }
 
 bool namespace_is_terminating(struct api *api, const char *name)

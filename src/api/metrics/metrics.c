@@ -9,6 +9,7 @@
 #include "base/array.h"
 #include "base/text.h"
 #include "src/api/admission/webhooks.h"
+#include "src/api/hooks.h"
 #include "src/api/metrics/core_stats.h"
 #include "src/api/metrics/metrics.h"
 #include "src/api/volumes/replicas.h"
@@ -216,7 +217,7 @@ static void put_agent(const struct api_host *host, struct buf *out)
     host->metrics->each_rejection(host->context, put_rejected, out);
     put_snapshots(out, host);
     metrics_put_requests(host, out);
-    metrics_put_backups(host, out);
+    HOOKS_CALL(features_api, put_metrics, host, out);
     put_process(out, host);
 }
 

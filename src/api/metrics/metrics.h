@@ -5,7 +5,6 @@
 
 #include "src/api/request/request.h"
 
-void metrics_put_backups(const struct api_host *host, struct buf *out);
 void metrics_put_pods(const struct api_host *host, struct buf *out);
 void metrics_put_requests(const struct api_host *host, struct buf *out);
 

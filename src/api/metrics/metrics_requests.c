@@ -1,9 +1,8 @@
-/* The metrics of Ingress requests and certificates for /metrics. */
+/* The metrics of Ingress requests for /metrics. */
 #include <inttypes.h>
 
 #include "api/host/ingress.h"
 #include "base/array.h"
-#include "shoal/certificates.h"
 #include "src/api/metrics/metrics.h"
 
 static void put_route(struct buf *out, const char *name, const struct api_requests *requests)
@@ -47,18 +46,6 @@ static void put_durations(void *user, const struct api_requests *requests)
     buf_printf(user, "} %" PRIu64 "\n", count);
 }
 
-static void put_expiry(void *user, const struct acme_certificate *certificate)
-{
-    if (certificate->expires_wall_ms == 0)
-        return;
-    /* The names of objects need no escaping. */
-    buf_printf(user,
-               "shoal_ingress_certificate_expiration_timestamp_seconds"
-               "{ingress=\"%s/%s\",secret=\"%s\"} %" PRIu64 "\n",
-               certificate->namespace_name, certificate->ingress, certificate->secret,
-               certificate->expires_wall_ms / 1000);
-}
-
 void metrics_put_requests(const struct api_host *host, struct buf *out)
 {
     buf_append_text(
@@ -70,8 +57,4 @@ void metrics_put_requests(const struct api_host *host, struct buf *out)
                     "# HELP shoal_ingress_request_duration_seconds Time to complete a response.\n"
                     "# TYPE shoal_ingress_request_duration_seconds histogram\n");
     host->ingress->each_route(host->context, put_durations, out);
-    buf_append_text(out, "# HELP shoal_ingress_certificate_expiration_timestamp_seconds When the "
-                         "certificate in a TLS Secret of an Ingress expires.\n"
-                         "# TYPE shoal_ingress_certificate_expiration_timestamp_seconds gauge\n");
-    core_each_certificate(host->core, NULL, put_expiry, out);
 }

@@ -6,7 +6,6 @@
 #include "base/text.h"
 #include "model/object/backup_entry.h"
 #include "model/units/timestamp.h"
-#include "shoal/alerts.h"
 #include "shoal/durability.h"
 #include "shoal/majority.h"
 #include "shoal/quarantine.h"
@@ -16,8 +15,8 @@
 /* A shorter silence does not count toward the hold time of an alert, however often it recurs. */
 #define BLIP_MS 45000
 
-const struct problem_type problem_node_down = {ALERTS_REASON_NODE_DOWN, PROBLEM_SEVERITY_ERROR,
-                                               HOLD_NODE_S, HINT_NODE_DOWN};
+const struct problem_type problem_node_down = {"NodeDown", PROBLEM_SEVERITY_ERROR, HOLD_NODE_S,
+                                               HINT_NODE_DOWN};
 static const struct problem_type disk_pressure = {"DiskPressure", PROBLEM_SEVERITY_ERROR,
                                                   HOLD_SHORT_S, HINT_DISK_PRESSURE};
 static const struct problem_type safe_mode = {"SafeMode", PROBLEM_SEVERITY_ERROR, HOLD_SHORT_S,
@@ -34,8 +33,6 @@ static const struct problem_type quarantined = {"Quarantined", PROBLEM_SEVERITY_
                                                 HINT_QUARANTINED};
 static const struct problem_type blocked = {"Blocked", PROBLEM_SEVERITY_ERROR, HOLD_NODE_S,
                                             HINT_BLOCKED};
-static const struct problem_type receiver_failing = {"ReceiverFailing", PROBLEM_SEVERITY_ERROR,
-                                                     HOLD_LONG_S, HINT_RECEIVER_FAILING};
 
 /* ---- Nodes that are down */
 
@@ -261,47 +258,4 @@ static bool visit_quarantine(void *context, const struct core_quarantine *quaran
 void diagnose_quarantines(struct problem_scan *scan)
 {
     core_each_quarantine(scan->api->host.core, visit_quarantine, scan);
-}
-
-/* ---- Backups. Nodes report those that fail. */
-
-void diagnose_backups(struct problem_scan *scan)
-{
-    static const struct problem_type off = {"BackupsOff", PROBLEM_SEVERITY_WARNING, HOLD_LONG_S,
-                                            HINT_BACKUPS_OFF};
-    const struct core *core = scan->api->host.core;
-    if (scan->namespace_name[0] == '\0' && core_get(core, MODEL_BACKUP_EXPECTED_KEY) != NULL &&
-        core_get(core, MODEL_BACKUP_SETTINGS_KEY) == NULL)
-        scan_add(scan, &(struct finding){
-                           .type = &off,
-                           .name = "backups",
-                           .label = "off-site backups",
-                           .message = "they are off, because a restore does not configure them"});
-}
-
-/* ---- The receivers of alerts */
-
-void diagnose_receivers(struct problem_scan *scan)
-{
-    if (scan->namespace_name[0] != '\0')
-        return;
-    CORE_OBJECTS_FOREACH (receiver, scan->api->host.core, ALERTS_RECEIVER_PREFIX,
-                          .after = scan->after) {
-        struct alerts_status status;
-        char name[ALERTS_KEY_BYTES], label[ALERTS_KEY_BYTES], message[ALERTS_ERROR_BYTES + 32];
-        if (!scan_may_continue(scan))
-            break;
-        TEXT_COPY(scan->after, receiver->key);
-        core_alerts_status(scan->api->host.core, receiver->key, &status);
-        const char *short_name = receiver->key + strlen(ALERTS_RECEIVER_PREFIX);
-        TEXT_FORMAT(name, "receiver/%s", short_name);
-        TEXT_FORMAT(label, "alert receiver %s", short_name);
-        TEXT_FORMAT(message, "alerts are not delivered: %s", status.error);
-        if (status.error[0] != '\0')
-            scan_add(scan, &(struct finding){.type = &receiver_failing,
-                                             .name = name,
-                                             .other = short_name,
-                                             .label = label,
-                                             .message = message});
-    }
 }

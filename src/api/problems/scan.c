@@ -11,6 +11,7 @@
 #include "model/decode/gateway.h"
 #include "shoal/finished.h"
 #include "shoal/quarantine.h"
+#include "src/api/hooks.h"
 
 /* The Services to refresh between two checks of the budget. */
 #define SERVICES_MAX 50
@@ -25,6 +26,11 @@ static void refresh_services(struct problem_scan *scan)
         continue;
 }
 
+static void diagnose_features(struct problem_scan *scan)
+{
+    HOOKS_CALL(features_api, diagnose, scan);
+}
+
 static const struct stage {
     /* Either `run` is set, or `diagnose` for each stored object of `kind`. */
     void (*run)(struct problem_scan *scan);
@@ -36,8 +42,7 @@ static const struct stage {
     {.run = diagnose_quarantines, .works_without_objects = true},
     {.run = diagnose_membership, .works_without_objects = true},
     {.run = diagnose_nodes, .works_without_objects = true},
-    {.run = diagnose_backups},
-    {.run = diagnose_receivers},
+    {.run = diagnose_features},
     {.run = diagnose_credentials},
     {.run = diagnose_rotation},
     {.run = diagnose_provider},

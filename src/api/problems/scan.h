@@ -111,8 +111,6 @@ bool node_is_down(struct api *api, uint64_t node);
 void diagnose_membership(struct problem_scan *scan);
 void diagnose_nodes(struct problem_scan *scan);
 void diagnose_quarantines(struct problem_scan *scan);
-void diagnose_backups(struct problem_scan *scan);
-void diagnose_receivers(struct problem_scan *scan);
 
 /* ---- credentials.c */
 void diagnose_credentials(struct problem_scan *scan);

@@ -75,8 +75,8 @@ static const char *const method_verbs[HTTP1_TRACE + 1] = {[HTTP1_DELETE] = "dele
 static void add_subresources(const struct api *api, json_t *list,
                              const struct model_kind_info *info)
 {
-    for (size_t i = 0; i < api->routes->subresources_count; i++) {
-        const struct subresource *part = &api->routes->subresources[i];
+    const struct subresource *part;
+    for (size_t i = 0; (part = subresource_at(api->routes, i)) != NULL; i++) {
         if (part->kind == NULL || !subresource_applies(part, info))
             continue;
         buf_auto_t path = BUF_INIT;

@@ -3,9 +3,30 @@
 #include "base/array.h"
 #include "base/text.h"
 #include "model/validation/name.h"
+#include "src/api/hooks.h"
 #include "src/api/server/route.h"
 
 #include <string.h>
+
+const struct route *route_at(const struct route_tables *base, size_t index)
+{
+    for (size_t i = 0; index >= base->routes_count; base = &features_api[i++]->tables) {
+        if (features_api[i] == NULL)
+            return NULL;
+        index -= base->routes_count;
+    }
+    return &base->routes[index];
+}
+
+const struct subresource *subresource_at(const struct route_tables *base, size_t index)
+{
+    for (size_t i = 0; index >= base->subresources_count; base = &features_api[i++]->tables) {
+        if (features_api[i] == NULL)
+            return NULL;
+        index -= base->subresources_count;
+    }
+    return &base->subresources[index];
+}
 
 bool subresource_applies(const struct subresource *subresource, const struct model_kind_info *kind)
 {
@@ -15,12 +36,10 @@ bool subresource_applies(const struct subresource *subresource, const struct mod
 const struct subresource *subresource_find(const struct api *api,
                                            const struct model_kind_info *kind, const char *name)
 {
-    const struct route_tables *tables = api->routes;
-    for (size_t i = 0; i < tables->subresources_count; i++) {
-        const struct subresource *row = &tables->subresources[i];
+    const struct subresource *row;
+    for (size_t i = 0; (row = subresource_at(api->routes, i)) != NULL; i++)
         if (string_equal(row->name, name) && subresource_applies(row, kind))
             return row;
-    }
     return NULL;
 }
 
@@ -115,12 +134,13 @@ static bool matches(struct api_request *request, const char *path)
 
 static void find_route(struct api_request *request)
 {
-    const struct route_tables *tables = request->api->routes;
-    for (size_t i = 0; i < tables->routes_count && request->route == NULL; i++) {
-        if (!matches(request, tables->routes[i].path))
+    const struct route *row;
+    for (size_t i = 0; request->route == NULL && (row = route_at(request->api->routes, i)) != NULL;
+         i++) {
+        if (!matches(request, row->path))
             continue;
-        if (tables->routes[i].method == request->method)
-            request->route = &tables->routes[i];
+        if (row->method == request->method)
+            request->route = row;
         else
             request->other_method = true;
     }

@@ -39,13 +39,17 @@ struct subresource {
     enum access_rule rule;              /* RULE_RESOURCE or RULE_RESOURCE_CREATE. */
 };
 
-/* server/route.c defines the rows, and is the only file that calls their handlers. */
+/* server/route.c and the features define the rows. Only that file calls their handlers. */
 struct route_tables {
     const struct route *routes;
     size_t routes_count;
     const struct subresource *subresources;
     size_t subresources_count;
 };
+
+/* Return the rows of `base`, then those of the features, and then NULL. */
+const struct route *route_at(const struct route_tables *base, size_t index);
+const struct subresource *subresource_at(const struct route_tables *base, size_t index);
 
 bool subresource_applies(const struct subresource *subresource, const struct model_kind_info *kind);
 /* Returns NULL if `kind` has no such subresource. */

@@ -14,15 +14,14 @@
 #include "model/object/scale_decision.h"
 #include "model/object/status_register.h"
 #include "model/pod/mirror.h"
-#include "src/api/admin/offsite.h"
 #include "src/api/aggregation/aggregation.h"
-#include "src/api/alerts/alerter.h"
 #include "src/api/auth/authorize.h"
 #include "src/api/autoscaling/rescaler.h"
 #include "src/api/changes/change_log.h"
 #include "src/api/changes/changes.h"
 #include "src/api/custom/definitions.h"
 #include "src/api/events/recorder.h"
+#include "src/api/hooks.h"
 #include "src/api/kinds/cluster_roles.h"
 #include "src/api/kinds/endpoints.h"
 #include "src/api/kinds/implicit.h"
@@ -333,7 +332,7 @@ static void (*const observers[MODEL_KINDS_COUNT])(struct api *api, const char *k
 void api_changed(struct api *api, const struct effect *effect)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX], target[MODEL_KEY_TEXT_BYTES_MAX];
-    alerter_note_change(api->alerter);
+    HOOKS_CALL(features_api, changed, api, effect);
     if (effect->table == EFFECT_TABLE_MEMBER) {
         record_member(api, node_of(effect->key));
         note_node(api, node_of(effect->key));
@@ -357,8 +356,6 @@ void api_changed(struct api *api, const struct effect *effect)
         if (effect->change == EFFECT_APPEARED)
             change_note_pod_part(api, key, EFFECT_TABLE_OBJECT);
         if (model_decision_target(key, target))
-            change_note(api, target, EFFECT_CHANGED, (struct bytes){.data = NULL});
-        else if (offsite_find_claim(api, key, target))
             change_note(api, target, EFFECT_CHANGED, (struct bytes){.data = NULL});
         else if (status_find_object(api, key, target))
             change_note_written(api, target, EFFECT_CHANGED, (struct bytes){.data = NULL});

@@ -7,11 +7,9 @@
 #include "shoal/majority.h"
 #include "src/api/admin/admin.h"
 #include "src/api/admin/entries.h"
-#include "src/api/admin/offsite.h"
 #include "src/api/admin/set_aside.h"
 #include "src/api/admission/admit.h"
 #include "src/api/aggregation/aggregation.h"
-#include "src/api/alerts/alerter.h"
 #include "src/api/audit/record.h"
 #include "src/api/auth/authorize.h"
 #include "src/api/auth/issuer.h"
@@ -22,6 +20,7 @@
 #include "src/api/events/events.h"
 #include "src/api/floating/floating.h"
 #include "src/api/history/history.h"
+#include "src/api/hooks.h"
 #include "src/api/kinds/kinds.h"
 #include "src/api/leases/leases.h"
 #include "src/api/metrics/metrics.h"
@@ -98,22 +97,7 @@ static const struct route routes[] = {
     {HTTP1_GET, "/shoal/v1/access/{name}/dependents", credentials_dependents, NULL, RULE_ADMIN},
     {HTTP1_POST, "/shoal/v1/access/{name}/restore", credentials_restore, NULL, RULE_OWNER},
     {HTTP1_POST, "/shoal/v1/access/{name}/token", credentials_add_token, NULL, RULE_ADMIN},
-    {HTTP1_GET, "/shoal/v1/alerts", receivers_list, NULL, RULE_CLUSTER_VIEWER},
-    {HTTP1_PUT, "/shoal/v1/alerts/{name}", receivers_put, NULL, RULE_OWNER},
-    {HTTP1_DELETE, "/shoal/v1/alerts/{name}", receivers_delete, NULL, RULE_OWNER},
-    {HTTP1_POST, "/shoal/v1/alerts/{name}/restore", receivers_restore, NULL, RULE_OWNER},
-    {HTTP1_POST, "/shoal/v1/alerts/{name}/test", receivers_test, NULL, RULE_OWNER},
     {HTTP1_GET, "/shoal/v1/backup", backup_handle, NULL, RULE_LOCAL_OWNER},
-    {HTTP1_GET, "/shoal/v1/backups", offsite_status, NULL, RULE_CLUSTER_VIEWER},
-    {HTTP1_DELETE, "/shoal/v1/backups", offsite_disable, NULL, RULE_OWNER},
-    {HTTP1_POST, "/shoal/v1/backups/expect", offsite_expect, NULL, RULE_OWNER},
-    {HTTP1_POST, "/shoal/v1/backups/nodes/{name}/restore", entry_defer_node, NULL, RULE_OWNER},
-    {HTTP1_POST, "/shoal/v1/backups/operations/{name}", offsite_start_operation, NULL, RULE_OWNER},
-    {HTTP1_GET, "/shoal/v1/backups/placement", offsite_check_placement, NULL, RULE_OWNER},
-    {HTTP1_POST, "/shoal/v1/backups/records/{name}/restore", entry_restore_record, NULL,
-     RULE_OWNER},
-    {HTTP1_POST, "/shoal/v1/backups/run", offsite_request_run, NULL, RULE_OWNER},
-    {HTTP1_POST, "/shoal/v1/backups/verify", offsite_request_verify, NULL, RULE_OWNER},
     {HTTP1_GET, "/shoal/v1/bans", bans_list, NULL, RULE_CLUSTER_VIEWER},
     {HTTP1_GET, "/shoal/v1/blobs/{name}", blobs_handle, NULL, RULE_OWNER_OR_NODE},
     {HTTP1_GET, "/shoal/v1/events/{name}/held", events_held_get, NULL, RULE_OWNER_OR_NODE},
@@ -244,16 +228,6 @@ static const struct subresource subresources[] = {
      "",
      "",
      "PodAttachOptions",
-     RULE_RESOURCE_CREATE},
-    {"build",
-     &model_kind_pod,
-     NULL,
-     build_handle,
-     {HTTP1_POST, HTTP1_GET},
-     2,
-     "",
-     "",
-     NULL,
      RULE_RESOURCE_CREATE},
     {"portforward",
      &model_kind_pod,
@@ -511,14 +485,14 @@ static bool demands_table(const struct api_request *request)
 static void serve_route(struct api_request *request)
 {
     static void (*const writers[])(struct api_request *) = {
-        bans_delete,       credentials_add_token,  credentials_create,   credentials_restore,
-        entry_defer_node,  entry_restore_provider, entry_restore_record, offsite_disable,
-        oidc_put,          quarantines_release,    receivers_delete,     receivers_put,
-        receivers_restore, set_aside_restore,      images_remove,        offsite_request_verify,
+        bans_delete,         credentials_add_token,  credentials_create,
+        credentials_restore, entry_restore_provider, oidc_put,
+        quarantines_release, set_aside_restore,      images_remove,
         session_create};
     struct error error = ERROR_INIT;
-    bool writes = request->route->handle == offsite_start_operation &&
-                  string_equal(request->name, "configure");
+    bool writes = false;
+    HOOKS_FOREACH (table, features_api, needs_majority)
+        writes = writes || (*table)->needs_majority(request);
     for (size_t i = 0; i < ARRAY_LENGTH(writers); i++)
         writes = writes || request->route->handle == writers[i];
     /* Requests that any pod may send could flood the log, so their handlers decide. */

@@ -9,7 +9,6 @@
 #include "src/api/admission/controllers.h"
 #include "src/api/admission/webhooks.h"
 #include "src/api/aggregation/aggregation.h"
-#include "src/api/alerts/alerter.h"
 #include "src/api/auth/authorize.h"
 #include "src/api/auth/issuer.h"
 #include "src/api/auth/oidc.h"
@@ -24,6 +23,7 @@
 #include "src/api/events/events.h"
 #include "src/api/events/recorder.h"
 #include "src/api/history/history_store.h"
+#include "src/api/hooks.h"
 #include "src/api/lookup/rendered.h"
 #include "src/api/pods/lost_pods.h"
 #include "src/api/pods/missing_versions.h"
@@ -60,7 +60,8 @@ struct api *api_new(const struct api_host *host)
     api->request_seed = hash64(host->node_name, strlen(host->node_name), 0);
     api->documents_seed = hash64_pair(api->request_seed, host->now(host->context).wall_ms);
     api->webhooks = webhooks_new();
-    api->alerter = alerter_new(api);
+    HOOKS_FOREACH (table, features_api, create)
+        api->feature_states[table - features_api] = (*table)->create(api);
     api->oidc = oidc_new();
     rbac_index_open(api);
     return api;
@@ -87,7 +88,8 @@ void api_free(struct api *api)
     definitions_free(api->definitions);
     webhooks_free(api->webhooks);
     json_decref(api->policy_bindings);
-    alerter_free(api->alerter);
+    HOOKS_FOREACH (table, features_api, destroy)
+        (*table)->destroy(api->feature_states[table - features_api]);
     oidc_free(api->oidc);
     calls_free(api); /* After the owners of calls. */
     credential_table_fini(&api->credentials);

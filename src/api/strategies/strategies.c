@@ -7,6 +7,7 @@
 #include "src/api/auth/authorize.h"
 #include "src/api/custom/custom.h"
 #include "src/api/floating/floating.h"
+#include "src/api/hooks.h"
 #include "src/api/kinds/implicit.h"
 #include "src/api/strategies/certificate_requests.h"
 #include "src/api/strategies/namespace_lifecycle.h"
@@ -19,8 +20,6 @@ static const struct strategy strategies[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_REPLICASET] = {.admit = escalation_allows_pinned_images},
     [MODEL_KIND_CONTROLLERREVISION] = {.admit = escalation_allows_pinned_images},
     [MODEL_KIND_JOB] = {.choose = job_choose},
-    [MODEL_KIND_PIPELINE] = {.choose = pipeline_choose},
-    [MODEL_KIND_PIPELINERUN] = {.choose = pipelinerun_choose},
     [MODEL_KIND_NAMESPACE] = {.choose = namespace_choose,
                               .grant = namespace_keep_trust,
                               .admit = namespace_admit},
@@ -49,5 +48,8 @@ static const struct strategy strategies[MODEL_KINDS_COUNT] = {
 
 const struct strategy *strategy_of(const struct model_kind_info *kind)
 {
+    HOOKS_FOREACH (table, features_api, strategies)
+        if ((*table)->strategies[kind->kind] != NULL)
+            return (*table)->strategies[kind->kind];
     return &strategies[kind->kind];
 }

@@ -46,11 +46,6 @@ bool subjects_admit(struct api_request *request, const struct model_object *obje
 bool compose_revision_mark(struct api_request *request, const struct resource_path *path,
                            struct model_object *object);
 
-/* ---- pipelines.c */
-bool pipeline_choose(struct api_request *request, const struct resource_path *path, json_t *json);
-bool pipelinerun_choose(struct api_request *request, const struct resource_path *path,
-                        json_t *json);
-
 /* ---- roles.c */
 bool escalation_allows_binding(struct api_request *request, const struct model_object *object);
 /* Check for privilege escalation through a role ("escalate" verb), a binding ("bind" verb), or a

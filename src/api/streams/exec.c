@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api/host/images.h"
 #include "base/bytes.h"
 #include "base/json/dump.h"
 #include "base/memory.h"
@@ -24,7 +23,7 @@ static const struct api_host *host_of(const struct exec_session *session)
 static const struct api_host_exec *operations_of(const struct exec_session *session)
 {
     const struct api_host *host = host_of(session);
-    return session->kind == API_EXEC_BUILD ? host->images->builds : host->exec;
+    return session->kind == API_EXEC_BUILD ? host->builds : host->exec;
 }
 
 bool exec_has_channel(const struct api_request *request, enum exec_channel channel)
@@ -196,8 +195,8 @@ static const char *choose_protocol(struct api_request *request)
     return upgrade_choose(request, upgrade_find(request, newest) != NULL ? newest : websocket);
 }
 
-static void serve(struct api_request *request, const struct wire_assignment *assignment,
-                  enum api_exec_kind kind)
+void exec_serve(struct api_request *request, const struct wire_assignment *assignment,
+                enum api_exec_kind kind)
 {
     const char *protocol =
         kind == API_EXEC_BUILD || target_check_container(request) ? choose_protocol(request) : NULL;
@@ -237,9 +236,9 @@ static void serve_exec(struct api_request *request, const struct wire_assignment
 {
     const char *copy = request_query(request, "copy");
     if (copy == NULL)
-        serve(request, assignment, API_EXEC_RUN);
+        exec_serve(request, assignment, API_EXEC_RUN);
     else if (string_equal(copy, "out") || string_equal(copy, "in") || string_equal(copy, "update"))
-        serve(request, assignment, copy[0] == 'o' ? API_EXEC_COPY_OUT : API_EXEC_COPY_IN);
+        exec_serve(request, assignment, copy[0] == 'o' ? API_EXEC_COPY_OUT : API_EXEC_COPY_IN);
     else
         respond_failure(request, 400, "BadRequest", NULL,
                         "copy must be \"in\", \"out\" or \"update\"");
@@ -252,32 +251,10 @@ void exec_handle(struct api_request *request, const struct resource_path *path)
 
 static void serve_attach(struct api_request *request, const struct wire_assignment *assignment)
 {
-    serve(request, assignment, API_EXEC_ATTACH);
+    exec_serve(request, assignment, API_EXEC_ATTACH);
 }
 
 void attach_handle(struct api_request *request, const struct resource_path *path)
 {
     target_route(request, path, "attach", "there is nothing to attach to", serve_attach);
-}
-
-static void serve_build(struct api_request *request, const struct wire_assignment *assignment)
-{
-    serve(request, assignment, API_EXEC_BUILD);
-}
-
-/* A build also needs the permission to load its result. */
-void build_handle(struct api_request *request, const struct resource_path *path)
-{
-    struct access_attrs load = {.verb = "create",
-                                .group = "shoal.dev",
-                                .resource = "namespacedimages",
-                                .subresource = "",
-                                .namespace_name = path->namespace_name,
-                                .name = ""};
-    if (request_flag(request, "clusterWide")) {
-        load.path = "/shoal/v1/images";
-        load.rule = RULE_OWNER;
-    }
-    if (access_requires(request, &load))
-        target_route(request, path, "build", "no build can run in it", serve_build);
 }

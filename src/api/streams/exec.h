@@ -47,4 +47,8 @@ void exec_end(struct exec_session *session);
 void exec_websocket(struct exec_session *session);
 void exec_spdy(struct exec_session *session);
 
+/* Upgrades a request for a pod of this node to a session. */
+void exec_serve(struct api_request *request, const struct wire_assignment *assignment,
+                enum api_exec_kind kind);
+
 #endif

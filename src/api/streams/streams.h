@@ -49,7 +49,6 @@ void logs_history_local(struct api_request *request);
 /* ---- exec.c */
 void exec_handle(struct api_request *request, const struct resource_path *path);
 void attach_handle(struct api_request *request, const struct resource_path *path);
-void build_handle(struct api_request *request, const struct resource_path *path);
 
 /* ---- ephemeral_containers.c */
 void ephemeral_handle(struct api_request *request, const struct resource_path *path);

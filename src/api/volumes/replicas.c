@@ -9,6 +9,7 @@
 #include "model/object/owner.h"
 #include "shoal/majority.h"
 #include "shoal/volume_replicas.h"
+#include "src/api/hooks.h"
 #include "src/api/lookup/lookup.h"
 
 /* ---- Status */
@@ -235,8 +236,8 @@ static void respond_result(struct api_request *request, json_t *json, const stru
         respond_error(request, error->code, error->message);
 }
 
-/* Adds "lastBackupTime" to each PVC of the plan, because a backup may be newer than the replica. */
-static json_t *with_backups(const struct api_request *request, const char *claim_key, json_t *plan)
+/* Lets features describe each PVC of the plan, because a backup may be newer than the replica. */
+static json_t *with_details(const struct api_request *request, const char *claim_key, json_t *plan)
 {
     struct model_key key;
     const struct store_object *pvc;
@@ -244,7 +245,7 @@ static json_t *with_backups(const struct api_request *request, const char *claim
         if (model_key_parse(claim_key, &key) &&
             (pvc = lookup_get(request->api->host.core, &model_kind_persistentvolumeclaim,
                               key.namespace_name, field_text(claim, "name"))) != NULL)
-            offsite_add_time(request->api, pvc, claim);
+            HOOKS_CALL(features_api, describe_pvc, request->api, pvc, claim);
     return plan;
 }
 
@@ -259,7 +260,7 @@ void volumes_failover_plan(struct api_request *request)
                         name);
     else if (find_claim(request, key))
         respond_result(request,
-                       with_backups(request, key,
+                       with_details(request, key,
                                     core_failover_plan(request->api->host.core, key, node, &error)),
                        &error);
 }

@@ -18,6 +18,7 @@
 #include "model/object/volume_policy.h"
 #include "model/units/quantity.h"
 #include "shoal/storage_classes.h"
+#include "src/api/hooks.h"
 #include "src/api/kinds/kinds.h"
 #include "src/api/lookup/lookup.h"
 #include "src/api/volumes/bindings.h"
@@ -258,7 +259,7 @@ static json_t *placement_status(struct api *api, const struct store_object *obje
     json_t *status = json_pack("{s:s*, s:o*}", "node",
                                binding.anywhere ? NULL : node_name_of(api, &binding, name),
                                "replication", replicas_status(api, object, &binding));
-    offsite_add_time(api, object, status);
+    HOOKS_CALL(features_api, describe_pvc, api, object, status);
     return status;
 }
 

@@ -13,6 +13,7 @@
 #include "model/units/timestamp.h"
 #include "src/cli/client/resource.h"
 #include "src/cli/describe/events.h"
+#include "src/cli/hooks.h"
 #include "src/cli/output/table.h"
 
 #define NAME_COLUMN 18
@@ -248,7 +249,6 @@ static int (*const describers[MODEL_KINDS_COUNT])(const struct describe *describ
     [MODEL_KIND_STATEFULSET] = describe_workload,
     [MODEL_KIND_DAEMONSET] = describe_workload,
     [MODEL_KIND_JOB] = describe_workload,
-    [MODEL_KIND_PIPELINERUN] = describe_pipelinerun,
     [MODEL_KIND_REPLICASET] = describe_workload,
     [MODEL_KIND_REPLICATIONCONTROLLER] = describe_workload,
     [MODEL_KIND_NODE] = describe_node,
@@ -261,8 +261,12 @@ static int (*const describers[MODEL_KINDS_COUNT])(const struct describe *describ
 static int describe_one(const struct describe *describe, const struct model_kind_info *kind,
                         const json_t *object, struct error *error)
 {
-    int result = describers[kind->kind] != NULL ? describers[kind->kind](describe, object, error)
-                                                : describe_plain(describe, object, error);
+    __auto_type describer =
+        describers[kind->kind] != NULL ? describers[kind->kind] : describe_plain;
+    HOOKS_FOREACH (table, features_cli, describe)
+        if ((*table)->described == kind)
+            describer = (*table)->describe;
+    int result = describer(describe, object, error);
     return result < 0 ? result : events_describe(describe, kind, object, error);
 }
 

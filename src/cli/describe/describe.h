@@ -38,7 +38,6 @@ int describe_pods(const struct describe *describe, const char *namespace_name, c
 /* ---- Kinds */
 int describe_pod(const struct describe *describe, const json_t *pod, struct error *error);
 int describe_workload(const struct describe *describe, const json_t *workload, struct error *error);
-int describe_pipelinerun(const struct describe *describe, const json_t *run, struct error *error);
 int describe_node(const struct describe *describe, const json_t *node, struct error *error);
 int describe_namespace(const struct describe *describe, const json_t *object, struct error *error);
 int describe_ingress(const struct describe *describe, const json_t *object, struct error *error);

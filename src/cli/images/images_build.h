@@ -29,11 +29,4 @@ struct build_request {
     bool quiet; /* Print only the image ID. */
 };
 
-/* Builds the image and prints the progress. Appends to `ret_reference` the reference that pods of
- * the namespace should use, which changes exactly when the image changes; this needs at least one
- * tag. `ret_reference` may be NULL. `arguments` selects the server. */
-int cli_build_image(struct cli *cli, const struct cli_arguments *arguments,
-                    const struct build_request *request, struct buf *ret_reference,
-                    struct error *error);
-
 #endif

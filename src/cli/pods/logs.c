@@ -2,7 +2,6 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "model/pipeline/pipeline.h"
 #include "model/units/timestamp.h"
 #include "src/cli/client/client.h"
 #include "src/cli/client/resource.h"
@@ -11,6 +10,7 @@
 #include "src/cli/pods/logs_selection.h"
 #include "src/cli/pods/pod_select.h"
 #include "src/cli/project/context.h"
+#include "src/features/pipelines/model/pipeline.h"
 
 #define LINES_MAX          1000000000L
 #define TAIL_WITH_SELECTOR 10 /* kubectl's default with a selector. */

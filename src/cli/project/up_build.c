@@ -13,6 +13,7 @@
 #include "model/encoding/json_field.h"
 #include "os/file.h"
 #include "os/platform.h"
+#include "src/cli/hooks.h"
 #include "src/cli/images/images_build.h"
 #include "src/cli/project/up.h"
 
@@ -88,10 +89,17 @@ static int fill_request(const struct compose_build *build, struct inputs *inputs
     return request->file != NULL ? 0 : -1;
 }
 
+static int submit_build(struct up *up, const struct build_request *request,
+                        struct buf *ret_reference, struct error *error)
+{
+    HOOKS_FOREACH (table, features_cli, build_image)
+        return (*table)->build_image(up->project.cli, up->arguments, request, ret_reference, error);
+    return error_set(error, ERROR_UNSUPPORTED, "this binary cannot build images");
+}
+
 static int build_image(struct up *up, const struct compose_build *build, const char *namespace_name,
                        struct buf *ret_reference, struct error *error)
 {
-    struct project *project = &up->project;
     struct build_request request = {
         .namespace_name = namespace_name,
         .directory = build->context,
@@ -110,9 +118,8 @@ static int build_image(struct up *up, const struct compose_build *build, const c
         .pointers = MEM_NEW_ARRAY(const char *, request.tags_count + request.arguments_count +
                                                     request.labels_count + request.secrets_count),
         .fds = MEM_NEW_ARRAY(int, request.secrets_count + 1)};
-    bool has_failed =
-        fill_request(build, &inputs, &request, error) < 0 ||
-        cli_build_image(project->cli, up->arguments, &request, ret_reference, error) < 0;
+    bool has_failed = fill_request(build, &inputs, &request, error) < 0 ||
+                      submit_build(up, &request, ret_reference, error) < 0;
     for (size_t i = 0; i < inputs.fds_count; i++)
         fd_close(inputs.fds[i]);
     mem_free(inputs.fds);

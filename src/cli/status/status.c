@@ -18,6 +18,7 @@
 #include "model/units/display.h"
 #include "model/units/timestamp.h"
 #include "src/cli/client/resource.h"
+#include "src/cli/hooks.h"
 #include "src/cli/output/table.h"
 #include "src/cli/status/queue.h"
 
@@ -296,7 +297,7 @@ static void show_cluster(struct status *status)
         fprintf(status->cli->io.out, "\nStored objects: %lld of %lld\n",
                 (long long)field_number(objects, "used", 0),
                 (long long)field_number(objects, "max", 0));
-    status_show_backups(status);
+    HOOKS_CALL(features_cli, show_status, status);
 }
 
 static void show(struct status *status, bool problems_only)

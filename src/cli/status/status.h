@@ -47,7 +47,4 @@ unsigned long long status_count_gpus(json_t *resources);
 void status_show_devices(const struct status *status);
 /* Prints a table of the volumes that have replicas, if there are any. */
 void status_show_replicas(const struct status *status);
-/* Prints the age of each off-site backup, if they are configured. */
-void status_show_backups(const struct status *status);
-
 #endif

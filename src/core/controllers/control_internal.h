@@ -74,6 +74,8 @@ struct control {
     /* Work done in the current `control_run`, or since the last one ended; see RUN_BYTES_MAX. */
     size_t run_bytes;
     struct control_config config;
+    const struct object_controller *added_controllers[16]; /* NULL-terminated. */
+    size_t added_controllers_count;
     struct prng prng;
     struct place_allocator allocator;
     size_t finished_count;

@@ -125,11 +125,6 @@ void effects_persist(struct effects *effects, uint64_t sequence, enum effect_tab
     effect->payload = copy(effects, payload);
 }
 
-void effects_track(struct effects *effects, const char *key)
-{
-    append(effects, EFFECT_TRACK)->key = copy_text(effects, key);
-}
-
 void effects_admit(struct effects *effects, uint64_t ticket, const char *key, const char *account,
                    struct bytes body, uint64_t timeout_ms)
 {
@@ -169,27 +164,14 @@ void effects_replica_task(struct effects *effects, const struct replica_task *ta
     effect->replica_task = own;
 }
 
-void effects_problem_scan(struct effects *effects)
+struct effect *effects_feature(struct effects *effects, const struct core_hooks *feature,
+                               const char *key, struct bytes body)
 {
-    append(effects, EFFECT_PROBLEM_SCAN);
-}
-
-void effects_alert_post(struct effects *effects, uint64_t ticket, const char *key,
-                        struct bytes body)
-{
-    struct effect *effect = append(effects, EFFECT_ALERT_POST);
-    effect->request = ticket;
+    struct effect *effect = append(effects, EFFECT_FEATURE);
+    effect->feature = feature;
     effect->key = copy_text(effects, key);
     effect->body = copy(effects, body);
-}
-
-void effects_acme_call(struct effects *effects, uint64_t ticket, const struct acme_step *step,
-                       uint64_t timeout_ms)
-{
-    struct effect *effect = append(effects, EFFECT_ACME_CALL);
-    effect->request = ticket;
-    effect->acme_step = step;
-    effect->duration_ms = timeout_ms;
+    return effect;
 }
 
 void effects_pod_fetch(struct effects *effects, const uint8_t pod_uid[static 16], struct bytes body)

@@ -52,7 +52,7 @@ struct status_write {
 
 struct gateways {
     uint64_t node;
-    const struct acme_host *host;
+    const struct secrets_host *host;
     bool is_in_use;       /* An object of the Gateway API has been seen. */
     bool has_seen_claims; /* Such an object or an Ingress has been seen. */
     bool is_writer;
@@ -158,7 +158,7 @@ static void find_addresses(struct status_run *run)
 static bool has_certificate(void *context, const struct model_gateway_ref *ref)
 {
     struct status_run *run = context;
-    const struct acme_host *host = run->gateways->host;
+    const struct secrets_host *host = run->gateways->host;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct error ignored = ERROR_INIT;
     struct model_key key;
@@ -177,7 +177,7 @@ static bool has_certificate(void *context, const struct model_gateway_ref *ref)
     KUBE_LOCAL_TREE(secret, opened, secret);
     base64_decode(model_pairs_text(&opened->data, "tls.crt"), &chain);
     return model_pairs_text(&opened->data, "tls.key")[0] != '\0' &&
-           host->crypto->read_validity(buf_text(&chain), &begin_wall_ms, &end_wall_ms);
+           host->read_validity(buf_text(&chain), &begin_wall_ms, &end_wall_ms);
 }
 
 /* ---- Writes */
@@ -359,7 +359,7 @@ boot_ms_t gateways_deadline(const struct gateways *gateways)
     return max_u64(gateways->due_boot_ms, gateways->rest_boot_ms);
 }
 
-struct gateways *gateways_new(uint64_t node, const struct acme_host *host)
+struct gateways *gateways_new(uint64_t node, const struct secrets_host *host)
 {
     struct gateways *gateways = MEM_NEW(struct gateways);
     *gateways = (struct gateways){.node = node, .host = host, .due_boot_ms = BOOT_MS_NEVER};

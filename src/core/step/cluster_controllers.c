@@ -1,11 +1,7 @@
 /* Runs the controllers that keep state of their own (controllers/README.md, "The contract"). */
 #include "src/core/step/cluster_controllers.h"
-#include "acme/controller.h"
-#include "alerts/controller.h"
-#include "base/array.h"
+#include "base/minmax.h"
 #include "gateway/controller.h"
-#include "shoal/alerts.h"
-#include "shoal/certificates.h"
 #include "shoal/coordinator.h"
 #include "src/core/step/cluster/cluster.h"
 #include "src/core/step/controllers.h"
@@ -13,26 +9,27 @@
 void cluster_controllers_init(struct core *core)
 {
     core->reallocate_boot_ms = BOOT_MS_NEVER;
-    core->alerts = alerts_new(core->node, core->config.self.name, core->config.cluster_id);
-    core->certificates = acme_new(core->node, core->config.self.name, core->config.acme);
-    core->gateways = gateways_new(core->node, core->config.acme);
+    HOOKS_FOREACH (table, features_core, create)
+        core->feature_states[table - features_core] = (*table)->create(&core->config);
+    HOOKS_FOREACH (table, features_core, object_controllers)
+        control_add_controllers(core->control, (*table)->object_controllers);
+    core->gateways = gateways_new(core->node, core->config.secrets);
 }
 
 void cluster_controllers_fini(struct core *core)
 {
-    alerts_free(core->alerts);
-    acme_free(core->certificates);
+    HOOKS_FOREACH (table, features_core, destroy)
+        (*table)->destroy(core->feature_states[table - features_core]);
     gateways_free(core->gateways);
 }
 
 boot_ms_t cluster_controllers_deadline(const struct core *core)
 {
-    const boot_ms_t deadlines[] = {alerts_deadline(core->alerts), acme_deadline(core->certificates),
-                                   gateways_deadline(core->gateways), core->reallocate_boot_ms};
-    boot_ms_t first_boot_ms = BOOT_MS_NEVER;
-    for (size_t i = 0; i < ARRAY_LENGTH(deadlines) && !core->config.safe_mode; i++)
-        first_boot_ms = deadlines[i] < first_boot_ms ? deadlines[i] : first_boot_ms;
-    return first_boot_ms;
+    boot_ms_t first_boot_ms = min_u64(gateways_deadline(core->gateways), core->reallocate_boot_ms);
+    HOOKS_FOREACH (table, features_core, deadline)
+        first_boot_ms =
+            min_u64(first_boot_ms, (*table)->deadline(core->feature_states[table - features_core]));
+    return core->config.safe_mode ? BOOT_MS_NEVER : first_boot_ms;
 }
 
 static uint64_t find_coordinator(void *context, const char *key)
@@ -54,26 +51,18 @@ void cluster_controllers_run(struct core *core)
     struct control_view view = control_view_of(core);
     view.coordinator = find_coordinator;
     view.services = refreshed_services;
-    if (acme_deadline(core->certificates) <= now_boot_ms)
-        acme_run(core->certificates, &view, &core->control_output);
-    if (alerts_deadline(core->alerts) <= now_boot_ms)
-        alerts_run(core->alerts, &view, &core->control_output,
-                   core_alerts_sender(core) == core->node && core_has_synchronized(core));
+    HOOKS_FOREACH (table, features_core, run) {
+        void *state = core->feature_states[table - features_core];
+        if ((*table)->deadline(state) <= now_boot_ms)
+            (*table)->run(state, core, &view, &core->control_output);
+    }
     if (gateways_deadline(core->gateways) <= now_boot_ms)
         gateways_run(core->gateways, &view, &core->control_output);
     if (core->reallocate_boot_ms <= now_boot_ms)
         floating_reallocate(core);
 }
 
-void core_each_certificate(const struct core *core, const char *ingress,
-                           acme_certificate_visit *visit, void *context)
+void *core_feature_state(const struct core *core, const struct core_hooks *feature)
 {
-    acme_each_certificate(core->certificates, ingress, visit, context);
-}
-
-void core_each_challenge(const struct core *core, const char *namespace_name, const char *ingress,
-                         const char *secret, acme_challenge_visit *visit, void *context)
-{
-    acme_each_challenge(core->store, core->services, namespace_name, ingress, secret, visit,
-                        context);
+    return core->feature_states[HOOKS_INDEX(features_core, feature)];
 }

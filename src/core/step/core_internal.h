@@ -17,6 +17,7 @@
 #include "shoal/problems.h"
 #include "shoal/quarantine.h"
 #include "src/core/step/cluster/state.h"
+#include "src/core/step/hooks.h"
 #include "src/core/step/keys/ring.h"
 #include "src/core/step/keys/state.h"
 #include "src/core/step/members/capacity.h"
@@ -49,8 +50,7 @@ struct core {
     struct store *store;
     struct control *control;
     struct control_output control_output; /* Only for use during a step. */
-    struct alerts *alerts;
-    struct certificates *certificates;
+    void *feature_states[FEATURES_MAX];   /* In the order of `features_core`. */
     struct gateways *gateways;
     struct submissions submissions;
     struct registers *registers;

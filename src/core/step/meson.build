@@ -1,3 +1,8 @@
+step_options = {
+  'include_directories': shoal_inc,
+  'dependencies': [base_dep, effect_dep, wire_dep, model_dep, seal_values_dep, membership_dep, gossip_dep, store_dep, register_dep, service_dep, controllers_dep, gateway_dep],
+  'c_args': core_args,
+}
 step_lib = static_library('step', combine ? units : files(
     'controllers.c',
     'cluster_controllers.c',
@@ -10,9 +15,7 @@ step_lib = static_library('step', combine ? units : files(
     'step.c',
     'trace.c',
     'validate.c',
-    'cluster/alerts.c',
     'cluster/bans.c',
-    'cluster/backups.c',
     'cluster/clones.c',
     'cluster/evictions.c',
     'cluster/floating.c',
@@ -82,8 +85,8 @@ step_lib = static_library('step', combine ? units : files(
     'writes/set_aside.c',
     'writes/volume_requests.c',
   ),
-  include_directories: shoal_inc,
-  dependencies: [base_dep, effect_dep, wire_dep, model_dep, seal_values_dep, membership_dep, gossip_dep, store_dep, register_dep, service_dep, controllers_dep, alerts_dep, acme_dep, gateway_dep], c_args: core_args)
+  kwargs: step_options)
+step_features_lib = static_library('step_features', feature_sources['core'], kwargs: step_options)
 # Users of the core get its public header and the types that it refers to. Other core modules are linked but not exposed.
-step_dep = declare_dependency(link_with: step_lib, include_directories: shoal_inc,
-  dependencies: [base_dep, effect_dep, wire_dep, model_dep, seal_values_dep, service_values_dep, store_values_dep, alerts_values_dep, acme_values_dep])
+step_dep = declare_dependency(link_with: [step_lib, step_features_lib], include_directories: shoal_inc,
+  dependencies: [base_dep, effect_dep, wire_dep, model_dep, seal_values_dep, service_values_dep, store_values_dep])

@@ -11,7 +11,6 @@
 #include "controllers/successors.h"
 #include "controllers/volume_moves.h"
 #include "shoal/autoscaling.h"
-#include "shoal/backups.h"
 #include "shoal/deleted_version.h"
 #include "shoal/finished.h"
 #include "shoal/gangs.h"

@@ -8,8 +8,6 @@
 
 #include <string.h>
 
-#include "acme/controller.h"
-#include "alerts/controller.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/hash.h"
@@ -365,11 +363,9 @@ static void report_to_module(struct core *core, const struct event *event)
     case EVENT_ROUTED:
         withdrawals_routed(core, event->sequence);
         return;
-    case EVENT_ALERTS:
-        alerts_take_event(core->alerts, core->now, event->alerts, core->effects);
-        return;
-    case EVENT_ACME:
-        acme_take_event(core->certificates, core->now, event->acme, &core->control_output);
+    case EVENT_FEATURE:
+        event->feature->take_event(core_feature_state(core, event->feature), core->now,
+                                   event->content, &core->control_output);
         return;
     default:
         UNREACHABLE();
@@ -456,8 +452,7 @@ static void dispatch(struct core *core, const struct event *event)
     case EVENT_FLOATING:
     case EVENT_EVICTION:
     case EVENT_ROUTED:
-    case EVENT_ALERTS:
-    case EVENT_ACME:
+    case EVENT_FEATURE:
         report_to_module(core, event);
         return;
     case EVENT_PERSISTED:
@@ -522,7 +517,7 @@ static void settle(struct core *core, const struct event *event)
     core->could_heal = may_heal;
     if (core->members_changed) {
         keys_members_changed(core);
-        acme_members_changed(core->certificates, core->now.boot_ms);
+        CORE_HOOKS_CALL(core, members_changed, core->now.boot_ms);
         gateways_members_changed(core->gateways, core->now.boot_ms);
     }
     core->members_changed = false;

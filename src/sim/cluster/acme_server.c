@@ -76,7 +76,7 @@ static int verify(const char *chain, const char *key, struct error *error)
 
 const struct acme_crypto acme_server_crypto = {generate_key,  describe_key, sign,  create_csr,
                                                read_validity, covers,       verify};
-const struct acme_host acme_server_host = {.crypto = &acme_server_crypto};
+const struct secrets_host acme_server_host = {.read_validity = read_validity, .covers = covers};
 
 /* ---- Resources. Their URLs are ORIGIN "KIND/ORDER/NAME", where ORDER and NAME are indexes. */
 

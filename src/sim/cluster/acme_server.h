@@ -5,7 +5,7 @@
 
 #include <jansson.h>
 
-#include "acme/io.h"
+#include "src/features/certificates/core/io.h"
 
 #define ACME_SERVER_URL "https://ca/directory"
 
@@ -23,7 +23,7 @@ struct acme_server {
 };
 
 extern const struct acme_crypto acme_server_crypto;
-extern const struct acme_host acme_server_host; /* Stores objects unencrypted. */
+extern const struct secrets_host acme_server_host; /* Stores objects unencrypted. */
 
 /* Set the other fields afterward. */
 void acme_server_init(struct acme_server *server);

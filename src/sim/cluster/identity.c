@@ -74,7 +74,7 @@ void node_configure(struct sim *sim, struct sim_node *node, char name[static 16]
     config->signer = (struct signer){.context = &node->node_id, .sign = sim_sign, .verify = verify};
     config->self.generation = node->generation;
     config->shared = sim->shared;
-    config->acme = &acme_server_host;
+    config->secrets = &acme_server_host;
     config->self.name = bytes_of_string(name);
     memcpy(config->self.address.ip, address.ip, sizeof(address.ip));
     config->self.address.port = address.port;

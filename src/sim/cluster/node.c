@@ -9,6 +9,8 @@
 #include "shoal/durability.h"
 #include "shoal/inbox.h"
 #include "shoal/volume_moves.h"
+#include "src/features/alerts/core/alerts.h"
+#include "src/features/certificates/core/call.h"
 #include "src/sim/checks/contents.h"
 #include "src/sim/cluster/api_host.h"
 #include "src/sim/cluster/connections.h"
@@ -140,18 +142,16 @@ static void apply_effect(struct sim *sim, struct sim_node *node, const struct ef
                   (const char *)effect->key.data, (const char *)effect->text.data);
         replica_disks_check_event(sim, node, effect);
         return;
-    case EFFECT_PROBLEM_SCAN:
-    case EFFECT_ALERT_POST:
-        alerts_execute(sim, node, effect);
-        return;
-    case EFFECT_ACME_CALL:
-        certificates_execute(sim, node, effect);
+    case EFFECT_FEATURE: /* No MLflow server is simulated. */
+        if (effect->feature == &alerts_core)
+            alerts_execute(sim, node, effect);
+        else if (effect->feature == &certificates_core)
+            certificates_execute(sim, node, effect);
         return;
     case EFFECT_REPLICA_TASK:
         replica_disks_start_task(sim, node, effect->replica_task);
         return;
     case EFFECT_POD_RESIZE: /* No simulated user resizes a pod. */
-    case EFFECT_TRACK:      /* No MLflow server is simulated. */
     case EFFECT_KEYS:       /* The simulated network reads the keys from the core. */
         return;
     case EFFECT_TRACE:

@@ -10,7 +10,7 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
-#include "shoal/alerts.h"
+#include "src/features/alerts/core/alerts.h"
 #include "src/sim/sim_internal.h"
 
 #define RECEIVER_KEY ALERTS_RECEIVER_PREFIX "hook"
@@ -149,7 +149,8 @@ static void observe(struct sim *sim, struct sim_node *node)
     }
     const struct alerts_event event = {
         .kind = ALERTS_SCANNED, .problems = view.problems, .problems_count = view.count};
-    node_step(sim, node, &(struct event){.kind = EVENT_ALERTS, .alerts = &event});
+    node_step(sim, node,
+              &(struct event){.kind = EVENT_FEATURE, .feature = &alerts_core, .content = &event});
     mem_free(view.problems);
     mem_free(view.keys);
 }
@@ -163,7 +164,7 @@ void alerts_execute(struct sim *sim, const struct sim_node *node, const struct e
     struct driver *driver = &sim->alerts->drivers[node->index];
     if (driver->incarnation != node->incarnation)
         *driver = (struct driver){.incarnation = node->incarnation};
-    if (effect->kind == EFFECT_PROBLEM_SCAN) {
+    if (effect->key.size_bytes == 0) {
         driver->scans = true;
         return;
     }
@@ -184,7 +185,8 @@ static void drive(struct sim *sim, struct sim_node *node, struct driver *driver)
     if (driver->ticket == 0 || sim->now_ms < driver->done_ms)
         return;
     driver->ticket = 0;
-    node_step(sim, node, &(struct event){.kind = EVENT_ALERTS, .alerts = &posted});
+    node_step(sim, node,
+              &(struct event){.kind = EVENT_FEATURE, .feature = &alerts_core, .content = &posted});
 }
 
 /* ---- The run */

@@ -3,7 +3,6 @@
  * its hosts, no TXT record may remain. */
 #include <string.h>
 
-#include "acme/call.h"
 #include "base/base64.h"
 #include "base/hash.h"
 #include "base/json_text.h"
@@ -11,7 +10,8 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
-#include "shoal/certificates.h"
+#include "src/features/certificates/core/call.h"
+#include "src/features/certificates/core/certificate.h"
 #include "src/sim/cluster/acme_server.h"
 #include "src/sim/sim_internal.h"
 
@@ -87,7 +87,7 @@ void certificates_execute(struct sim *sim, struct sim_node *node, const struct e
         return;
     struct client *client = &sim->certificates->clients[node->index];
     acme_step_fini(&client->step);
-    *client = (struct client){.step = acme_step_copy(effect->acme_step),
+    *client = (struct client){.step = acme_step_copy(effect->content),
                               .incarnation = node->incarnation,
                               .ticket = effect->request};
 }
@@ -117,7 +117,9 @@ static void run_client(struct sim *sim, struct sim_node *node, struct client *cl
     if (sim->now_ms < client->done_ms)
         return;
     const struct acme_result result = {.ticket = client->ticket, .object = client->step.object};
-    node_step(sim, node, &(struct event){.kind = EVENT_ACME, .acme = &result});
+    node_step(
+        sim, node,
+        &(struct event){.kind = EVENT_FEATURE, .feature = &certificates_core, .content = &result});
     acme_step_fini(&client->step);
 }
 

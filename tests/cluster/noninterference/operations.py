@@ -18,14 +18,14 @@ WORDS = ["bank", "default", "kube-system", "operator", "teller", "web", "data", 
 
 
 def from_table(source):
-    """Returns the fixed routes and the subresources of src/api/server/route.c."""
+    """Returns the fixed routes and the subresources of src/api/server/route.c and of the features."""
     macros = dict(re.findall(r'#define (\w+) +("[^"]*")\n', source))
-    table = source[source.index("routes[] = {"):source.index("/* ---- Subresources")]
+    table = "".join(re.findall(r"struct route routes\[\] = \{(.*?)\n\};", source, re.S))
     rows = re.findall(r'\{HTTP1_(\w+),\s+((?:\w+|"[^"]*"| )+),', table)
     assert len(rows) == table.count("{HTTP1_"), "a row of the route table was not understood"
     routes = [Operation(method, re.sub(r'"([^"]*)" ?|(\w+) ?', lambda m: m[1] or macros[m[2]].strip('"'), path), "")
               for method, path in rows]
-    table = source[source.index("subresources[] = {"):source.index("route_tables =")]
+    table = "".join(re.findall(r"struct subresource subresources\[\] = \{(.*?)\n\};", source, re.S))
     rows = re.findall(r'\{"(\w+)",\s+(?:&model_kind_(\w+)|NULL),(.*?)RULE_', table, re.S)
     assert len(rows) == table.count("RULE_"), "a row of the subresource table was not understood"
     return routes, [(name, kind, re.findall(r"HTTP1_(\w+)", rest) or ["GET", "POST"]) for name, kind, rest in rows]

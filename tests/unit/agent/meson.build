@@ -34,8 +34,8 @@ foreach name : ['audit_log', 'builder_process', 'configs', 'dispatch', 'faults',
         '-Wl,--wrap=volume_each,--wrap=volume_find,--wrap=volume_facts_assess,--wrap=replica_each'],
       'volume_send': ['-Wl,--wrap=core_get,--wrap=runtime_uses_path,--wrap=volume_find'],
       'image_load': ['-Wl,--wrap=image_load_begin,--wrap=image_load_finish,--wrap=image_load_abort']}.get(name, []),
-    include_directories: [agent_test_inc, include_directories('../../../src/node/build')],
-    dependencies: [agent_test_deps, api_dep, build_dep, device_dep, dirtree_dep, disk_dep, dockerfile_dep, http_dep, transport_dep, network_dep, repository_dep, seal_dep, tar_dep, volume_dep,
+    include_directories: agent_test_inc,
+    dependencies: [agent_test_deps, api_dep, builder_dep, device_dep, dirtree_dep, disk_dep, dockerfile_dep, http_dep, transport_dep, network_dep, repository_dep, seal_dep, tar_dep, volume_dep,
       name == 'configs' ? fake_clock_dep : []]),
     suite: 'unit', timeout: 120)
 endforeach

@@ -1,7 +1,7 @@
 #include <check.h>
 #include <stdlib.h>
 
-#include "src/agent/builds/build_deadlines.h"
+#include "src/features/builds/agent/build_deadlines.h"
 
 #define MINUTE_MS ((uint64_t)60000)
 

@@ -6,9 +6,9 @@
 #include "base/array.h"
 #include "base/text.h"
 #include "src/agent/agent_internal.h"
-#include "src/agent/builds/builds_internal.h"
 #include "src/agent/jobs.h"
 #include "src/agent/state/problems.h"
+#include "src/features/builds/agent/builds_internal.h"
 
 static struct agent owner;
 static char problem[512] = "unchanged";

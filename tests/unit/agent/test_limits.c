@@ -8,9 +8,9 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "src/agent/images/pulls.h"
-#include "src/agent/pipelines/step_files.h"
 #include "src/agent/podspec/config_files.h"
 #include "src/agent/podspec/podspec.h"
+#include "src/features/pipelines/agent/step_files.h"
 
 static struct error error;
 

@@ -4,7 +4,7 @@
 
 #include "base/bytes.h"
 #include "os/space.h"
-#include "src/agent/backup/spool.h"
+#include "src/features/backups/agent/spool.h"
 #include "tests/unit/node/disk/disk_fixture.h"
 
 static const char *const pieces[] = {"password", "a piece that is longer than the others", "end"};

@@ -20,8 +20,8 @@
 #include "dirtree/stream.h"
 #include "image/pack.h"
 #include "repository/repository.h"
-#include "src/agent/pipelines/step_files.h"
-#include "src/node/build/build_internal.h"
+#include "src/features/builds/agent/builder/build_internal.h"
+#include "src/features/pipelines/agent/step_files.h"
 #include "tar/tarball.h"
 #include "tests/lib/privileges.h"
 

@@ -4,8 +4,6 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "acme/io.h"
-#include "api/alerts.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
@@ -13,6 +11,9 @@
 #include "effect/pod_use.h"
 #include "shoal/durability.h"
 #include "shoal/problems.h"
+#include "src/features/alerts/api/alerter.h"
+#include "src/features/alerts/core/alerts.h"
+#include "src/features/certificates/core/io.h"
 
 /* ---- host callbacks */
 
@@ -148,11 +149,9 @@ static void step(struct rig *rig, const struct event *event)
         case EFFECT_ADMIT:
             api_admit(rig->api, effect);
             break;
-        case EFFECT_PROBLEM_SCAN:
-            api_scan_problems(rig->api);
-            break;
-        case EFFECT_ALERT_POST:
-            api_post_alert(rig->api, effect);
+        case EFFECT_FEATURE:
+            if (effect->feature == &alerts_core)
+                alerter_execute(rig->api, effect);
             break;
         case EFFECT_OBJECT_EVENT:
             api_record_event(rig->api, effect);
@@ -175,8 +174,6 @@ static void step(struct rig *rig, const struct event *event)
         case EFFECT_POD_UNTIL:
         case EFFECT_WATCH:
         case EFFECT_KEYS:
-        case EFFECT_ACME_CALL:
-        case EFFECT_TRACK:
         case EFFECT_REPLICA_TASK:
         case EFFECT_FATAL:
             break;
@@ -381,8 +378,13 @@ static bool read_validity(const char *chain, wall_ms_t *ret_begin_wall_ms,
     return true;
 }
 
-static const struct acme_host acme = {&(const struct acme_crypto){.read_validity = read_validity},
-                                      NULL, NULL, NULL};
+static void host_post(void *context, const char *url, struct bytes body,
+                      void (*done)(void *user, const struct error *error), void *user)
+{
+    ((struct rig *)context)->host.post(context, url, body, done, user);
+}
+
+static const struct secrets_host secrets = {.read_validity = read_validity};
 
 static void rejected_each(void *context,
                           void (*each)(void *user, const struct api_rejections *rejected),
@@ -613,7 +615,7 @@ static struct core *new_core(const struct rig *rig, struct rig_options options)
         .seeds = {{.ip = {[10] = 0xff, 0xff, 10, 0, 0, 1}, .port = 7600}},
         .seeds_count = options.index > 0,
         .seed = 7u + options.index,
-        .acme = &acme,
+        .secrets = &secrets,
         .ingress_ports = {options.http_port},
         .safe_mode = options.safe_mode,
         .joining = options.joining,
@@ -744,6 +746,7 @@ static void init(struct rig *rig, struct rig_options options)
         .report = host_report,
         .log = host_log,
         .random = host_random,
+        .post = host_post,
         .node = &rig->host.node,
         .peers = &rig->host.peers,
         .keys = &rig->host.keys,

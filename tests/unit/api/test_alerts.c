@@ -42,7 +42,7 @@ static void run(int seconds)
 static void setup(void)
 {
     rig_init(&rig);
-    rig.host.node.post = post;
+    rig.host.post = post;
     outcome = NULL;
 }
 

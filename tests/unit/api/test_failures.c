@@ -75,7 +75,7 @@ static void run(uint64_t seconds)
 static void setup(void)
 {
     rig_init(&rig);
-    rig.host.node.post = post;
+    rig.host.post = post;
     again("PUT", "/shoal/v1/alerts/hook", "{\"url\":\"https://chat.example/\"}", 200);
 }
 

@@ -18,16 +18,6 @@
 #include "src/api/server/route.h"
 #include "tests/unit/api/client.h"
 
-static const struct route *route_at(size_t index)
-{
-    return index < route_tables.routes_count ? &route_tables.routes[index] : NULL;
-}
-
-static const struct subresource *subresource_at(size_t index)
-{
-    return index < route_tables.subresources_count ? &route_tables.subresources[index] : NULL;
-}
-
 #define RBAC "/apis/rbac.authorization.k8s.io/v1"
 /* The value of the Secret "vault" in the namespace "other". */
 #define CANARY "Y2FuYXJ5"
@@ -608,7 +598,7 @@ START_TEST(every_route_admits_exactly_its_roles)
     size_t count = 0;
     begin(_i);
     char letter = role->name == NULL && listener == RIG_PEER ? 'p' : role->letter;
-    for (const struct route *route; (route = route_at(count)) != NULL; count++) {
+    for (const struct route *route; (route = route_at(&route_tables, count)) != NULL; count++) {
         const char *who = who_may(route), *method = http1_method_str(route->method);
         struct buf path = BUF_INIT;
         fill(route->path, &path);
@@ -637,7 +627,7 @@ START_TEST(every_resource_admits_exactly_its_roles)
         bool attacks = is_among(kind->plural, " pods secrets namespaces ");
         for (size_t i = 0; i < 2 * ARRAY_LENGTH(methods); i++)
             expect_resource(methods[i / 2], &resource, i % 2, attacks && i < 6);
-        for (size_t i = 0; (subresource = subresource_at(i)) != NULL; i++) {
+        for (size_t i = 0; (subresource = subresource_at(&route_tables, i)) != NULL; i++) {
             resource.subresource = subresource->name;
             for (size_t j = 0;
                  j < subresource->methods_count && subresource_applies(subresource, kind); j++)

@@ -807,7 +807,7 @@ START_TEST(the_last_failover_is_a_problem_for_an_hour)
     ck_assert_str_eq(field_text(problem, "key"),
                      "namespace/default/persistentvolumeclaim/data/5/FailedOver");
     ck_assert_ptr_nonnull(strstr(field_text(problem, "summary"), example->summary));
-    rig.host.node.post = post_alert;
+    rig.host.post = post_alert;
     again("PUT", "/shoal/v1/alerts/hook", "{\"url\":\"https://chat.example/\"}", 200);
     for (int i = 0; i < 120 && alerted[0] == '\0'; i++)
         rig_turn(&rig, 1000);

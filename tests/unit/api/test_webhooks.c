@@ -19,16 +19,6 @@
 #include "tests/unit/api/client.h"
 #include "tests/unit/core/existing_object.h"
 
-static const struct route *route_at(size_t index)
-{
-    return index < route_tables.routes_count ? &route_tables.routes[index] : NULL;
-}
-
-static const struct subresource *subresource_at(size_t index)
-{
-    return index < route_tables.subresources_count ? &route_tables.subresources[index] : NULL;
-}
-
 #define MERGE          "application/merge-patch+json"
 #define APPLY          "application/apply-patch+yaml"
 #define CONFIGURATIONS "/apis/admissionregistration.k8s.io/v1/"
@@ -209,9 +199,9 @@ static void assert_kind_denied(const struct model_kind_info *kind, const char *c
     assert_denied("PATCH", url, MERGE, "{\"metadata\":{\"labels\":{\"a\":\"b\"}}}");
     assert_denied("DELETE", url, NULL, "");
     assert_denied("DELETE", collection, NULL, "");
-    for (size_t i = 0; subresource_at(i) != NULL; i++)
-        if (subresource_applies(subresource_at(i), kind))
-            assert_subresource_denied(subresource_at(i), url, object);
+    for (size_t i = 0; subresource_at(&route_tables, i) != NULL; i++)
+        if (subresource_applies(subresource_at(&route_tables, i), kind))
+            assert_subresource_denied(subresource_at(&route_tables, i), url, object);
     CALL("GET", url, NULL, "", 200);
     ck_assert_str_eq(at(&response, "metadata.labels.a"), "");
     free(object);
@@ -272,7 +262,7 @@ START_TEST(no_other_route_lets_a_user_write_objects)
         "/shoal/v1/session", "/namespacedimages", "/imagepulls", /* Images are not objects. */
     };
     const struct route *route = NULL;
-    for (size_t i = 0; (route = route_at(i)) != NULL; i++) {
+    for (size_t i = 0; (route = route_at(&route_tables, i)) != NULL; i++) {
         bool is_known = route->method == HTTP1_GET || route->rule == RULE_OWNER ||
                         route->rule == RULE_OWNER_OR_NODE || route->rule == RULE_NODE;
         for (size_t e = 0; e < ARRAY_LENGTH(exempt); e++)

@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "model/object/backup.h"
 #include "model/validation/canonical.h"
+#include "src/features/backups/model/backup.h"
 
 #define MINUTE   UINT64_C(60000)
 #define HOUR     (60 * MINUTE)

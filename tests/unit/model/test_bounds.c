@@ -6,9 +6,9 @@
 #include "base/memory.h"
 #include "model/encoding/json_field.h"
 #include "model/patch/patch.h"
-#include "model/pipeline/pipeline.h"
 #include "model/schema/limits.h"
 #include "model/schema/schema.h"
+#include "src/features/pipelines/model/pipeline.h"
 #include "tests/unit/model/support.h"
 
 #define DIGEST "sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"

@@ -5,7 +5,7 @@
 
 #include "base/text.h"
 #include "model/encoding/json_field.h"
-#include "model/pipeline/mlflow.h"
+#include "src/features/pipelines/model/mlflow.h"
 
 #define NOW UINT64_C(1780315200000) /* 2026-06-01T12:00Z */
 

@@ -5,8 +5,8 @@
 
 #include "base/array.h"
 #include "model/encoding/json_field.h"
-#include "model/pipeline/grid.h"
-#include "model/pipeline/pipeline.h"
+#include "src/features/pipelines/model/grid.h"
+#include "src/features/pipelines/model/pipeline.h"
 
 static json_t *parse(const char *text)
 {

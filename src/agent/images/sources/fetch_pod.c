@@ -17,7 +17,7 @@
 #include "base/json/dump.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "build/builder.h"
+#include "builder/builder.h"
 #include "http/client.h"
 #include "model/admission/limit_range.h"
 #include "model/admission/pod_security.h"

@@ -100,4 +100,8 @@ int agent_run(const struct agent_options *options, struct error *error);
  * is not systemd's journal. */
 const char *agent_error_prefix(void);
 
+struct json_t;
+/* The `build` of `builder_main` (builder/builder.h). */
+int agent_build(const struct json_t *setup, const struct error *why_root, struct error *error);
+
 #endif

@@ -64,6 +64,13 @@ struct api_host {
     const struct api_host_volumes *volumes;
     const struct api_host_ingress *ingress;
     const struct api_host_backup *backup;
+    /* The agent's parts of features set these, and only their own routes use them. */
+    const struct api_host_offsite *offsite;
+    const struct api_host_exec *builds;
+    /* POSTs JSON to a URL, which is a secret that no error repeats. Copies its arguments, and calls
+     * `done` exactly once, possibly before returning. `error` is NULL for a 2xx response. */
+    void (*post)(void *context, const char *url, struct bytes body,
+                 void (*done)(void *user, const struct error *error), void *user);
 };
 
 #endif

@@ -8,6 +8,7 @@
 #include "model/object/owner.h"
 #include "src/core/controllers/kinds/job.h"
 #include "src/core/controllers/state/workloads.h"
+#include "src/features/alerts/model/receiver.h"
 #include "store/count.h"
 
 #define OUTCOME_MINUTE_MS 60000
@@ -19,8 +20,6 @@
 #define OUTCOME_WAIT_MS_MAX 10000
 /* Covers the hold time of JobFailed, and a change of the node that sends alerts. */
 #define ALERT_WAIT_MS 60000
-/* ALERTS_RECEIVER_PREFIX, whose module depends on this one. */
-#define RECEIVER_KEY_PREFIX "alerts.shoal.dev//receiver."
 
 /* Ignores a time that a wrong clock has left, because no run could ever follow it. */
 static wall_ms_t past_time(wall_ms_t wall_ms, wall_ms_t now_wall_ms)
@@ -111,7 +110,7 @@ static bool awaits_alert(const struct object_view *view, wall_ms_t ended_wall_ms
 {
     return view->now.wall_ms < ended_wall_ms + ALERT_WAIT_MS &&
            !string_equal(view->workload->progress.result, RESULT_COMPLETE) &&
-           store_count_objects(view->store, RECEIVER_KEY_PREFIX, 1) > 0;
+           store_count_objects(view->store, ALERTS_RECEIVER_PREFIX, 1) > 0;
 }
 
 bool run_outcomes_await(const struct object_view *view, wall_ms_t ended_wall_ms)

@@ -5,9 +5,9 @@
 
 #include "base/bytes.h"
 #include "base/text.h"
-#include "model/pipeline/grid.h"
 #include "src/core/controllers/objects/object_controller.h"
 #include "src/core/controllers/state/progress_records.h"
+#include "src/features/pipelines/model/grid.h"
 
 /* On success, appends the containers' termination messages. On failure, appends the first failed
  * container's reason, as in "Error (exit code 3): no such file". */

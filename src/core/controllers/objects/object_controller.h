@@ -60,8 +60,8 @@ void object_writer_charge(const struct object_writer *writer, size_t cost_bytes)
 void object_report(const struct object_writer *writer, const char *message);
 /* Adds or removes this object as an owner of the object with `key`. */
 void object_own(const struct object_writer *writer, const char *key, bool owns);
-/* Makes this node send the PipelineRun being reconciled to its MLflow server. */
-void object_track(const struct object_writer *writer);
+/* Requests an EFFECT_FEATURE on this node, with the key of the object being reconciled. */
+void object_effect(const struct object_writer *writer, const struct core_hooks *feature);
 /* Submits a write unchanged. The controller runs again if the write fails. */
 void object_submit(const struct object_writer *writer, const struct control_write *write);
 void object_delete(const struct object_writer *writer, const char *key);
@@ -102,10 +102,9 @@ bool adoption_orphan_dependents(const struct object_view *view, const struct obj
 
 extern const struct object_controller object_controller_garbage, object_controller_adoption,
     object_controller_revisions, object_controller_autoscaler, object_controller_job,
-    object_controller_cronjob, object_controller_pipeline, object_controller_pipelinerun,
-    object_controller_volumes, object_controller_claim_templates, object_controller_rollout,
-    object_controller_canary, object_controller_duplicates, object_controller_reloader,
-    object_controller_pvc_protection, object_controller_reservations,
+    object_controller_cronjob, object_controller_volumes, object_controller_claim_templates,
+    object_controller_rollout, object_controller_canary, object_controller_duplicates,
+    object_controller_reloader, object_controller_pvc_protection, object_controller_reservations,
     object_controller_external_volumes, object_controller_attachments,
     object_controller_pinned_volumes;
 

@@ -34,8 +34,6 @@ static const struct object_controller *const controllers[] = {&object_controller
                                                               &object_controller_autoscaler,
                                                               &object_controller_job,
                                                               &object_controller_cronjob,
-                                                              &object_controller_pipeline,
-                                                              &object_controller_pipelinerun,
                                                               &object_controller_volumes,
                                                               &object_controller_claim_templates,
                                                               &object_controller_rollout,
@@ -71,8 +69,9 @@ static void mark(const struct marking *marking, const struct store_object *objec
         .object = object, .store = marking->store, .now = marking->now};
     if (status_collector_concerns(marking->store, object))
         task_due(&marking->control->tasks, object->key, marking->now.boot_ms, false);
-    for (size_t i = 0; i < CONTROLLERS_COUNT; i++)
-        if (objects_concerns(controllers[i], &view)) {
+    const struct object_controller *controller;
+    for (size_t i = 0; (controller = objects_controller(marking->control, i)) != NULL; i++)
+        if (objects_concerns(controller, &view)) {
             task_due(&marking->control->tasks, object->key, marking->now.boot_ms, marking->here);
             return;
         }
@@ -241,9 +240,18 @@ void control_object_written(struct control *control, const struct store *store, 
         mark_contents(&marking, key + prefix_bytes);
 }
 
-const struct object_controller *objects_controller(size_t index)
+const struct object_controller *objects_controller(const struct control *control, size_t index)
 {
-    return index < CONTROLLERS_COUNT ? controllers[index] : NULL;
+    return index < CONTROLLERS_COUNT ? controllers[index]
+                                     : control->added_controllers[index - CONTROLLERS_COUNT];
+}
+
+void control_add_controllers(struct control *control, const struct object_controller *const *added)
+{
+    for (; *added != NULL; added++) {
+        ASSERT(control->added_controllers_count + 1 < ARRAY_LENGTH(control->added_controllers));
+        control->added_controllers[control->added_controllers_count++] = *added;
+    }
 }
 
 void objects_queue_namespace(const struct reconcile_context *ctx, const char *name)

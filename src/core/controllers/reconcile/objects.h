@@ -5,7 +5,7 @@
 #include "src/core/controllers/objects/object_controller.h"
 
 /* Returns the controllers in the order in which they run, and then NULL. */
-const struct object_controller *objects_controller(size_t index);
+const struct object_controller *objects_controller(const struct control *control, size_t index);
 bool objects_concerns(const struct object_controller *controller, const struct object_view *view);
 /* Queues the contents of a terminating namespace. */
 void objects_queue_namespace(const struct reconcile_context *ctx, const char *name);

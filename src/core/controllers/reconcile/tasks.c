@@ -46,7 +46,7 @@ static boot_ms_t reconcile(const struct reconcile_context *ctx, const char *key,
 {
     boot_ms_t next_boot_ms = BOOT_MS_NEVER;
     const struct object_controller *controller = NULL;
-    for (size_t i = 0; (controller = objects_controller(i)) != NULL; i++) {
+    for (size_t i = 0; (controller = objects_controller(ctx->control, i)) != NULL; i++) {
         struct object_outcome outcome = {.failed = false};
         struct object_writer writer = {
             .ctx = ctx, .outcome = &outcome, .hidden_count = store_hidden_count(ctx->view->store)};

@@ -264,10 +264,11 @@ void object_report(const struct object_writer *writer, const char *message)
                   message);
 }
 
-void object_track(const struct object_writer *writer)
+void object_effect(const struct object_writer *writer, const struct core_hooks *feature)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
-    effects_track(writer->ctx->output->effects, model_key_format(&writer->key, text));
+    effects_feature(writer->ctx->output->effects, feature, model_key_format(&writer->key, text),
+                    (struct bytes){.data = NULL});
 }
 
 void object_delete(const struct object_writer *writer, const char *key)

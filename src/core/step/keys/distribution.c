@@ -3,7 +3,6 @@
  * secrecy. */
 #include <string.h>
 
-#include "acme/controller.h"
 #include "shoal/data_key.h"
 #include "src/core/step/cluster/cluster.h"
 #include "src/core/step/keys/keys.h"
@@ -148,7 +147,7 @@ void keys_persisted(struct core *core)
     keys->durable = keys->ring;
     encode(&keys->durable, &encoded);
     effects_keys(core->effects, (struct bytes){encoded.data, encoded.size_bytes});
-    acme_all_changed(core->certificates, core->now.boot_ms);
+    CORE_HOOKS_CALL(core, keys_changed, core->now.boot_ms);
     advertise(core);
     swim_flush(core);
 }

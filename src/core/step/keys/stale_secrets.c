@@ -2,12 +2,10 @@
  * (proto/keys.md 8). New writes use the current key, so they do not disturb the comparison. */
 #include <string.h>
 
-#include "alerts/alerts.h"
 #include "base/base64.h"
 #include "base/big_endian.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "model/object/backup.h"
 #include "shoal/data_key.h"
 #include "src/core/step/keys/keys.h"
 #include "src/core/step/members/members.h"
@@ -95,8 +93,10 @@ static bool each_stale(const struct core *core, const struct data_keys *ring,
             !each_stale_under(core, ring, model_key_prefix(kind, NULL, prefix), visit, context))
             return false;
     }
-    return each_stale_under(core, ring, MODEL_BACKUP_SETTINGS_KEY, visit, context) &&
-           each_stale_under(core, ring, ALERTS_RECEIVER_PREFIX, visit, context);
+    HOOKS_FOREACH (table, features_core, sealed_prefix)
+        if (!each_stale_under(core, ring, (*table)->sealed_prefix, visit, context))
+            return false;
+    return true;
 }
 
 void core_each_stale_secret(const struct core *core, core_stale_secret_visit *visit, void *context)

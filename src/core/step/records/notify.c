@@ -2,8 +2,6 @@
 
 #include <string.h>
 
-#include "acme/controller.h"
-#include "alerts/controller.h"
 #include "base/bytes.h"
 #include "controllers/changes.h"
 #include "controllers/finished.h"
@@ -170,9 +168,8 @@ void records_mark_object(struct core *core, const char *key)
     else if (object != NULL && control_template_owner(key, uid))
         services_workload_changed(core->services, uid);
     services_object_changed(core->services, key);
-    acme_object_changed(core->certificates, core->store, key, core->now.boot_ms);
+    CORE_HOOKS_CALL(core, object_changed, core->store, key, core->now.boot_ms);
     gateways_object_changed(core->gateways, core->store, key, core->now.boot_ms);
-    alerts_object_changed(core->alerts, key, core->now.boot_ms);
     store_leave(core->store);
     control_queue_change(core->control, key,
                          core->in_controller_write ? CONTROL_CHANGE_CONTROLLER

@@ -6,7 +6,7 @@
 
 #include "base/hash.h"
 #include "base/text.h"
-#include "model/pipeline/pipeline.h"
+#include "src/features/pipelines/model/pipeline.h"
 #include "src/model/kinds/common.h"
 
 void model_loaded_image_key(const char *name, struct model_key *ret_key)

@@ -9,9 +9,9 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
+#include "src/features/certificates/model/acme_annotations.h"
 #include "src/model/decode/access_annotations.h"
 #include "src/model/kinds/common.h"
-#include "src/model/validation/acme_annotations.h"
 #include "src/model/validation/foreign_annotations.h"
 #include "src/model/validation/formats.h"
 

@@ -1,7 +1,7 @@
 controllers_test_lib = static_library('controllers_test', files('peers.c', 'voters.c', 'world.c'), include_directories: include_directories('.', '../../../../src/core/controllers'),
   dependencies: [controllers_dep, check_dep], c_args: core_args)
-controllers_test_dep = declare_dependency(link_with: controllers_test_lib, include_directories: include_directories('.', '../../../../src/core/controllers'),
-  dependencies: [controllers_dep, check_dep, cc.find_library('m')])
+controllers_test_dep = declare_dependency(include_directories: include_directories('.', '../../../../src/core/controllers'),
+  link_with: [controllers_test_lib, step_features_lib], dependencies: [controllers_dep, check_dep, cc.find_library('m')])
 foreach name : ['affinity', 'autoscaling', 'cronjob', 'daemonset', 'demand', 'disk_wait', 'gang', 'job', 'pipeline', 'placement', 'preemption', 'rebalance', 'replica_nodes', 'replica_refresh', 'restart', 'rollout', 'statefulset', 'yielding']
   test('core/controllers/' + name,
     executable('test_controllers_' + name, 'test_' + name + '.c', dependencies: controllers_test_dep), suite: 'unit', timeout: 120)

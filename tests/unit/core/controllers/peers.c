@@ -7,6 +7,8 @@
 #include "model/load.h"
 #include "model/object/owner.h"
 #include "src/core/controllers/objects/object_controller.h"
+#include "src/core/step/hooks.h"
+#include "src/features/pipelines/core/pipelines.h"
 
 struct peer peers[PEERS];
 bool peers_cut, peers_full;
@@ -96,6 +98,7 @@ void peers_setup(void)
         const struct control_config control = {.node = peer->id, .generation = 1, .seed = 1};
         peer->store = store_new(&store);
         peer->control = control_new(&control);
+        control_add_controllers(peer->control, pipelines_core.object_controllers);
         effects_init(&peer->effects);
         records[i] = (struct wire_member){.node = peer->id, .generation = 1};
         members[i] = (struct control_member){.node = peer->id, .record = &records[i]};

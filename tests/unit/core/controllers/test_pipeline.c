@@ -7,8 +7,8 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
-#include "model/pipeline/pipeline.h"
 #include "src/core/controllers/state/members.h"
+#include "src/features/pipelines/model/pipeline.h"
 #include "store/loops.h"
 #include "tests/unit/core/controllers/peers.h"
 
@@ -382,7 +382,7 @@ static size_t count_sendings(void)
     size_t count = 0;
     for (size_t i = 0; i < PEERS; i++)
         for (size_t k = 0; k < peers[i].effects.count; k++)
-            count += peers[i].effects.items[k].kind == EFFECT_TRACK;
+            count += peers[i].effects.items[k].kind == EFFECT_FEATURE;
     return count;
 }
 

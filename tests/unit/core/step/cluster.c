@@ -246,7 +246,7 @@ void cluster_start(struct cluster *cluster, size_t index)
     config->safe_mode = peer->safe_mode;
     config->seed = index + 1;
     config->features = cluster->features;
-    config->acme = cluster->acme;
+    config->secrets = cluster->secrets;
     memcpy(config->cluster_id, "0123456789abcdef", 16);
     config->joining = index != 0;
     for (size_t i = 0; i < cluster->peers_count && i < CORE_SEEDS_MAX; i++)

@@ -83,7 +83,7 @@ struct cluster {
     bool cut[PEERS_MAX][PEERS_MAX]; /* [from][to] */
     struct packet *packets;
     size_t packets_count, packets_capacity;
-    const struct acme_host *acme;        /* Applies from the next start. */
+    const struct secrets_host *secrets;  /* Applies from the next start. */
     const struct core_feature *features; /* Applies from the next start. */
     bool has_hostname_labels;            /* Applies from the next start. */
     bool keeps_disks;                    /* A peer that restarts finds all that it has written. */

@@ -1,5 +1,5 @@
 core_libs = [base_lib, effect_lib, wire_runtime_lib, wire_lib, model_lib, membership_lib, gossip_lib, store_lib, register_lib,
-             placement_lib, service_lib, controllers_lib, step_lib, acme_lib, alerts_lib, gateway_lib]
+             placement_lib, service_lib, controllers_lib, step_lib, step_features_lib, gateway_lib]
 check_imports = find_program('check_imports.py')
 test('core/step/imports', check_imports, args: core_libs, suite: 'unit')
 test('core/step/imports-finds', check_imports, suite: 'unit',

@@ -4,7 +4,8 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "shoal/backups.h"
+#include "shoal/volume_moves.h"
+#include "src/features/backups/core/backups.h"
 #include "tests/unit/core/existing_object.h"
 #include "tests/unit/core/step/cluster.h"
 

@@ -1,8 +1,6 @@
-/* Snapshots of this node's state, and operations on off-site backups. */
+/* Snapshots of this node's state. */
 #ifndef SHOAL_API_HOST_BACKUP_H
 #define SHOAL_API_HOST_BACKUP_H
-
-#include <jansson.h>
 
 #include "api/host.h"
 
@@ -16,16 +14,6 @@ struct api_host_backup {
     int (*read)(void *context, void *backup, struct buf *out, size_t size_bytes_max,
                 enum api_log_state *ret_state, struct error *error);
     void (*close)(void *context, void *backup);
-
-    /* Starts the operation `name` on off-site storage (agent/backup/operations.h). Its output is
-     * read in the same way as a log, and closing it cancels the operation. Fails with
-     * ERROR_UNAVAILABLE if the client should try again soon. */
-    int (*operation_open)(void *context, const char *name, const json_t *request,
-                          void (*on_more)(void *user), void *user, void **ret_operation,
-                          struct error *error);
-    int (*operation_read)(void *context, void *operation, struct buf *out, size_t size_bytes_max,
-                          enum api_log_state *ret_state, struct error *error);
-    void (*operation_close)(void *context, void *operation);
 };
 
 #endif

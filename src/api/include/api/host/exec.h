@@ -10,7 +10,7 @@ enum api_exec_kind {
     API_EXEC_ATTACH,   /* Attaches to the container's main process. */
     API_EXEC_COPY_OUT, /* Reads the path `argv[0]` as a tar stream. */
     API_EXEC_COPY_IN,  /* Extracts a tar stream to the path `argv[0]`. */
-    API_EXEC_BUILD,    /* Builds an image. Only for `api_host_images.builds`. */
+    API_EXEC_BUILD,    /* Builds an image. Only for `api_host.builds`. */
 };
 
 struct api_exec_options {

@@ -54,8 +54,6 @@ struct api_pull {
 
 /* Where `namespace_name` is optional, NULL stands for a cluster administrator. */
 struct api_host_images {
-    /* Runs API_EXEC_BUILD in a local pod (model/pod/build_pod.h). Has no `add_container`. */
-    const struct api_host_exec *builds;
     /* Loads an image archive in pieces. `load_write` always takes the data. If it returns false,
      * the caller should pause until `on_writable`, which the next call cancels. After
      * `load_finish`, `done` is called exactly once, from the event loop, with one reference per

@@ -19,10 +19,6 @@ struct api_host_node {
     /* Probes the network connectivity of this node. Calls `done` exactly once, from the event loop,
      * and passes it ownership of the array. */
     void (*net_check)(void *context, void (*done)(void *user, json_t *probes), void *user);
-    /* POSTs JSON to a URL, which is a secret that no error repeats. Copies its arguments, and calls
-     * `done` exactly once, possibly before returning. `error` is NULL for a 2xx response. */
-    void (*post)(void *context, const char *url, struct bytes body,
-                 void (*done)(void *user, const struct error *error), void *user);
     /* Returns true if containers are started by a shim from another build. */
     bool (*has_outdated_shim)(void *context);
     /* Signals that this node has left the cluster. The agent exits after the response is sent. */

@@ -222,6 +222,9 @@ struct control_output {
 };
 
 struct control *control_new(const struct control_config *config);
+struct object_controller;
+/* Adds the object controllers of a feature, before the first change. `added` is NULL-terminated. */
+void control_add_controllers(struct control *control, const struct object_controller *const *added);
 void control_free(struct control *control);
 
 /* Reports the usage of all local pods and the proxy's request rates. Called every 15 s. Forwards

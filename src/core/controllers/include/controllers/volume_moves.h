@@ -34,7 +34,7 @@ struct control_pvc_move {
 /* See `core_pvc_can_move` (shoal/volume_moves.h). */
 bool control_pvc_can_move(const struct control *control, const struct control_view *view,
                           const struct control_pvc_move *move, struct buf *why);
-/* See `core_pvc_can_bind` (shoal/backups.h). */
+/* See `core_pvc_can_bind` (shoal/volume_moves.h). */
 bool control_pvc_can_bind(const struct control_view *view, const char *pvc_key, uint64_t node,
                           struct buf *why);
 /* See `core_pod_would_strand` (shoal/stranded_pods.h). */

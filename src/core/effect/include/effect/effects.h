@@ -49,7 +49,6 @@ enum effect_kind {
      * 8-byte `key` instead names a node whose status changed. For a member, `key` is the node ID.
      */
     EFFECT_NOTIFY,
-    EFFECT_TRACK, /* Report the finished PipelineRun `key` to its MLflow server. */
     /* Run admission on the creation of the object `key`, whose JSON is `body`, as the service
      * account `text` of kube-system. EVENT_ADMIT_RESPONSE must follow, with the ticket `request`.
      * A response after `duration_ms` is of no use. */
@@ -58,15 +57,9 @@ enum effect_kind {
      * `text`. It is a warning if `is_warning` is set. */
     EFFECT_OBJECT_EVENT,
     EFFECT_REPLICA_TASK, /* Start `replica_task` (effect/replica_task.h). */
-    /* Scan the cluster for problems, and report them in an EVENT_ALERTS. The driver may ignore the
-     * effect while a scan is running or has just ended. */
-    EFFECT_PROBLEM_SCAN,
-    /* POST `body` as JSON to the alert receiver `key`, and expect 2xx. EVENT_ALERTS must follow,
-     * with the ticket `request`. */
-    EFFECT_ALERT_POST,
-    /* Run a copy of `acme_step` (acme/call.h), and cancel it after `duration_ms`. EVENT_ACME must
-     * follow, with the ticket `request`. */
-    EFFECT_ACME_CALL,
+    /* Work that `feature` defines, in `request`, `key`, `body`, `duration_ms` and `content`. A
+     * result follows in an EVENT_FEATURE. */
+    EFFECT_FEATURE,
     /* Services may have changed. This effect is not repeated until the driver has read the
      * Services. */
     EFFECT_SERVICES,
@@ -129,8 +122,9 @@ struct effect {
     struct bytes text; /* NUL-terminated. */
     union {
         const struct replica_task *replica_task;
-        const struct acme_step *acme_step; /* Owned by the core; valid until the next step. */
+        const void *content; /* Lent by `feature`, until it gets the result. */
     };
+    const struct core_hooks *feature;
 };
 
 /* The result of EFFECT_ADMIT. */
@@ -166,18 +160,15 @@ void effects_keys(struct effects *effects, struct bytes ring);
 void effects_persist(struct effects *effects, uint64_t sequence, enum effect_table table,
                      struct bytes key, struct bytes payload);
 void effects_services(struct effects *effects);
-void effects_track(struct effects *effects, const char *key);
 void effects_admit(struct effects *effects, uint64_t ticket, const char *key, const char *account,
                    struct bytes body, uint64_t timeout_ms);
 void effects_object_event(struct effects *effects, const char *key, bool is_warning,
                           const char *reason, const char *format, ...)
     __attribute__((format(printf, 5, 6)));
 void effects_replica_task(struct effects *effects, const struct replica_task *task);
-void effects_problem_scan(struct effects *effects);
-void effects_alert_post(struct effects *effects, uint64_t ticket, const char *key,
-                        struct bytes body);
-void effects_acme_call(struct effects *effects, uint64_t ticket, const struct acme_step *step,
-                       uint64_t timeout_ms);
+/* Returns the effect, whose other fields the caller may set before it appends another. */
+struct effect *effects_feature(struct effects *effects, const struct core_hooks *feature,
+                               const char *key, struct bytes body);
 void effects_pod_fetch(struct effects *effects, const uint8_t pod_uid[static 16],
                        struct bytes body);
 void effects_pod_start(struct effects *effects, const uint8_t pod_uid[static 16], const char *key,

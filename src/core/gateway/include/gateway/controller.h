@@ -3,13 +3,13 @@
 #ifndef SHOAL_GATEWAY_CONTROLLER_H
 #define SHOAL_GATEWAY_CONTROLLER_H
 
-#include "acme/io.h"
 #include "controllers/control.h"
+#include "effect/secrets.h"
 
 struct gateways;
 
 /* `host` reads certificates. If it is NULL, every Secret counts as valid. */
-struct gateways *gateways_new(uint64_t node, const struct acme_host *host);
+struct gateways *gateways_new(uint64_t node, const struct secrets_host *host);
 void gateways_free(struct gateways *gateways);
 
 void gateways_object_changed(struct gateways *gateways, const struct store *store, const char *key,

@@ -17,7 +17,12 @@
 #include <stdbool.h>
 
 #include "base/buf.h"
-#include "model/object/backup.h"
+#include "base/time.h"
+#include "model/kind.h"
+
+#define MODEL_BACKUP_PREFIX "backups.shoal.dev//"
+/* A backup names its cluster by as many digits of the ID as `shoal status` shows. */
+#define MODEL_BACKUP_CLUSTER_CHARS 8
 
 #define MODEL_ENTRY_CREDENTIAL "credential"
 #define MODEL_ENTRY_PROVIDER   "provider"

@@ -1,0 +1,22 @@
+# Each part but `model` defines the table of hooks `alerts_PART`. See ../README.md.
+parts = {
+  'core': files(
+    'core/alerts.c',
+    'core/journal.c',
+    'core/message.c',
+    'core/outbox.c',
+    'core/receiver.c',
+    'core/sender.c',
+    'core/watch.c',
+  ),
+  'api': files(
+    'api/alerter.c',
+    'api/receivers.c',
+  ),
+  'agent': files(
+    'agent/post.c',
+  ),
+  'cli': files(
+    'cli/commands.c',
+  ),
+}

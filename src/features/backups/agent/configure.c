@@ -1,0 +1,92 @@
+/* Changes the settings, after testing the storage and the password. */
+
+#include "base/array.h"
+#include "base/bytes.h"
+#include "model/encoding/json_slice.h"
+#include "src/agent/agent_internal.h"
+#include "src/agent/state/submit.h"
+#include "src/features/backups/agent/operations.h"
+
+#define SETTINGS_BYTES_MAX ((size_t)64 << 10)
+
+/* Settings that the request omits keep their values. */
+static int prepare(struct operation *operation, struct error *error)
+{
+    static const char *const names[] = {"url",         "region",   "ca",          "schedule",
+                                        "keep",        "password", "accessKeyId", "secretAccessKey",
+                                        "sessionToken"};
+    json_auto_t *changes = slice_parse(operation->request->settings);
+    struct model_backup_plan plan;
+    struct error ignored = ERROR_INIT;
+    json_t *settings = backup_settings_read(operation->agent, &ignored);
+    if (settings == NULL)
+        settings = json_pack("{s:s, s:i}", "schedule", MODEL_BACKUP_SCHEDULE_DEFAULT, "keep",
+                             MODEL_BACKUP_KEEP_DEFAULT);
+    operation->settings = settings;
+    for (size_t i = 0; i < ARRAY_LENGTH(names); i++)
+        if (json_object_get(changes, names[i]) != NULL)
+            json_object_set(settings, names[i], json_object_get(changes, names[i]));
+    if (json_dumpb(settings, NULL, 0, JSON_COMPACT) > SETTINGS_BYTES_MAX)
+        return error_set(error, ERROR_INVALID, "the settings exceed %zu KiB",
+                         SETTINGS_BYTES_MAX >> 10);
+    return model_backup_plan_decode(settings, &plan, error);
+}
+
+static int enter(const struct operation *operation, struct target *target, struct error *error)
+{
+    if (target_enter(target, TARGET_CLUSTER_PATH, false, error) == 0)
+        return 0;
+    if (error->code != ERROR_NOT_FOUND)
+        return -1;
+    if (target->is_on_local_disk && !operation->request->force)
+        return error_set(error, ERROR_INVALID,
+                         "%s is on a disk of node %s; mount other storage there on every node, or "
+                         "use --force",
+                         target->url, operation->agent->name);
+    *error = ERROR_INIT;
+    return target_enter(target, TARGET_CLUSTER_PATH, true, error);
+}
+
+/* Writes, reads and removes a snapshot, which takes every permission that backups need. */
+static int run(struct operation *operation, struct target *target, struct error *error)
+{
+    const struct repository_source source = {.name = "test", .contents = bytes_of_string("test\n")};
+    const struct repository_backup_options options = {
+        .sources = &source, .sources_count = 1, .time_ms = agent_now().wall_ms};
+    struct repository_backup_result result;
+    buf_auto_t contents = BUF_INIT;
+    const char *id = result.id;
+    if (enter(operation, target, error) < 0)
+        return -1;
+    bool works = repository_backup(target->repository, &options, &result, error) == 0 &&
+                 repository_read_file(target->repository, id, source.name, &contents, error) == 0 &&
+                 repository_forget(target->repository, &id, 1, error) == 0;
+    /* A conflicting lock means that a backup or a verification is using the storage. */
+    return works || error->code == ERROR_CONFLICT ? 0 : -1;
+}
+
+static void on_written(void *user, enum error_code code, const char *message, struct bytes object)
+{
+    struct operation *operation = user;
+    if (code != ERROR_NONE)
+        error_set(&operation->error, code, "%s", message);
+    operation_end(operation);
+}
+
+static void finish(struct operation *operation)
+{
+    buf_auto_t body = BUF_INIT;
+    if (operation->error.code != ERROR_NONE ||
+        backup_settings_seal(operation->agent, operation->settings, &body, &operation->error) < 0)
+        operation_end(operation);
+    else
+        host_submit(operation->agent,
+                    &(struct core_request){.verb = CORE_APPLY,
+                                           .key = MODEL_BACKUP_SETTINGS_KEY,
+                                           .body = bytes_of_buf(&body),
+                                           .ack = CORE_ACK_SHOWN},
+                    on_written, operation);
+}
+
+const struct operation_type operation_configure = {
+    .name = "configure", .prepare = prepare, .run = run, .finish = finish};

@@ -1,0 +1,45 @@
+# Each part but `model` defines the table of hooks `backups_PART`. See ../README.md.
+parts = {
+  'model': files(
+    'model/backup.c',
+  ),
+  'core': files(
+    'core/backups.c',
+  ),
+  'api': files(
+    'api/metrics.c',
+    'api/offsite.c',
+  ),
+  'agent': files(
+    'agent/backups.c',
+    'agent/batch.c',
+    'agent/catalog.c',
+    'agent/configure.c',
+    'agent/confirm.c',
+    'agent/export.c',
+    'agent/images.c',
+    'agent/operations.c',
+    'agent/restore_image.c',
+    'agent/restore_labels.c',
+    'agent/restore_volume.c',
+    'agent/spool.c',
+    'agent/target.c',
+    'agent/task.c',
+  ),
+  'cli': files(
+    'cli/backup_objects.c',
+    'cli/hooks.c',
+    'cli/offsite.c',
+    'cli/offsite_commands.c',
+    'cli/offsite_copies.c',
+    'cli/restore.c',
+    'cli/restore_entries.c',
+    'cli/restore_objects.c',
+    'cli/restore_offsite.c',
+    'cli/restore_order.c',
+    'cli/restore_owners.c',
+    'cli/restore_volumes.c',
+    'cli/restore_write.c',
+    'cli/volume_restore.c',
+  ),
+}

@@ -1,0 +1,93 @@
+/* The build cache, which consists of the node's images: each built layer records its cache key in
+ * the image history. Deleting the images clears the cache. */
+#include <string.h>
+
+#include "base/json_foreach.h"
+#include "base/json_text.h"
+#include "base/memory.h"
+#include "base/text.h"
+#include "image/namespace.h"
+#include "src/features/builds/agent/builder/build_internal.h"
+
+#define COMMENT "shoal.step " /* Prefix of the history comment that holds a layer's cache key. */
+
+void cache_comment(const char *key, char comment[static IMAGE_DIGEST_BYTES_MAX + 16])
+{
+    snprintf(comment, IMAGE_DIGEST_BYTES_MAX + 16, COMMENT "%s", key);
+}
+
+static void add(struct cache *cache, const char *comment, json_t *history, json_t *layer,
+                const char *diff_id)
+{
+    const char *key = comment + strlen(COMMENT);
+    if (!image_digest_is_valid(key) || diff_id == NULL || !image_digest_is_valid(diff_id) ||
+        !json_is_object(layer) || cache_find(cache, key) != NULL)
+        return;
+    MEM_GROW(cache->items, cache->count, cache->capacity);
+    struct cached *cached = &cache->items[cache->count++];
+    *cached = (struct cached){.layer = json_incref(layer), .history = json_incref(history)};
+    memcpy(cached->key, key, strlen(key) + 1);
+    memcpy(cached->diff_id, diff_id, strlen(diff_id) + 1);
+}
+
+/* Adds an image's layers to the cache. History entries without `empty_layer` match the layers in
+ * order (config.md, "history"). */
+static void add_image(struct cache *cache, const json_t *config, const json_t *manifest)
+{
+    const json_t *history = json_object_get(config, "history");
+    const json_t *diff_ids = json_object_get(json_object_get(config, "rootfs"), "diff_ids");
+    const json_t *layers = json_object_get(manifest, "layers");
+    size_t layer = 0;
+    JSON_ARRAY_FOREACH (entry, history) {
+        const char *comment = json_string_value(json_object_get(entry, "comment"));
+        if (json_is_true(json_object_get(entry, "empty_layer")))
+            continue;
+        if (comment != NULL && string_has_prefix(comment, COMMENT))
+            add(cache, comment, entry, json_array_get(layers, layer),
+                json_text(json_array_get(diff_ids, layer)));
+        layer++;
+    }
+}
+
+/* Uses only the images that were built or loaded for the same owner. Any other could reveal the
+ * layers of another namespace, or claim a key with contents of its author's choice. */
+int cache_open(struct cache *cache, const char *images_dir, const char *namespace_name,
+               struct error *error)
+{
+    struct image_store *store = NULL;
+    struct image_list list;
+    if (image_store_open_readonly(images_dir, &store, error) < 0)
+        return -1;
+    image_store_list(store, &list);
+    for (size_t i = 0; i < list.count; i++) {
+        /* Ignore errors here, because the agent reports corrupt images. */
+        struct error ignored = ERROR_INIT;
+        json_auto_t *config = base_read_document(store, list.items[i].id, &ignored);
+        json_auto_t *manifest = base_read_document(store, list.items[i].manifest_digest, &ignored);
+        if (config != NULL && manifest != NULL && !list.items[i].is_pulled &&
+            string_equal(json_text(json_object_get(config, IMAGE_NAMESPACE_MEMBER)),
+                         namespace_name))
+            add_image(cache, config, manifest);
+    }
+    image_list_fini(&list);
+    image_store_close(store);
+    return 0;
+}
+
+void cache_close(struct cache *cache)
+{
+    for (size_t i = 0; i < cache->count; i++) {
+        json_decref(cache->items[i].layer);
+        json_decref(cache->items[i].history);
+    }
+    mem_free(cache->items);
+    *cache = (struct cache){.items = NULL};
+}
+
+const struct cached *cache_find(const struct cache *cache, const char *key)
+{
+    for (size_t i = 0; i < cache->count; i++)
+        if (string_equal(cache->items[i].key, key))
+            return &cache->items[i];
+    return NULL;
+}

@@ -1,0 +1,26 @@
+/* Sends a build's request and context to the builder (model/pod/build_pod.h). */
+#ifndef SHOAL_BUILDS_CLI_BUILD_CONTEXT_H
+#define SHOAL_BUILDS_CLI_BUILD_CONTEXT_H
+
+#include "base/arena.h"
+#include "dockerfile/ignore.h"
+#include "src/cli/client/client.h"
+#include "src/cli/images/images_build.h"
+
+struct build_context {
+    const char *directory;
+    struct buf request; /* With its size before it. */
+    struct arena arena;
+    struct dockerfile_ignore ignore;
+};
+
+/* Reads everything but the files of the context. Call build_context_fini() even after a failure. */
+int build_context_read(struct build_context *context, const struct cli *cli,
+                       const struct build_request *request, struct error *error);
+void build_context_fini(struct build_context *context);
+
+/* Runs the build session at `path`, prints its progress, and appends the image's digest. */
+int build_context_send(const struct build_context *context, struct cli *cli, struct client *client,
+                       const char *path, struct buf *ret_digest, struct error *error);
+
+#endif
