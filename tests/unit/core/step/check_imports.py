@@ -20,7 +20,7 @@ EVERYWHERE = None
 ALLOWED = [
     ("bcmp memchr memcmp memcpy memmove memset strchr strcmp strcspn strlen strncat strncmp strrchr", EVERYWHERE,
      "work on memory that is handed in"),
-    ("strcasecmp strcspn strncasecmp strpbrk strspn strstr", {"model", "acme", "base/pod_rules"}, "the same, for text from users"),
+    ("strcasecmp strcspn strncasecmp strpbrk strspn strstr", {"model", "certificates", "base/pod_rules"}, "the same, for text from users"),
     ("snprintf vsnprintf", EVERYWHERE,
      "format into memory; the core sets no locale, and only CEL prints floating point"),
     ("bsearch qsort", EVERYWHERE, "every comparison is a total order, so the result does not depend on the algorithm"),
@@ -33,9 +33,9 @@ ALLOWED = [
     ("ntohl ntohs", {"wire", "wire_runtime"}, "byte order of msgpack"),
     ("strerror", {"base/error"}, "words for a failed system call of a shell; the core itself makes none"),
     ("strtoul", {"base/address", "model"}, "digits to a number"),
-    ("strtod strtol strtoull __errno_location", {"model", "acme"}, "digits to a number, with its range error"),
-    ("json_*", {"model", "controllers", "acme", "alerts", "gateway", "step/cluster_resources", "step/cluster_floating", "step/cluster_backups",
-                "service"},
+    ("strtod strtol strtoull __errno_location", {"model", "certificates"}, "digits to a number, with its range error"),
+    ("json_*", {"model", "controllers", "gateway", "service", "step/cluster_resources", "step/cluster_floating",
+                "alerts", "backups", "certificates", "pipelines"},
      "jansson on memory; model/encoding/json/json.c fixes the seed of its tables"),
     ("json_load_file json_loadf json_loadfd json_load_callback json_dump_file json_dumpf json_dumpfd", set(),
      "jansson on files"),
@@ -66,7 +66,8 @@ def load(archive):
         header = re.search(r"from .*?\[?([^\[\]/]+)\.o\]?:$", line)
         if header:
             stem = re.sub(r"(^meson-generated_.*_|\.c$)", "", header.group(1))
-            current = Object(module, f"{module}/{stem}")
+            feature = re.search(r"_features_([a-z]+)_core_", stem)  # Each feature counts as a module.
+            current = Object(feature[1] if feature else module, f"{module}/{stem}")
             objects.append(current)
             continue
         fields = [field.strip() for field in line.split("|")]
