@@ -18,7 +18,7 @@ case_one_command_makes_a_machine_a_member() {
     expect_equal "the agent's options" 'SHOAL_AGENT="--join m1 --token-file /etc/shoal/token --label disk=ssd"' \
         "$(machine_exec m6 grep '^SHOAL' /etc/shoal/agent.conf)"
     expect_equal "the token is for root alone" 600 "$(machine_exec m6 stat -c %a /etc/shoal/token)"
-    # Serve the README's example page on every machine, using a local image.
+    # Serve a page on every machine, using a local image.
     machine_exec m6 env PATH="$SYSTEMD_PATH" bash -euc 'shoal create deployment web --image shoal.example/web:1 --replicas 3
         shoal expose deployment/web --port 80 --target-port 8080 --type LoadBalancer'
     expect_soon 20 "the page at a machine" machine_exec m2 curl -sSf http://m6/

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2154 # The caller sets $dir to the directory that the machines share.
-# Makes m5 stand in for the Internet, so that the README's Compose project runs on the nodes m1 to m3:
+# Makes m5 stand in for the Internet, so that examples/guestbook runs on the nodes m1 to m3:
 #   - It is the DNS server, a Debian mirror and the webhook's receiver, and its pebble takes the place of Let's Encrypt.
 #   - debian:12-slim and postgres:15 are built from Debian packages in advance, instead of being pulled.
 # Source it after cluster.sh and debian.sh. It needs the package pebble, and `debian_fetch shop`.

@@ -19,33 +19,34 @@ ROWS = [
     Row('apply_1_s', 'Start 1 pod', 's', True),
     Row('apply_10_s', 'Start 10 pods', 's', False),
     Row('apply_100_s', 'Start 100 pods', 's', True),
-    Row('roll_10_s', 'Rolling update of 10 pods', 's', True),
+    Row('roll_10_s', 'Rolling update of 10 pods', 's', False),
     Row('jobs_200_s', 'Run 200 Jobs', 's', True),
     Row('death_to_ready_s', 'Replace the pods of a failed node', 's', True),
     Row('up_to_first_pod_s', 'Start a cluster and its first pod', 's', False),
     Row('idle_pss_worker_mb', 'Idle memory (PSS) per worker', 'MB', True),
-    Row('idle_pss_cluster_mb', 'Idle memory (PSS) of the cluster', 'MB', True),
-    Row('get_ms', 'Get one object', 'ms', True),
+    Row('idle_pss_cluster_mb', 'Idle memory (PSS) of the cluster', 'MB', False),
+    Row('get_ms', 'Get one object', 'ms', False),
     Row('list_100_running_pods_ms', 'List 100 running pods', 'ms', False),
-    Row('list_5000_objects_ms', 'List 5,000 small objects', 'ms', True),
+    Row('list_5000_objects_ms', 'List 5,000 small objects', 'ms', False),
     Row('list_5000_waiting_pods_ms', 'List 5,000 pending pods', 'ms', False),
     Row('conditional_writes_1_clients_per_s', 'Conditional writes, 1 client', 'per second', False),
-    Row('conditional_writes_8_clients_per_s', 'Conditional writes, 8 clients', 'per second', True),
+    Row('conditional_writes_8_clients_per_s', 'Conditional writes, 8 clients', 'per second', False),
     Row('watch_ms', 'Watch latency', 'ms', False),
-    Row('watch_in_a_burst_ms', 'Watch latency during a burst of writes', 'ms', True),
-    Row('lived_in_apply_1_s', 'Lived-in: start 1 pod', 's', True),
+    Row('watch_in_a_burst_ms', 'Watch latency during a burst of writes', 'ms', False),
+    Row('lived_in_apply_1_s', 'Lived-in: start 1 pod', 's', False),
     Row('lived_in_apply_10_s', 'Lived-in: start 10 pods', 's', False),
     Row('lived_in_idle_pss_worker_mb', 'Lived-in: memory (PSS) per worker', 'MB', False),
-    Row('lived_in_idle_pss_cluster_mb', 'Lived-in: memory (PSS) of the cluster', 'MB', True),
+    Row('lived_in_idle_pss_cluster_mb', 'Lived-in: memory (PSS) of the cluster', 'MB', False),
     Row('lived_in_idle_cpu_cluster_percent', 'Lived-in: idle CPU usage of the cluster', 'percent of a core', False),
     Row('lived_in_get_ms', 'Lived-in: get one object', 'ms', False),
-    Row('lived_in_list_deployments_ms', 'Lived-in: list 2,000 Deployments', 'ms', True),
+    Row('lived_in_list_deployments_ms', 'Lived-in: list 2,000 Deployments', 'ms', False),
     Row('lived_in_conditional_writes_1_clients_per_s', 'Lived-in: conditional writes, 1 client', 'per second', False),
-    Row('lived_in_conditional_writes_8_clients_per_s', 'Lived-in: conditional writes, 8 clients', 'per second', True),
+    Row('lived_in_conditional_writes_8_clients_per_s', 'Lived-in: conditional writes, 8 clients', 'per second', False),
     Row('lived_in_watch_ms', 'Lived-in: watch latency', 'ms', False),
 ]
 DISTURBANCES = {'blip3': 'Link down for 3 s', 'blip10': 'Link down for 10 s', 'blip45': 'Link down for 45 s', 'pause': 'Agent paused for 30 s',
                 'switch': 'Switch down for 30 s', 'reboot': 'Power off for 30 s', 'death': 'Node dies'}
+README_DISTURBANCES = ('blip45', 'reboot', 'death')
 COSTS = {'web_down_s': 'Web service down', 'model_down_s': 'Model down', 'stateful_down_s': 'StatefulSet down',
          'job_down_s': 'Job not running', 'job_discarded_s': 'Job work discarded'}
 
@@ -83,15 +84,15 @@ def table(medians, rows):
     return '\n'.join(lines) + '\n'
 
 
-def disturbance_table(medians):
+def disturbance_table(medians, names):
     """Each cell has the whole seconds of all systems. It is bold if Shoal loses by more than the rounding."""
     def cell(name):
         own, *others = values = [round(medians[system, name], 0) for system in SYSTEMS]
         text = ' / '.join('never' if math.isinf(value) else f'{value:.0f}' for value in values)
         return f'**{text}**' if own > min(others) + 1 else text
     lines = [f'| Seconds: {" / ".join(SYSTEMS.values())} | {" | ".join(COSTS.values())} |', '|---' * (len(COSTS) + 1) + '|']
-    for name, title in DISTURBANCES.items():
-        lines.append('| ' + ' | '.join([title, *(cell(f'{name}_{cost}') for cost in COSTS)]) + ' |')
+    for name in names:
+        lines.append('| ' + ' | '.join([DISTURBANCES[name], *(cell(f'{name}_{cost}') for cost in COSTS)]) + ' |')
     return '\n'.join(lines) + '\n'
 
 
@@ -126,10 +127,10 @@ def main():
     medians = read_medians('results.tsv')
     rows = [row for row in ROWS if ('shoal', row.name) in medians]
     readme_rows = [row for row in rows if row.in_readme or advantage(medians, row) < 1]
-    disturbances = disturbance_table(read_medians('disturbances.tsv'))
+    costs = read_medians('disturbances.tsv')
     readme, page = ROOT / 'README.md', ROOT / 'docs/benchmarks.md'
-    wanted = {readme: with_tables(readme, benchmark=table(medians, readme_rows), disturbances=disturbances),
-              page: with_tables(page, benchmark=table(medians, rows), disturbances=disturbances),
+    wanted = {readme: with_tables(readme, benchmark=table(medians, readme_rows), disturbances=disturbance_table(costs, README_DISTURBANCES)),
+              page: with_tables(page, benchmark=table(medians, rows), disturbances=disturbance_table(costs, DISTURBANCES)),
               ROOT / 'docs/images/benchmarks.svg': chart(medians, [row for row in rows if row.unit == 's'])}
     outdated = [path for path, text in wanted.items() if not path.exists() or path.read_text() != text]
     if sys.argv[1:] == ['--check'] and outdated:
