@@ -1,3 +1,4 @@
+/* Looks up which version of an object a deletion has removed. */
 #ifndef SHOAL_DELETED_VERSION_H
 #define SHOAL_DELETED_VERSION_H
 

@@ -1,3 +1,4 @@
+/* Looks up the ports on the nodes that are kept for their last owner (store/kept_ports.h). */
 #ifndef SHOAL_KEPT_PORTS_H
 #define SHOAL_KEPT_PORTS_H
 

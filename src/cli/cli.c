@@ -250,7 +250,8 @@ static int run_command(struct cli *cli, const struct cli_command *command,
         help_command(cli, command, cli->io.out);
         return CLI_OK;
     }
-    if (command->remote && command != &command_compose) /* Its own command does. */
+    /* The subcommand of `shoal compose` chooses the target itself. */
+    if (command->remote && command != &command_compose)
         cli_choose_target(cli, &arguments);
     if (command->resolve != NULL && command->resolve(cli, &arguments, &error) < 0)
         return error.code != ERROR_NONE ? cli_fail(cli, &error) : CLI_FAILURE;

@@ -1,3 +1,4 @@
+/* The private state of cluster/: joining, and the node's identity, name and labels. */
 #ifndef SHOAL_AGENT_CLUSTER_INTERNAL_H
 #define SHOAL_AGENT_CLUSTER_INTERNAL_H
 

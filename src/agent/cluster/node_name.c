@@ -45,13 +45,16 @@ static struct bytes first_name_of(const struct wire_member *record)
     return record->name;
 }
 
-/* What the stored records say about a node. */
+/* A node's names according to the stored member records: `last` is its name in the previous run,
+ * and `first` is its original name (model/object/first_name.h). */
 struct stored_names {
     uint64_t node;
     char last[WIRE_MEMBER_NAME_BYTES_MAX + 1], first[WIRE_MEMBER_NAME_BYTES_MAX + 1];
     struct wire_address address;
     bool has_records;
-    bool is_shared; /* Another host has the same first name. This takes a second pass. */
+    /* Another host has the same `first`. This is reliable only after a second pass over the
+     * records, because the first pass may find this node's record last. */
+    bool is_shared;
 };
 
 static bool note_names(void *context, struct bytes key, struct bytes value)

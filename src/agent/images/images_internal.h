@@ -1,3 +1,4 @@
+/* The private state of images/: pulls, prefetching, pruning and source volumes. */
 #ifndef SHOAL_AGENT_IMAGES_INTERNAL_H
 #define SHOAL_AGENT_IMAGES_INTERNAL_H
 

@@ -55,7 +55,7 @@ struct prefetch {
 
 struct free_space {
     uint64_t budget_bytes;
-    uint64_t spare_bytes, spare_files; /* What is free beyond SPACE_PREFETCH. */
+    uint64_t spare_bytes, spare_files; /* The free space and inodes beyond SPACE_PREFETCH. */
     bool is_low;
 };
 

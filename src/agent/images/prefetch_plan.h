@@ -24,7 +24,7 @@ enum prefetch_state {
 /* An image that one namespace would need on this node after a failover. */
 struct prefetch_image {
     char *name;                          /* As in the pod spec. */
-    char digest[IMAGE_DIGEST_BYTES_MAX]; /* What the pod runs; "" for an image volume. */
+    char digest[IMAGE_DIGEST_BYTES_MAX]; /* The image that the pod runs; "" for an image volume. */
     char *secrets;                       /* See pull_secrets.h. */
     char *workload_key;                  /* One of the workloads that use the image. */
     uint64_t namespace_hash;
@@ -40,7 +40,7 @@ struct prefetch_image {
 
 struct prefetch_space {
     uint64_t used_bytes;
-    uint64_t room_bytes; /* What further images may use. */
+    uint64_t room_bytes; /* The space left for further images. */
     bool is_exceeded;    /* The images must give back space. */
 };
 

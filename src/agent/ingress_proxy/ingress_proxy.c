@@ -625,7 +625,7 @@ void ingress_proxy_client_changed(struct agent *agent, uint32_t ip)
 
 void ingress_proxy_update_listeners(struct agent *agent)
 {
-    /* Its records contain the DNS server's address. */
+    /* The records of the DNS Service contain the DNS server's address. */
     table_cache_mark(agent->ingress_proxy->mirror, DNS_SERVICE_OBJECT);
     ingress_proxy_peers_changed(agent);
     const struct runtime_ingress_proxy served = {.dns_ip = dns_ip_of(agent),

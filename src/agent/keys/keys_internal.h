@@ -1,3 +1,4 @@
+/* The private state of keys/: the cluster's key ring and the join token. */
 #ifndef SHOAL_AGENT_KEYS_INTERNAL_H
 #define SHOAL_AGENT_KEYS_INTERNAL_H
 

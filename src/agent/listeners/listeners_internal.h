@@ -1,3 +1,4 @@
+/* The private state of listeners/: the API's sockets and connections, and the audit log. */
 #ifndef SHOAL_AGENT_LISTENERS_INTERNAL_H
 #define SHOAL_AGENT_LISTENERS_INTERNAL_H
 

@@ -355,7 +355,7 @@ static void stream_write(void *context, void *handle, struct bytes data)
 static size_t stream_queued_bytes(void *context, void *handle)
 {
     const struct https_stream *stream = handle;
-    return stream->output.size_bytes; /* What has been sent still takes memory. */
+    return stream->output.size_bytes; /* Data that was sent still occupies the buffer. */
 }
 
 static void stream_pause(void *context, void *handle, bool paused)

@@ -1,3 +1,5 @@
+/* The private state of network/: the pod network, Services, NetworkPolicies and floating
+ * addresses. */
 #ifndef SHOAL_AGENT_NETWORK_INTERNAL_H
 #define SHOAL_AGENT_NETWORK_INTERNAL_H
 

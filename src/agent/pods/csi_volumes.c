@@ -28,7 +28,8 @@
 #define ATTRIBUTE(name)  "csi.storage.k8s.io/" name
 #define TOKENS_ATTRIBUTE ATTRIBUTE("serviceAccount.tokens")
 #define TOKEN_TTL_S      3600
-/* What a driver gets beyond the grace periods of the pods. A shutdown waits for 30 s. */
+/* The time that a driver gets to unmount, in addition to the grace periods of the pods. A shutdown
+ * waits for 30 s. */
 #define UNMOUNT_MS_MAX 20000
 
 /* ---- Requests */

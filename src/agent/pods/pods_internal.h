@@ -1,3 +1,5 @@
+/* The private state of pods/: the queue of pods to start, and the timers and jobs that serve
+ * pods. */
 #ifndef SHOAL_AGENT_PODS_INTERNAL_H
 #define SHOAL_AGENT_PODS_INTERNAL_H
 

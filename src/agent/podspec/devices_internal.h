@@ -1,3 +1,4 @@
+/* The private state of the node's devices: their inventory, huge pages and device plugins. */
 #ifndef SHOAL_AGENT_DEVICES_INTERNAL_H
 #define SHOAL_AGENT_DEVICES_INTERNAL_H
 
@@ -12,7 +13,7 @@ struct devices {
     } huge_pages[RUNTIME_PAGE_SIZES_MAX];
     size_t huge_pages_count;
     uint32_t card_mib; /* The memory of the smallest GPU, as last reported; 0 if it never was. */
-    /* What the kinds that are in effect offer, and the huge pages. */
+    /* The number of devices of each kind that is in effect, and of huge pages. */
     struct wire_device_count counts[DEVICE_KINDS_MAX];
     size_t counts_count;
     struct device_plugins *plugins; /* NULL unless this agent serves device plugins. */

@@ -9,7 +9,7 @@
 #include "src/agent/podspec/podspec.h"
 #include "volume/volume.h"
 
-/* What the translation of one volume reads. */
+/* The inputs for translating one volume for the runtime. */
 struct volume_context {
     struct podspec *podspec;
     const struct podspec_place *place;

@@ -16,7 +16,7 @@
 
 struct gauge {
     const struct kube_metric_identifier *identifier; /* Owned. Its selector selects series. */
-    uint64_t hash;                                   /* For the caller. */
+    uint64_t hash;                                   /* Reserved for the caller's use. */
     uint64_t sum_milli; /* Of the selected series. Negative values count as 0. */
     size_t series_cost_bytes;
     bool is_found;

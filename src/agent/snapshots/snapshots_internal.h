@@ -1,3 +1,4 @@
+/* The private state of snapshots/: the tasks and schedules of local volume snapshots. */
 #ifndef SHOAL_AGENT_SNAPSHOTS_INTERNAL_H
 #define SHOAL_AGENT_SNAPSHOTS_INTERNAL_H
 

@@ -1,3 +1,4 @@
+/* The private state of state/: the batches of changes on their way to the state file. */
 #ifndef SHOAL_AGENT_STATE_INTERNAL_H
 #define SHOAL_AGENT_STATE_INTERNAL_H
 

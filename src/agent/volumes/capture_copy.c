@@ -26,6 +26,7 @@ uint64_t capture_new_id(void)
 {
     uint64_t id;
     randombytes_buf(&id, sizeof(id));
+    /* Setting the lowest bit keeps the ID from being 0. */
     return id | 1;
 }
 

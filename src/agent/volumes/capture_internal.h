@@ -40,11 +40,11 @@ struct capture_tree {
     struct volume_sizing sizing;   /* For the mirror. */
     enum space_level free_level;   /* Of the mirror's file system. */
     int fd;                        /* The capture, if it is not a mirror; otherwise -1. */
-    uint64_t cpu_ms;               /* What the last pass cost. */
+    uint64_t cpu_ms;               /* The CPU time of the last pass. */
     uint64_t snapshot_id;          /* 0 if there is none. */
     uint64_t limit_bytes;          /* The size that the file system enforces, or 0. */
-    uint64_t free_bytes_min;       /* What a snapshot needs. */
-    bool had_headroom;             /* That much was free when the round began. */
+    uint64_t free_bytes_min;       /* The free space that a snapshot needs. */
+    bool had_headroom;             /* `free_bytes_min` was free when the round began. */
     uint64_t free_bytes;           /* In the file system, when the snapshot was taken. */
     bool is_idle;                  /* No pod wrote to the volume when the last round began. */
     bool was_revoked;              /* A pod has started while the volume was read in place. */

@@ -1,3 +1,4 @@
+/* The private state of volumes/, which manages the data of the PVCs on this node. */
 #ifndef SHOAL_AGENT_VOLUMES_INTERNAL_H
 #define SHOAL_AGENT_VOLUMES_INTERNAL_H
 

@@ -1,3 +1,4 @@
+/* Runs the steps of an admission chain in order, and collects their warnings and failures. */
 #include <stdarg.h>
 #include <string.h>
 

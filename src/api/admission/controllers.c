@@ -35,7 +35,7 @@ struct creation {
     uint64_t ticket;
     boot_ms_t expires_boot_ms;
     struct model_key key;
-    struct buf body;             /* As the controller wants it. */
+    struct buf body;             /* The object that the controller wants to create. */
     struct model_object mutated; /* Zeroed unless a webhook has changed it. */
     json_t *user_info;
     struct admission_chain *chain; /* NULL while its result is handled. */

@@ -95,7 +95,7 @@ static struct access_attrs required_attrs(const struct api_request *request)
         attrs.verb = "list";
         attrs.group = "networking.k8s.io";
         attrs.resource = "ingresses";
-    } else if (request->rule == RULE_QUERY_HISTORY) { /* As for the current values. */
+    } else if (request->rule == RULE_QUERY_HISTORY) { /* Authorized like current values. */
         const bool is_usage = string_equal(request->name, "usage");
         attrs.verb = "list";
         attrs.group = is_usage ? "metrics.k8s.io" : "";

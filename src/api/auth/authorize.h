@@ -23,7 +23,7 @@ void access_public_name(const struct access_user *user, struct buf *text);
 /* Appends the user's name or, for a service account's token, that of the credential that requested
  * it. If a user of the identity provider did, it appends that user's alias. */
 void access_person(struct api *api, const struct access_user *user, struct buf *name);
-/* Appends what stands for a creator whose name a token does not tell. */
+/* Appends a substitute name, derived from the ID, for a creator whose name is not in the token. */
 void access_alias(uint64_t creator_id, struct buf *name);
 /* Finds a user by its name or public name, without authentication. */
 void access_find_name(struct api *api, const char *name, struct access_user *user);

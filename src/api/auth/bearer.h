@@ -1,3 +1,4 @@
+/* Extracts the bearer token from an API request. */
 #ifndef SHOAL_API_AUTH_BEARER_H
 #define SHOAL_API_AUTH_BEARER_H
 

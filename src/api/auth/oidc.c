@@ -26,7 +26,7 @@
 #define OIDC_REDIRECTS_MAX      4
 #define OIDC_CALL_MS            10000
 #define OIDC_DOCUMENT_BYTES_MAX ((size_t)128 << 10)
-/* What a verification costs, in the units of RBAC's work: about 0.1 ms. */
+/* The cost of verifying a token, in the units of RBAC_WORK_MAX: about 0.1 ms. */
 #define OIDC_VERIFY_WORK (RBAC_WORK_MAX / 500)
 
 struct oidc {

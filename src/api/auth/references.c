@@ -1,3 +1,5 @@
+/* Lists the fields through which an object can refer to another namespace, and finds the namespaces
+ * that must be trusted because the cluster relies on them. */
 #include "src/api/auth/references.h"
 
 #include <stdio.h>
@@ -50,7 +52,7 @@ static void find_in_url(struct bytes value, struct buf *found)
 #define WHY_RESERVED      "tenants cannot write it"
 
 const struct reference references[] = {
-    /* The cluster acts on the word of the namespace. */
+    /* The cluster relies on a server or an object in the namespace. */
     {&model_kind_mutatingwebhookconfiguration, "webhooks.clientConfig.service", REFERENCE_TRUST,
      WHY_WEBHOOK, find_service},
     {&model_kind_mutatingwebhookconfiguration, "webhooks.clientConfig.url", REFERENCE_TRUST,
@@ -189,7 +191,8 @@ const struct reference references[] = {
 };
 const size_t references_count = ARRAY_LENGTH(references);
 
-/* The settings of single sign-on have no kind. */
+/* The identity provider's settings are not an object of any kind, so the table has no row for
+ * them. */
 static const struct reference provider_reference = {
     NULL, "issuerURL", REFERENCE_TRUST, "its server can sign in as any user", find_in_url};
 
@@ -206,7 +209,8 @@ static struct bytes follow_reference(struct bytes value, const char **path)
     return value.size_bytes > 0 ? slice_first(value) : value;
 }
 
-/* The row's path may lead through one list. */
+/* Adds each target that `body` names at the row's path to the map `names`, with the value `text`.
+ * The path may contain at most one list. */
 static void add_referenced(const struct reference *row, struct bytes body, const char *text,
                            json_t *names)
 {
@@ -224,7 +228,8 @@ static void add_referenced(const struct reference *row, struct bytes body, const
     }
 }
 
-/* Maps the targets of all stored objects to their keys. Who serves them changes more often. */
+/* Maps the targets of all stored objects to their keys. The result is cached. The namespaces that
+ * serve the targets change more often, so callers resolve those each time. */
 static json_t *stored_targets(struct api *api)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
@@ -269,7 +274,8 @@ const char *references_find(struct api *api, const char *namespace_name)
     if (string_equal(namespace_name, REFERENCES_SYSTEM_NAMESPACE))
         return "namespaces//" REFERENCES_SYSTEM_NAMESPACE;
     json_auto_t *names = servers_resolve(api, stored_targets(api));
-    const json_t *key = json_object_get(names, namespace_name); /* The targets hold it too. */
+    /* The cached targets also hold a reference to `key`, so it outlives `names`. */
+    const json_t *key = json_object_get(names, namespace_name);
     return key != NULL ? json_text(key) : NULL;
 }
 

@@ -32,7 +32,7 @@ static const char *wildcard_for(const char *host, char text[static SERVER_HOST_B
     return text;
 }
 
-/* Like a certificate, a wildcard counts for one label. */
+/* Returns the namespace that owns the host. As in a certificate, a wildcard matches one label. */
 static const char *find_host_owner(const struct services *services, const char *host)
 {
     char wildcard[SERVER_HOST_BYTES + 1];

@@ -23,7 +23,7 @@
 enum trust_usage { USED_BY_NOBODY, USED_BY_TOKENS, USED_BY_ADMINISTRATORS, USED_BY_TENANTS };
 extern const char *const trust_usage_names[];
 
-/* What a Namespace object says. */
+/* The facts about trust that a Namespace object records. */
 struct trust {
     bool has_label; /* TRUST_LABEL. */
     enum trust_usage usage;

@@ -305,7 +305,7 @@ static bool grant_host_ports(struct api_request *request, const struct model_obj
         trust_find_tenant(api, name, &who) || trust_find_earlier_writer(api, name, object, &who))
         return false;
     if (!is_dry_run(request) && may_record(api, name)) {
-        if (request->trust.host_ports == NULL) /* Each step of a pipeline adds its own. */
+        if (request->trust.host_ports == NULL) /* Each step of a pipeline adds its ports. */
             request->trust.host_ports = json_object();
         json_object_update(request->trust.host_ports, ports);
         TEXT_COPY(request->trust.namespace_name, name);

@@ -56,7 +56,7 @@ uint64_t revision_now(struct api *api);
  */
 uint64_t revision_position(struct api *api, uint64_t revision);
 json_t *revision_of_object(struct api *api, const struct store_object *object);
-/* Returns a revision just above `revision` for the content that `hash` stands for. It is for
+/* Returns a revision just above `revision` for the content that `hash` identifies. It is for
  * computed objects, whose content can differ while what they derive from has one revision. */
 json_t *revision_of_variant(uint64_t revision, uint64_t hash);
 /* Reports that the object `key` may have changed. It is rendered with `object_find` in the next

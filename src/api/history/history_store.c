@@ -5,7 +5,7 @@
 #include "base/text.h"
 
 #define HISTORY_MAGIC "shoal history 1\n"
-/* What the allocator adds to the three blocks of an entry, or the two of a partition. */
+/* The allocator's overhead for the three blocks of an entry, or the two of a partition. */
 #define HISTORY_OVERHEAD_BYTES 48
 
 RB_HEAD(history_entries, history_entry);

@@ -1,3 +1,4 @@
+/* Decides whether a namespace may use a port on the nodes that a Service has released. */
 #ifndef SHOAL_API_KINDS_SERVICE_PORTS_H
 #define SHOAL_API_KINDS_SERVICE_PORTS_H
 

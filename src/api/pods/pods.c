@@ -157,7 +157,8 @@ static struct presented present_pending(struct pod_listing *listing,
     return pod_build_stored(listing, object);
 }
 
-/* Returns true if a workload's slot or an assignment stands for the stored Pod. */
+/* Returns true if the stored Pod has an assignment, or if it is Pending and an assignment in its
+ * slot has its name. */
 static bool pods_is_assigned(struct api *api, const struct store_object *object)
 {
     bool assigned = pods_exist_of(api, object->uid);

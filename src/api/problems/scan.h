@@ -1,4 +1,4 @@
-/* What the parts of a scan share. */
+/* The state and helpers of a scan, which searches the cluster or a namespace for problems. */
 #ifndef SHOAL_API_PROBLEMS_SCAN_H
 #define SHOAL_API_PROBLEMS_SCAN_H
 
@@ -45,7 +45,7 @@ struct problem_type {
     enum hint hint;
 };
 
-/* What a command that waits for a workload can expect of a finding. */
+/* Tells a command that waits for a workload whether a finding may still resolve. */
 enum outlook {
     OUTLOOK_FAILING,     /* Something has failed. It is retried, and the cause may go away. */
     OUTLOOK_PROGRESSING, /* Nothing has failed, or a new attempt is under way. */

@@ -41,6 +41,7 @@ static uint64_t node_of(struct bytes key)
 
 /* ---- Nodes */
 
+/* Formats a node ID as 16 hexadecimal digits and a NUL. */
 static const char *node_id_text(uint64_t node, char text[static 17])
 {
     snprintf(text, 17, "%016" PRIx64, node);
@@ -126,8 +127,10 @@ void api_floating_changed(struct api *api, bool ingress_changed)
     api->host.wake(api->host.context);
 }
 
-/* Reports the objects that count a pod, other than its workload. */
-static void note_counters(struct api *api, const struct model_key *workload, uint64_t template_hash)
+/* Reports the objects whose status counts a pod, other than its workload: its revision, and the
+ * namespace's PodDisruptionBudgets and ResourceQuotas. */
+static void note_aggregates(struct api *api, const struct model_key *workload,
+                            uint64_t template_hash)
 {
     struct model_key key;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
@@ -151,7 +154,9 @@ static void note_adopters(struct api *api, const struct store_object *workload)
         note_changed(api, owner.key);
 }
 
-/* The loser of a slot is a new pod. Its name is that of the winner with a suffix. */
+/* If two nodes have started the same Pending pod, one copy gets a separate UID and a suffix to its
+ * name (docs/adr/0181). Reports that this copy has lost its old name, and returns the change to
+ * report under the new one. */
 static enum effect_change note_separation(struct api *api, struct model_key pod,
                                           enum effect_change change)
 {
@@ -186,7 +191,7 @@ static void note_assignment(struct api *api, enum effect_change change, struct b
         change_note(api, text, EFFECT_CHANGED, (struct bytes){.data = NULL});
     if (exists)
         note_adopters(api, workload);
-    note_counters(api, &key, assignment.template_hash);
+    note_aggregates(api, &key, assignment.template_hash);
     if (!model_key_set(&pod, MODEL_KIND_POD, key.namespace_name, name))
         return;
     model_key_format(&pod, text);
@@ -196,8 +201,8 @@ static void note_assignment(struct api *api, enum effect_change change, struct b
     if (assignment.separate_uid.size_bytes > 0)
         change = note_separation(api, pod, change);
     const bool has_appeared = change == EFFECT_APPEARED;
-    /* A pod that was Pending is not new. Report a change instead of a deletion if the Pod object
-     * still exists. */
+    /* Report a change, instead of a creation or a deletion, if clients see the Pod even without
+     * this assignment: it is standalone, has finalizers, or was Pending until now. */
     const struct store_object *mirror = core_get(api->host.core, text);
     struct model_mirror mark;
     if ((standalone && exists) ||
@@ -213,7 +218,8 @@ static void note_assignment(struct api *api, enum effect_change change, struct b
         change_note_pod_part(api, text, EFFECT_TABLE_ASSIGNMENT);
 }
 
-/* Returns true for the new object of a workload's pod, which was visible before. */
+/* Returns true if a Pod object was just stored for a workload's pod that has an assignment. Clients
+ * have already seen that pod, so it is not new to them. */
 static bool was_shown(struct api *api, const char *text, const struct effect *effect)
 {
     const struct model_kind_info *kind = model_key_kind(text);
@@ -225,7 +231,8 @@ static bool was_shown(struct api *api, const char *text, const struct effect *ef
 }
 
 /* Returns true for a deleted Pod that is still visible because its containers have not stopped. A
- * mirror is visible only with its assignment, unless it waits for finalizers or a node. */
+ * mirror (the stored Pod object of a workload's pod, see model/pod/mirror.h) is visible only with
+ * its assignment, unless it waits for finalizers or a node. */
 static bool is_still_shown(struct api *api, const char *text, const struct effect *effect)
 {
     struct wire_assignment assignment;
@@ -276,8 +283,8 @@ static struct bytes last_body(struct api *api, const char *key, const struct eff
     return (struct bytes){.data = NULL};
 }
 
-/* Reports the objects that count a Pod even if it has no assignment. */
-static void note_pod_counters(struct api *api, const char *namespace_name, struct bytes pod)
+/* Reports the objects whose status counts a Pod even if it has no assignment. */
+static void note_pod_aggregates(struct api *api, const char *namespace_name, struct bytes pod)
 {
     struct model_mirror mirror;
     struct model_owner owner;
@@ -288,7 +295,7 @@ static void note_pod_counters(struct api *api, const char *namespace_name, struc
             if (api_kind(model_kind_info(kind))->status == workload_status)
                 note_all(api, kind, namespace_name);
     } else if (model_pod_mirror_read(pod, &mirror)) {
-        /* The pod's owner does not lead to a Deployment if that ReplicaSet is gone. */
+        /* Find the workload by its UID, because the ReplicaSet that owns the pod may be gone. */
         const struct store_object *workload =
             store_object_by_uid(core_store(api->host.core), mirror.workload_uid);
         if (workload == NULL || !model_key_parse(workload->key, &key))
@@ -297,7 +304,7 @@ static void note_pod_counters(struct api *api, const char *namespace_name, struc
         note_adopters(api, workload);
         if (model_controller_of(pod, &owner) && core_get(api->host.core, owner.key) != NULL)
             note_changed(api, owner.key);
-        note_counters(api, &key, mirror.template_hash);
+        note_aggregates(api, &key, mirror.template_hash);
     }
 }
 
@@ -370,7 +377,7 @@ void api_changed(struct api *api, const struct effect *effect)
         if (kind != NULL && kind->namespaced && model_key_parse(key, &parsed))
             note_all(api, MODEL_KIND_RESOURCEQUOTA, parsed.namespace_name);
         if (kind != NULL && kind->standalone && model_key_parse(key, &parsed))
-            note_pod_counters(api, parsed.namespace_name, last_body(api, key, effect));
+            note_pod_aggregates(api, parsed.namespace_name, last_body(api, key, effect));
         note_owners(api, key, effect->change == EFFECT_APPEARED);
     }
 }

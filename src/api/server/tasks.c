@@ -91,7 +91,7 @@ void api_free(struct api *api)
     HOOKS_FOREACH (table, features_api, destroy)
         (*table)->destroy(api->feature_states[table - features_api]);
     oidc_free(api->oidc);
-    calls_free(api); /* After the owners of calls. */
+    calls_free(api); /* Must follow the modules above, which own calls. */
     credential_table_fini(&api->credentials);
     issuer_free(api->issuer);
     changes_free(api->changes);

@@ -83,7 +83,7 @@ static bool holds_path(struct comparison *comparison, const char *verb, const ch
         .subresource = "",
         .namespace_name = "",
         .name = ""};
-    /* For finding the route. */
+    /* Charge the budget for the route lookup above. */
     (void)rbac_index_charge(comparison->request->api, 8 * strlen(path) + 256);
     bool held = holds(comparison, &attrs);
     if (!held)

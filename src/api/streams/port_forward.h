@@ -1,3 +1,4 @@
+/* Declares the WebSocket variant of port forwarding for port_forward.c. */
 #ifndef SHOAL_API_STREAMS_PORT_FORWARD_H
 #define SHOAL_API_STREAMS_PORT_FORWARD_H
 

@@ -1,3 +1,4 @@
+/* The API route that binds a PVC to an existing volume. */
 #ifndef SHOAL_API_VOLUMES_ADOPT_H
 #define SHOAL_API_VOLUMES_ADOPT_H
 

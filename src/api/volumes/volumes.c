@@ -178,7 +178,8 @@ class_of_claim(struct api *api, const struct kube_persistent_volume_claim *pvc)
                    model_claim_class_key(pvc, key) ? core_get(api->host.core, key) : NULL);
 }
 
-/* A class that is not stored stands for the built-in one, if Shoal has provisioned the volume. */
+/* If the PVC's StorageClass does not exist, allows expansion only of a volume that Shoal has
+ * provisioned, as the built-in class does. */
 static bool allows_expansion(struct api *api, const struct store_object *pvc, const char *name)
 {
     const struct kube_storage_class *class =

@@ -20,7 +20,7 @@ void changes_follow(struct api *api, const struct model_kind_info *kind);
 void changes_follow_writer(struct api_request *request, const struct resource_path *path);
 void changes_watch_opened(struct api *api, const struct model_kind_info *kind);
 void changes_watch_closed(struct api *api, const struct model_kind_info *kind);
-/* Returns a hash that stands for the client: its user and its program. */
+/* Returns a hash that identifies the client by its user and its program. */
 uint64_t changes_client(const struct api_request *request);
 /* Records that `item` is the response to a write or a GET, so that the client can start a watch
  * from its version. */

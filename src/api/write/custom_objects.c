@@ -89,9 +89,9 @@ static bool differs_outside_metadata(json_t *a, json_t *b)
     return differs;
 }
 
-/* Adds what only the server reads to `body`, which is in the storage version. The body keeps the
- * status if the write may have changed it, or if the stored one is in another version. Rewriting
- * an object therefore migrates all of it. */
+/* Adds the server's private records (the definition and a count of changes) to `body`, which is in
+ * the storage version. The body keeps the status if the write may have changed it, or if the stored
+ * one is in another version. Rewriting an object therefore migrates all of it. */
 static void add_records(struct api *api, const struct resource_path *path, const char *key,
                         bool has_changed, json_t *body)
 {

@@ -127,7 +127,7 @@ struct write {
     /* Optional. Takes ownership of the written object, and returns the body of the response. */
     json_t *(*present)(json_t *object);
     bool (*respond)(struct write *write); /* Optional. Replaces the last stage. */
-    json_t *response;                     /* What that stage needs from before the commit. */
+    json_t *response;                     /* Data for `respond`, saved before the commit. */
 
     /* These last until validation begins again. */
     json_t *draft; /* The copy of `document` that validation completes. */

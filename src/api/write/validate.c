@@ -174,7 +174,7 @@ bool write_validate(struct write *write)
     write->has_object = load(request, path, json, unknown, &write->object, &issues);
     bool is_valid = field_validation_allows(write, &issues);
     if (is_valid && !write->has_object) {
-        if (path->kind->is_custom) /* They are about rules that were ratcheted. */
+        if (path->kind->is_custom) /* These warnings are about ratcheted rules. */
             respond_warnings(request, &issues);
         respond_issues(request, 422, "Invalid", &issues);
     }

@@ -10,9 +10,11 @@
 #include "src/cli/cluster/drain.h"
 #include "src/cli/volumes/volume_move.h"
 
-/* Time allowed for leaving, besides moving pods. It covers 30 s for Ingress requests, 75 s to hand
- * over the node's vote on leases, and 40 s for pods to stop. */
-#define STOP_MS     165000
+/* Time allowed for leaving, besides moving pods. It covers 30 s for Ingress requests, 75 s for
+ * another node to replace this one as a voter (proto/registers.md 4.7), 40 s for pods to stop, and
+ * a margin of 20 s. */
+#define STOP_MS 165000
+/* The default and the maximum of --timeout. */
 #define MOVE_MS     120000
 #define MOVE_MS_MAX 3600000
 
@@ -87,8 +89,8 @@ static int set_cordon(struct client *client, const char *name, bool cordon, stru
 
 /* Evicts the pods that have a PodDisruptionBudget. The node is cordoned meanwhile, so that
  * replacements start elsewhere, and then uncordoned in case it rejoins. */
-static int drain_budgets(struct cli *cli, struct client *client, uint64_t move_ms,
-                         struct error *error)
+static int evict_budgeted_pods(struct cli *cli, struct client *client, uint64_t move_ms,
+                               struct error *error)
 {
     struct error ignored = ERROR_INIT;
     json_auto_t *nodes = NULL, *budgets = NULL;
@@ -137,7 +139,7 @@ static int run_leave(struct cli *cli, const struct cli_arguments *arguments)
             &(struct volume_mover){.cli = cli, .client = client, .timeout_ms = move_ms},
             cli_flag(arguments, "move-volumes", false), keeps, &error);
     if (result == 0 && !force)
-        result = drain_budgets(cli, client, move_ms, &error);
+        result = evict_budgeted_pods(cli, client, move_ms, &error);
     if (result == 0)
         result = client_call(client, &request, NULL, &error);
     if (result < 0)

@@ -128,7 +128,7 @@ static int log_in_with_browser(const struct token_client *client, json_t *cache,
     percent_append(&form, "grant_type=authorization_code&code=", buf_text(&code));
     percent_append(&form, "&redirect_uri=", buf_text(&redirect));
     percent_append(&form, "&code_verifier=", buf_text(&verifier));
-    json_object_clear(cache); /* Its refresh token may be another user's. */
+    json_object_clear(cache); /* The cached refresh token may be another user's. */
     return redeem_grant(client, &form, buf_text(&nonce), cache, error);
 }
 

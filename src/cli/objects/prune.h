@@ -1,3 +1,4 @@
+/* The interface of `shoal apply --prune`. */
 #ifndef SHOAL_CLI_OBJECTS_PRUNE_H
 #define SHOAL_CLI_OBJECTS_PRUNE_H
 

@@ -1,3 +1,4 @@
+/* The client of exec and attach sessions, which run over a WebSocket. */
 #include <errno.h>
 #include <signal.h>
 #include <stdlib.h>

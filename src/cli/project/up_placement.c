@@ -256,7 +256,7 @@ static int gather_volumes(const struct placing *placing, const char *node, bool 
         json_auto_t *claim = NULL;
         if (holder == NULL || string_equal(holder, node))
             continue;
-        /* It may have moved with an earlier one. */
+        /* Read the PVC again, because it may have moved together with an earlier one. */
         if (resource_get(project->client, &model_kind_persistentvolumeclaim,
                          project->namespace_name, name, &claim, error) < 0)
             return -1;

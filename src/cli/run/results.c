@@ -22,7 +22,7 @@
 #include "os/platform.h"
 #include "tar/members.h"
 
-/* What even an empty file takes from `spare_bytes`, which thus also limits the number of files. */
+/* The minimum that a file takes from `spare_bytes`, which thus also limits the number of files. */
 #define FILE_COST_BYTES_MIN ((uint64_t)16 << 10)
 
 /* ---- Local files */

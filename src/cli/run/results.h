@@ -19,7 +19,7 @@ struct results {
     int dir_fd; /* Borrowed. */
     /* The last version of each file that both sides had, by its path. Borrowed, and updated. */
     json_t *record;
-    uint64_t spare_bytes;      /* What may still be added to the directory. */
+    uint64_t spare_bytes;      /* The space that further files may use. */
     const json_t *lower_ranks; /* The part of their records that was received. May be NULL. */
 
     json_t *wanted;   /* Maps each path to request to a checksum that makes it needless, or "". */

@@ -56,7 +56,8 @@ json_t *run_job_of(struct run *run)
     /* A command that exits with 0 at its deadline has failed too, but no rule can match that. */
     const bool has_limit = run->retries_count > 0 || cli_value(run->arguments, "time") != NULL;
     run_default_variable(run, "PYTHONUNBUFFERED", "1");
-    if (json_array_size(run->uploads) > 0) /* Its caches would come back as results. */
+    /* Python's bytecode caches would be downloaded as results. */
+    if (json_array_size(run->uploads) > 0)
         run_default_variable(run, "PYTHONDONTWRITEBYTECODE", "1");
     if (run->nodes_count > 1)
         json_object_set_new(spec, "affinity",

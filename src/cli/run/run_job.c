@@ -168,7 +168,8 @@ static int report_failure(const struct following *job, const json_t *live)
     const int64_t code = run_exit_code(cause);
     if (job->is_overdue)
         buf_append_text(&text, "it reached its time limit");
-    else if (string_equal(field_text(cause, "reason"), "Error")) /* Its message repeats the log. */
+    /* Omit the message of this reason, because it repeats the log. */
+    else if (string_equal(field_text(cause, "reason"), "Error"))
         buf_printf(&text, "exit code %lld", (long long)code);
     else
         output_plain(&text, field_text(cause, field_text(cause, "message")[0] != '\0' ? "message"

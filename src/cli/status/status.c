@@ -60,6 +60,7 @@ static void add_amounts(const json_t *node, struct table *table)
         const char *whole = field_text(field_at(node, "status.allocatable"), resources[i]);
         (void)model_amount_used(resources[i], used, whole, text, &percent);
         enum tone tone = percent >= FULL_PERCENT ? TONE_WARN : TONE_NONE;
+        /* Only CPU and memory, the first two resources, show a percentage. */
         if (i < 2 && used[0] != '\0')
             table_cell(table, tone, "%s %llu%%", text, (unsigned long long)percent);
         else

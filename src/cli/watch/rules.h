@@ -18,7 +18,7 @@ enum watch_action {
 struct watch_rule {
     const struct compose_service *service;
     const char *target;       /* Where the files are sent, or NULL if they are not. */
-    enum watch_action action; /* What follows. */
+    enum watch_action action; /* The action to take after a change. */
     const json_t *command;
     bool is_mount;
     bool is_durable; /* The target is in a PVC, so the files outlive the container. */

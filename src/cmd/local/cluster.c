@@ -75,7 +75,7 @@ static int await_node(int node, int peer, struct error *error)
     return 0;
 }
 
-/* Its pods keep running. */
+/* Restarts a node's agent. The node's pods keep running. */
 static int restart_agent(int node, struct error *error)
 {
     const struct local_string name = local_node_name(node);

@@ -87,7 +87,7 @@ static void forward_to_host(int client_fd)
     struct sockaddr_in wanted;
     if (getsockopt(client_fd, SOL_IP, SO_ORIGINAL_DST, &wanted, &(socklen_t){sizeof(wanted)}) < 0 ||
         ntohs(wanted.sin_port) == PODNET_LOCAL_RELAY_PORT)
-        return; /* It was not redirected. */
+        return; /* The connection was not redirected. */
     const uint16_t port = ntohs(wanted.sin_port);
     fd_auto_t server_fd =
         local_connect(local_address(ntohl(wanted.sin_addr.s_addr), port), "", SOCK_STREAM);

@@ -23,6 +23,7 @@ static bool decode_target(const struct store *store, const char *key,
 
 struct on_demand_match {
     const struct on_demand_search *search;
+    /* The object whose requests the workload's autoscaler counts. */
     const struct store_object *counted;
     const char *target_key;
     const struct model_pairs *labels; /* If not NULL, the Service must select them. */
@@ -89,6 +90,8 @@ const struct service_endpoint *service_lasting_endpoint(const struct service *se
     return NULL;
 }
 
+/* Applies the NetworkPolicies. A client that is not a pod is allowed under its own address or under
+ * `node_ip`, because the pod may see either. */
 static bool allows_waking(const struct services *services, struct connection *connection,
                           uint32_t node_ip)
 {
@@ -110,13 +113,14 @@ bool services_may_wake(const struct services *services, const struct store *stor
     if (services->policies_count == 0 ||
         !decode_target(store, waking->target_key, &pod_template.spec))
         return true;
-    /* A Service can count for a workload that it does not select. Its own pods are then unknown. */
+    /* An autoscaler may count the requests of a Service that does not select its workload. The
+     * template then says nothing about the Service's pods, so allow the connection. */
     bool is_allowed =
         !model_pairs_contain(&pod_template.spec.labels, &waking->service->spec->selector);
     struct pod_namespace space = {.name = waking->service->namespace_name};
     const struct pod_group group = {.pod_template = &pod_template};
     (void)pod_namespace_read(&space, store, space.name);
-    /* The pod has no address yet. For an ipBlock, the client's stands for any pod's. */
+    /* The pod has no address yet. Match ipBlock rules against the client's address instead. */
     struct connection connection = {
         .client = party_at(services, waking->client_ip),
         .server = {&space, &pod_template.spec.labels, &group, waking->client_ip},

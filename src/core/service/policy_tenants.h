@@ -21,7 +21,8 @@ struct policy_tenant {
     const struct model_policy_peer *const *peers;
     size_t peers_count;
     bool selects_namespaces; /* One of `peers` does. */
-    /* What matching changed pods against `peers` may still cost before compiling is cheaper. */
+    /* The remaining budget for matching changed pods against `peers`. Beyond it, compiling the
+     * rules again is cheaper. */
     size_t spare_steps;
 };
 

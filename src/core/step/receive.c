@@ -331,7 +331,8 @@ static void receive_from_joiner(struct core *core, const struct event *event)
         core->stats.messages_rejected++;
 }
 
-/* What is new to a node that is catching up is not new to its peers (proto/state.md 6.7). */
+/* Returns how many received records to gossip further. A node that is catching up gossips none,
+ * because its peers already have them (proto/state.md 6.7). */
 static uint32_t spread_limit(const struct core *core, uint64_t node, bool stream)
 {
     if (core->lacks_state || (stream && node == core->transfer.source))

@@ -1,4 +1,4 @@
-/* What tokens need from a key. */
+/* Signature verification, for use within the JWT module. */
 #ifndef SHOAL_JWT_KEY_H
 #define SHOAL_JWT_KEY_H
 

@@ -332,6 +332,7 @@ static struct pod *pod_enter(struct pod *pod, uint32_t request)
 
 uint64_t pod_hash(const struct pod *pod)
 {
+    /* Setting the lowest bit keeps the hash from being 0. */
     return hash64_pair(pod->ip, pod->port) | 1;
 }
 

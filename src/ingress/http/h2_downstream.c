@@ -11,7 +11,7 @@
 /* Limit for the decoded heads of a connection's open requests: 8 KiB each. Further requests get
  * REFUSED_STREAM, which tells the client to retry them (CVE-2016-6581). */
 #define HEADS_BYTES_MAX ((size_t)1 << 20)
-/* What nghttp2 allocates for a session, with full HPACK tables. */
+/* The memory that nghttp2 allocates for a session, with full HPACK tables. */
 #define SESSION_BYTES ((size_t)48 << 10)
 #define FRAME_BYTES   192 /* Allocated for each queued frame. */
 /* Keep-alive timeout, as in downstream.c. */

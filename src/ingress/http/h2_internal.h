@@ -5,7 +5,7 @@
 #include "src/ingress/http/h2_downstream.h"
 #include "src/ingress/http/h2_fields.h"
 
-/* What nghttp2 allocates for a stream. */
+/* The memory that nghttp2 allocates for a stream. */
 #define H2_STREAM_BYTES 512
 
 struct h2_request {

@@ -193,7 +193,7 @@ static void on_write(void *user, struct bytes data)
         buf_append(&call->head, data.data, data.size_bytes);
         const enum http1_verdict verdict = http1_read_request(
             (struct bytes){call->head.data, call->head.size_bytes}, &head, &status);
-        if (verdict == HTTP1_REJECTED) { /* Its route has rewritten it. */
+        if (verdict == HTTP1_REJECTED) { /* The route has rewritten the request. */
             call->gone = true;
             schedule(call->pod);
         }

@@ -126,7 +126,8 @@ static bool may_hold(const struct http *http, const struct target *target)
            holding_failure(target) == NULL;
 }
 
-/* Moves a request between the lists of its queue. NULL stands for neither. */
+/* Moves a request between the lists of its queue. If `to` is NULL, it is in neither list
+ * afterward. */
 static void move(struct downstream *client, struct client_queue *to)
 {
     struct hold_queue *queue = &client->target->held;
@@ -281,7 +282,8 @@ static void release(struct http *http, struct target *target)
         struct downstream *client = TAILQ_FIRST(&target->held.waiting);
         move(client, &target->held.released);
         client->held_ms = uv_now(http->loop) - client->started_ms;
-        client->request = downstream_next_number(http); /* It may try every pod again. */
+        /* With a new number, the request may try every pod again. */
+        client->request = downstream_next_number(http);
         client->tries = 0;
         exchange_begin(client);
     }

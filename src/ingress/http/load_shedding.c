@@ -29,7 +29,7 @@ static void measure_client(const struct downstream *client)
     bytes[BUDGET_STATE] += sizeof(*client);
     bytes[BUDGET_BUFFERS] += client->input.capacity_bytes + client->sent.capacity_bytes +
                              client->response.capacity_bytes;
-    if (client->lookup != NULL) /* It has a copy of the head. */
+    if (client->lookup != NULL) /* The lookup has a copy of the request's head. */
         bytes[BUDGET_BUFFERS] += client->sent.capacity_bytes;
     if (client->subrequest != NULL)
         bytes[BUDGET_BUFFERS] += client->subrequest->signin.capacity_bytes +

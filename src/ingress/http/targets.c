@@ -289,7 +289,8 @@ static const struct access_policy *take_access(const struct http *http, struct r
     return access_restricts(access) || rate_limits_exist(limits) ? access : NULL;
 }
 
-/* Such a route may stand for a filter that restricts access, but is not supported. */
+/* Returns true for a route that only responds with a server error. It may replace an unsupported
+ * filter that restricts access. */
 static bool is_closed_route(const struct route *route)
 {
     return route->weight == 0 && ((const struct target *)route->target)->filters.status >= 500;

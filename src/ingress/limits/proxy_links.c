@@ -44,7 +44,8 @@ struct proxy_link {
     struct proxy_peer *peer; /* NULL if the connection was accepted. */
     struct stream *stream;
     struct buf input;
-    uint8_t greeting[INGRESS_GREETING_BYTES]; /* What admitted an accepted connection. */
+    /* The greeting with which an accepted connection was admitted. */
+    uint8_t greeting[INGRESS_GREETING_BYTES];
     unsigned silent_ticks;
     bool is_up; /* The coordinator has accepted the greeting. */
 };

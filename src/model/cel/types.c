@@ -7,7 +7,7 @@ struct cel_binding {
     const struct cel_type *type; /* NULL until it is inferred. */
 };
 
-/* What it takes to undo a unification that fails halfway. */
+/* The information needed to undo a unification that fails halfway. */
 struct cel_change {
     struct cel_binding *binding;
     const struct cel_type *before;

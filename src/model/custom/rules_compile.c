@@ -11,7 +11,8 @@
     model_check_report((walk)->checker, (path), MODEL_REASON_##reason, __VA_ARGS__)
 #define AT(path, keyword) MODEL_PATH_KEY((path), (keyword))
 
-/* What a program takes besides the work that the compiler counts. It bounds their number. */
+/* The fixed cost of each program, in addition to the steps that the compiler counts. This bounds
+ * the number of programs. */
 #define PROGRAM_STEPS 1000
 /* Kubernetes' limits on the estimated cost of one rule, and of all rules of a version. */
 #define RULE_COST_MAX   10000000

@@ -49,7 +49,7 @@ void structural_decode(struct model_checker *checker, json_t *schema,
                        const struct model_path *path);
 
 /* ---- structural.c */
-/* What is left for checking the schemas of one definition. */
+/* The remaining budget for checking the schemas of one definition. */
 struct structural_budget {
     int64_t steps_left;
     struct cel_budget rules;

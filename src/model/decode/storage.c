@@ -159,7 +159,8 @@ bool model_reservation_holds(const struct kube_persistent_volume *volume,
     if (!model_key_parse(claim_key, &key) || !model_pv_decode(volume, &disk) ||
         !model_claim_decode(claim, &pvc))
         return false;
-    /* What the PVC asks for only chooses a volume. As in Kubernetes, it may stop matching later. */
+    /* The PVC's requirements matter only when a volume is chosen. As in Kubernetes, the volume
+     * stays bound if it no longer meets them. */
     const struct model_claim any = {.class = pvc.class, .volume = pvc.volume};
     return (string_equal(disk.name, own) && !disk.is_external) ||
            model_pv_fits(&disk, &any, &key, model_uid_format(claim_uid, uid));

@@ -1,3 +1,5 @@
+/* Derives the facts that placement needs from a pod template: effective requests, host ports,
+ * tolerations and volumes. */
 #include "src/model/decode/template.h"
 
 #include <stdlib.h>
@@ -70,6 +72,7 @@ static uint64_t add_bounded(uint64_t a, uint64_t b)
     return a > INT64_MAX - b ? INT64_MAX : a + b;
 }
 
+/* Returns the sum if `sum` is true, and otherwise the maximum. */
 static uint64_t combine(uint64_t total, uint64_t more, bool sum)
 {
     return sum ? add_bounded(total, more) : total > more ? total : more;
@@ -184,7 +187,7 @@ static int compare_volume_names(const void *a, const void *b)
     return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
-/* `volumes` is sorted. */
+/* Returns true if a container mounts one of the sorted `volumes` read-write. */
 static bool mounts_writable(struct kube_container_list containers, const char **volumes,
                             size_t count)
 {
@@ -211,7 +214,7 @@ static void derive_volumes(struct derivation *decoder, const struct kube_pod_spe
                                                        spec->volumes.count + slot_claims.count);
     const char **sources = MODEL_ARENA_ARRAY(&decoder->arena, const char *, spec->volumes.count);
     struct model_arena scratch = {.chunks = NULL};
-    const char **lasting = MODEL_ARENA_ARRAY(&scratch, const char *, spec->volumes.count);
+    const char **persistent = MODEL_ARENA_ARRAY(&scratch, const char *, spec->volumes.count);
     size_t count = 0;
     KUBE_FOREACH (source, spec->volumes) {
         struct model_volume volume = {.type = NULL};
@@ -219,7 +222,7 @@ static void derive_volumes(struct derivation *decoder, const struct kube_pod_spe
                                   &volume); /* The pod's node reports a corrupt one. */
         workload->has_data |= volume.type == NULL || !volume.type->is_reproducible;
         if (keeps_writes(source, volume.kind))
-            lasting[count++] = source->name;
+            persistent[count++] = source->name;
         if (volume.kind == MODEL_VOLUME_SOURCE)
             sources[workload->sources_count++] = derive_text(decoder, volume.source);
         if (volume.kind == MODEL_VOLUME_CLAIM && !model_strings_contain(&slot_claims, source->name))
@@ -232,14 +235,15 @@ static void derive_volumes(struct derivation *decoder, const struct kube_pod_spe
     workload->claims = claims;
     workload->sources = sources;
     workload->has_data |= slot_claims.count > 0;
-    qsort(lasting, count, sizeof(*lasting), compare_volume_names);
+    qsort(persistent, count, sizeof(*persistent), compare_volume_names);
     workload->persists_data = workload->claims_count > 0 ||
-                              mounts_writable(spec->init_containers, lasting, count) ||
-                              mounts_writable(spec->containers, lasting, count);
+                              mounts_writable(spec->init_containers, persistent, count) ||
+                              mounts_writable(spec->containers, persistent, count);
     model_arena_free(scratch.chunks);
 }
 
-/* `names` is an array of strings. */
+/* Appends the ConfigMap or Secret that `value` requires, if any, to `names`, which is an array of
+ * string pointers. */
 static void note_config(struct derivation *decoder, struct model_value value, struct buf *names)
 {
     if (value.object == NULL || value.optional ||
@@ -303,6 +307,7 @@ static uint64_t hash_name(uint64_t hash, const char *name)
     return name != NULL ? hash64(name, strlen(name), hash) : hash;
 }
 
+/* Hashes the inputs that decide which files a node must download for the pod. */
 static uint64_t hash_files(const struct kube_pod_spec *spec, const struct model_workload *workload)
 {
     uint64_t hash = hash_name(0, workload->namespace_name);
@@ -325,6 +330,8 @@ static uint32_t annotated_ms(const struct kube_object_meta *meta, const char *na
            (uint32_t)min_u64(strtoull(model_pairs_text(&meta->annotations, name), NULL, 10), s_max);
 }
 
+/* Reads the annotations that decide how long a pod keeps a GPU that others wait for (proto/queue.md
+ * 5). */
 static struct model_turns derive_turns(const struct kube_object_meta *meta)
 {
     return (struct model_turns){
@@ -334,6 +341,7 @@ static struct model_turns derive_turns(const struct kube_object_meta *meta)
         annotated_ms(meta, MODEL_ANNOTATION_IDLE_CONNECTION, MODEL_IDLE_CONNECTION_S_MAX)};
 }
 
+/* Returns 0 if the pod does not share a GPU. Setting the lowest bit keeps a hash from being 0. */
 static uint64_t gpu_group_of(const struct kube_object_meta *meta,
                              const struct model_workload *workload)
 {

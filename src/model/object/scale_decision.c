@@ -16,7 +16,8 @@ bool model_decision_name(const struct model_key *target,
                          char ret_name[static MODEL_NAME_CHARS_MAX + 1])
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    if (model_kind_info(target->kind)->is_custom) { /* Its key is too long for a name. */
+    /* The key of a custom object is too long for a name. */
+    if (model_kind_info(target->kind)->is_custom) {
         model_key_format(target, key);
         snprintf(ret_name, MODEL_NAME_CHARS_MAX + 1, "custom.%016" PRIx64,
                  hash64(key, strlen(key), 0));

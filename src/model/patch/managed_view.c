@@ -68,7 +68,7 @@ struct managed_type managed_type_of(const struct model_kind_info *kind, const ch
         .kind = kind, .api_version = kind->api_version, .schema = kind->schema};
     if (kind->custom != NULL && kind->custom->definition->webhook != NULL)
         return converted_type(type, api_version);
-    if (kind->is_custom) /* Its versions have the same fields. */
+    if (kind->is_custom) /* Without a conversion webhook, all versions have the same fields. */
         type.api_version = api_version;
     if (kind->legacy_version == NULL ||
         !string_equal(api_version, kind->legacy_version->api_version))

@@ -290,6 +290,7 @@ enum model_mirror_update model_pod_mirror_update(struct bytes before, struct byt
     if (has_new_images &&
         (!is_live || kind->runs_to_completion || !differ_only_in_images(old_spec, spec)))
         return MODEL_MIRROR_SPEC_CHANGED;
+    /* Setting the lowest bit keeps the hash from being 0, which means that no image has changed. */
     if (has_new_images)
         mirror.images_hash = hash64(spec.data, spec.size_bytes, 0) | 1;
     mirror.edits_count += is_edited;

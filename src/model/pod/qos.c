@@ -147,6 +147,7 @@ uint64_t model_pod_memory_request_bytes(const struct model_pod *pod)
     return max_u64(containers_request(pod, false), pod->size.memory_request_bytes);
 }
 
+/* Returns the stricter of two limits, where 0 means unlimited. */
 static uint64_t lower_limit(uint64_t a, uint64_t b)
 {
     return a == 0 || b == 0 ? a + b : min_u64(a, b);
@@ -173,7 +174,7 @@ int32_t model_oom_score_adj(const struct model_pod *pod, const struct kube_conta
      * score. */
     const int32_t least = SCORE_BEST_EFFORT + SCORE_GUARANTEED;
     const uint64_t thousandth_bytes = memory_bytes / 1000 + 1;
-    /* The containers divide what only the pod requests. */
+    /* A pod-level request above the total of the containers is divided equally among them. */
     const uint64_t shared_bytes =
         (model_pod_memory_request_bytes(pod) - containers_request(pod, false)) /
         pod->all_containers.count;

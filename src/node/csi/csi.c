@@ -1,3 +1,4 @@
+/* Opens and closes the CSI module, and schedules its work and its retries. */
 #include <errno.h>
 #include <string.h>
 #include <sys/mount.h>

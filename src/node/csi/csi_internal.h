@@ -1,3 +1,4 @@
+/* The state that the files of the CSI module share: drivers, volumes and their mounts. */
 #ifndef SHOAL_CSI_INTERNAL_H
 #define SHOAL_CSI_INTERNAL_H
 
@@ -66,7 +67,8 @@ struct csi_mount {
     struct csi_retry retry;
 };
 
-/* What a driver knows by one handle. It exists while it has mounts or its staging path does. */
+/* A volume, identified by its driver and its handle. It exists while it has mounts or its staging
+ * path does. */
 struct csi_volume {
     LIST_ENTRY(csi_volume) in_csi;
     struct csi *csi;

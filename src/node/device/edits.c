@@ -1,3 +1,5 @@
+/* Builds and merges the edits that give a container a device: device files, other files, variables,
+ * hooks and groups. */
 #include <fcntl.h>
 #include <string.h>
 #include <sys/stat.h>

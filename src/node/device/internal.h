@@ -1,3 +1,4 @@
+/* Declarations that the files of the device module share, grouped by the file that defines them. */
 #ifndef SHOAL_DEVICE_INTERNAL_H
 #define SHOAL_DEVICE_INTERNAL_H
 

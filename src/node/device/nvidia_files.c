@@ -88,7 +88,8 @@ static void add_library(const struct driver_dir *dir, const char *name)
     char path[DEVICE_PATH_BYTES_MAX], source[PATH_MAX], pattern[64];
     TEXT_FORMAT(path, "%s%s/%s", dir->root, dir->path, name);
     TEXT_FORMAT(pattern, "*.so.%s", dir->table->driver_version);
-    if (string_has_prefix(name, "libnvidia-nvvm70.") || /* It has a version of its own. */
+    /* This library does not have the driver's version number. */
+    if (string_has_prefix(name, "libnvidia-nvvm70.") ||
         (realpath(path, source) != NULL && fnmatch(pattern, source, 0) == 0))
         add_host_file(dir, name, (struct runtime_file){.target = name, .is_library = true});
 }

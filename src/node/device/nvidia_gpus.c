@@ -190,13 +190,15 @@ static bool list_installed(struct device_table *table, const char *root)
     table->gpus_count = 0;
     add_each(table, root, "/proc/driver/nvidia/gpus", add_managed);
     const bool has_managed = table->gpus_count > 0;
-    /* On a host without the libraries, nobody means to use such a GPU. */
+    /* Also list the GPUs that the driver does not manage, but only if its libraries are installed.
+     * Otherwise those GPUs are not meant to be used. */
     if (nvidia_find_libraries(root, "", &matches) != NULL)
         add_each(table, root, PCI_DEVICES_PATH, add_unclaimed);
     return has_managed;
 }
 
-/* Carries over what only an earlier scan can know. */
+/* Keeps a GPU's problem and MIG mode from the previous scan, and records it if the GPU has
+ * disappeared. */
 static void remember_gpu(struct device_table *table, const struct device_gpu *earlier)
 {
     for (struct device_gpu *gpu = table->gpus; gpu != NULL && gpu < table->gpus + table->gpus_count;

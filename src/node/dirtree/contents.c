@@ -140,6 +140,7 @@ static int finish_piece(struct comparison *file, uint64_t *hash)
         return 0;
     uint64_t left_bytes = file->size_bytes - file->start_bytes;
     size_t size_bytes = left_bytes < PIECE_BYTES ? left_bytes : PIECE_BYTES;
+    /* Setting the lowest bit keeps the hash from being 0, which means unknown. */
     file->extents_hash = file->is_unknown ? 0 : hash64_pair(file->extents_hash, size_bytes) | 1;
     const char *hashes = find_piece(file, &record);
     for (size_t at = 0; hashes != NULL && at + sizeof(*hash) <= record.size_bytes;

@@ -1,4 +1,4 @@
-/* What the receivers of streams and of deltas share. */
+/* Helpers for receiving a directory tree, either whole as a stream or as a delta. */
 #ifndef SHOAL_DIRTREE_RECEIVE_H
 #define SHOAL_DIRTREE_RECEIVE_H
 

@@ -190,7 +190,7 @@ static bool find_node(struct bytes page, size_t index, struct lmdb_node *ret_nod
     const uint16_t *offsets = (const void *)(page.data + sizeof(struct lmdb_page));
     size_t at = offsets[index];
     for (size_t i = 0; i < index; i++)
-        if (offsets[i] == at) /* It would be counted in place of a lost record. */
+        if (offsets[i] == at) /* A duplicate would be counted in place of a lost record. */
             return false;
     if (at + sizeof(*ret_node) > page.size_bytes)
         return false;

@@ -172,7 +172,7 @@ bool chunker_reuse(struct chunker *chunker, struct bytes content, uint64_t size_
 void chunker_fini(struct chunker *chunker)
 {
     buf_fini(&chunker->content);
-    if (chunker->chunk != NULL) /* It may hold Secrets. */
+    if (chunker->chunk != NULL) /* The chunk may hold Secrets. */
         explicit_bzero(chunker->chunk, chunker->chunk_capacity_bytes);
     mem_free(chunker->chunk);
 }

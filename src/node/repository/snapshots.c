@@ -128,7 +128,8 @@ static int list_one(struct repository *repository, const struct stored_file *fil
     }
     snapshot_fini(&snapshot);
     if (error->code != ERROR_CORRUPT)
-        return error->code == ERROR_NOT_FOUND ? 0 : -1; /* It has just been forgotten. */
+        /* A snapshot that is not found has been deleted since the listing. */
+        return error->code == ERROR_NOT_FOUND ? 0 : -1;
     struct repository_snapshot *damaged = &snapshots->damaged[snapshots->damaged_count++];
     *damaged = (struct repository_snapshot){
         .time_ms = file->modified_ms, .host = mem_strdup(""), .tags = MEM_NEW(char *)};

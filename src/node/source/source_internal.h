@@ -1,3 +1,4 @@
+/* The state of a download for a source volume: its files and its connections. */
 #ifndef SHOAL_SOURCE_INTERNAL_H
 #define SHOAL_SOURCE_INTERNAL_H
 

@@ -12,7 +12,7 @@
 struct tcp_response {
     int fd;
     bool has_begun;          /* The agent expects a packet before it sends another. */
-    enum tcp_read state;     /* What follows `plain`. */
+    enum tcp_read state;     /* The state of the input after the data in `plain`. */
     struct tls_session *tls; /* NULL without TLS. */
     struct buf request;      /* Until the handshake is complete. */
     struct buf plain;

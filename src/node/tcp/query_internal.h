@@ -1,4 +1,4 @@
-/* What query.c, parsers.c and the worker (parser_worker.c) agree on. */
+/* The declarations that query.c, parsers.c and the worker process (parser_worker.c) share. */
 #ifndef SHOAL_TCP_QUERY_INTERNAL_H
 #define SHOAL_TCP_QUERY_INTERNAL_H
 

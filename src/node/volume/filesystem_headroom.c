@@ -13,7 +13,7 @@
 /* Each pass compacts files, or waits a second for a snapshot to be removed. */
 #define RECLAIM_PASSES_MAX  30
 #define SHRINK_ATTEMPTS_MAX 4
-/* What a new image takes on the host besides its blocks. */
+/* The space that a new image takes on the host besides its blocks. */
 #define IMAGE_OVERHEAD_BYTES (8 * MIB)
 
 /* Returns zeros on failure. */

@@ -26,7 +26,7 @@
 #define MEMORY_BYTES_MAX ((rlim_t)4 << 30) /* Address space, of which a thread reserves 72 MiB. */
 #define ETC_BYTES_MAX    ((size_t)64 << 20)
 
-/* What it takes to create the files of any user. Devices would need CAP_MKNOD. */
+/* The capabilities needed to create the files of any user. Devices would need CAP_MKNOD. */
 #define FILE_CAPABILITIES                                                                          \
     (1U << CAP_CHOWN | 1U << CAP_DAC_OVERRIDE | 1U << CAP_FOWNER | 1U << CAP_FSETID |              \
      1U << CAP_SETFCAP)

@@ -30,7 +30,7 @@ struct fetch {
     struct volume_delta header; /* Of the last delta. */
     bool was_refused;           /* The sender responded, but could not produce the last delta. */
     struct http_exchange *exchange;
-    struct bytes piece; /* What followed the header in the last read. */
+    struct bytes piece; /* The bytes that followed the header in the last read. */
 };
 
 /* Call it on the event loop. */

@@ -122,7 +122,7 @@ void survey_describe_disk(const struct volume_survey *survey, struct buf *text)
     for (size_t i = 0; i < survey->count; i++) {
         const struct surveyed_volume *volume = &survey->volumes[i];
         const uint64_t amount = amount_on_host(survey, volume);
-        /* What exceeds a request counts twice. */
+        /* Usage above the requested size counts twice when choosing the volume to blame. */
         const uint64_t weight = amount + (lacks_bytes(survey) ? excess_bytes_of(volume) : 0);
         data += amount;
         blamed = weight > most ? volume : blamed;

@@ -1,5 +1,5 @@
-/* What a pod belongs to. This is stored with its logs, so that they can be selected and authorized
- * after the pod is gone. */
+/* Identifies the objects that a pod belongs to. This is stored with its logs, so that they can be
+ * selected and authorized after the pod is gone. */
 #ifndef SHOAL_API_LOG_ORIGIN_H
 #define SHOAL_API_LOG_ORIGIN_H
 

@@ -242,7 +242,8 @@ void convert_project(struct compose_project *project, const json_t *image_volume
     groups_annotate(&conversion);
     json_array_extend(conversion.data, conversion.workloads);
     project->objects = conversion.data;
-    (void)source_keep(source, conversion.order); /* It has the names of the services. */
+    /* Keep `order` alive, because it owns the names of the services. */
+    (void)source_keep(source, conversion.order);
     json_decref(conversion.workloads);
     json_decref(conversion.origins);
     json_decref(conversion.mounts);

@@ -254,7 +254,7 @@ static void add_checksum(struct service *service)
     (void)json_dumpb(service->inputs, contents, size_bytes, JSON_SORT_KEYS);
     int result = crypto_pwhash(hash, sizeof(hash), contents, size_bytes, salt, 2,
                                CHECKSUM_MEMORY_BYTES, crypto_pwhash_ALG_ARGON2ID13);
-    ASSERT(result == 0); /* It fails only without memory. */
+    ASSERT(result == 0); /* Hashing fails only if memory runs out. */
     mem_free(contents);
     hex_encode(hash, CHECKSUM_BYTES, text);
     put(service->pod_annotations, COMPOSE_ANNOTATION_CHECKSUM, json_string(text));

@@ -41,7 +41,7 @@ struct cli_option {
     {"namespace", "NAME", "Namespace for objects that do not specify one", 'n', false}
 /* clang-format on */
 extern const struct cli_option cli_options_namespace[];     /* Only CLI_OPTION_NAMESPACE. */
-extern const struct cli_option cli_options_namespace_yes[]; /* That and CLI_OPTION_YES. */
+extern const struct cli_option cli_options_namespace_yes[]; /* Also has CLI_OPTION_YES. */
 
 /* What shell completion offers for an operand. */
 enum cli_operands {

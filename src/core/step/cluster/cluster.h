@@ -1,4 +1,4 @@
-/* What cluster/ offers to the other parts. */
+/* The interface of cluster/: membership, and nodes that leave, shut down or are banned. */
 #ifndef SHOAL_STEP_CLUSTER_CLUSTER_H
 #define SHOAL_STEP_CLUSTER_CLUSTER_H
 

@@ -1,3 +1,5 @@
+/* Connects the SWIM membership protocol to the rest of the core: starts it, updates this node's
+ * record, and acts on its reports about other nodes. */
 #include <string.h>
 
 #include "base/assert.h"

@@ -1,4 +1,4 @@
-/* What keys/ offers to the other parts. */
+/* The interface of keys/: the cluster's keys and their rotation. */
 #ifndef SHOAL_STEP_KEYS_KEYS_H
 #define SHOAL_STEP_KEYS_KEYS_H
 

@@ -129,6 +129,7 @@ uint64_t stale_secrets_digest(const struct core *core)
     if (may_store_stale_secret(core, &ring))
         return 0;
     core_each_stale_secret(core, hash_stale_secret, &digest);
+    /* Setting the lowest bit keeps the digest distinct from the 0 above. */
     return digest | 1;
 }
 

@@ -25,7 +25,7 @@ struct majority {
     uint64_t term;
     uint64_t term_poll;    /* The poll from whose responses `term` was chosen. */
     uint64_t changed_poll; /* The last one that started before a coordinator may have changed. */
-    uint64_t highest_term; /* That any poll or response has named. */
+    uint64_t highest_term; /* The highest term in any poll or response. */
     bool wants_term;       /* The next poll announces a term. */
 };
 

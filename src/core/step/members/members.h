@@ -1,4 +1,4 @@
-/* What members/ offers to the other parts. */
+/* The interface of members/: this node's view of its peers. */
 #ifndef SHOAL_STEP_MEMBERS_MEMBERS_H
 #define SHOAL_STEP_MEMBERS_MEMBERS_H
 

@@ -1,4 +1,4 @@
-/* What records/ offers to the other parts. */
+/* The interface of records/: the consequences of each change of the store. */
 #ifndef SHOAL_STEP_RECORDS_RECORDS_H
 #define SHOAL_STEP_RECORDS_RECORDS_H
 

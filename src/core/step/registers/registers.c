@@ -409,6 +409,7 @@ bool strong_hand_over(struct core *core)
 uint64_t strong_voter_lineage(const struct core *core)
 {
     const struct register_roster *roster = registers_roster(core->registers);
+    /* Setting the lowest bit keeps the hash distinct from 0. */
     return roster->resets == 0 || !core_is_voter(core)
                ? 0
                : hash64_pair(roster->origin, roster->resets) | 1;

@@ -1,4 +1,4 @@
-/* What registers/ offers to the other parts. */
+/* The interface of registers/: voters, leases and registers. */
 #ifndef SHOAL_STEP_REGISTERS_REGISTERS_H
 #define SHOAL_STEP_REGISTERS_REGISTERS_H
 

@@ -68,8 +68,9 @@ void bootstrap_take_reply(struct core *core, uint64_t node, const struct wire_di
         return;
     bootstrap->source = node;
     bootstrap->replied_boot_ms = core->now.boot_ms;
-    /* What matches early in the first transfer is outdated by its end. Later ones must count,
-     * because under constant writes they may all be long. */
+    /* Ignore buckets that match during a long first transfer, because they are outdated by its end.
+     * Matches during later transfers must count, because under constant writes every transfer may
+     * be long. */
     if (core->transfer.source != 0 && !core->transfer.was_completed &&
         core->now.boot_ms >= core->transfer.changed_boot_ms + SYNC_PERIOD_MS)
         return;

@@ -1,4 +1,4 @@
-/* What replication/ offers to the other parts. */
+/* The interface of replication/: gossip, anti-entropy and clocks. */
 #ifndef SHOAL_STEP_REPLICATION_REPLICATION_H
 #define SHOAL_STEP_REPLICATION_REPLICATION_H
 

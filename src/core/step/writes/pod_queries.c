@@ -1,4 +1,4 @@
-/* Reads what only the controllers know about the pods of workloads. */
+/* Serves the queries about the pods of workloads that need the controllers' state. */
 #include "controllers/pod_objects.h"
 #include "shoal/pod_objects.h"
 #include "src/core/step/controllers.h"

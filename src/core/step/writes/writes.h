@@ -1,4 +1,4 @@
-/* What writes/ offers to the other parts. */
+/* The interface of writes/: the requests of clients and controllers. */
 #ifndef SHOAL_STEP_WRITES_WRITES_H
 #define SHOAL_STEP_WRITES_WRITES_H
 

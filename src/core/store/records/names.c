@@ -30,6 +30,7 @@ void workload_names_init(struct store *store)
     index_init(&store->workloads_by[BY_NAME], by_name_hash, store);
 }
 
+/* Never returns 0, which marks a workload that is not in the index. */
 uint64_t workload_name_hash(struct bytes name, uint64_t namespace_hash)
 {
     return hash64(name.data, name.size_bytes, namespace_hash) | 1;

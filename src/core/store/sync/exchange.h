@@ -40,7 +40,7 @@ void compare_want(struct store *store, const struct wire_want *message, struct b
 /* ---- transfer.c */
 
 struct store_transfer {
-    struct sync_scope scope; /* What remains. */
+    struct sync_scope scope; /* The part that remains to be synchronized. */
     uint64_t coarse_buckets; /* Buckets whose leaves the next request asks for. */
     uint64_t page;           /* The ID of the outstanding request, or 0. */
     uint64_t page_last;      /* The last key hash that it covers. */

@@ -42,6 +42,7 @@ void store_transfer_request(struct store *store, struct buf *stream)
                               &(struct wire_leaves_query){.buckets = transfer->coarse_buckets});
     transfer->coarse_buckets = 0;
     transfer->updates_at_request = store->updates_count;
+    /* Setting the lowest bit keeps the page's ID from being 0. */
     transfer->page = hash64_pair(store->config.generation, ++store->pages_count) | 1;
     transfer->page_last =
         sync_scope_put_list(store, &transfer->scope, transfer->items_max, transfer->page, stream);

@@ -50,7 +50,7 @@ struct cel_variable {
     const struct cel_authorizer *authorizer;
 };
 
-/* What is left for a request. Compilations and evaluations subtract from it. */
+/* The remaining budget of a request. Compilations and evaluations subtract from it. */
 struct cel_budget {
     int64_t cost_left; /* In Kubernetes' units. */
     /* Actual work, in steps of roughly 10 ns. Kubernetes' cost ignores some work, such as comparing

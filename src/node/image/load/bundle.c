@@ -1,3 +1,4 @@
+/* Indexes the files of an image archive by name, follows its links, and reads the files. */
 #include "src/node/image/load/bundle_internal.h"
 
 #include <errno.h>

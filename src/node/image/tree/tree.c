@@ -107,7 +107,8 @@ static int complete_tree(struct partial_tree *tree, const char *directory, struc
     if (is_done)
         (void)dirtree_remove(tree->store->partial_fd, directory);
     else if (tree->fd >= 0)
-        (void)futimens(tree->fd, NULL); /* It is idle from now on. */
+        /* The modification time records since when the partial tree is idle. */
+        (void)futimens(tree->fd, NULL);
     return is_done ? 0 : -1;
 }
 

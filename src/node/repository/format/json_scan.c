@@ -1,3 +1,4 @@
+/* Reads the values of a JSON text in place, without building a tree, and writes JSON strings. */
 #include "src/node/repository/format/json_scan.h"
 
 #include <jansson.h>
@@ -55,7 +56,8 @@ static struct json_cursor open_cursor(struct bytes value, const char *brackets)
     return (struct json_cursor){skip_space(inside.data, end), end, false};
 }
 
-/* Includes the closing bracket, so that only a truncated value reaches the end of the result. */
+/* Returns the unread text, including the closing bracket. A complete value ends before that
+ * bracket, so a value that extends to the end of this text is truncated. */
 static struct bytes rest_of(const struct json_cursor *cursor)
 {
     return (struct bytes){cursor->at, (size_t)(cursor->end + 1 - cursor->at)};

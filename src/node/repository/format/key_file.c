@@ -1,3 +1,4 @@
+/* Reads and writes restic's key files, which protect a repository's master key with a password. */
 #include "src/node/repository/format/key_file.h"
 
 #include <sodium.h>
@@ -8,8 +9,9 @@
 #include "src/node/repository/format/rfc3339.h"
 
 #define SALT_BYTES 64 /* restic accepts no other size. */
-/* Limits for key files, which are not authenticated: 256 MiB, and a few seconds. restic calibrates
- * its own to 60 MiB and half a second. */
+/* A key file is not authenticated, so limit the cost that it can demand of scrypt: 256 MiB of
+ * memory (128 * N * r bytes), and a few seconds of CPU time (proportional to N * r * p). restic
+ * calibrates its key files to 60 MiB and half a second. */
 #define N_TIMES_R_MAX         ((uint64_t)1 << 21)
 #define N_TIMES_R_TIMES_P_MAX ((uint64_t)1 << 24)
 
@@ -87,6 +89,8 @@ static bool scan_master(struct bytes json, struct cipher_key *ret_master)
            scan_exactly(mac[1], ret_master->mac_r, sizeof(ret_master->mac_r));
 }
 
+/* Checks the limits above. scrypt also allocates 128 * r * p bytes, which may be a sixteenth of the
+ * memory limit. */
 static bool is_reasonable(struct scrypt_cost cost)
 {
     return cost.n > 1 && (cost.n & (cost.n - 1)) == 0 && cost.r > 0 && cost.p > 0 &&

@@ -70,7 +70,8 @@ static int directory_read(struct storage *storage, const char *path, struct stor
         range.size_bytes = (size_t)status.st_size;
     int result = fd < 0 ? -1 : read_range(fd, range, out);
     fd_close(fd);
-    /* A bad sector or a failed checksum affects one file, which a check can replace. */
+    /* A bad sector or a failed checksum affects only this file. Report it as corrupt, so that a
+     * check of the repository can replace it. */
     if (result < 0 && (errno == EIO || errno == EBADMSG || errno == EUCLEAN))
         return error_set(error, ERROR_CORRUPT, "cannot read %s: %s", path, strerror(errno));
     if (result < 0)

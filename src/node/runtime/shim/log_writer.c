@@ -17,7 +17,7 @@
  * one thread. */
 #define BATCH_BYTES            ((size_t)256 << 10)
 #define PATH_BYTES             4096
-#define STDIO_BUFFER_BYTES_MIN 1024 /* That of musl. */
+#define STDIO_BUFFER_BYTES_MIN 1024 /* The size of musl's stdio buffer. */
 
 static struct buf batch = {.limit_bytes = BATCH_BYTES};
 

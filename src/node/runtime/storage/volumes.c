@@ -1,3 +1,5 @@
+/* Prepares a pod's volumes, writes its /etc/hostname, /etc/hosts and /etc/resolv.conf, and moves
+ * the data that it no longer needs to the trash. */
 #include "src/node/runtime/storage/volumes.h"
 
 #include <errno.h>
@@ -101,8 +103,8 @@ static size_t read_filtered(const char *path, struct buf *ret_text)
 }
 
 /* Reads the host's resolv.conf. If that names a loopback resolver (systemd-resolved, NetworkManager
- * with dnsmasq), reads the resolver's upstream list. If the pod can reach none of the servers,
- * it uses the node's DNS server at `dns_ip`, which can. */
+ * with dnsmasq), reads the resolver's upstream list. If the pod can reach none of the servers, it
+ * uses the node's DNS server at `dns_ip`, which forwards queries to them. */
 static void read_resolver(bool host_network, uint32_t dns_ip, struct buf *ret_text)
 {
     static const char *const paths[] = {
@@ -150,13 +152,15 @@ int volumes_write_etc(const struct managed_pod *pod, const struct address *addre
     return result;
 }
 
-/* Moves a directory to the trash, where another thread deletes it. */
+/* Moves a directory to the trash, where another thread deletes it. `place` is relative to the pod's
+ * directory, in which "c/NAME" holds the files of a container. */
 static void discard(const struct managed_pod *pod, const char *place)
 {
     char from[RUNTIME_PATH_BYTES_MAX];
     char to[RUNTIME_PATH_BYTES_MAX];
     const char *base = strrchr(place, '/');
     managed_pod_path(pod, from, place);
+    /* Try suffixes until a name is free. The limit only guarantees that the loop ends. */
     for (unsigned i = 0; i < 100000; i++) {
         TEXT_FORMAT(to, "%s/trash/%s-%s.%u", pod->runtime->data_dir, pod->spec.id,
                     base ? base + 1 : place, i);

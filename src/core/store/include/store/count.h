@@ -1,3 +1,4 @@
+/* Counts the stored objects whose keys have a prefix. */
 #ifndef SHOAL_STORE_COUNT_H
 #define SHOAL_STORE_COUNT_H
 

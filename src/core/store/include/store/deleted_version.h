@@ -1,3 +1,4 @@
+/* Reads from a tombstone which version of an object it has deleted. */
 #ifndef SHOAL_STORE_DELETED_VERSION_H
 #define SHOAL_STORE_DELETED_VERSION_H
 

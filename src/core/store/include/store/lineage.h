@@ -1,3 +1,4 @@
+/* Queries the ancestry of an object's versions, and limits which old bodies the store keeps. */
 #ifndef SHOAL_STORE_LINEAGE_H
 #define SHOAL_STORE_LINEAGE_H
 

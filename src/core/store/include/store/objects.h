@@ -43,9 +43,10 @@ struct store_request {
     bool is_reissue; /* The body is the current content in another encoding. */
     /* Allows the write while the clock is unverified. For objects that clients never write. */
     bool no_client;
-    bool uses_reserve;               /* Healing may depend on the write (store/limits.h). */
-    bool by_controller;              /* No user made the write, so its loss is not reported. */
-    uint16_t schema;                 /* What a reader of `body` needs (proto/state.md 3.13). */
+    bool uses_reserve;  /* Healing may depend on the write (store/limits.h). */
+    bool by_controller; /* No user made the write, so its loss is not reported. */
+    /* The schema that a reader of `body` needs (proto/state.md 3.13). */
+    uint16_t schema;
     enum wire_tombstone_scope scope; /* For a deletion. */
     enum wire_deletion_mark mark;    /* For a deletion, even if it only marks the object. */
     const uint8_t *namespace_uid;    /* For a creation: 16 bytes, or NULL (proto/state.md 3.11). */

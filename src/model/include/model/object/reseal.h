@@ -10,7 +10,7 @@
 #include "model/encoding/json_slice.h"
 
 #define MODEL_RESEAL_MEMBER "shoal"
-/* What a mark adds to the size of a body. */
+/* The most that the mark adds to the size of a body. */
 #define MODEL_RESEAL_BYTES_MAX 64
 
 struct model_reseal {

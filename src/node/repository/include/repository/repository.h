@@ -72,7 +72,7 @@ struct repository_backup_result {
     char id[REPOSITORY_ID_TEXT_BYTES];
     uint64_t files_count; /* Regular files. */
     uint64_t size_bytes;  /* Their total length. */
-    uint64_t read_bytes;  /* What had to be read from them. */
+    uint64_t read_bytes;  /* The bytes that had to be read from them. */
     uint64_t added_bytes; /* What was added to the storage, after compression. */
 };
 

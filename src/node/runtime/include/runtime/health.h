@@ -1,4 +1,4 @@
-/* What the agent needs of a runtime that may be stuck (docs/adr/0265). */
+/* The functions with which the agent handles a runtime that may be stuck (docs/adr/0265). */
 #ifndef SHOAL_RUNTIME_HEALTH_H
 #define SHOAL_RUNTIME_HEALTH_H
 
