@@ -87,15 +87,18 @@ void firewall_survey_read(struct firewall_survey *ret_survey)
 
 _Static_assert(PODNET_TUNNEL_PORT == 7601 && PODNET_WIREGUARD_PORT == 7602,
                "the rules below name these ports");
+_Static_assert(PODNET_CONNECTION_MARK == 0x1000, "the rules below name this mark");
 
 static const struct advised_rule {
     enum firewall_traffic traffic;
     const char *nft, *iptables; /* The match. */
-    bool matches_docker;        /* It also matches ports that Docker has published. */
+    bool matches_docker;        /* It may match traffic that DOCKER-USER restricts. */
 } advised_rules[] = {
     {FIREWALL_FORWARDED, "iifname " POD_LINKS_NFT, "-i " POD_LINKS_IPTABLES, false},
     {FIREWALL_FORWARDED, "oifname " POD_LINKS_NFT, "-o " POD_LINKS_IPTABLES, false},
     {FIREWALL_FORWARDED, "ct status dnat", "-m conntrack --ctstate DNAT", true},
+    /* Pods that this node relays. */
+    {FIREWALL_FORWARDED, "ct mark & 0x1000 != 0", "-m connmark --mark 0x1000/0x1000", true},
     /* This includes DNS (network/dns_port.h). */
     {FIREWALL_TO_NODE, "iifname " POD_LINKS_NFT " ct status dnat",
      "-i " POD_LINKS_IPTABLES " -m conntrack --ctstate DNAT", false},

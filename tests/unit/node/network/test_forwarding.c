@@ -146,7 +146,8 @@ static const struct {
     {IPTABLES_DROP "table ip filter { chain DOCKER-USER { }; chain ufw-user-input { }; }",
      FIREWALL_FORWARDED,
      "iptables -I FORWARD -i sh+ -j ACCEPT; iptables -I FORWARD -o sh+ -j ACCEPT; "
-     "iptables -A FORWARD -m conntrack --ctstate DNAT -j ACCEPT"},
+     "iptables -A FORWARD -m conntrack --ctstate DNAT -j ACCEPT; "
+     "iptables -A FORWARD -m connmark --mark 0x1000/0x1000 -j ACCEPT"},
 };
 
 START_TEST(the_advice_suits_the_firewall)
