@@ -189,6 +189,20 @@ static int route_pods(struct podnet *podnet, struct podnet_peer *peer,
     return podnet_add_route(podnet->socket, &peer->route, error);
 }
 
+/* Without a route, packets for the peer would take the default route unencrypted. WireGuard drops
+ * them instead, and its route makes guard_rules.c drop forged ones. */
+static int route_nowhere(struct podnet *podnet, const struct podnet_peer *peer, struct error *error)
+{
+    const struct podnet_route route = {.network = peer->network,
+                                       .prefix_bits = peer->prefix_bits,
+                                       .index = podnet->wireguard_index,
+                                       .source = podnet_gateway_ip(podnet),
+                                       .origin = PODNET_ROUTE_ORIGIN};
+    return route.index != 0 && podnet_must_encrypt(podnet, peer)
+               ? podnet_add_route(podnet->socket, &route, error)
+               : remove_route(podnet, peer->network, peer->prefix_bits, error);
+}
+
 /* Fails only if no path can be opened. */
 static int connect_peer(struct podnet *podnet, struct podnet_peer *peer, struct error *error)
 {
@@ -212,7 +226,7 @@ static int connect_peer(struct podnet *podnet, struct podnet_peer *peer, struct 
         return -1;
     }
     if (!podnet_is_connected(peer))
-        return remove_route(podnet, peer->network, peer->prefix_bits, error);
+        return route_nowhere(podnet, peer, error);
     if (!peer->has_choice)
         peer->choice = read_choice(podnet, peer, routes);
     peer->has_choice = true;

@@ -98,7 +98,7 @@ static size_t merge_peers(struct podnet *podnet, struct podnet_peer *peers, size
         } else if (before != NULL && (i == count || before->network <= peers[i].network)) {
             bool again = i < count && before->network == peers[i].network &&
                          before->prefix_bits == peers[i].prefix_bits;
-            if (before->prefix_bits != 0 && podnet_is_connected(before) && !again)
+            if (before->prefix_bits != 0 && !again)
                 (void)podnet_disconnect_peer(podnet, before, &ignored);
             /* Only the kernel knows the endpoint of a peer behind NAT. */
             if (podnet_shares_wireguard(podnet, before) &&

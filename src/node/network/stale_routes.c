@@ -19,7 +19,7 @@ static bool is_wanted(const struct podnet *podnet, struct rtnl_route *route)
         memcpy(&network, nl_addr_get_binary_addr(to), sizeof(network));
     const unsigned prefix_bits = nl_addr_get_prefixlen(to);
     for (size_t i = 0; i < podnet->peers_count; i++)
-        if (podnet_is_connected(&podnet->peers[i]) &&
+        if ((podnet_is_connected(&podnet->peers[i]) || rtnl_route_nh_get_gateway(hop) == NULL) &&
             podnet_peer_contains(&podnet->peers[i], ntohl(network)) &&
             (prefix_bits == podnet->peers[i].prefix_bits || prefix_bits == 32))
             return true;

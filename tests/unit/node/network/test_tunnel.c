@@ -263,6 +263,10 @@ START_TEST(encryption_applies_on_a_direct_link)
     ck_assert_msg(!datagram_arrives(two.pod, &two.pod_address, &one), "a pod can be forged");
     ck_assert_msg(!datagram_arrives(two.netns, &two.node, &one), "a node can be forged");
     ck_assert_int_eq(way_with(&one, &two, cidr_two, REQUIRED, false), PODNET_PATH_NONE);
+    ck_assert_int_eq(podnet_sync(one.network, &error), 0);
+    ck_assert_msg(!datagram_arrives(two.pod, &two.pod_address, &one), "plaintext is accepted");
+    netns_enter(one.netns);
+    ck_assert_msg(system("ip route get 10.77.2.9 | grep -q wgshoal0") == 0, "plaintext is sent");
     ck_assert_int_eq(way_with(&one, &two, cidr_two, REQUIRED, true), PODNET_PATH_WIREGUARD);
     ck_assert_int_eq(way_with(&two, &one, cidr_one, REQUIRED, true), PODNET_PATH_WIREGUARD);
     transfer(&one, &two);
