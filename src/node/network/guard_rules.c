@@ -6,8 +6,10 @@
  *   chain guard { type filter hook prerouting priority raw;
  *       ip saddr 127.0.0.0/8 iifname != "lo" drop
  *       ip daddr 127.0.0.0/8 iifname != "lo" drop
+ *       ip saddr 10.1.2.0/24 jump own-sources
  *       ip saddr @pods iifname != "wgshoal0" fib saddr oifname "wgshoal0" drop   # with WireGuard
  *       udp dport 7601 fib daddr type local ip saddr != @nodes drop }   # if VXLAN is used
+ *   chain own-sources { iifname { "sh*", "lo" } return; drop }
  *   chain guard-input { type filter hook input priority filter - 4;
  *       ct state established,related accept
  *       iifname "sh*" jump metadata
@@ -19,13 +21,19 @@
  *       iifname { "sh*", "lo" } return; ip saddr { @pods, @nodes } return; drop }
  *   chain own-ports { th dport { 7600, 7601, 7602 } drop }
  *   chain guard-forward { type filter hook forward priority filter - 4;
+ *       jump transit
  *       ct state established,related accept
  *       ct status dnat ip daddr @pods ct mark set ct mark | 0x1000   # PODNET_CONNECTION_MARK
- *       ip saddr @pods ip daddr @pods fib saddr . iif oif exists ct mark set ct mark | 0x1000
  *       ip daddr @pods accept
  *       iifname "sh*" jump metadata
  *       iifname "sh*" jump other-ports
  *       ct status dnat jump other-ports }
+ *   chain transit { iifname "sh*" return; oifname "sh*" return
+ *       ip saddr != @pods return; ip daddr != @pods return
+ *       iifname != "wgshoal0" oifname "wgshoal0" drop
+ *       oifname "wgshoal0" fib saddr . iif oif exists ct mark set ct mark | 0x1000 return
+ *       iifname != "wgshoal0" fib saddr . iif oif exists ct mark set ct mark | 0x1000 return
+ *       drop }
  *   chain other-ports { ip daddr . th dport @gossip drop; th dport { 7600, 7601, 7602 } drop }
  *   chain metadata { ip saddr @metadata-clients return
  *       tcp dport 53 return   # Google Cloud and Azure serve DNS at the same address
@@ -54,6 +62,8 @@ static const struct nft_chain chains[] = {
     {.name = "own-ports"},
     {.name = "other-ports"},
     {.name = "dns-clients"},
+    {.name = "own-sources"},
+    {.name = "transit"},
     {.name = "guard", .type = "filter", .hook = NF_INET_PRE_ROUTING, .priority = NF_IP_PRI_RAW},
     {.name = "guard-input",
      .type = "filter",
@@ -82,10 +92,32 @@ static void drop_foreign_loopback(struct nft *nft, enum nft_end end)
     end_rule(nft, NF_DROP, NULL);
 }
 
+static void return_for_local_inputs(struct nft *nft, const char *chain)
+{
+    static const char *const inputs[] = {PODNET_LINK_PREFIX, "lo"};
+    for (size_t i = 0; i < ARRAY_LENGTH(inputs); i++) {
+        nft_rule_begin(nft, chain);
+        nft_match_input(nft, inputs[i]);
+        end_rule(nft, NFT_RETURN, NULL);
+    }
+}
+
+/* Other nodes trust this one for its subnet, so no neighbor may use those addresses through it. */
+static void drop_forged_own_pods(const struct podnet *podnet, struct nft *nft)
+{
+    nft_rule_begin(nft, "guard");
+    nft_match_address(nft, NFT_SOURCE, podnet->network, podnet->prefix_bits, true);
+    end_rule(nft, NFT_JUMP, "own-sources");
+    return_for_local_inputs(nft, "own-sources");
+    nft_rule_begin(nft, "own-sources");
+    end_rule(nft, NF_DROP, NULL);
+}
+
 static void put_prerouting(const struct podnet *podnet, struct nft *nft)
 {
     drop_foreign_loopback(nft, NFT_SOURCE);
     drop_foreign_loopback(nft, NFT_DESTINATION);
+    drop_forged_own_pods(podnet, nft);
 
     /* Pods that are reached through WireGuard cannot be impersonated, whatever rp_filter is. */
     if (podnet->wireguard_index != 0) {
@@ -164,7 +196,6 @@ static void put_input(const struct podnet *podnet, struct nft *nft)
 static void put_dns_clients(const struct podnet *podnet, struct nft *nft)
 {
     static const uint8_t protocols[] = {IPPROTO_TCP, IPPROTO_UDP};
-    static const char *const inputs[] = {PODNET_LINK_PREFIX, "lo"};
     static const char *const sets[] = {"pods", "nodes"};
     for (size_t i = 0; i < ARRAY_LENGTH(protocols); i++) {
         nft_rule_begin(nft, "guard-input");
@@ -175,11 +206,7 @@ static void put_dns_clients(const struct podnet *podnet, struct nft *nft)
     nft_rule_begin(nft, "dns-clients");
     nft_mark_connection(nft, PODNET_CONNECTION_MARK);
     nft_rule_end(nft);
-    for (size_t i = 0; i < ARRAY_LENGTH(inputs); i++) {
-        nft_rule_begin(nft, "dns-clients");
-        nft_match_input(nft, inputs[i]);
-        end_rule(nft, NFT_RETURN, NULL);
-    }
+    return_for_local_inputs(nft, "dns-clients");
     for (size_t i = 0; i < ARRAY_LENGTH(sets); i++) {
         nft_rule_begin(nft, "dns-clients");
         nft_load_address(nft, NFT_SOURCE, 0);
@@ -190,23 +217,52 @@ static void put_dns_clients(const struct podnet *podnet, struct nft *nft)
     end_rule(nft, NF_DROP, NULL);
 }
 
-/* The mark lets a connection between the pods of two other nodes pass the host's firewalls. */
-static void mark_relayed(struct nft *nft)
+/* The mark lets the connection pass the host's firewalls. */
+static void end_relaying_rule(struct nft *nft)
 {
-    nft_rule_begin(nft, "guard-forward");
-    for (enum nft_end end = NFT_SOURCE; end <= NFT_DESTINATION; end++) {
-        nft_load_address(nft, end, 0);
-        nft_match_set(nft, "pods", 0, true);
-    }
     nft_match_reverse_path(nft);
     nft_mark_connection(nft, PODNET_CONNECTION_MARK);
-    nft_rule_end(nft);
+    end_rule(nft, NFT_RETURN, NULL);
+}
+
+/* Decides on the packets between the pods of two other nodes, even if the host is a router. Both
+ * hops use WireGuard or neither does, because an end cannot see the other hop. It would otherwise
+ * trust a packet that anyone on that hop can read or forge. */
+static void put_transit(const struct podnet *podnet, struct nft *nft)
+{
+    char wireguard[IFNAMSIZ];
+    podnet_name_wireguard(podnet, wireguard);
+    nft_rule_begin(nft, "transit");
+    nft_match_input(nft, PODNET_LINK_PREFIX);
+    end_rule(nft, NFT_RETURN, NULL);
+    nft_rule_begin(nft, "transit");
+    nft_match_output_prefix(nft, PODNET_LINK_PREFIX);
+    end_rule(nft, NFT_RETURN, NULL);
+    for (enum nft_end end = NFT_SOURCE; end <= NFT_DESTINATION; end++) {
+        nft_rule_begin(nft, "transit");
+        nft_load_address(nft, end, 0);
+        nft_match_set(nft, "pods", 0, false);
+        end_rule(nft, NFT_RETURN, NULL);
+    }
+    nft_rule_begin(nft, "transit");
+    nft_match_other_input(nft, wireguard);
+    nft_match_output(nft, wireguard);
+    end_rule(nft, NF_DROP, NULL);
+    nft_rule_begin(nft, "transit");
+    nft_match_output(nft, wireguard);
+    end_relaying_rule(nft);
+    nft_rule_begin(nft, "transit");
+    nft_match_other_input(nft, wireguard);
+    end_relaying_rule(nft);
+    nft_rule_begin(nft, "transit");
+    end_rule(nft, NF_DROP, NULL);
 }
 
 static void put_forward(struct nft *nft)
 {
+    nft_rule_begin(nft, "guard-forward");
+    end_rule(nft, NFT_JUMP, "transit");
     accept_established(nft, "guard-forward");
-    mark_relayed(nft);
     nft_rule_begin(nft, "guard-forward");
     nft_match_status(nft, IPS_DST_NAT);
     nft_load_address(nft, NFT_DESTINATION, 0);
@@ -317,6 +373,7 @@ void podnet_put_guard(const struct podnet *podnet, struct nft *nft)
     put_prerouting(podnet, nft);
     put_input(podnet, nft);
     put_dns_clients(podnet, nft);
+    put_transit(podnet, nft);
     put_forward(nft);
 }
 

@@ -237,13 +237,21 @@ static int connect_peer(struct podnet *podnet, struct podnet_peer *peer, struct 
 
 /* ---- Relays */
 
-/* Returns NULL unless the relay has a direct path. */
-static const struct podnet_peer *find_relay(const struct podnet *podnet,
-                                            const struct podnet_peer *peer)
+/* Returns true if the peer's own path could only be WireGuard. */
+static bool needs_wireguard(struct podnet *podnet, const struct podnet_peer *peer)
+{
+    return podnet_must_encrypt(podnet, peer) ||
+           (podnet_shares_wireguard(podnet, peer) && !find_next_hop(podnet, peer->node).on_link);
+}
+
+/* Returns NULL unless the relay has a direct path that is as safe as the peer's own. */
+static const struct podnet_peer *find_relay(struct podnet *podnet, const struct podnet_peer *peer)
 {
     for (size_t i = 0; i < podnet->peers_count && peer->relay != 0; i++) {
         const struct podnet_peer *relay = &podnet->peers[i];
-        if (relay->network == peer->relay && relay->relay == 0 && podnet_is_connected(relay))
+        if (relay->network == peer->relay && relay->relay == 0 && podnet_is_connected(relay) &&
+            (relay->paths[relay->choice.kind] == PODNET_PATH_WIREGUARD ||
+             !needs_wireguard(podnet, peer)))
             return relay;
     }
     return NULL;

@@ -16,14 +16,22 @@
  *       ct status dnat ip saddr @pods ip daddr @pods snat to ip saddr
  *       # A tunneled client must not get the gateway IP, which policies trust:
  *       ct status dnat oifname { "wgshoal0", "vxshoal0" } snat to 10.1.2.0
- *       # A relayed pod cannot reply to this node's own address. The relay routes this one
- * directly: ct status dnat ip daddr @relayed snat to 10.1.2.255 # Replies from a remote pod to an
- * outside client must return through this node: ct status dnat ip daddr != 10.1.2.0/24 ip daddr
- * @pods ip saddr != @pods masquerade # Traffic that leaves the cluster: ip saddr 10.1.2.0/24 ip
- * saddr != 10.1.2.1 ip daddr != @pods counter left masquerade } chain forward { type filter hook
- * forward priority filter - 1; # A client outside the cluster may never get the ICMP error for a
- * path's MTU: tcp flags syn jump syn iifname "sh*" ct state new ip daddr != @pods counter name
- * tried ip daddr != 10.1.2.0/24 accept ct state established,related accept ct status dnat accept
+ *       # A relayed pod cannot reply to this node's own address:
+ *       ct status dnat ip daddr @relayed snat to 10.1.2.255
+ *       # Replies from a remote pod to an outside client must return through this node:
+ *       ct status dnat ip daddr != 10.1.2.0/24 ip daddr @pods ip saddr != @pods masquerade
+ *       # Traffic that leaves the cluster:
+ *       ip saddr 10.1.2.0/24 ip saddr != 10.1.2.1 ip daddr != @pods counter left masquerade }
+ *   chain remote-pods { type nat hook postrouting priority srcnat - 1;
+ *       # The host's own masquerading must not give a relayed pod this node's identity:
+ *       ip saddr != 10.1.2.0/24 ip saddr @pods ip daddr @pods snat to ip saddr }
+ *   chain forward { type filter hook forward priority filter - 1;
+ *       # A client outside the cluster may never get the ICMP error for a path's MTU:
+ *       tcp flags syn jump syn
+ *       iifname "sh*" ct state new ip daddr != @pods counter name tried
+ *       ip daddr != 10.1.2.0/24 accept
+ *       ct state established,related accept
+ *       ct status dnat accept
  *       iifname "sh*" accept    # local pods
  *       ip saddr @pods accept   # remote pods
  *       ip saddr @nodes accept  # those that need no encryption
@@ -85,6 +93,10 @@ static const struct nft_chain chains[] = {
      .type = "nat",
      .hook = NF_INET_POST_ROUTING,
      .priority = NF_IP_PRI_NAT_SRC},
+    {.name = "remote-pods",
+     .type = "nat",
+     .hook = NF_INET_POST_ROUTING,
+     .priority = NF_IP_PRI_NAT_SRC - 1},
     /* Runs before other filter chains, so that it counts packets even if they are dropped later. */
     {.name = "forward",
      .type = "filter",
@@ -161,20 +173,30 @@ void podnet_masquerade(const struct podnet *podnet, struct nft *nft)
     nft_masquerade(nft, 0, 1);
 }
 
-/* Adds the rules that keep Service traffic from being masqueraded to the gateway IP, because
- * NetworkPolicies trust that IP. */
-static void put_source_preservation(const struct podnet *podnet, struct nft *nft)
+/* Ends a rule. A translation that changes nothing still keeps later chains from making one. */
+static void keep_source_between_pods(struct nft *nft)
 {
-    char tunnels[2][IFNAMSIZ];
-    uint32_t network = htonl(podnet->network);
-    nft_rule_begin(nft, "postrouting");
-    nft_match_status(nft, IPS_DST_NAT);
     nft_load_address(nft, NFT_DESTINATION, 0);
     nft_match_set(nft, "pods", 0, true);
     nft_load_address(nft, NFT_SOURCE, 0);
     nft_match_set(nft, "pods", 0, true);
     nft_translate_source(nft, 0);
     nft_rule_end(nft);
+}
+
+/* Adds the rules that keep Service traffic and relayed traffic from being masqueraded to the
+ * gateway IP, because NetworkPolicies trust that IP. */
+static void put_source_preservation(const struct podnet *podnet, struct nft *nft)
+{
+    char tunnels[2][IFNAMSIZ];
+    uint32_t network = htonl(podnet->network);
+    nft_rule_begin(nft, "postrouting");
+    nft_match_status(nft, IPS_DST_NAT);
+    keep_source_between_pods(nft);
+
+    nft_rule_begin(nft, "remote-pods");
+    nft_match_address(nft, NFT_SOURCE, podnet->network, podnet->prefix_bits, false);
+    keep_source_between_pods(nft);
 
     podnet_name_wireguard(podnet, tunnels[0]);
     podnet_name_tunnel(podnet, tunnels[1]);

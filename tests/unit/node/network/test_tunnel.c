@@ -370,8 +370,8 @@ static void tell_trio(struct side sides[static 3], enum medium medium, bool is_r
     }
 }
 
-/* Returns the router between the nodes. */
-static int set_up_trio(struct side sides[static 3], enum medium medium)
+/* Returns the router between the nodes. With `are_routers`, their hosts forward all traffic. */
+static int set_up_trio(struct side sides[static 3], enum medium medium, bool are_routers)
 {
     struct error error = ERROR_INIT;
     const int between = netns_new();
@@ -380,12 +380,32 @@ static int set_up_trio(struct side sides[static 3], enum medium medium)
                     "echo 0 | tee conf/all/send_redirects >conf/lan/send_redirects");
     for (unsigned i = 0; i < 3; i++) {
         plug(between, i + 1, medium, &sides[i]);
+        if (are_routers)
+            run_in(sides[i].netns, "echo 1 >/proc/sys/net/ipv4/ip_forward");
         sides[i].network = netns_network(trio_cidrs[i]);
         ck_assert_msg(podnet_sync(sides[i].network, &error) == 0, "%s", error.message);
         sides[i].pod = netns_new();
         netns_attach(sides[i].network, sides[i].pod, i, NULL, 0, &sides[i].pod_address);
     }
     return between;
+}
+
+static void tear_down_trio(struct side sides[static 3])
+{
+    for (size_t i = 0; i < 3; i++)
+        podnet_close(sides[i].network);
+}
+
+/* Returns true if a datagram arrives that `between` hands to the last node with a false source. */
+static bool forgery_arrives(int between, const char *source, const struct side *to)
+{
+    struct address forged;
+    char text[128];
+    ck_assert_int_eq(address_parse(source, 0, &forged, &ERROR_INIT), 0);
+    TEXT_FORMAT(text, "ip route replace 10.77.0.0/16 via 10.99.0.3; ip address replace %s dev lan",
+                source);
+    run_in(between, text);
+    return datagram_arrives(between, &forged, to);
 }
 
 /* Loses what the second node sends directly to the first. */
@@ -406,7 +426,7 @@ START_TEST(a_third_node_relays_between_two_others)
     struct address gateway;
     struct error error = ERROR_INIT;
     const enum medium medium = (enum medium)_i;
-    const int between = set_up_trio(sides, medium);
+    const int between = set_up_trio(sides, medium, false);
     break_link(sides, medium, true);
     tell_trio(sides, medium, false);
     ck_assert(!datagram_arrives(sides[1].pod, &sides[1].pod_address, &sides[0]));
@@ -433,19 +453,68 @@ START_TEST(a_third_node_relays_between_two_others)
     ck_assert_int_eq(netns_connect(between, &sides[0].node, 30080), 0);
 
     /* The relay forwards nothing from a host outside the cluster. */
-    struct address forged = sides[1].pod_address;
-    forged.ip[15] = 99;
-    run_in(between, "ip route add 10.77.1.0/24 via 10.99.0.3 && ip address add 10.77.2.99 dev lan");
-    ck_assert(!datagram_arrives(between, &(struct address){.ip = {[10] = 0xff, 0xff, 10, 99, 0, 9}},
-                                &sides[0]));
-    ck_assert(medium == MEDIUM_LINK || !datagram_arrives(between, &forged, &sides[0]));
+    ck_assert(!forgery_arrives(between, "10.99.0.7", &sides[0]));
+    ck_assert(medium == MEDIUM_LINK || !forgery_arrives(between, "10.77.2.99", &sides[0]));
 
     break_link(sides, medium, false);
     tell_trio(sides, medium, false);
     run_in(sides[2].netns, "ip link set eth0 down");
     transfer(&sides[0], &sides[1]);
-    for (size_t i = 0; i < 3; i++)
-        podnet_close(sides[i].network);
+    tear_down_trio(sides);
+}
+END_TEST
+
+START_TEST(a_router_relays_no_forged_pod)
+{
+    struct side sides[3];
+    const enum medium medium = (enum medium)_i;
+    const int between = set_up_trio(sides, medium, true);
+    tell_trio(sides, medium, true);
+    transfer(&sides[1], &sides[0]);
+    const bool as_peer = medium != MEDIUM_LINK && forgery_arrives(between, "10.77.2.99", &sides[0]);
+    const bool as_relay = forgery_arrives(between, "10.77.3.99", &sides[0]);
+    const bool as_neighbor = forgery_arrives(between, "10.77.3.99", &sides[2]);
+    ck_assert_msg(!as_peer && !as_relay && !as_neighbor, "forged: %d %d %d", as_peer, as_relay,
+                  as_neighbor);
+    tear_down_trio(sides);
+}
+END_TEST
+
+/* The result could be the relay's gateway, which NetworkPolicies trust. */
+START_TEST(the_host_of_a_relay_does_not_masquerade_pods)
+{
+    struct side sides[3];
+    struct address peer;
+    (void)set_up_trio(sides, MEDIUM_LINK, false);
+    tell_trio(sides, MEDIUM_LINK, true);
+    run_in(sides[2].netns, "nft 'add table ip host; add chain ip host out { type nat hook "
+                           "postrouting priority srcnat; }; add rule ip host out masquerade'");
+    const int listener = netns_listen(sides[0].pod, &sides[0].pod_address, SOCK_STREAM, 80);
+    ck_assert_int_eq(netns_connect(sides[1].pod, &sides[0].pod_address, 80), 0);
+    netns_accept(listener, &peer);
+    ck_assert_mem_eq(peer.ip, sides[1].pod_address.ip, sizeof(peer.ip));
+    tear_down_trio(sides);
+}
+END_TEST
+
+/* The second node shares a link with the relay, and the first reaches both through WireGuard. */
+START_TEST(a_relay_does_not_join_wireguard_to_a_link)
+{
+    struct side sides[3];
+    size_t count;
+    const int between = set_up_trio(sides, MEDIUM_WIREGUARD, false);
+    run_in(sides[1].netns, "ip route add 10.99.0.3 dev eth0");
+    run_in(sides[2].netns, "ip route add 10.99.0.2 dev eth0");
+    tell_trio(sides, MEDIUM_WIREGUARD, true);
+    transfer(&sides[0], &sides[2]);
+    transfer(&sides[1], &sides[2]);
+    const bool is_forged = forgery_arrives(between, "10.77.2.99", &sides[0]);
+    const bool is_exposed = datagram_arrives(sides[0].pod, &sides[0].pod_address, &sides[1]);
+    MEM_AUTO struct podnet_paths *paths = podnet_list_paths(sides[1].network, &count);
+    ck_assert_msg(!is_forged && !is_exposed && !paths[0].is_relayed,
+                  "forged: %d, exposed: %d, relayed over the link: %d", is_forged, is_exposed,
+                  paths[0].is_relayed);
+    tear_down_trio(sides);
 }
 END_TEST
 
@@ -460,7 +529,13 @@ int main(int count, char **arguments)
         tcase_add_test(tcase, encryption_applies_on_a_direct_link);
         tcase_add_loop_test(tcase, a_third_node_relays_between_two_others, MEDIUM_WIREGUARD,
                             MEDIUM_WIREGUARD + 1);
+        tcase_add_loop_test(tcase, a_router_relays_no_forged_pod, MEDIUM_WIREGUARD,
+                            MEDIUM_WIREGUARD + 1);
+        tcase_add_test(tcase, a_relay_does_not_join_wireguard_to_a_link);
+    } else { /* The virtual machine has no `nft`. */
+        tcase_add_test(tcase, the_host_of_a_relay_does_not_masquerade_pods);
     }
+    tcase_add_loop_test(tcase, a_router_relays_no_forged_pod, MEDIUM_LINK, MEDIUM_VXLAN + 1);
     tcase_add_loop_test(tcase, a_third_node_relays_between_two_others, MEDIUM_LINK,
                         MEDIUM_VXLAN + 1);
     tcase_add_test(tcase, pods_behind_a_router_reach_each_other);
