@@ -1,5 +1,6 @@
 # shellcheck shell=bash
-# An agent refuses the data and the peers of an incompatible version, but restores its off-site backups (docs/adr/0251, 0304).
+# An agent reads the recorded data directories. It refuses the data and the peers of an incompatible version, but restores
+# its off-site backups (docs/adr/0251, 0304).
 source "$SHOAL_ROOT/tests/lib/systemd.sh"
 
 _given_one_node() {
@@ -87,4 +88,35 @@ case_an_offsite_backup_of_0_3_0_restores() {
     expect_match "the receiver of alerts" chat "$(machine_exec m1 shoal alert list)"
     expect_match "the use of the tenant's namespace" tenant \
         "$(machine_exec m1 shoal get namespace team -o 'jsonpath={.metadata.annotations.shoal\.dev/used-by}')"
+}
+
+# _expect_readable ARCHIVE: the node has no peer and no registry, so nothing can replace what it fails to read.
+_expect_readable() {
+    local disk object uid
+    discard_cluster
+    machines_make 1
+    disk=$(machine_dir m1)/disk
+    tar -C "$disk" --numeric-owner --xattrs --xattrs-include='*' --warning=no-timestamp -xJf "$1"
+    cluster_start 1
+    # shellcheck disable=SC2016 # The pod expands them.
+    expect_soon_equal 60 "the ConfigMap, the Secret, the image and the volumes" 'blue sesame image plain dedicated' \
+        machine_exec m1 shoal exec db-0 -- /busybox sh -c 'echo $COLOR $WORD $(/busybox cat /file /plain/file /dedicated/file)'
+    while read -r object uid; do
+        expect_equal "$object" "$uid" "$(machine_exec m1 shoal get "$object" -o 'jsonpath={.metadata.uid}' </dev/null)"
+    done <"$disk/etc-shoal/uids"
+    expect_equal "the custom object" 10 "$(machine_exec m1 shoal get fish cod -o 'jsonpath={.fins}')"
+    expect_fail 1 machine_exec m1 shoal get configmap deleted
+    expect_equal "the Lease, which is stored as a vote" first "$(machine_exec m1 shoal get lease leader -o 'jsonpath={.spec.holderIdentity}')"
+    expect_soon 30 "the CA and the token are valid" machine_exec m1 curl -sSf -m 10 --cacert /etc/shoal/ca.crt -H @/etc/shoal/header \
+        "https://$(machine_address m1):6443/api"
+    machine_exec m1 shoal create configmap new
+}
+
+# versions/save-data records the archives. If that of a release fails, convert the old format. Never replace the archive.
+case_recorded_data_directories_stay_readable() {
+    local archive
+    for archive in "$SHOAL_ROOT"/tests/cluster/versions/data-*.tar.xz; do
+        say "${archive##*/}"
+        _expect_readable "$archive"
+    done
 }

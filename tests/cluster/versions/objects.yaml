@@ -1,4 +1,4 @@
-# The objects in the backups that save-backup creates. The pod uses the host's busybox, so that its image is tiny.
+# The objects that save-backup and save-data record. The pod uses the host's busybox, so that its image is tiny.
 {apiVersion: v1, kind: Secret, metadata: {name: word}, stringData: {WORD: sesame}}
 ---
 {apiVersion: v1, kind: ConfigMap, metadata: {name: color}, data: {COLOR: blue}}
