@@ -20,14 +20,15 @@ import images
 import lived_in
 import rack
 from client import CLIENTS, Rejected, in_parallel, until
-from kube import QPS, Kubernetes, Shoal
+from kube import QPS, Kubernetes, Shoal, ShoalMajority
 from nomad import DRIVER, Nomad
 from rack import PATIENCE
+from swarm import Swarm
 
 PODS, JOBS, OBJECTS = (int(os.environ.get('BENCH_' + name, usual)) for name, usual in (('PODS', 100), ('JOBS', 200), ('OBJECTS', 5000)))
 VALUE = 'x' * 200
 NAME = sys.argv[1]
-system = {'shoal': Shoal, 'kubernetes': Kubernetes, 'nomad': Nomad}[NAME]()
+system = {'shoal': Shoal, 'shoal-majority': ShoalMajority, 'kubernetes': Kubernetes, 'nomad': Nomad, 'swarm': Swarm}[NAME]()
 serial = itertools.count(1)
 LIVED_IN = 'lived-in' in sys.argv
 other_processes = 0  # Those in the pods of the lived-in state.
@@ -40,7 +41,8 @@ def remark(text):
 def report(measure, values):
     def text(value):
         return f'{value:.0f}' if value >= 1000 else f'{value:.4g}'
-    print(f'{NAME}.{"lived_in_" * LIVED_IN}{measure}', *(text(pick(values)) for pick in (statistics.median, min, max)), sep='\t', flush=True)
+    marks = ['not comparable'] if measure.startswith('list_') and not system.lists_are_complete else []
+    print(f'{NAME}.{"lived_in_" * LIVED_IN}{measure}', *(text(pick(values)) for pick in (statistics.median, min, max)), *marks, sep='\t', flush=True)
 
 
 def report_all(series):
@@ -49,10 +51,10 @@ def report_all(series):
 
 
 def trials(most, seconds):
-    """Yields at least one trial, and more while the time budget allows."""
+    """Yields three trials, and more while the time budget allows."""
     begun = time.time()
     for done in range(min(most, int(os.environ.get('BENCH_TRIALS', most)))):
-        if done and (time.time() - begun) * (done + 1) / done > seconds * PATIENCE:
+        if done >= 3 and (time.time() - begun) * (done + 1) / done > seconds * PATIENCE:
             return
         yield done
 
@@ -275,23 +277,35 @@ def writes_a_second(clients, seconds=1):
         return sum(pool.map(write, [f'written{next(serial)}' for _ in range(clients)]))
 
 
-def measure_api():
-    rack.await_stable_membership()
+def time_gets():
+    times = []
     with system.connect() as connection:
-        stale = system.write_object(connection, 'one', 'first')
-        system.write_object(connection, 'one', VALUE, stale)
-        times = []
+        system.write_object(connection, 'one', VALUE)
         for _ in range(1000):
             begun = time.perf_counter()
             connection.raw('GET', system.object_path('one'))
             times.append(1000 * (time.perf_counter() - begun))
+    return times
+
+
+def check_conflict():
+    with system.connect() as connection:
+        stale = system.write_object(connection, 'contested', 'first')
+        system.write_object(connection, 'contested', VALUE, stale)
         try:
-            system.write_object(connection, 'one', 'late', stale)
+            system.write_object(connection, 'contested', 'late', stale)
             raise RuntimeError('a write with a stale revision was accepted')
         except Rejected as refusal:
             if refusal.status != 409:
                 raise
-    report('get_ms', times)
+
+
+def measure_api():
+    rack.await_stable_membership()
+    report('get_ms', time_gets())
+    if not system.updates_objects:
+        return
+    check_conflict()
     for clients in (1, CLIENTS):
         report(f'conditional_writes_{clients}_clients_per_s', [writes_a_second(clients) for _ in trials(5, 8)])
     calm()
@@ -346,7 +360,8 @@ def main():
     if wanted <= {'lived-in'}:
         wanted |= USUAL_LIVED_IN if LIVED_IN else set(USUAL) - ({'death'} if NAME == 'kubernetes' else set())
     shutil.copy(rack.HERE / 'boot.sh', rack.SHARED)
-    settings = {'SHOAL_AGENT_FLAGS': os.environ.get('SHOAL_AGENT_FLAGS', ''), 'KUBE_QPS': QPS, 'NOMAD_DRIVER': DRIVER}
+    settings = {'SHOAL_AGENT_FLAGS': os.environ.get('SHOAL_AGENT_FLAGS', ''), 'KUBE_QPS': QPS, 'NOMAD_DRIVER': DRIVER,
+                'SERVERS': ' '.join(rack.SERVERS)}
     (rack.SHARED / 'settings').write_text(''.join(f'{name}={shlex.quote(value)}\n' for name, value in settings.items()))
     images.write_web(rack.SHARED / 'web.tar', rack.find('busybox'))
     remark(system.prepare())
@@ -356,6 +371,8 @@ def main():
         if name == 'up' or name in wanted:
             since = time.time()
             try:
+                if name != 'up':
+                    until(system.open, 60 * PATIENCE, 'there is a leader', 0.2)  # It may have changed under load.
                 measure()
             except Exception as error:
                 remark(f'FAILED in {name}: {error!r}')

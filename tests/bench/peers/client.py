@@ -1,4 +1,4 @@
-"""A minimal HTTP/1.1 client for all three systems. It shares their CPUs, so it must be cheap."""
+"""A minimal HTTP/1.1 client for all systems. It shares their CPUs, so it must be cheap."""
 import json
 import socket
 import ssl
@@ -159,6 +159,33 @@ class Table:
                 return self.changed_at
             raise TimeoutError(f'{what}: ' + (f'the event stream failed: {self.failure}' if self.failure else
                                               f'timed out after {seconds:.0f} s; {len(self.rows)} rows, such as {list(self.rows.values())[:3]}'))
+
+
+class PolledTable:
+    """Like Table, for an API without events. `digest(response)` returns the rows. It sends requests only while the caller
+    waits, and less often if they are slow, because they take CPU time from the system."""
+
+    def __init__(self, connect, path, digest):
+        self.connection, self.path, self.digest = connect(), path, digest
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.connection.close()
+
+    def now(self):
+        return self.digest(self.connection.ask('GET', self.path))
+
+    def wait(self, holds, seconds, what):
+        """Returns the time of the last request after which `holds(rows)` was false, so that polling never counts against the system."""
+        end = (polled_at := time.time()) + seconds
+        while (begun := time.time()) < end:
+            if holds(rows := self.now()):
+                return polled_at
+            polled_at = begun
+            time.sleep(min(0.25, max(0.02, 9 * (time.time() - begun))))
+        raise TimeoutError(f'{what}: timed out after {seconds:.0f} s; {len(rows)} rows, such as {list(rows)[:3]}')
 
 
 def in_parallel(connect, work, names, clients=CLIENTS):

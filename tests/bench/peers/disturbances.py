@@ -59,7 +59,7 @@ def reboot(system):
 Disturbance = namedtuple('Disturbance', 'inflict age_s', defaults=[60])
 MEASURES = {**{f'disturb-blip{seconds}': Disturbance(partial(disconnect, [VICTIM], seconds)) for seconds in (3, 10, 45)},
             'disturb-pause': Disturbance(pause),
-            'disturb-switch': Disturbance(partial(disconnect, ['m1', *rack.WORKERS], 30)),
+            'disturb-switch': Disturbance(partial(disconnect, rack.SERVERS + rack.WORKERS, 30)),
             'disturb-reboot': Disturbance(reboot),
             'disturb-death': Disturbance(lambda _system: rack.power_off(VICTIM), 300)}
 

@@ -33,18 +33,13 @@ def pod_spec(command, version=1, cpu='10m', **more):
                             'resources': {'requests': {'cpu': cpu, 'memory': '16Mi'}, 'limits': {'memory': '32Mi'}}}], **more}
 
 
-class KubeApi:
-    other_node = None
+class KubeApi(rack.System):
     copies_jobs = False
     objects_path = CORE + '/configmaps'
     pods_path = CORE + '/pods'
 
     def connect(self, name=None):
         return Connection(rack.address(name or self.node), 6443, self.token)
-
-    def ask(self, *request):
-        with self.connect() as connection:
-            return connection.ask(*request)
 
     def ready_nodes(self):
         nodes = self.ask('GET', '/api/v1/nodes')['items']
@@ -160,22 +155,34 @@ class Shoal(KubeApi):
         return True
 
 
+class MajorityConnection(Connection):
+    def send(self, method, path, *rest):
+        super().send(method, path if method == 'GET' else path + '?ack=majority', *rest)
+
+
+class ShoalMajority(Shoal):
+    """Acknowledges each write once it is on two disks, as the other systems do with three servers."""
+
+    def connect(self, name=None):
+        return MajorityConnection(rack.address(name or self.node), 6443, self.token)
+
+
 class Kubernetes(KubeApi):
-    node, workers = 'm1', rack.WORKERS
     agent = 'kubelet', '--config'
-    roles = {'m1': 'kubernetes_server', **dict.fromkeys(rack.WORKERS, 'kubernetes_worker')}
+    roles = {**dict.fromkeys(rack.SERVERS, 'kubernetes_server'), **dict.fromkeys(rack.WORKERS, 'kubernetes_worker')}
     # Otherwise, the scheduler would spend minutes marking each pod as unschedulable.
     nowhere = {'schedulerName': 'nobody'}
     # It would need more than an hour to run the Jobs of the lived-in state.
     copies_jobs = True
 
     def prepare(self):
-        rack.install('m1', ['etcd', 'kube-apiserver', 'kube-controller-manager', 'kube-scheduler'])
+        for name in rack.SERVERS:
+            rack.install(name, ['etcd', 'kube-apiserver', 'kube-controller-manager', 'kube-scheduler'])
         for name in self.workers:
             rack.install(name, ['kubelet', 'kube-proxy', 'containerd', 'containerd-shim-runc-v2', 'ctr', 'runc', 'bridge', 'host-local', 'loopback'])
         images.write_pause(rack.SHARED / 'pause.tar')
         for words in ('req -x509 -newkey rsa:2048 -nodes -days 2 -subj /CN=kubernetes -keyout server.key -out server.crt '
-                      f'-addext subjectAltName=IP:{rack.address("m1")},IP:127.0.0.1,IP:10.96.0.1', 'genrsa -out accounts.key 2048'):
+                      '-addext subjectAltName=DNS:kubernetes,IP:10.96.0.1', 'genrsa -out accounts.key 2048'):
             subprocess.run(['openssl', *words.split()], cwd=rack.SHARED, check=True, capture_output=True)
         users = {'admin': ('admin', 'system:masters'), 'controller-manager': ('system:kube-controller-manager', 'bench'),
                  'scheduler': ('system:kube-scheduler', 'bench'), 'proxy': ('system:kube-proxy', 'bench'),
@@ -185,12 +192,16 @@ class Kubernetes(KubeApi):
         for file, token in tokens.items():
             (rack.SHARED / f'{file}.conf').write_text(
                 f'apiVersion: v1\nkind: Config\ncurrent-context: c\ncontexts: [{{name: c, context: {{cluster: c, user: u}}}}]\n'
-                f'clusters: [{{name: c, cluster: {{server: "https://{rack.address("m1")}:6443", certificate-authority: server.crt}}}}]\n'
+                f'clusters: [{{name: c, cluster: {{server: "https://kubernetes:6443", certificate-authority: server.crt}}}}]\n'
                 f'users: [{{name: u, user: {{token: "{token}"}}}}]\n')
         self.token = tokens['admin']
         return '; '.join([rack.version(program, '--version') for program in ('kubelet', 'etcd', 'containerd', 'runc')] +
                          ['client rate limits: ' + (QPS or 'the defaults')])
 
     def open(self):
+        for name in rack.SERVERS:
+            with Connection(rack.address(name), 2381) as etcd:
+                if b'\netcd_server_is_leader 1' in etcd.raw('GET', '/metrics'):
+                    self.node = name
         # Pods cannot be created until this service account exists.
         return self.ask('GET', CORE + '/serviceaccounts/default')

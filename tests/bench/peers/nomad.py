@@ -32,16 +32,16 @@ def _resume(event):
     return 'Index' in event and f'&index={event["Index"]}'
 
 
-class Nomad:
-    node, other_node, workers = 'm1', None, rack.WORKERS
+class Nomad(rack.System):
     agent = 'nomad', 'agent'
-    roles = {'m1': 'nomad_server', **dict.fromkeys(rack.WORKERS, 'nomad_worker')}
+    roles = {**dict.fromkeys(rack.SERVERS, 'nomad_server'), **dict.fromkeys(rack.WORKERS, 'nomad_worker')}
     objects_path, pods_path = '/v1/vars', '/v1/allocations?filter=ClientStatus%3D%3D%22running%22'
-    make_waiting_pod = None  # An allocation exists only after it is scheduled.
+    lists_are_complete = False  # No parameter adds the values of variables, or the specifications of allocations.
 
     def prepare(self):
-        docker = ['dockerd', 'docker-init', 'docker-proxy', 'containerd', 'containerd-shim-runc-v2', 'runc'] if DRIVER == 'docker' else []
-        rack.install('m1', ['nomad'])
+        docker = rack.DOCKER if DRIVER == 'docker' else []
+        for name in rack.SERVERS:
+            rack.install(name, ['nomad'])
         for name in self.workers:
             rack.install(name, ['nomad', 'busybox', *docker])
         return f'{rack.version("nomad", "version")}, driver {DRIVER}' + ('; ' + rack.version('dockerd', '--version') if docker else '')
@@ -49,12 +49,10 @@ class Nomad:
     def connect(self, name=None):
         return Connection(rack.address(name or self.node), 4646)
 
-    def ask(self, *request):
-        with self.connect() as connection:
-            return connection.ask(*request)
-
     def open(self):
-        return self.ask('GET', '/v1/status/leader')
+        if leader := self.ask('GET', '/v1/status/leader'):
+            self.node = rack.name_of(leader)
+        return leader
 
     def ready_nodes(self):
         return {node['Name'] for node in self.ask('GET', '/v1/nodes')
@@ -83,10 +81,7 @@ class Nomad:
 
     def page_address(self, pod):
         """Like a pod, a Docker container has its own address and no host port."""
-        if DRIVER != 'docker':
-            return pod.address
-        listed = json.loads(rack.call('machine_exec', pod.node, 'curl', '-sS', '--unix-socket', '/run/docker.sock', 'http://docker/containers/json'))
-        return next(one['NetworkSettings']['Networks']['bridge']['IPAddress'] for one in listed if pod.key in one['Names'][0]) + ':8080'
+        return rack.container_address(pod.node, pod.key) + ':8080' if DRIVER == 'docker' else pod.address
 
     def serve(self, app, _kind, count, command):
         """Nomad has no virtual addresses, so the client uses its service discovery. This needs the Docker driver."""
@@ -133,7 +128,3 @@ class Nomad:
             yield value
             response = json.loads(connection.receive())
             value, revision = response['Items']['value'], response['ModifyIndex']
-
-    @staticmethod
-    def items(response):
-        return response

@@ -1,4 +1,5 @@
-"""Starts, stops and measures the machines of a run. m1 runs the servers, and m2 to m4 are workers."""
+"""Starts, stops and measures the machines of a run. m2 to m4 are workers, and m1, m5 and m6 are servers."""
+import json
 import os
 import shutil
 import subprocess
@@ -10,14 +11,36 @@ HERE = Path(__file__).resolve().parent
 RUN = Path(os.environ['MACHINES_DIR'])
 SHARED = RUN / 'shared'
 WORKERS = ['m2', 'm3', 'm4']
+SERVERS = ['m1', 'm5', 'm6'][:int(os.environ['BENCH_SERVERS'])]
+DOCKER = ['dockerd', 'docker-init', 'docker-proxy', 'containerd', 'containerd-shim-runc-v2', 'runc']
 PATIENCE = float(os.environ.get('BENCH_PATIENCE', 1))
 # Programs that are not part of the system under test: those in pods, and those that emulate a machine's init.
 _WORKLOAD = {'busybox'}
 _SCAFFOLD = {'bash', 'sleep', 'unshare', 'nsenter'}
 
 
+class System:
+    """What the systems have in common. `open` succeeds once the API responds, and sets `node` to the leader, if there is one."""
+    node, other_node, workers = 'm1', None, WORKERS
+    make_waiting_pod = None
+    updates_objects = True
+    lists_are_complete = True
+
+    def ask(self, *request):
+        with self.connect() as connection:
+            return connection.ask(*request)
+
+    @staticmethod
+    def items(response):
+        return response
+
+
 def address(name):
     return f'10.77.0.{10 + int(name[1:])}'
+
+
+def name_of(endpoint):
+    return next(name for name in SERVERS if endpoint.startswith(address(name) + ':'))
 
 
 def find(program):
@@ -47,6 +70,11 @@ def install(name, programs):
 
 def call(*words):
     return subprocess.run(['bash', HERE / 'machine.sh', *words], check=True, stdout=subprocess.PIPE, text=True).stdout
+
+
+def container_address(name, part_of_name):
+    listed = json.loads(call('machine_exec', name, 'curl', '-sS', '--unix-socket', '/run/docker.sock', 'http://docker/containers/json'))
+    return next(one['NetworkSettings']['Networks']['bridge']['IPAddress'] for one in listed if part_of_name in one['Names'][0])
 
 
 def boot(name, role):

@@ -1,6 +1,6 @@
-"""report.py [--check]: writes the tables and the chart of the documentation from results.tsv and disturbances.tsv.
+"""report.py [--check]: writes the tables and the chart of the documentation from the .tsv files in this directory.
 
-The tables replace the text between `<!-- benchmark -->` or `<!-- disturbances -->` and `<!-- end -->`. With --check,
+Each table replaces the text between a comment such as `<!-- benchmark -->` and `<!-- end -->`. With --check,
 nothing is written, and the exit status is 1 if a document does not show the recorded results."""
 import math
 import re
@@ -11,7 +11,10 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[2]
 SYSTEMS = {'shoal': 'Shoal', 'kubernetes': 'Kubernetes', 'nomad': 'Nomad'}
-COLORS = {'shoal': '#0b7285', 'kubernetes': '#868e96', 'nomad': '#c2a878'}
+COLUMNS = {'shoal': 'Shoal', 'shoal-majority': 'Shoal (majority)', **SYSTEMS, 'swarm': 'Docker Swarm'}
+COLORS = {'shoal': '#0b7285', 'shoal-majority': '#3bc9db', 'kubernetes': '#868e96', 'nomad': '#c2a878', 'swarm': '#748ffc'}
+ONE_SERVER, THREE_SERVERS = 'one-server.tsv', 'three-servers.tsv'
+LEADING = THREE_SERVERS if (HERE / THREE_SERVERS).exists() else ONE_SERVER  # The run that the README and the chart show.
 
 # The README also shows every row that Shoal loses.
 Row = namedtuple('Row', 'name title unit in_readme')
@@ -51,13 +54,17 @@ COSTS = {'web_down_s': 'Web service down', 'model_down_s': 'Model down', 'statef
          'job_down_s': 'Job not running', 'job_discarded_s': 'Job work discarded'}
 
 
+class NotComparable(float):
+    """A figure that is shown, but not compared."""
+
+
 def read_medians(file):
     """Returns {(system, name): median}. A list from Kubernetes' cache replaces the slower one from etcd."""
     medians = {}
     for line in (HERE / file).read_text().splitlines():
         if not line.startswith('#'):
-            key, median = line.split('\t')[:2]
-            medians[tuple(key.replace('_from_cache', '').split('.'))] = float(median)
+            key, median, _, _, *marks = line.split('\t')
+            medians[tuple(key.replace('_from_cache', '').split('.'))] = (NotComparable if 'not comparable' in marks else float)(median)
     return medians
 
 
@@ -67,17 +74,25 @@ def figure(value):
 
 
 def advantage(medians, row):
-    """Returns how many times better Shoal is than the better of the other systems."""
-    own = medians['shoal', row.name]
-    others = [medians[system, row.name] for system in SYSTEMS if system != 'shoal' and (system, row.name) in medians]
+    """Returns how many times better Shoal is than the best of the other systems. If the run has its figure with
+    --ack majority, that one counts."""
+    own = medians.get(('shoal-majority', row.name), medians['shoal', row.name])
+    others = [value for (system, name), value in medians.items()
+              if name == row.name and not system.startswith('shoal') and not isinstance(value, NotComparable)]
     return own / max(others) if row.unit == 'per second' else min(others) / own
 
 
 def table(medians, rows):
-    lines = ['| Measurement | ' + ' | '.join(SYSTEMS.values()) + ' | Shoal against the better one |', '|---' * 5 + '|']
+    def cell(system, row):
+        if (value := medians.get((system, row.name))) is None:
+            return 'Not applicable' if system == 'swarm' else 'Not measured'
+        return f'{figure(value)} {row.unit}' + ' (not comparable)' * isinstance(value, NotComparable)
+    systems = [system for system in COLUMNS if (system, rows[0].name) in medians]
+    own = COLUMNS['shoal-majority' if 'shoal-majority' in systems else 'shoal']
+    titles = ['Measurement', *map(COLUMNS.get, systems), f'{own} against the {"best" if "swarm" in systems else "better"} one']
+    lines = ['| ' + ' | '.join(titles) + ' |', '|---' * len(titles) + '|']
     for row in rows:
-        cells = [f'{figure(medians[system, row.name])} {row.unit}' if (system, row.name) in medians else 'Not measured'
-                 for system in SYSTEMS]
+        cells = [cell(system, row) for system in systems]
         ratio = advantage(medians, row)
         verdict = f'{figure(ratio)}x better' if ratio >= 1 else f'{figure(1 / ratio)}x worse'
         lines.append('| ' + ' | '.join([row.title, *cells, verdict]) + ' |')
@@ -96,26 +111,45 @@ def disturbance_table(medians, names):
     return '\n'.join(lines) + '\n'
 
 
+def caption(file):
+    text = (HERE / file).read_text()
+    version, cores = re.search(r'# shoal: shoal (\S+),', text)[1], re.search(r'(\d+) cores', text)[1]
+    return (f'The other systems had **{"one server" if file == ONE_SERVER else "three servers"}** each. The figures are medians from '
+            f'one run with Shoal {version} on a host with {cores} cores.\n'
+            f'[`{file}`](../tests/bench/peers/{file}) has the versions, all measurements and their ranges.\n')
+
+
+def further_sections():
+    """Until a run with three servers is recorded, the page's own text stays in two of the sections."""
+    if LEADING == ONE_SERVER:
+        return {'caption': caption(ONE_SERVER)}
+    one, three = read_medians(ONE_SERVER), read_medians(THREE_SERVERS)
+    return {'caption': caption(THREE_SERVERS),
+            'one_server': caption(ONE_SERVER) + '\n' + table(one, [row for row in ROWS if ('shoal', row.name) in one]),
+            'queue': f'In one trial, Slurm took {figure(three["slurm", "drain_2000_s"])} seconds and Shoal '
+                     f'{figure(three["shoal", "drain_2000_s"])}.\n'}
+
+
 def chart(medians, rows):
     """Draws a group of bars for each row. Each group has its own linear scale."""
     parts, y = [], 8
     for row in rows:
-        values = {system: medians[system, row.name] for system in SYSTEMS if (system, row.name) in medians}
+        values = {system: medians[system, row.name] for system in COLUMNS if (system, row.name) in medians}
         parts.append(f'<text x="12" y="{y + 14}" font-weight="bold">{row.title}</text>')
         y += 20
         for system, value in values.items():
-            width = max(1, round(500 * value / max(values.values())))
-            parts.append(f'<text x="12" y="{y + 11}">{SYSTEMS[system]}</text>'
-                         f'<rect x="100" y="{y}" width="{width}" height="13" fill="{COLORS[system]}"/>'
-                         f'<text x="{106 + width}" y="{y + 11}">{figure(value)} {row.unit}</text>')
+            width = max(1, round(480 * value / max(values.values())))
+            parts.append(f'<text x="12" y="{y + 11}">{COLUMNS[system]}</text>'
+                         f'<rect x="120" y="{y}" width="{width}" height="13" fill="{COLORS[system]}"/>'
+                         f'<text x="{126 + width}" y="{y + 11}">{figure(value)} {row.unit}</text>')
             y += 16
         y += 8
     return '\n'.join([f'<svg xmlns="http://www.w3.org/2000/svg" width="680" height="{y}" font-family="sans-serif" font-size="12">',
                       '<rect width="100%" height="100%" fill="white"/>', *parts, '</svg>\n'])
 
 
-def with_tables(path, **tables):
-    page = path.read_text()
+def with_tables(path, page=None, **tables):
+    page = page or path.read_text()
     for marker, text in tables.items():
         page, count = re.subn(rf'(?s)(?<=<!-- {marker} -->\n).*?(?=<!-- end -->)', lambda _: text, page)
         if count != 1:
@@ -124,7 +158,7 @@ def with_tables(path, **tables):
 
 
 def main():
-    medians = read_medians('results.tsv')
+    medians = read_medians(LEADING)
     rows = [row for row in ROWS if ('shoal', row.name) in medians]
     readme_rows = [row for row in rows if row.in_readme or advantage(medians, row) < 1]
     costs = read_medians('disturbances.tsv')
@@ -132,11 +166,14 @@ def main():
     wanted = {readme: with_tables(readme, benchmark=table(medians, readme_rows), disturbances=disturbance_table(costs, README_DISTURBANCES)),
               page: with_tables(page, benchmark=table(medians, rows), disturbances=disturbance_table(costs, DISTURBANCES)),
               ROOT / 'docs/images/benchmarks.svg': chart(medians, [row for row in rows if row.unit == 's'])}
+    wanted[page] = with_tables(page, wanted[page], **further_sections())
     outdated = [path for path, text in wanted.items() if not path.exists() or path.read_text() != text]
     if sys.argv[1:] == ['--check'] and outdated:
         sys.exit(f'{outdated[0].relative_to(ROOT)} does not show the recorded results: run python3 tests/bench/peers/report.py')
     for path in outdated:
         path.write_text(wanted[path])
+    if LEADING == THREE_SERVERS and re.search(r'had\s+one\s+server', wanted[readme]):
+        sys.exit('README.md shows the run with three servers, but its text still describes the run with one')
 
 
 if __name__ == '__main__':
