@@ -92,19 +92,21 @@ _pages_replica_node() {
     machine_exec m1 shoal get pvc pages -o json | jq -er '.status.shoal.replication.replicas[]? | select(.instantMs > 0) | .node'
 }
 
-case_a_volume_moves_off_a_node_that_cannot_write_its_state() {
-    local -i i=0
+# _given_diary_on_small_disk ANNOTATIONS: creates three voters. The PVC is on m3, and only m2 can take it.
+_given_diary_on_small_disk() {
     discard_cluster
     machines_make 3
     machine_exec m3 mount -t tmpfs -o size=64m tmpfs /var/lib/shoal
     cluster_start 3
     cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     machine_exec m1 shoal cordon m1
-    apply_diary 's|replicas: "0"|replicas: "1", shoal.dev/failover: automatic, volume.kubernetes.io/selected-node: m3|'
+    apply_diary "s|shoal.dev/replicas: \"0\"|$1, volume.kubernetes.io/selected-node: m3|"
     expect_soon 60 "the first pod" diary_says 1
     expect_soon_match 60 "three voters" '2 of 3 must' machine_exec m1 shoal lease list
-    expect_soon 60 "the replica" has_replica_since m2 0
-    expect_soon 60 "the lease" status_says m1 automatic
+}
+
+_fill_small_disk() {
+    local -i i=0
     machine_exec m3 sh -c 'cat /dev/zero >/var/lib/shoal/filler' 2>/dev/null || true
     machine_exec m1 sh -c 'head -c 700000 /dev/urandom | base64 -w 0 >/tmp/value'
     until status_says m1 "the state cannot be written"; do
@@ -112,10 +114,36 @@ case_a_volume_moves_off_a_node_that_cannot_write_its_state() {
         machine_exec m1 shoal create configmap "large-$i" --from-file /tmp/value >/dev/null
         machine_exec m3 sh -c 'cat /dev/zero >>/var/lib/shoal/filler' 2>/dev/null || true
     done
+}
+
+case_a_volume_moves_off_a_node_that_cannot_write_its_state() {
+    _given_diary_on_small_disk 'shoal.dev/replicas: "1", shoal.dev/failover: automatic'
+    expect_soon 60 "the replica" has_replica_since m2 0
+    expect_soon 60 "the lease" status_says m1 automatic
+    _fill_small_disk
     expect_fail 1 machine_exec m3 shoal volume move diary m2
     expect_match "the advice" "run the command on another node" "$output"
     machine_exec m1 shoal volume move diary m2 --timeout 20s
     expect_soon 30 "the pod has its data" diary_says 2
     expect_equal "its node" m2 "$(diary_node)"
+    discard_cluster
+}
+
+# The state on the disk of m3 says that it still has the volume and runs the pod. What that pod wrote would be lost.
+case_a_node_that_has_forgotten_a_move_does_not_use_its_old_copy() {
+    _given_diary_on_small_disk 'shoal.dev/replicas: "0"'
+    # A mount point cannot be moved to the trash, so the old copy is still there when the agent dies.
+    machine_exec m3 sh -c 'mount --bind /var/lib/shoal/volumes/pvc-* /var/lib/shoal/volumes/pvc-*'
+    _fill_small_disk
+    machine_exec m1 shoal volume move diary m2 --timeout 20s
+    machine_link_down m3
+    machine_signal m3 agent KILL
+    machine_exec m3 sh -c 'umount /var/lib/shoal/volumes/pvc-* && rm /var/lib/shoal/filler'
+    cluster_agent_start m3
+    expect_soon_match 30 "the pod waits" 'was sent to another node' machine_exec m3 shoal get pods -o json
+    expect_equal "the old copy" start "$(machine_exec m3 sh -c 'cat /var/lib/shoal/volumes/pvc-*/data/diary')"
+    machine_link_up m3
+    expect_soon 60 "the pod has its data" diary_says 2
+    expect_soon 60 "the old copy is deleted" eval '! machine_exec m3 sh -c "ls -d /var/lib/shoal/volumes/pvc-*"'
     discard_cluster
 }

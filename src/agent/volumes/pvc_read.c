@@ -107,6 +107,22 @@ static int start_creation(struct agent *agent, const char *claim_key,
 
 /* ---- A pod's PVCs */
 
+/* A full disk can keep a node from storing the bindings of a move. After a restart, its binding
+ * then says that it still has the data, and only the receipt shows otherwise. */
+static int revoke_receipt(const struct agent *agent, const struct model_binding *binding,
+                          struct error *error)
+{
+    const char *data_dir = agent->options->data_dir;
+    struct volume_receipt receipt;
+    if (volume_receipt_read(data_dir, binding->volume, &receipt) &&
+        receipt.claim_created_wall_ms == binding->claim_created_wall_ms &&
+        receipt.revision > binding->revision)
+        return error_set(
+            error, ERROR_UNAVAILABLE,
+            "the data was sent to another node; waiting to learn the result of that move");
+    return volume_receipt_revoke(data_dir, binding->volume, error);
+}
+
 static int read_claim(struct agent *agent, struct podspec *podspec, const char *name,
                       struct error *error)
 {
@@ -131,7 +147,7 @@ static int read_claim(struct agent *agent, struct podspec *podspec, const char *
     if (volume_is_reserved(agent, claim_key))
         return error_set(error, ERROR_UNAVAILABLE, "the data of PVC \"%s\" is being replaced",
                          name);
-    if (volume_receipt_revoke(agent->options->data_dir, binding->volume, error) < 0)
+    if (revoke_receipt(agent, binding, error) < 0)
         return -1;
     json_t *text = pvc_data(agent, claim_key, binding, error);
     if (text == NULL && error->code == ERROR_NONE && pvc_is_inherited(agent, &bound))

@@ -16,7 +16,7 @@
 #include "os/file.h"
 
 #define RECEIPT    "receipt"
-#define TEXT_BYTES 32
+#define TEXT_BYTES 48
 
 static int open_volume(const char *data_dir, const char *name)
 {
@@ -45,7 +45,8 @@ int volume_receipt_write(const char *data_dir, const char *name,
                          const struct volume_receipt *receipt, struct error *error)
 {
     char text[TEXT_BYTES];
-    TEXT_FORMAT(text, "%016" PRIx64 "-%" PRIu32, receipt->digest, receipt->revision);
+    TEXT_FORMAT(text, "%016" PRIx64 "-%" PRIu32 "-%" PRIx64, receipt->digest, receipt->revision,
+                receipt->claim_created_wall_ms);
     int fd = open_volume(data_dir, name);
     return finish(fd, fd >= 0 && symlinkat(text, fd, RECEIPT) == 0 && fsync(fd) == 0, name, error);
 }
@@ -62,6 +63,9 @@ bool volume_receipt_read(const char *data_dir, const char *name, struct volume_r
     if (!found || *end != '-')
         return false;
     ret_receipt->revision = (uint32_t)strtoul(end + 1, &end, 10);
+    if (*end != '-')
+        return false;
+    ret_receipt->claim_created_wall_ms = strtoull(end + 1, &end, 16);
     return *end == '\0';
 }
 

@@ -197,7 +197,8 @@ static int write_refusal(const struct sending *sending, int out_fd, struct error
 static int write_delta(struct sending *sending, struct volume_sender *sender, int out_fd,
                        struct error *error)
 {
-    const struct volume_receipt receipt = {sending->header.digest, sending->binding.revision};
+    const struct volume_receipt receipt = {sending->header.digest, sending->binding.revision,
+                                           sending->binding.claim_created_wall_ms};
     struct error ignored = ERROR_INIT;
     if (write_line(out_fd, volume_delta_encode(&sending->header), error) < 0 ||
         (sending->wanted.source != API_VOLUME_NOTHING &&

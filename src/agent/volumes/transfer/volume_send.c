@@ -67,7 +67,9 @@ static int pack(void *context, int out_fd, const atomic_bool *cancelled, struct 
 {
     const struct packing *packing = context;
     const char *data_dir = packing->data_dir, *name = packing->binding.volume;
-    struct volume_receipt receipt = {.revision = packing->binding.revision};
+    struct volume_receipt receipt = {.revision = packing->binding.revision,
+                                     .claim_created_wall_ms =
+                                         packing->binding.claim_created_wall_ms};
     struct error ignored = ERROR_INIT;
     buf_auto_t path = BUF_INIT;
     (void)volume_find(data_dir, name, &path);

@@ -1,6 +1,7 @@
 /* After sending a volume to another node, a node writes a receipt to DATA_DIR/volumes/NAME/receipt.
  * The receipt holds the digest of the sent data, and exists only while that data stays unused. Once
- * the binding shows the move as complete, the receipt proves that the local copy can be deleted. */
+ * the binding shows the move as complete, the receipt proves that the local copy can be deleted.
+ * It also reveals an outdated binding, which a node has after a restart on a full disk. */
 #ifndef SHOAL_VOLUME_RECEIPT_H
 #define SHOAL_VOLUME_RECEIPT_H
 
@@ -8,10 +9,12 @@
 #include <stdint.h>
 
 #include "base/error.h"
+#include "base/time.h"
 
 struct volume_receipt {
-    uint64_t digest;   /* Digest of the sent data (dirtree/stream.h). */
-    uint32_t revision; /* Revision of the binding that requested the move. */
+    uint64_t digest;                 /* Digest of the sent data (dirtree/stream.h). */
+    uint32_t revision;               /* Revision of the binding that requested the move. */
+    wall_ms_t claim_created_wall_ms; /* Identifies the PVC, since each has its own revisions. */
 };
 
 /* Stores the receipt durably. The volume must not have one already. */
