@@ -152,6 +152,7 @@ struct sim_node {
     bool services_changed;           /* The core has reported changes that are still batched. */
     uint64_t wake_number;
     boot_ms_t wake_at_ms;
+    uint64_t writes_window, writes_count; /* Its writes of objects in that window of time. */
     uint64_t disk_busy_until_ms;
     uint64_t sync_begin_ms;     /* When the disk begins the last sync that was requested. */
     uint64_t cpu_busy_until_us; /* 0 if the CPU has never been slow. */

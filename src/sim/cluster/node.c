@@ -25,6 +25,9 @@
 /* In large clusters, a node batches the changes to its Service table for this long. */
 #define SERVICES_BATCH_MS        500
 #define SERVICES_BATCH_NODES_MIN 100
+/* In at most this many steps per window may a core write objects without a request. */
+#define WINDOW_MS         10000
+#define WINDOW_WRITES_MAX 1000
 
 static uint64_t drifted_ms(const struct sim_node *node, uint64_t now_ms)
 {
@@ -201,6 +204,32 @@ struct instant node_now(const struct sim *sim, const struct sim_node *node)
                             .wall_ms = SIM_EPOCH_WALL_MS + boot_ms + (uint64_t)node->clock_skew_ms};
 }
 
+/* Returns the key of an object that the node has written in the last step, or NULL. */
+static const char *written_key(const struct sim *sim, const struct sim_node *node)
+{
+    for (size_t i = 0; i < sim->effects.count; i++) {
+        const struct effect *effect = &sim->effects.items[i];
+        if (effect->kind != EFFECT_NOTIFY || effect->table != EFFECT_TABLE_OBJECT)
+            continue;
+        const struct store_object *object = core_get(node->core, (const char *)effect->key.data);
+        if (object != NULL && object->version.node == node->node_id)
+            return object->key;
+    }
+    return NULL;
+}
+
+/* A controller that writes in a loop almost stops virtual time, so the run would seem to hang. */
+static void check_livelock(struct sim *sim, struct sim_node *node)
+{
+    const char *key = written_key(sim, node);
+    if (node->writes_window != sim->now_ms / WINDOW_MS)
+        node->writes_count = 0;
+    node->writes_window = sim->now_ms / WINDOW_MS;
+    if (key != NULL && ++node->writes_count > WINDOW_WRITES_MAX)
+        sim_break(sim, "livelock: m%u writes in over %d steps within %d s, most recently %s",
+                  node->index, WINDOW_WRITES_MAX, WINDOW_MS / 1000, key);
+}
+
 void node_step(struct sim *sim, struct sim_node *node, const struct event *event)
 {
     struct buf batch = BUF_INIT;
@@ -212,6 +241,8 @@ void node_step(struct sim *sim, struct sim_node *node, const struct event *event
     struct event input = *event;
     input.has_backlog = !input.pauses_control && inbox_takes_precedence(node->inbox, now.boot_ms);
     core_step(node->core, now, &input, &sim->effects);
+    if (event->kind != EVENT_REQUEST)
+        check_livelock(sim, node);
     node_use_cpu(sim, node, 1);
     sim->hash = hash64_pair(sim->hash, sim->now_ms ^ (uint64_t)node->index << 40);
     sim->hash = effects_hash(&sim->effects, sim->hash);
