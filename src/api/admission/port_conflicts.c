@@ -145,8 +145,8 @@ static void note_catch_all(const struct services *services, enum model_gateway_k
     json_object_del(json_object_get(json_object_get(json, "metadata"), "annotations"),
                     MODEL_ANNOTATION_CATCH_ALL_OWNER);
     MEM_AUTO char *body = model_dump_generated(json, &size_bytes);
-    const char *owner = services_catch_all_rival(services, kind, namespace_name,
-                                                 (struct bytes){(const uint8_t *)body, size_bytes});
+    const char *owner = services_catch_all_competitor(
+        services, kind, namespace_name, (struct bytes){(const uint8_t *)body, size_bytes});
     if (owner != NULL)
         model_annotate(json, MODEL_ANNOTATION_CATCH_ALL_OWNER, json_string(owner));
 }

@@ -54,8 +54,8 @@ bool autoscaled_find(struct api *api, const char *namespace_name, const json_t *
     return true;
 }
 
-static bool is_of_rival(struct api *api, const struct store_object *autoscaler,
-                        struct bytes decision)
+static bool is_of_competitor(struct api *api, const struct store_object *autoscaler,
+                             struct bytes decision)
 {
     struct model_owner owners[MODEL_OWNERS_MAX];
     return model_owners_of(decision, owners) > 0 && !string_equal(owners[0].key, autoscaler->key) &&
@@ -115,7 +115,7 @@ static void fill_status(struct api *api, const json_t *target, const char *key,
     }
     const struct store_object *decision = autoscaled_decision(api, key);
     const bool has_decision = decision != NULL;
-    if (has_decision && is_of_rival(api, autoscaler, decision->body))
+    if (has_decision && is_of_competitor(api, autoscaler, decision->body))
         present_condition(status, "ScalingActive", false, "AmbiguousSelector",
                           "another autoscaler controls the same target", created_wall_ms);
     else if (has_decision)

@@ -29,10 +29,10 @@ enum contact_step {
 
 /* Schedules a contact. Contacts average 0.5 ms apart, so that a join or a cold start of thousands
  * of nodes causes at most 2,000 packets per second. */
-void contact_open(struct member_table *table, uint32_t slot, uint64_t voucher)
+void contact_open(struct member_table *table, uint32_t slot, uint64_t reported_by)
 {
     struct inquiry *inquiry = inquiry_open(table, slot, INQUIRY_CONTACT);
-    inquiry->voucher = voucher;
+    inquiry->reported_by = reported_by;
     uint64_t spread_ms = prng_below(&table->prng, table->contacts_count / 2 + 1);
     inquiry_due(table, inquiry, table->now_ms + spread_ms);
 }
@@ -71,8 +71,8 @@ static bool has_live_member(struct member_table *table, const struct address *ad
 
 /* Sends this node's record to whichever member has the address. That takes a stream, because a
  * datagram is sealed for one node. */
-static void greet_address(struct member_table *table, const struct address *address,
-                          struct member_output *output)
+static void send_self_to_address(struct member_table *table, const struct address *address,
+                                 struct member_output *output)
 {
     if (address->port == 0 || has_live_member(table, address))
         return;
@@ -94,9 +94,9 @@ static void search_moved(struct member_table *table, const struct inquiry *inqui
     if (table->now_ms < table->search_due_ms)
         return;
     if (inquiry->refused_count == 0)
-        greet_address(table, &last, output);
-    greet_address(table, &table->former_addresses[0], output);
-    greet_address(table, &table->former_addresses[1], output);
+        send_self_to_address(table, &last, output);
+    send_self_to_address(table, &table->former_addresses[0], output);
+    send_self_to_address(table, &table->former_addresses[1], output);
 }
 
 static void contact_failed(struct member_table *table, struct inquiry *inquiry,
@@ -155,7 +155,7 @@ void contact_step(struct member_table *table, struct inquiry *inquiry, struct me
         inquiry_due(table, inquiry, table->now_ms + inquiry->timeout_ms);
         return;
     case CONTACT_INDIRECT:
-        if (inquiry->voucher != 0) {
+        if (inquiry->reported_by != 0) {
             send_ping_requests(table, inquiry, output);
             send_ping(table, inquiry, MEMBER_VIA_STREAM, output);
         }
@@ -202,7 +202,7 @@ void seeds_run(struct member_table *table, struct member_output *output)
 static void try_dead(struct member_table *table, struct member_output *output)
 {
     for (int i = 0; i < HEAL_DEAD_COUNT; i++) {
-        uint32_t slot = roster_random_lost(&table->roster, &table->prng);
+        uint32_t slot = roster_random_dead(&table->roster, &table->prng);
         if (slot == SLOT_NONE)
             return;
         struct inquiry *inquiry = entry_inquiry(roster_at(&table->roster, slot));

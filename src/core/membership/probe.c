@@ -105,7 +105,7 @@ static void next_round(struct member_table *table)
 
 /* Returns the probe target of `round`, or of a later round if that member is already being
  * checked. */
-static uint32_t by_turn(const struct member_table *table, uint64_t round)
+static uint32_t target_of_round(const struct member_table *table, uint64_t round)
 {
     for (uint64_t i = 0; i < TURNS_MAX; i++) {
         uint32_t slot = roster_target(&table->roster, round + i);
@@ -120,7 +120,7 @@ static uint32_t choose(struct member_table *table)
     next_round(table);
     if (table->roster.live.count <= FEW_COUNT)
         return longest_silent(table);
-    return by_turn(table, table->round);
+    return target_of_round(table, table->round);
 }
 
 /* Returns the member whose failed probe must be retried, or else the next regular target. */
@@ -144,7 +144,7 @@ void probe_silent_members(struct member_table *table, struct member_output *outp
 {
     bool all = table->roster.live.count <= SCAN_ALL_MAX;
     for (uint64_t i = 1; i <= SILENT_PROBES_COUNT; i++) {
-        uint32_t slot = all ? longest_silent(table) : by_turn(table, table->round + i);
+        uint32_t slot = all ? longest_silent(table) : target_of_round(table, table->round + i);
         if (slot == SLOT_NONE)
             return;
         const struct entry *entry = roster_at(&table->roster, slot);
@@ -175,7 +175,7 @@ static bool may_skip_next_round(struct member_table *table)
         next % (many ? SKIP_EVERY_MANY : SKIP_EVERY_FEW) != 0)
         return false;
     if (many) {
-        uint32_t slot = by_turn(table, next);
+        uint32_t slot = target_of_round(table, next);
         return slot != SLOT_NONE && is_heard(table, slot);
     }
     for (size_t i = 0; i < live->count; i++)

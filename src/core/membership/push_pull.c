@@ -84,7 +84,8 @@ enum member_verdict exchange_receive(struct member_table *table, uint64_t from_n
     return MEMBER_OK;
 }
 
-void exchange_met(struct member_table *table, uint64_t node, struct member_output *output)
+void exchange_record_arrived(struct member_table *table, uint64_t node,
+                             struct member_output *output)
 {
     uint32_t slot = roster_find(&table->roster, node);
     if (table->reply_to != node || slot == SLOT_NONE)

@@ -75,16 +75,16 @@ void member_import_record(struct member_table *table, struct instant now,
 
 /* Contacts the member now. `is_new` restarts a contact in progress, because a partition may have
  * healed since its pings were sent. */
-void contact_now(struct member_table *table, uint32_t slot, uint64_t voucher, bool is_new)
+void contact_now(struct member_table *table, uint32_t slot, uint64_t reported_by, bool is_new)
 {
     struct entry *entry = roster_at(&table->roster, slot);
     struct inquiry *inquiry = entry_inquiry(entry);
     if (inquiry == NULL) {
         ASSERT(entry->status == MEMBER_DEAD);
-        contact_open(table, slot, voucher);
+        contact_open(table, slot, reported_by);
         return;
     }
-    inquiry->voucher = voucher;
+    inquiry->reported_by = reported_by;
     if (inquiry->kind == INQUIRY_DEAD) /* Delay eviction until the contact has finished. */
         inquiry->started_ms = table->now_ms;
     else if (inquiry->step != 0 && !is_new)
@@ -247,9 +247,9 @@ enum member_verdict record_receive(struct member_table *table, uint64_t from_nod
     slot = roster_find(&table->roster, value->node);
     struct wire_accuse accuse;
     if (slot != SLOT_NONE &&
-        unknown_node_met(table, &roster_at(&table->roster, slot)->record->value, &accuse))
+        unknown_node_resolve(table, &roster_at(&table->roster, slot)->record->value, &accuse))
         (void)accuse_receive(table, from_node, from_address, &accuse, output);
     if (direct && via == MEMBER_VIA_STREAM)
-        exchange_met(table, from_node, output);
+        exchange_record_arrived(table, from_node, output);
     return verdict;
 }

@@ -62,8 +62,8 @@ void unknown_node_note(struct member_table *table, uint64_t node, uint64_t query
 
 /* Ends the query for `known` and returns any accusation that waited for it. An accusation that
  * cites a newer record stays pending; otherwise each response would trigger a new query. */
-bool unknown_node_met(struct member_table *table, const struct wire_member *known,
-                      struct wire_accuse *ret_accuse)
+bool unknown_node_resolve(struct member_table *table, const struct wire_member *known,
+                          struct wire_accuse *ret_accuse)
 {
     if (table->unknown_node_due_ms == PROTOCOL_MS_NEVER)
         return false; /* Nothing is pending. */

@@ -128,11 +128,11 @@ uint32_t roster_target(const struct roster *roster, uint64_t round)
     const struct slots *live = &roster->live;
     if (live->count == 0)
         return SLOT_NONE;
-    size_t behind_us = lower_bound_id(roster, live, entry_node(&roster->entries[roster->self]));
-    return live->items[(behind_us + round % live->count) % live->count];
+    size_t successor = lower_bound_id(roster, live, entry_node(&roster->entries[roster->self]));
+    return live->items[(successor + round % live->count) % live->count];
 }
 
-uint32_t roster_random_lost(const struct roster *roster, struct prng *prng)
+uint32_t roster_random_dead(const struct roster *roster, struct prng *prng)
 {
     if (roster->lost.count == 0)
         return SLOT_NONE;

@@ -111,7 +111,7 @@ size_t roster_live_count(const struct roster *roster); /* Counts this node too w
  * other. */
 uint32_t roster_target(const struct roster *roster, uint64_t round);
 /* Returns a random dead peer, or `SLOT_NONE` if there is none. */
-uint32_t roster_random_lost(const struct roster *roster, struct prng *prng);
+uint32_t roster_random_dead(const struct roster *roster, struct prng *prng);
 void roster_validate(const struct roster *roster);
 
 static inline uint64_t entry_node(const struct entry *entry)

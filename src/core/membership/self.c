@@ -162,7 +162,7 @@ enum member_verdict self_record(struct member_table *table, uint64_t from_node,
 {
     const struct wire_member *own = self_value(table);
     struct wire_accuse ignored;
-    (void)unknown_node_met(table, own, &ignored);
+    (void)unknown_node_resolve(table, own, &ignored);
     int age = record_compare_age(value, own);
     if (from_node == own->node)
         return MEMBER_REJECTED;
@@ -242,7 +242,7 @@ bool member_record_is_authentic(const struct wire_member *record, const struct s
 
 /* ---- Leaving and updating */
 
-static void send_farewell(struct member_table *table, struct member_output *output)
+static void send_self_to_peers(struct member_table *table, struct member_output *output)
 {
     struct member_view targets[MEMBER_PICK_MAX];
     size_t count = member_pick(table, LEAVE_TARGETS, 0, NULL, NULL, targets);
@@ -255,7 +255,7 @@ static void send_farewell(struct member_table *table, struct member_output *outp
 
 static void send_leave(struct member_table *table, struct member_output *output)
 {
-    send_farewell(table, output);
+    send_self_to_peers(table, output);
     table->leave_rounds_count++;
     table->leave_due_ms = table->now_ms + LEAVE_PAUSE_MS;
     if (table->leave_rounds_count >= LEAVE_ROUNDS) {
@@ -287,7 +287,7 @@ void member_announce_restart(struct member_table *table, struct instant now,
     struct wire_member value = *self_value(table);
     value.restarting = true;
     advance(table, value, 0, output);
-    send_farewell(table, output);
+    send_self_to_peers(table, output);
 }
 
 void self_note_move(struct member_table *table, const struct wire_address *from,

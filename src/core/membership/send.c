@@ -101,8 +101,9 @@ void send_ping_requests(struct member_table *table, struct inquiry *inquiry,
     struct member_view relays[MEMBER_PICK_MAX];
     const struct entry *entry = roster_at(&table->roster, inquiry->slot);
     size_t count = 0;
-    uint64_t voucher = inquiry->voucher;
-    if (voucher != 0 && member_is_live(table, voucher) && member_find(table, voucher, &relays[0]))
+    uint64_t reported_by = inquiry->reported_by;
+    if (reported_by != 0 && member_is_live(table, reported_by) &&
+        member_find(table, reported_by, &relays[0]))
         count = 1;
     else
         count = member_pick(table, INDIRECT_MAX, entry_node(entry), NULL, NULL, relays);

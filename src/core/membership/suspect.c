@@ -121,9 +121,10 @@ void suspect_enter(struct member_table *table, struct inquiry *inquiry, enum mem
     inquiry->evidence_ms = evidence_ms(table, inquiry);
     inquiry_become(table, inquiry, INQUIRY_SUSPECT);
     inquiry->own_failed = true;
-    inquiry->window_min_ms = clock_stretch_ms(table, roster_at(&table->roster, inquiry->slot),
-                                              window_min_ms(&table->timing, live_count));
-    inquiry->confirmations_wanted = window_confirmations_wanted(live_count);
+    inquiry->suspicion_timeout_min_ms =
+        clock_stretch_ms(table, roster_at(&table->roster, inquiry->slot),
+                         suspicion_timeout_min_ms(&table->timing, live_count));
+    inquiry->confirmations_wanted = suspicion_confirmations_wanted(live_count);
     inquiry->observers_count = live_count > 1 ? (uint32_t)live_count - 1 : 1;
     (void)inquiry_accuse(inquiry, member_self(table), inquiry->refused_count >= 2);
     table->stats.suspicions++;
@@ -158,10 +159,11 @@ void suspect_update_deadline(struct member_table *table, struct inquiry *inquiry
         change_dead(table, inquiry->slot, MEMBER_CHANGE_REFUSED, output);
         return;
     }
-    uint32_t min_ms = inquiry->window_min_ms;
-    inquiry->deadline_ms = inquiry->suspected_ms +
-                           window_ms(min_ms, min_ms * table->timing.suspicion_max_factor,
-                                     inquiry->accusers_count - 1, inquiry->confirmations_wanted);
+    uint32_t min_ms = inquiry->suspicion_timeout_min_ms;
+    inquiry->deadline_ms =
+        inquiry->suspected_ms +
+        suspicion_timeout_ms(min_ms, min_ms * table->timing.suspicion_max_factor,
+                             inquiry->accusers_count - 1, inquiry->confirmations_wanted);
     inquiry_due(table, inquiry, clock_earlier(inquiry->due_ms, inquiry->deadline_ms));
 }
 

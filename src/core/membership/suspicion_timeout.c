@@ -10,7 +10,8 @@ static const uint32_t confirmed_part[CONFIRMATIONS_MAX + 1][CONFIRMATIONS_MAX + 
     {0, 32768, 51937, 65536},
 };
 
-uint32_t window_ms(uint32_t min_ms, uint32_t max_ms, uint32_t confirmations, uint32_t wanted)
+uint32_t suspicion_timeout_ms(uint32_t min_ms, uint32_t max_ms, uint32_t confirmations,
+                              uint32_t wanted)
 {
     ASSERT(wanted <= CONFIRMATIONS_MAX && min_ms <= max_ms);
     if (confirmations > wanted)
@@ -31,7 +32,7 @@ static uint32_t log2_q8(size_t n)
 
 /* Returns the minimum suspicion timeout. Each doubling of the cluster adds one gossip round,
  * because a refutation takes that much longer to spread (proto/gossip.md 4.5). */
-uint32_t window_min_ms(const struct member_timing *timing, size_t live_count)
+uint32_t suspicion_timeout_min_ms(const struct member_timing *timing, size_t live_count)
 {
     if (live_count <= 8)
         return timing->suspicion_min_ms;
@@ -41,7 +42,7 @@ uint32_t window_min_ms(const struct member_timing *timing, size_t live_count)
 
 /* Returns how many confirmations reduce the suspicion timeout to its minimum. The suspect and its
  * first accuser cannot confirm, so a two-member cluster always waits the full timeout. */
-uint32_t window_confirmations_wanted(size_t live_count)
+uint32_t suspicion_confirmations_wanted(size_t live_count)
 {
     if (live_count <= 2)
         return 0;

@@ -54,8 +54,8 @@ struct inquiry {
     protocol_ms_t evidence_ms;  /* When the first unanswered ping was sent. */
     protocol_ms_t suspected_ms; /* Start of the suspicion timeout. */
     protocol_ms_t deadline_ms;  /* End of the suspicion timeout. */
-    uint64_t voucher;           /* The peer that reported the member alive, or 0. */
-    uint32_t window_min_ms;
+    uint64_t reported_by;       /* The peer that reported the member alive, or 0. */
+    uint32_t suspicion_timeout_min_ms;
     uint32_t confirmations_wanted;
     uint32_t observers_count; /* Members that could confirm the suspicion, including this node. */
     uint64_t accusers[MEMBER_ACCUSERS_MAX];
@@ -208,9 +208,10 @@ void inquiry_run(struct member_table *table, struct inquiry *inquiry, struct mem
 /* ---- suspicion_timeout.c */
 /* Returns the suspicion timeout, which falls from `max_ms` to `min_ms` as `confirmations`
  * approaches `wanted` (Lifeguard 4.2). */
-uint32_t window_ms(uint32_t min_ms, uint32_t max_ms, uint32_t confirmations, uint32_t wanted);
-uint32_t window_min_ms(const struct member_timing *timing, size_t live_count);
-uint32_t window_confirmations_wanted(size_t live_count);
+uint32_t suspicion_timeout_ms(uint32_t min_ms, uint32_t max_ms, uint32_t confirmations,
+                              uint32_t wanted);
+uint32_t suspicion_timeout_min_ms(const struct member_timing *timing, size_t live_count);
+uint32_t suspicion_confirmations_wanted(size_t live_count);
 
 /* ---- transition.c */
 void change_alive(struct member_table *table, uint32_t slot, enum member_change change,
@@ -262,9 +263,9 @@ void suspect_spread(struct member_table *table, const struct inquiry *inquiry, u
 void refused_ping(struct member_table *table, uint32_t slot, struct member_output *output);
 
 /* ---- contact.c */
-void contact_open(struct member_table *table, uint32_t slot, uint64_t voucher);
+void contact_open(struct member_table *table, uint32_t slot, uint64_t reported_by);
 /* Contacts an unknown or dead member now, instead of at its next retry. */
-void contact_now(struct member_table *table, uint32_t slot, uint64_t voucher, bool is_new);
+void contact_now(struct member_table *table, uint32_t slot, uint64_t reported_by, bool is_new);
 void contact_step(struct member_table *table, struct inquiry *inquiry,
                   struct member_output *output);
 void heal_run(struct member_table *table, struct member_output *output);
@@ -287,8 +288,8 @@ void unknown_node_note(struct member_table *table, uint64_t node, uint64_t query
                        uint32_t delay_ms);
 /* Ends the query for a node whose current record is `known`. Returns true and the pending
  * accusation, if there is one. Keeps waiting if the accusation cites a newer record. */
-bool unknown_node_met(struct member_table *table, const struct wire_member *known,
-                      struct wire_accuse *ret_accuse);
+bool unknown_node_resolve(struct member_table *table, const struct wire_member *known,
+                          struct wire_accuse *ret_accuse);
 void unknown_node_run(struct member_table *table, struct member_output *output);
 
 /* ---- record_merge.c */
@@ -321,7 +322,8 @@ enum member_verdict exchange_receive(struct member_table *table, uint64_t from_n
                                      const struct wire_push_pull *push_pull,
                                      struct member_output *output);
 /* Responds to the pending push_pull of `node`, now that its record has arrived. */
-void exchange_met(struct member_table *table, uint64_t node, struct member_output *output);
+void exchange_record_arrived(struct member_table *table, uint64_t node,
+                             struct member_output *output);
 void exchange_compare(struct member_table *table, uint32_t slot, uint64_t view,
                       struct member_output *output);
 

@@ -90,12 +90,12 @@ bool place_source_is_expired(const struct model_source_copy *copies, size_t coun
 {
     const struct model_source_copy *copy = &copies[index];
     const size_t namespace_chars = strcspn(copy->name, ".") + 1;
-    const uint64_t life_ms =
+    const uint64_t ttl_ms =
         copy->state == MODEL_COPY_COMPLETE ? PLACE_COPY_UNUSED_MS : PLACE_COPY_FAILED_MS;
     size_t newer_count = 0;
     for (size_t i = 0; i < count; i++)
         newer_count += copies[i].state == copy->state &&
                        copies[i].used_wall_ms > copy->used_wall_ms &&
                        strncmp(copies[i].name, copy->name, namespace_chars) == 0;
-    return newer_count >= PLACE_COPIES_MAX || copy->used_wall_ms + life_ms < now_wall_ms;
+    return newer_count >= PLACE_COPIES_MAX || copy->used_wall_ms + ttl_ms < now_wall_ms;
 }

@@ -111,15 +111,15 @@ void services_list_outranked(const struct services *services, json_t *keys)
 {
     const struct ingress_table *table = &services->ingresses;
     const struct host_owner *winner = NULL;
-    bool has_rival = false;
+    bool has_competitor = false;
     for (size_t i = 0; i < table->owners_count; i++) {
         const struct host_owner *claim = &table->owners[i];
         if (winner == NULL || !string_equal(winner->host.name, claim->host.name)) {
             winner = claim;
-            has_rival = false;
+            has_competitor = false;
         } else if (!string_equal(winner->namespace_name, claim->namespace_name)) {
-            has_rival = true;
-        } else if (has_rival && claim->since_wall_ms > winner->origin_wall_ms) {
+            has_competitor = true;
+        } else if (has_competitor && claim->since_wall_ms > winner->origin_wall_ms) {
             list_claimants(table, claim, keys);
         }
     }

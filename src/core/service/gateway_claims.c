@@ -108,30 +108,31 @@ void gateways_claim(struct ingress_table *table)
 /* ---- Writes of catch-alls. Each half alone is harmless, so it is accepted. But another node may
  * be writing the other half, so it records that it can never claim what now has another owner. */
 
-static bool is_rival_half(const struct model_gateway_object *spec, const char *owner)
+static bool is_competitor_half(const struct model_gateway_object *spec, const char *owner)
 {
-    bool is_rival = false;
+    bool is_competitor = false;
     for (size_t i = 0; i < spec->listeners_count; i++)
-        is_rival |=
+        is_competitor |=
             spec->listeners[i].hostname[0] == '\0' && !string_equal(spec->namespace_name, owner);
     /* The object has no defaults yet, and they can turn a null group or kind into a Gateway's. */
     for (size_t i = 0; i < spec->parents_count && spec->hostnames_count == 0; i++)
-        is_rival |= (is_gateway_ref(&spec->parents[i]) || spec->problem.reason != NULL) &&
-                    !string_equal(spec->parents[i].namespace_name, owner);
-    return is_rival;
+        is_competitor |= (is_gateway_ref(&spec->parents[i]) || spec->problem.reason != NULL) &&
+                         !string_equal(spec->parents[i].namespace_name, owner);
+    return is_competitor;
 }
 
-const char *services_catch_all_rival(const struct services *services, enum model_gateway_kind kind,
-                                     const char *namespace_name, struct bytes body)
+const char *services_catch_all_competitor(const struct services *services,
+                                          enum model_gateway_kind kind, const char *namespace_name,
+                                          struct bytes body)
 {
     const struct host_owner *owner = ingress_table_receiver(&services->ingresses, "");
     struct model_gateway_object spec;
     if (owner == NULL)
         return NULL;
     model_gateway_decode(kind, namespace_name, body, &spec);
-    const bool is_rival = is_rival_half(&spec, owner->namespace_name);
+    const bool is_competitor = is_competitor_half(&spec, owner->namespace_name);
     model_gateway_fini(&spec);
-    return is_rival ? owner->namespace_name : NULL;
+    return is_competitor ? owner->namespace_name : NULL;
 }
 
 /* `stored` is NULL for a new object. */
@@ -166,8 +167,8 @@ bool gateways_is_half(const struct ingress_record *record, const char *owner)
 {
     /* No namespace is named "", so the first call tests only whether the object is half of a
      * catch-all. */
-    return record->gateway != NULL && is_rival_half(spec_of(record), "") &&
-           (owner == NULL || !is_rival_half(spec_of(record), owner));
+    return record->gateway != NULL && is_competitor_half(spec_of(record), "") &&
+           (owner == NULL || !is_competitor_half(spec_of(record), owner));
 }
 
 static bool had_catch_all_listener(const struct ingress_record *stored,

@@ -108,9 +108,11 @@ bool services_may_return(const struct services *services, const char *namespace_
         return services_is_ingress_port(services, kept->protocol, kept->number) &&
                kept->requested_wall_ms < services->ingress_wall_ms &&
                !services_routes_may_take_port(services, "");
-    const struct port_request rival = service_port_request(holder, kept->protocol, kept->number);
-    return !string_equal(holder->namespace_name, namespace_name) && rival.is_confined &&
-           kept->requested_wall_ms < rival.wall_ms && rival.wall_ms < kept->released_wall_ms;
+    const struct port_request competitor =
+        service_port_request(holder, kept->protocol, kept->number);
+    return !string_equal(holder->namespace_name, namespace_name) && competitor.is_confined &&
+           kept->requested_wall_ms < competitor.wall_ms &&
+           competitor.wall_ms < kept->released_wall_ms;
 }
 
 /* ---- Messages */

@@ -79,7 +79,7 @@ struct control_view control_view_between_steps(const struct core *core)
         .is_synced = core->synced,
         .leaving = core->leaving || core->is_banned,
         .voters_work = core->health.voters_work,
-        .repelled = core->repelled,
+        .has_no_execute_taints = core->has_no_execute_taints,
         .lacks_majority = !strong_has_majority(core),
         .may_lose = core->now.boot_ms < core->commits->doubt_boot_ms,
         .is_minority = side_is_minority(core),

@@ -114,7 +114,7 @@ struct core {
     size_t expected_count;
     struct side side;
     struct sole_voter sole_voter;
-    bool repelled;        /* Some placement candidate has a NoExecute taint. */
+    bool has_no_execute_taints; /* Some placement candidate has a NoExecute taint. */
     size_t unknown_count; /* Members known from before the restart that have not responded yet. */
 
     bool resources_due; /* Clients have changed the extended resources of this node. */

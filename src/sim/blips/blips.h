@@ -40,7 +40,7 @@ struct sim_blips {
     uint64_t rebalances_until_ms; /* A restarted agent may still receive pods. */
     bool is_cut;                  /* The links fail steadily, and the cluster was settled before. */
     bool has_flapped;             /* Nodes may have refuted accusations in the last 90 s. */
-    bool is_chaotic;              /* Faults overlap, so a rival may die while a pod stops for it. */
+    bool is_chaotic; /* Faults overlap, so a competitor may die while a pod stops for it. */
 };
 
 #define BLIP_APPS_FOREACH(sim, app)                                                                \

@@ -1,6 +1,6 @@
 /* Invariant 306: a disturbance stops no pod, and a minority neither preempts nor repeats a Job.
  * Invariant 307: the pods of a dead node are replaced neither early nor late. Invariant 309: a
- * pod stops as a duplicate only for a rival that runs. */
+ * pod stops as a duplicate only for a competitor that runs. */
 #include <string.h>
 
 #include "base/minmax.h"
@@ -27,7 +27,7 @@ static bool is_running_pod(const struct sim_pod *pod)
     return !pod->stopping && !pod->late && !pod->finished;
 }
 
-static bool are_rivals(const struct sim_pod *a, const struct sim_pod *b)
+static bool are_competitors(const struct sim_pod *a, const struct sim_pod *b)
 {
     return a != b && a->slot.ordinal == b->slot.ordinal &&
            memcmp(a->slot.workload_uid, b->slot.workload_uid, sizeof(a->slot.workload_uid)) == 0;
@@ -86,18 +86,18 @@ void blips_check_start(struct sim *sim, const struct sim_node *node, struct sim_
     if (pod->blip.app == NULL || pod->blip.app->role < BLIP_JOB)
         return;
     BLIP_PODS_FOREACH (sim, other_node, other)
-        if (are_rivals(pod, other) && (other->blip.is_protected || is_cut_off(sim, node)))
+        if (are_competitors(pod, other) && (other->blip.is_protected || is_cut_off(sim, node)))
             sim_break(sim, "invariant 306: m%u repeats slot %u of %s, which runs on m%u",
                       node->index, pod->slot.ordinal, pod->blip.app->name, other_node->index);
 }
 
-static bool has_real_rival(struct sim *sim, const struct sim_pod *pod)
+static bool has_real_competitor(struct sim *sim, const struct sim_pod *pod)
 {
     /* If both halves of a cluster have restarted a gang, both of these attempts end. */
     if (pod->blip.app == &sim->blips->apps[BLIP_GANG] && sim->options.nodes % 2 == 0)
         return true;
     BLIP_PODS_FOREACH (sim, node, other)
-        if (are_rivals(pod, other) && is_running_pod(other) && !other->blip.has_crashed)
+        if (are_competitors(pod, other) && is_running_pod(other) && !other->blip.has_crashed)
             return true;
     return false;
 }
@@ -118,8 +118,8 @@ void blips_check_stop(struct sim *sim, const struct sim_node *node, struct sim_p
         sim_break(sim, "invariant 306: a blip of %u ms stops slot %u of %s on m%u: %s",
                   (unsigned)blips->blip_ms, pod->slot.ordinal, name, node->index, reason);
     else if (string_has_prefix(reason, "another ") && pod->ready && !blips->is_chaotic &&
-             !has_real_rival(sim, pod))
-        sim_break(sim, "invariant 309: m%u stops slot %u of %s for a rival that does not run",
+             !has_real_competitor(sim, pod))
+        sim_break(sim, "invariant 309: m%u stops slot %u of %s for a competitor that does not run",
                   node->index, pod->slot.ordinal, name);
     pod->blip.is_protected = false;
     if (pod->blip.app != NULL)

@@ -126,7 +126,8 @@ static bool is_tolerated(const json_t *template, const struct wire_taint *taint)
     return false;
 }
 
-bool sim_node_repels(const struct sim_node *node, const json_t *template, const char *effect)
+bool sim_node_has_untolerated_taint(const struct sim_node *node, const json_t *template,
+                                    const char *effect)
 {
     const struct wire_member *record = sim_node_record(node);
     for (size_t i = 0; i < record->taints_count; i++)
@@ -153,8 +154,8 @@ const char *sim_node_excludes(const struct sim_node *node, const json_t *templat
     }
     if (!meets_affinity(node, template))
         return "its node affinity";
-    if (sim_node_repels(node, template, "NoSchedule") ||
-        sim_node_repels(node, template, "NoExecute"))
+    if (sim_node_has_untolerated_taint(node, template, "NoSchedule") ||
+        sim_node_has_untolerated_taint(node, template, "NoExecute"))
         return "a taint";
     return record->unschedulable && !is_tolerated(template, &cordon) ? "a cordon" : NULL;
 }

@@ -19,7 +19,8 @@ const struct bytes *sim_node_label(const struct sim_node *node, const char *name
 /* Returns what keeps a new pod off the node, such as "a cordon", or NULL. Ignores resources. */
 const char *sim_node_excludes(const struct sim_node *node, const json_t *template);
 /* Returns true if the node has a taint with this effect that the pod does not tolerate. */
-bool sim_node_repels(const struct sim_node *node, const json_t *template, const char *effect);
+bool sim_node_has_untolerated_taint(const struct sim_node *node, const json_t *template,
+                                    const char *effect);
 /* Returns true if the node has the resources for one more such pod. */
 bool sim_node_has_capacity(const struct sim_node *node, const json_t *template);
 /* Returns true if it is also eligible. */

@@ -28,8 +28,8 @@
 /* ---- In every run */
 
 /* Returns true if the node knows that another one runs a pod with this UID. */
-static bool knows_rival(const struct sim_node *node, const struct wire_slot *slot,
-                        const uint8_t uid[static 16])
+static bool knows_competitor(const struct sim_node *node, const struct wire_slot *slot,
+                             const uint8_t uid[static 16])
 {
     bool found = false;
     if (node->core != NULL)
@@ -48,7 +48,7 @@ static bool knows_rival(const struct sim_node *node, const struct wire_slot *slo
 void identity_pod_started(struct sim *sim, const struct sim_node *node,
                           const struct wire_assignment *assignment)
 {
-    if (knows_rival(node, &assignment->slot, assignment->pod_uid))
+    if (knows_competitor(node, &assignment->slot, assignment->pod_uid))
         sim_break(sim, "invariant 181: m%u starts a pod whose UID it knows to be on another node",
                   node->index);
 }
@@ -107,7 +107,7 @@ static unsigned observe_holders(struct identity_check *check)
         count++;
         if (!bytes_equal_string(own->pod_name, check->name))
             sim_break(sim, "invariant 181: m%u has another pod with the UID of %s", i, check->name);
-        aware_count += knows_rival(node, &pod->slot, check->uid);
+        aware_count += knows_competitor(node, &pod->slot, check->uid);
     }
     if (aware_count < 2)
         check->met_ms = 0;

@@ -32,11 +32,11 @@ static void change_links(struct link_check *check)
     if (prng_below(&check->prng, 4) == 0)
         blocked |= BLOCK_TCP_IN | BLOCK_TCP_OUT;
     for (uint32_t i = 0; i < sim->options.nodes; i++) {
-        const bool is_spared = (shape == 0 && i != chosen) || (shape == 1 && i == chosen);
+        const bool is_exempt = (shape == 0 && i != chosen) || (shape == 1 && i == chosen);
         if (shape == 2)
             blocked = (unsigned)(prng_next(&check->prng) & BLOCK_ALL) |
                       (blocked & (BLOCK_TCP_IN | BLOCK_TCP_OUT));
-        check->firewall.links[i] = (struct firewall_link){.blocked = is_spared ? 0 : blocked};
+        check->firewall.links[i] = (struct firewall_link){.blocked = is_exempt ? 0 : blocked};
         sim_trace(sim, "firewall of m%u blocks %#x for m%u", check->firewall.node,
                   check->firewall.links[i].blocked, i);
     }

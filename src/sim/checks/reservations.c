@@ -9,7 +9,7 @@
 #include "src/sim/sim_internal.h"
 
 #define RESERVATION_SEEDS 2
-#define RIVALS_COUNT      5
+#define COMPETITORS_COUNT 5
 #define STATIC_COUNT      3
 #define LOOKS_COUNT       20
 #define LOOK_MS           500
@@ -39,10 +39,10 @@ static void create_static_volumes(struct sim *sim, struct prng *prng)
     }
 }
 
-static void create_rivals(struct sim *sim, struct prng *prng)
+static void create_competitors(struct sim *sim, struct prng *prng)
 {
     char key[64], text[512];
-    for (unsigned i = 0; i < RIVALS_COUNT; i++) {
+    for (unsigned i = 0; i < COMPETITORS_COUNT; i++) {
         TEXT_FORMAT(key, "persistentvolumeclaims/default/rival-%u", i);
         TEXT_FORMAT(text,
                     "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: rival-%u}, "
@@ -53,47 +53,48 @@ static void create_rivals(struct sim *sim, struct prng *prng)
     }
 }
 
-struct rivalry {
+struct contention {
     struct sim *sim;
-    char volumes[RIVALS_COUNT][MODEL_NAME_CHARS_MAX + 1];
+    char volumes[COMPETITORS_COUNT][MODEL_NAME_CHARS_MAX + 1];
     size_t pvcs_count, volumes_count, reserved_count;
 };
 
-static void note_rival(struct rivalry *rivalry, const struct core *core, const char *pvc_key)
+static void note_competitor(struct contention *contention, const struct core *core,
+                            const char *pvc_key)
 {
-    char key[MODEL_KEY_TEXT_BYTES_MAX], *volume = rivalry->volumes[rivalry->reserved_count];
+    char key[MODEL_KEY_TEXT_BYTES_MAX], *volume = contention->volumes[contention->reserved_count];
     const struct store_object *object = core_get(core, pvc_key);
     if (object == NULL)
         return;
-    rivalry->pvcs_count++;
+    contention->pvcs_count++;
     if (!model_reservation_key(pvc_key, object->uid, key) ||
         (object = core_get(core, key)) == NULL ||
         !model_binding_read_volume(KUBE_OF(volume_binding, object), volume))
         return;
-    for (size_t i = 0; i < rivalry->reserved_count; i++)
-        if (string_equal(rivalry->volumes[i], volume))
-            sim_break(rivalry->sim, "invariant 193: %s is reserved for two PVCs", volume);
-    rivalry->reserved_count++;
+    for (size_t i = 0; i < contention->reserved_count; i++)
+        if (string_equal(contention->volumes[i], volume))
+            sim_break(contention->sim, "invariant 193: %s is reserved for two PVCs", volume);
+    contention->reserved_count++;
 }
 
 /* Returns true if every node sees as many reservations as are possible. */
-static bool are_rivals_settled(struct sim *sim)
+static bool are_competitors_settled(struct sim *sim)
 {
     bool settled = true;
     for (uint32_t i = 0; i < sim->options.nodes; i++) {
         const struct core *core = sim->nodes[i].core;
-        struct rivalry rivalry = {.sim = sim};
+        struct contention contention = {.sim = sim};
         char key[64];
         if (core == NULL)
             continue;
         CORE_OBJECTS_FOREACH (object, core, "persistentvolumes//static-")
-            rivalry.volumes_count++;
-        for (unsigned rival = 0; rival < RIVALS_COUNT; rival++) {
-            TEXT_FORMAT(key, "persistentvolumeclaims/default/rival-%u", rival);
-            note_rival(&rivalry, core, key);
+            contention.volumes_count++;
+        for (unsigned competitor = 0; competitor < COMPETITORS_COUNT; competitor++) {
+            TEXT_FORMAT(key, "persistentvolumeclaims/default/rival-%u", competitor);
+            note_competitor(&contention, core, key);
         }
-        settled = settled && (rivalry.reserved_count == rivalry.volumes_count ||
-                              rivalry.reserved_count == rivalry.pvcs_count);
+        settled = settled && (contention.reserved_count == contention.volumes_count ||
+                              contention.reserved_count == contention.pvcs_count);
     }
     return settled;
 }
@@ -109,13 +110,13 @@ void check_reservations(struct sim *sim)
     if (!sim_await_quiet(sim, "before PVCs compete for volumes"))
         return;
     sim->side[prng_below(&prng, sim->options.nodes)] = (uint32_t)prng_below(&prng, 2);
-    create_rivals(sim, &prng);
+    create_competitors(sim, &prng);
     (void)sim_run_until(sim, sim->now_ms + prng_below(&prng, LOOKS_COUNT * LOOK_MS));
     fault_heal(sim);
     if (!sim_await_quiet(sim, "after PVCs competed for volumes"))
         return;
     for (int i = 0; i < LOOKS_COUNT; i++)
-        if (are_rivals_settled(sim) || !sim_run_until(sim, sim->now_ms + LOOK_MS))
+        if (are_competitors_settled(sim) || !sim_run_until(sim, sim->now_ms + LOOK_MS))
             return;
     sim_break(sim, "invariant 193: a PVC stays Pending although a volume is free");
 }

@@ -159,7 +159,7 @@ bool edits_hold(struct sim *sim, const struct edited *workload, char *reason)
     if (object == NULL)
         return true;
     EDITED_PODS_FOREACH (sim, workload, node, pod) {
-        if (!sim_node_repels(node, pod->template, "NoExecute"))
+        if (!sim_node_has_untolerated_taint(node, pod->template, "NoExecute"))
             continue;
         snprintf(reason, SIM_REASON_BYTES,
                  "invariant 62: %s keeps a pod on m%u despite a NoExecute taint", workload->name,

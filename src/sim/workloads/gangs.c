@@ -328,7 +328,7 @@ static bool check_plain_gang(struct sim *sim)
 }
 
 /* Two gangs arrive at once, and only one of them fits. */
-static bool check_rivals(struct sim *sim)
+static bool check_competitors(struct sim *sim)
 {
     const uint32_t first = sim->gangs->count;
     for (int i = 0; i < 2; i++)
@@ -345,6 +345,6 @@ void gangs_run(struct sim *sim)
         node_boot(sim, &sim->nodes[i]);
     gangs.is_calm = play_for(sim, 10000) && play_faults(sim);
     if (gangs.is_calm && check_urgent_gang(sim) && check_plain_gang(sim))
-        (void)check_rivals(sim);
+        (void)check_competitors(sim);
     sim->gangs = NULL;
 }

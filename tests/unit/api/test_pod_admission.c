@@ -541,7 +541,7 @@ START_TEST(preemption_uses_what_each_pod_was_admitted_with)
 END_TEST
 
 #define CLASSES "/apis/scheduling.k8s.io/v1/priorityclasses"
-#define RIVAL(fields)                                                                              \
+#define COMPETITOR(fields)                                                                         \
     "{'metadata':{'name':'rival','labels':{'group':'a'}},'spec':{" fields                          \
     "'containers':[{'name':'c','image':'i'}]}}"
 #define PREEMPTOR WORKLOAD(SELECTOR, "'priorityClassName':'high','affinity':" AVOIDS_GROUP ",")
@@ -550,7 +550,7 @@ START_TEST(a_pod_without_victims_does_not_keep_its_sibling_from_preempting)
 {
     use_node_with_hostname_label();
     POST(CLASSES, "{'metadata':{'name':'high'},'value':9}");
-    POST(PODS, RIVAL(""));
+    POST(PODS, COMPETITOR(""));
     patch = ADD("/spec/nodeSelector", "{'no':'where'}");
     hook("pods", "");
     POST(DEPLOYMENTS, PREEMPTOR);
@@ -566,7 +566,7 @@ START_TEST(a_pod_keeps_the_priority_of_a_deleted_class)
     use_node_with_hostname_label();
     POST(CLASSES, "{'metadata':{'name':'high'},'value':9}");
     POST(CLASSES, "{'metadata':{'name':'higher'},'value':10}");
-    POST(PODS, RIVAL("'priorityClassName':'higher',"));
+    POST(PODS, COMPETITOR("'priorityClassName':'higher',"));
     POST(DEPLOYMENTS, PREEMPTOR);
     call("DELETE", CLASSES "/higher", 200, "%s", "");
     rig_turn(&rig, 3000);

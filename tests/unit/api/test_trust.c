@@ -1191,7 +1191,7 @@ START_TEST(a_service_returns_to_a_port_for_which_an_ingress_waits)
 END_TEST
 
 /* As if another node had accepted it from a tenant. */
-static void store_rival(void)
+static void store_competitor(void)
 {
     rig_turn(&rig, 10);
     rig_store(
@@ -1207,7 +1207,7 @@ START_TEST(the_loser_of_a_race_does_not_keep_the_owner_from_its_port)
 {
     obtain(owner, ACCESS, TENANT, tenant);
     post(tenant, BALANCERS, BALANCER("'port':5432,'nodePort':30000"), 201);
-    store_rival();
+    store_competitor();
     call(tenant, "", "DELETE", BALANCERS "/s", "", 200);
     rig_turn(&rig, 10);
     if (_i == 1)
@@ -1223,7 +1223,7 @@ START_TEST(a_former_owner_takes_no_port_from_its_successor)
     obtain(owner, ACCESS, TENANT, tenant);
     post(tenant, BALANCERS, BALANCER("'port':5432"), 201);
     call(tenant, "", "DELETE", BALANCERS "/s", "", 200);
-    store_rival();
+    store_competitor();
     post(tenant, BALANCERS, BALANCER("'port':5432"), 403);
     call(owner, "", "DELETE", THEIRS "/s", "", 200);
     post(tenant, BALANCERS, BALANCER("'port':5432"), 403);

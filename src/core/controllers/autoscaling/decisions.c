@@ -21,8 +21,8 @@
 #define SHOW_AGAIN_MS 60000
 
 /* Returns true if `before` belongs to another autoscaler that still has this target. */
-static bool has_rival(const struct object_writer *writer, const struct store_object *target,
-                      struct bytes before)
+static bool has_other_autoscaler(const struct object_writer *writer,
+                                 const struct store_object *target, struct bytes before)
 {
     const struct store *store = writer->ctx->view->store;
     struct model_owner owners[MODEL_OWNERS_MAX];
@@ -30,8 +30,8 @@ static bool has_rival(const struct object_writer *writer, const struct store_obj
     if (model_owners_of(before, owners) == 0 ||
         memcmp(owners[0].uid, writer->uid, sizeof(writer->uid)) == 0)
         return false;
-    const struct store_object *rival = store_object_by_uid(store, owners[0].uid);
-    if (rival == NULL || !scale_target_init(&theirs, store, rival))
+    const struct store_object *other = store_object_by_uid(store, owners[0].uid);
+    if (other == NULL || !scale_target_init(&theirs, store, other))
         return false;
     const bool is_same = string_equal(theirs.object->key, target->key);
     scale_target_fini(&theirs);
@@ -130,7 +130,7 @@ void decision_write(const struct object_writer *writer, const struct store_objec
     if (is_refresh &&
         (current == 0 || object_coordinator(view, autoscaler) != writer->ctx->control->config.node))
         return;
-    if (stored != NULL && has_rival(writer, target, stored->body))
+    if (stored != NULL && has_other_autoscaler(writer, target, stored->body))
         return;
     const struct kube_scale_decision_spec *before = KUBE_OF(scale_decision, stored)->spec;
     json_auto_t *after = json_pack(

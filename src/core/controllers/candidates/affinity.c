@@ -65,7 +65,7 @@ static bool census_take(struct census *census, const struct store_assignment_bri
 /* A pod that only waits for its replacement must not make room for more pods in other domains. */
 static bool census_is_evicted(const struct census *census)
 {
-    return census->view->repelled && census->pod.spec != NULL &&
+    return census->view->has_no_execute_taints && census->pod.spec != NULL &&
            place_evicts(census->pod.spec, census->view->members[census->match.member].record);
 }
 
@@ -142,14 +142,15 @@ static struct affinity_rule *foreign_rule_for(const struct control_view *view,
     return added;
 }
 
-static void count_repelling(struct census *census, const struct store_assignment_brief *assignment)
+static void count_anti_affinity(struct census *census,
+                                const struct store_assignment_brief *assignment)
 {
     struct affinity *affinity = census->affinity;
     const struct model_workload *spec = census_take(census, assignment) ? census->pod.spec : NULL;
     for (size_t i = 0; spec != NULL && i < spec->pod_rules_count; i++) {
         const struct model_pod_rule *rule = &spec->pod_rules[i];
         affinity->cost_bytes += COMPARISON_BYTES;
-        if (!rule_repels(rule))
+        if (!rule_is_hard_anti_affinity(rule))
             continue;
         affinity->reads_slot |= model_rule_reads_slot(rule, &affinity->pod.admitted);
         if (census->scope.rule != rule)
@@ -172,7 +173,7 @@ static void add_foreign_rules(const struct control_view *view, struct affinity *
         affinity->cost_bytes += COMPARISON_BYTES * (1 + census.workload->profiles.count);
         if (!is_known || affinity_may_select(view, census.workload, pod->workload, true))
             STORE_BRIEFS_FOREACH (assignment, view->store, .workload_uid = census.workload->uid)
-                count_repelling(&census, assignment);
+                count_anti_affinity(&census, assignment);
     }
 }
 
@@ -190,7 +191,7 @@ void affinity_find_pod(const struct control *control, const struct control_view 
 {
     *ret_affinity = (struct affinity){.control = control, .pod = *pod};
     for (size_t i = 0; pod->spec != NULL && i < pod->spec->pod_rules_count; i++)
-        if (!is_apart_only || rule_repels(&pod->spec->pod_rules[i]))
+        if (!is_apart_only || rule_is_hard_anti_affinity(&pod->spec->pod_rules[i]))
             add_own_rule(view, &pod->spec->pod_rules[i], ret_affinity);
     add_foreign_rules(view, ret_affinity);
 }

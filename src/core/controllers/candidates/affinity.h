@@ -103,7 +103,7 @@ struct rule_scope {
 };
 bool rule_scope_includes(struct rule_scope *scope, const struct control_workload *workload);
 
-static inline bool rule_repels(const struct model_pod_rule *rule)
+static inline bool rule_is_hard_anti_affinity(const struct model_pod_rule *rule)
 {
     return rule->required && rule->kind == MODEL_RULE_ANTI_AFFINITY;
 }

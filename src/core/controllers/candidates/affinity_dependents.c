@@ -69,7 +69,7 @@ static bool spec_may_select(const struct control_view *view,
         model_pod_labels_of(spec, workload->uid, MODEL_ORDINAL_ANY);
     for (size_t i = 0; i < spec->pod_rules_count; i++) {
         const struct model_pod_rule *rule = &spec->pod_rules[i];
-        if ((is_apart_only ? rule_repels(rule) : rule->required) &&
+        if ((is_apart_only ? rule_is_hard_anti_affinity(rule) : rule->required) &&
             profiles_may_match(other, rule, &owner) &&
             rule_scope_includes(&(struct rule_scope){view, rule, .owner = workload}, other))
             return true;

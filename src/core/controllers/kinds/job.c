@@ -91,11 +91,11 @@ static const char *failure_of(const struct workload_view *workload, const struct
 {
     const struct model_job *spec = &workload->spec->run;
     /* A failed attempt of a gang counts for each of its indexes. */
-    const bool is_gang_spent =
+    const bool is_gang_out_of_retries =
         spec->gang && workload->progress.gang.outcome.failures > spec->retries_per_index;
     if (workload->progress.given_up)
         return "PodFailurePolicy";
-    if (run->failures + workload->pods.restarts > spec->retries || is_gang_spent)
+    if (run->failures + workload->pods.restarts > spec->retries || is_gang_out_of_retries)
         return "BackoffLimitExceeded";
     if (run->failed_indexes > spec->failed_indexes_max)
         return "MaxFailedIndexesExceeded";

@@ -84,7 +84,7 @@ static void consider_all(struct pass *pass, const struct model_kind_info *kind, 
     char own[MODEL_KEY_TEXT_BYTES_MAX];
     model_key_format(&pass->key, own);
     UNFINISHED_FOREACH (other, pass->view->control, KEY_PREFIX(kind, pass->key.namespace_name)) {
-        if (object_writer_is_spent(pass->writer))
+        if (object_writer_is_over_budget(pass->writer))
             return;
         consider(pass, are_parents ? other->key : own, are_parents ? own : other->key);
     }
@@ -121,11 +121,11 @@ static void scale_sets_down(const struct pass *pass, const char *key, const stru
     const struct model_workload *spec = workload->spec;
     uint32_t surge, unavailable;
     model_strategy_resolve(&spec->strategy, spec->replicas, &surge, &unavailable);
-    uint32_t spared = workload->pods.available - workload->adopted.old_available + unavailable;
-    uint32_t needed = spec->replicas > spared ? spec->replicas - spared : 0;
+    uint32_t covered = workload->pods.available - workload->adopted.old_available + unavailable;
+    uint32_t needed = spec->replicas > covered ? spec->replicas - covered : 0;
     uint32_t wanted = spec->replicas;
-    for (size_t i = 0; i < owned->count && !spec->paused && !object_writer_is_spent(pass->writer);
-         i++) {
+    for (size_t i = 0;
+         i < owned->count && !spec->paused && !object_writer_is_over_budget(pass->writer); i++) {
         const struct store_object *set =
             adopted_object(pass->view->control, pass->view->store, key, pass->uid, owned->items[i]);
         if (set == NULL)
@@ -189,7 +189,7 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
     for (int other = 0; other < MODEL_KINDS_COUNT; other++)
         if (model_adopted_kind(model_kind_info((enum model_kind)other)) == kind)
             consider_all(&pass, model_kind_info((enum model_kind)other), true);
-    if (object_writer_is_spent(writer))
+    if (object_writer_is_over_budget(writer))
         return view->now.boot_ms + PAUSE_MS;
     return BOOT_MS_NEVER;
 }
@@ -235,7 +235,7 @@ static void revive_revisions(const struct object_view *view, const struct object
     TEXT_COPY(key, view->object->key);
     for (size_t i = 0; i < owned->count; i++)
         total += replicas_of(view, owned->items[i]);
-    for (size_t i = 0; i < owned->count && !object_writer_is_spent(writer); i++) {
+    for (size_t i = 0; i < owned->count && !object_writer_is_over_budget(writer); i++) {
         const struct store_object *object = store_object(view->store, owned->items[i]);
         if (object == NULL || !model_is_revision(object->key, object->body) ||
             !model_kind_is_workload(model_key_kind(object->key)))
@@ -270,7 +270,7 @@ bool adoption_orphan_dependents(const struct object_view *view, const struct obj
         done = false; /* The next pass verifies the write. */
         bool awaits_replicas = model_kind_is_workload(model_key_kind(object->key)) &&
                                model_is_revision(object->key, object->body);
-        if (!object_writer_is_spent(writer) && !awaits_replicas)
+        if (!object_writer_is_over_budget(writer) && !awaits_replicas)
             object_own(writer, owned.items[i], false);
     }
     keys_fini(&owned);

@@ -53,7 +53,7 @@ void object_derive_uid(const uint8_t owner_uid[static 16], const char *key, uint
                        uint8_t ret_uid[static 16]);
 /* Returns true once the controller has used up its write budget. It should then return and ask to
  * be called again. */
-bool object_writer_is_spent(const struct object_writer *writer);
+bool object_writer_is_over_budget(const struct object_writer *writer);
 /* Counts expensive reads toward the budget of the run (`control.run_bytes`). */
 void object_writer_charge(const struct object_writer *writer, size_t cost_bytes);
 /* Logs a message about the object on this node. */

@@ -44,7 +44,7 @@ static void check_toleration(const struct reconcile_context *ctx, struct control
                 version_of(ctx->view, pod->workload, pod_assignment(ctx, pod), &version)
             ? place_toleration_seconds(version.spec, self)
             : MODEL_TOLERATE_FOREVER;
-    pod->repelled_boot_ms = 0;
+    pod->untolerated_boot_ms = 0;
     if (seconds > TOLERATION_S_MAX)
         pod->tainted_boot_ms = 0;
     else if (has_been_tainted_for(ctx, pod, &pod->tainted_boot_ms, (uint64_t)seconds * 1000))
@@ -96,7 +96,7 @@ static void depart(const struct reconcile_context *ctx, struct control_pod *pod,
     const bool is_ready = departure.info->ready;
     if (departure.info->must_leave && !is_leaving(self)) {
         if (!waits || !is_ready ||
-            has_been_tainted_for(ctx, pod, &pod->repelled_boot_ms,
+            has_been_tainted_for(ctx, pod, &pod->untolerated_boot_ms,
                                  departure.has_replacement ? UNREADY_MS
                                                            : stretched_ms(ctx->view, UNPLACED_MS)))
             pod_evict(ctx, pod, CAUSE_TAINT, "the pod does not tolerate a taint of its node");

@@ -77,7 +77,7 @@ static boot_ms_t reconcile(const struct reconcile_context *ctx, const char *key,
             objects_queue_namespace(ctx, writer.key.name);
         /* A controller that has spent its budget asks to continue at once, and would repeat a
          * failed write at that rate. */
-        if (outcome.lacks_quota || (outcome.failed && object_writer_is_spent(&writer)) ||
+        if (outcome.lacks_quota || (outcome.failed && object_writer_is_over_budget(&writer)) ||
             ((outcome.failed || object_writer_has_missed_objects(&writer)) &&
              boot_ms > ctx->view->now.boot_ms + RETRY_MS))
             boot_ms = ctx->view->now.boot_ms + RETRY_MS;

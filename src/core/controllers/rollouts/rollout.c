@@ -88,12 +88,12 @@ static json_t *undo(const struct object_view *view, const struct object_writer *
     json_t *deployment = model_body_parse(view->object->body);
     json_t *spec = model_body_parse(KUBE_OF(workload_parts, view->object)->spec->json);
     json_auto_t *revision = model_body_parse(complete->body);
-    char mark[160];
+    char note[160];
     const char *hash =
         model_pairs_text(&KUBE_METADATA(complete)->labels, model_kind_replicaset.revision_label);
-    TEXT_FORMAT(mark, "%s revision %ld made no progress for %u s; rolled back to %ld", hash, failed,
+    TEXT_FORMAT(note, "%s revision %ld made no progress for %u s; rolled back to %ld", hash, failed,
                 view->workload->spec->progress_deadline_seconds, model_revision_of(revision));
-    model_annotate(deployment, MODEL_ANNOTATION_UNDONE, json_string(mark));
+    model_annotate(deployment, MODEL_ANNOTATION_UNDONE, json_string(note));
     json_object_set_new(spec, "template", model_revision_template(revision));
     json_object_set_new(deployment, "spec", spec);
     if (fits_quotas(view, deployment))

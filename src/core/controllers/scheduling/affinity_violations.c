@@ -278,12 +278,12 @@ void pods_check_affinity(const struct reconcile_context *ctx, struct control_wor
         struct slot_assignments *slot = &view->slots[view->first + i];
         struct pod_info *own = &slot->own;
         struct control_pod *pod = own->present ? pod_find(ctx->control, own->pod_uid) : NULL;
-        bool is_followed = own->moves && slot->running > 1; /* A replacement has started. */
+        bool has_replacement = own->moves && slot->running > 1; /* A replacement has started. */
         /* A started pod of an old template is left to the rollout. */
         bool is_old = own->template_hash != workload->template_hash &&
                       own->state != WIRE_ASSIGNMENT_STATE_INTENT;
-        if (pod == NULL || pod_is_stopping(pod) || state_is_finished(own->state) || is_followed ||
-            pod->offered_boot_ms != 0 || is_old ||
+        if (pod == NULL || pod_is_stopping(pod) || state_is_finished(own->state) ||
+            has_replacement || pod->offered_boot_ms != 0 || is_old ||
             pod_must_leave_node(ctx->view, workload, workload->spec, own->node, own->pod_uid))
             continue;
         enum violation violation =

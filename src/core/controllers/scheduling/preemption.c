@@ -127,7 +127,7 @@ static void note_obstacle(struct preemptor *preemptor, const struct control_work
 /* Returns true if another pod of the preemptor's template has a place, but is not Ready yet. Once
  * it is, the rollout may stop an old pod within maxUnavailable, and preemption ignores that limit.
  */
-static bool sibling_is_coming(const struct preemptor *preemptor)
+static bool has_unready_sibling(const struct preemptor *preemptor)
 {
     const struct control_workload *workload = preemptor->workload;
     const uint64_t hash = preemptor->spec->template_hash;
@@ -143,14 +143,15 @@ static bool sibling_is_coming(const struct preemptor *preemptor)
     return false;
 }
 
-static void price_occupant(struct preemptor *preemptor, const struct control_workload *owner,
-                           const struct wire_assignment *pod, struct place_occupant *occupant)
+static void rate_occupant(struct preemptor *preemptor, const struct control_workload *owner,
+                          const struct wire_assignment *pod, struct place_occupant *occupant)
 {
     const struct yield_terms terms =
         yielding_terms(preemptor->ctx->view, &preemptor->taker, owner, pod, occupant->priority);
-    const bool is_spared = terms.time != YIELD_NEVER && owner == preemptor->workload &&
-                           pod->ready && preemptor->pod_uid == NULL && sibling_is_coming(preemptor);
-    const bool is_victim = terms.time <= preemptor->patience && !is_spared &&
+    const bool is_exempt = terms.time != YIELD_NEVER && owner == preemptor->workload &&
+                           pod->ready && preemptor->pod_uid == NULL &&
+                           has_unready_sibling(preemptor);
+    const bool is_victim = terms.time <= preemptor->patience && !is_exempt &&
                            (terms.price == YIELD_PRICE_IDLE || !preemptor->takes_only_idle);
     if (is_victim || occupant->priority < preemptor->need.priority)
         occupant->priority = is_victim ? terms.price : INT32_MAX;
@@ -193,7 +194,7 @@ static void add_occupant(struct preemptor *preemptor, const struct wire_assignme
     if ((is_stopping || is_idle) && occupant->priority < preemptor->need.priority)
         occupant->priority = INT32_MIN;
     else if (profile != NULL)
-        price_occupant(preemptor, workload, assignment, occupant);
+        rate_occupant(preemptor, workload, assignment, occupant);
 }
 
 enum obstacle { OBSTACLE_NONE, OBSTACLE_ON_NODE, OBSTACLE_ELSEWHERE };
@@ -206,10 +207,10 @@ static enum obstacle mark_obstacles(struct preemptor *preemptor, const struct co
     enum obstacle obstacle = OBSTACLE_NONE;
     for (size_t i = 0; i < preemptor->affinity.count; i++) {
         struct affinity_rule *rule = &preemptor->affinity.rules[i];
-        if ((preemptor->pod_uid != NULL && !rule_repels(rule->rule)) ||
+        if ((preemptor->pod_uid != NULL && !rule_is_hard_anti_affinity(rule->rule)) ||
             place_rule_allows(rule->rule, &rule->topology, rule->counts_itself, member))
             continue;
-        if (!rule_repels(rule->rule))
+        if (!rule_is_hard_anti_affinity(rule->rule))
             return OBSTACLE_ELSEWHERE;
         for (size_t j = 0; j < rule->matches_count; j++) {
             const struct affinity_match *match = &rule->matches[j];
@@ -229,8 +230,8 @@ static enum obstacle mark_obstacles(struct preemptor *preemptor, const struct co
 
 /* Spares the most important pod that satisfies a required podAffinity on this node, unless the rule
  * would hold without any of them. */
-static void spare_companion(struct preemptor *preemptor, const struct affinity_rule *rule,
-                            size_t member)
+static void protect_affinity_target(struct preemptor *preemptor, const struct affinity_rule *rule,
+                                    size_t member)
 {
     struct place_occupant *best = NULL;
     bool may_be_first = rule->counts_itself;
@@ -274,7 +275,7 @@ static void mark_protected(struct preemptor *preemptor, uint64_t node)
 
 /* Marks the victims among the node's pods. Returns false if preemption would not help. */
 static bool choose_victims(struct preemptor *preemptor, const struct control_member *member,
-                           struct place_cost *ret_price)
+                           struct place_cost *ret_cost)
 {
     uint64_t capacity[PLACE_AMOUNTS_MAX] = {0};
     preemptor->count = 0;
@@ -284,12 +285,12 @@ static bool choose_victims(struct preemptor *preemptor, const struct control_mem
         return false;
     for (size_t i = 0; i < preemptor->affinity.count; i++)
         if (preemptor->affinity.rules[i].rule->kind == MODEL_RULE_AFFINITY)
-            spare_companion(preemptor, &preemptor->affinity.rules[i],
-                            (size_t)(member - preemptor->ctx->view->members));
+            protect_affinity_target(preemptor, &preemptor->affinity.rules[i],
+                                    (size_t)(member - preemptor->ctx->view->members));
     mark_protected(preemptor, member->node);
     place_amounts_of(&preemptor->need, &member->record->capacity, capacity);
     return place_choose_victims(&preemptor->need, capacity, preemptor->occupants, preemptor->count,
-                                ret_price);
+                                ret_cost);
 }
 
 /* Returns true if the node is under pressure, or reserved for a higher priority. */
@@ -408,7 +409,7 @@ static bool victims_help_here(struct preemptor *preemptor)
 }
 
 /* Returns true if an earlier pod of the queue would fit on this node once its turns are over. */
-static bool is_rival(void *context, const uint8_t *uid, uint32_t ordinal)
+static bool is_earlier_preemptor(void *context, const uint8_t *uid, uint32_t ordinal)
 {
     const struct reconcile_context *ctx = context;
     const struct control_workload *workload = workload_find(ctx->control, uid);
@@ -417,29 +418,30 @@ static bool is_rival(void *context, const uint8_t *uid, uint32_t ordinal)
                                         : NULL;
     if (vacancy == NULL || !vacancy->may_preempt || !workload->has_devices)
         return false;
-    preemptor_auto_t rival = preemptor_of(ctx, workload, workload->spec, ordinal, NULL);
+    preemptor_auto_t earlier = preemptor_of(ctx, workload, workload->spec, ordinal, NULL);
     struct place_cost price;
-    rival.patience = YIELD_AFTER_TURN;
-    return (rival.takes_only_idle ||
+    earlier.patience = YIELD_AFTER_TURN;
+    return (earlier.takes_only_idle ||
             ctx->view->now.boot_ms >= wait_end_of_preemption(ctx->view, workload, ordinal)) &&
-           choose_victims(&rival, member_of(ctx->view, ctx->control->config.node), &price) &&
-           victims_help_here(&rival);
+           choose_victims(&earlier, member_of(ctx->view, ctx->control->config.node), &price) &&
+           victims_help_here(&earlier);
 }
 
 /* Devices change hands in the order of the queue. */
-static bool has_rival(struct reconcile_context ctx, const struct control_workload *workload,
-                      const struct vacancy *vacancy)
+static bool has_earlier_preemptor(struct reconcile_context ctx,
+                                  const struct control_workload *workload,
+                                  const struct vacancy *vacancy)
 {
     if (!workload->has_devices || vacancy == NULL || vacancy->entry == 0)
         return false;
     (void)room_plan(ctx.control, ctx.view);
-    return place_account_has_rival(workload->account, vacancy->entry, ctx.control->config.node,
-                                   is_rival, &ctx);
+    return place_account_has_earlier_preemptor(
+        workload->account, vacancy->entry, ctx.control->config.node, is_earlier_preemptor, &ctx);
 }
 
-/* A pod that only this node knows it cannot take would remain a rival on all others. */
-static void decline_if_barred(const struct preemptor *preemptor, struct control_workload *workload,
-                              uint32_t ordinal)
+/* A pod that only this node knows it cannot take would remain a competitor on all others. */
+static void decline_if_unresolvable(const struct preemptor *preemptor,
+                                    struct control_workload *workload, uint32_t ordinal)
 {
     char reason[PLACE_REASON_BYTES];
     if (workload->has_devices &&
@@ -510,9 +512,9 @@ bool preempt_for(const struct reconcile_context *ctx, struct control_workload *w
                     node != 0 || (candidates->count + own.count > 0 &&
                                   (vacancy == NULL || vacancy->entry == 0)));
     if (node == control->config.node)
-        decline_if_barred(&preemptor, workload, ordinal);
+        decline_if_unresolvable(&preemptor, workload, ordinal);
     if (node == control->config.node && victims_help_here(&preemptor) &&
-        !has_rival(*ctx, workload, vacancy) &&
+        !has_earlier_preemptor(*ctx, workload, vacancy) &&
         pod_assign(ctx, workload, ordinal, version->spec->template_hash,
                    &(struct assign_options){.round = true, .preempts = true}))
         candidates_add_replica(candidates, control->config.node);

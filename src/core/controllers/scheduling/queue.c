@@ -102,7 +102,7 @@ static void describe_gang(struct queue_pass *pass, const struct affinity *affini
     traits->is_exclusive = workload->spec->host_ports_count > 0;
     for (size_t i = 0; i < affinity->count; i++) {
         const struct affinity_rule *rule = &affinity->rules[i];
-        if (rule->counts_siblings && rule_repels(rule->rule))
+        if (rule->counts_siblings && rule_is_hard_anti_affinity(rule->rule))
             separate_siblings(pass, rule, demand);
         pass->is_atomic &= !rule->rule->required || rule->rule->kind != MODEL_RULE_SPREAD;
     }
@@ -193,11 +193,11 @@ static void add_group(struct queue_pass *pass)
     struct vacancy **group = pass->order + pass->count - pass->group_count;
     struct candidates *candidates = candidates_of_template(
         pass->ctx, pass->workload, pass->candidates, group[0]->template_hash);
-    const bool is_spent = pass->lookups_count++ >= LOOKUPS_MAX ||
-                          (pass->lookups_count > 1 &&
-                           pass->ctx->control->run_bytes - pass->run_bytes > RUN_BYTES_MAX);
-    const uint32_t entry = is_spent ? 0 : add_demand(pass, candidates, group);
-    pass->workload->awaits_capacity |= is_spent;
+    const bool is_over_budget = pass->lookups_count++ >= LOOKUPS_MAX ||
+                                (pass->lookups_count > 1 &&
+                                 pass->ctx->control->run_bytes - pass->run_bytes > RUN_BYTES_MAX);
+    const uint32_t entry = is_over_budget ? 0 : add_demand(pass, candidates, group);
+    pass->workload->awaits_capacity |= is_over_budget;
     while (pass->group_count > 0)
         group[--pass->group_count]->entry = (uint8_t)entry;
 }

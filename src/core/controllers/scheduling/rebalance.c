@@ -350,10 +350,10 @@ bool balance_accepts(const struct reconcile_context *ctx, const struct control_w
 /* ---- Timeouts */
 
 bool balance_timed_out(const struct reconcile_context *ctx, struct control_workload *workload,
-                       struct control_pod *pod, bool is_followed)
+                       struct control_pod *pod, bool has_replacement)
 {
     uint32_t attempts_count = workload->respread.attempts_count;
     uint64_t ready_ms = backoff_ms(attempts_count > 1 ? attempts_count : 1, READY_MS, UINT64_MAX);
     return workload_has_reached(ctx, workload,
-                                pod->offered_boot_ms + (is_followed ? ready_ms : RESPONSE_MS));
+                                pod->offered_boot_ms + (has_replacement ? ready_ms : RESPONSE_MS));
 }

@@ -15,7 +15,7 @@
 #define SEARCH_MS 30000
 
 /* Returns the number of local pods, or 0 while one of them is being moved or stopped. */
-static uint32_t count_resting_pods(const struct control_workload *workload)
+static uint32_t count_stable_pods(const struct control_workload *workload)
 {
     uint32_t count = 0;
     WORKLOAD_PODS_FOREACH (pod, workload) {
@@ -49,7 +49,7 @@ void respread_check(const struct reconcile_context *ctx, struct control_workload
     const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
     bool may_move = workload->settled && workload->complete && ctx->view->may_heal &&
                     !ctx->view->leaving && balance_may_move(workload);
-    uint32_t pods_count = may_move ? count_resting_pods(workload) : 0;
+    uint32_t pods_count = may_move ? count_stable_pods(workload) : 0;
     if (pods_count < 2) {
         state->due_boot_ms = 0;
         return;

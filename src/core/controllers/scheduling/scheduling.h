@@ -111,9 +111,9 @@ void balance_offer(const struct reconcile_context *ctx, struct control_pod *pod,
 bool balance_accepts(const struct reconcile_context *ctx, const struct control_workload *workload,
                      const struct wire_slot *slot);
 /* Returns true if moving the pod has timed out, because no node accepted the slot or the
- * replacement did not become Ready. `is_followed` means that a replacement exists. */
+ * replacement did not become Ready. `has_replacement` means that a replacement exists. */
 bool balance_timed_out(const struct reconcile_context *ctx, struct control_workload *workload,
-                       struct control_pod *pod, bool is_followed);
+                       struct control_pod *pod, bool has_replacement);
 
 /* ---- respread.c */
 /* Offers one of the workload's local pods to a node with fewer replicas, when that is due. Call it

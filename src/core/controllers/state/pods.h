@@ -87,9 +87,9 @@ struct control_pod {
     /* When the pod first ran under a taint that it tolerates only for a while; 0 if there is no
      * such taint. */
     boot_ms_t tainted_boot_ms;
-    boot_ms_t repelled_boot_ms; /* The same for a taint that it does not tolerate. */
-    boot_ms_t unwanted_boot_ms; /* Since when its slot has not wanted its template; or 0. */
-    bool containers_ready;      /* As the runtime last reported. */
+    boot_ms_t untolerated_boot_ms; /* The same for a taint that it does not tolerate. */
+    boot_ms_t unwanted_boot_ms;    /* Since when its slot has not wanted its template; or 0. */
+    bool containers_ready;         /* As the runtime last reported. */
     bool needs_object;   /* A webhook gave it finalizers, and its mirror is not stored yet. */
     bool changes_images; /* Its containers are stopping, and will start with other images. */
     /* When this node next tries to bind the pod's mirror; 0 until that is found necessary. */

@@ -82,7 +82,8 @@ static void requeue_after(struct claim_sync *claim_sync, uint64_t ms)
 
 static bool has_written_enough(const struct claim_sync *claim_sync)
 {
-    return claim_sync->writes_count >= WRITES_MAX || object_writer_is_spent(claim_sync->writer);
+    return claim_sync->writes_count >= WRITES_MAX ||
+           object_writer_is_over_budget(claim_sync->writer);
 }
 
 static const struct kube_persistent_volume_claim *template_of(const struct claim_sync *claim_sync,
@@ -324,7 +325,7 @@ static void apply_retention_policy(struct claim_sync *claim_sync)
                 break;
     }
     size_t done_count = 0;
-    for (; done_count < claim_sync->due_count && !object_writer_is_spent(claim_sync->writer);
+    for (; done_count < claim_sync->due_count && !object_writer_is_over_budget(claim_sync->writer);
          done_count++)
         apply_pvc_actions(claim_sync, claim_sync->due[done_count].key,
                           claim_sync->due[done_count].actions);

@@ -22,8 +22,8 @@
 /* ---- Choosing the node */
 
 /* Describes the node's replicas of the group as one copy. Returns false if it lacks any. */
-static bool evaluate(const struct control_view *view, const struct volume_group *group,
-                     uint64_t node, struct model_copy *ret_copy)
+static bool describe_replicas(const struct control_view *view, const struct volume_group *group,
+                              uint64_t node, struct model_copy *ret_copy)
 {
     *ret_copy = (struct model_copy){.is_complete = true, .position = UINT64_MAX};
     for (size_t i = 0; i < group->count; i++) {
@@ -61,7 +61,7 @@ static void choose_replicas(const struct control *control, const struct control_
         struct failover_choice choice = {.node = is_up ? view->members[i].node
                                                        : plan.nodes[i - view->members_count]};
         struct model_copy copy;
-        if (!evaluate(view, group, choice.node, &copy))
+        if (!describe_replicas(view, group, choice.node, &copy))
             continue;
         choice.fits =
             is_up && group_fit(control, view, group, &view->members[i], choice.reason) != FIT_NEVER;
@@ -134,7 +134,7 @@ static bool is_committed(const struct control_view *view, const struct tracked_v
 }
 
 /* Returns true if the group should fail over to this node automatically. */
-static bool is_turn(const struct reconcile_context *ctx, const struct volume_group *group)
+static bool is_chosen_for(const struct reconcile_context *ctx, const struct volume_group *group)
 {
     uint64_t self = ctx->control->config.node;
     struct failover_choice choice;
@@ -154,7 +154,7 @@ static bool is_turn(const struct reconcile_context *ctx, const struct volume_gro
 /* ---- Taking over */
 
 /* Checks the replica and the lease. Returns what is still missing, or NULL. */
-static const char *prepare(const struct reconcile_context *ctx, struct tracked_volume *volume)
+static const char *find_obstacle(const struct reconcile_context *ctx, struct tracked_volume *volume)
 {
     const struct control_view *view = ctx->view;
     const struct local_replica *replica = &volume->replica;
@@ -187,7 +187,7 @@ static bool has_waited_for_node(const struct control_view *view,
     return view->now.boot_ms >= volumes_wait_end(view, binding);
 }
 
-static void take(const struct reconcile_context *ctx, struct tracked_volume *volume)
+static void write_takeover(const struct reconcile_context *ctx, struct tracked_volume *volume)
 {
     struct model_binding binding = volume->claim.binding;
     ASSERT(volume->replica.is_verified && volume->sequence != 0);
@@ -209,7 +209,7 @@ static void take_if_current(const struct reconcile_context *ctx, struct tracked_
         (int64_t)ctx->view->now.boot_ms > responded_boot_ms + RESPONSE_AGE_MS_MAX)
         binding_request_read(ctx, volume);
     else
-        take(ctx, volume);
+        write_takeover(ctx, volume);
 }
 
 /* Takes the first volume that is not on this node yet, once all of them are ready. */
@@ -232,7 +232,7 @@ static void take_group(const struct reconcile_context *ctx, const struct volume_
             lacks_lease = true;
             continue;
         }
-        volume->waits_for = prepare(ctx, volume);
+        volume->waits_for = find_obstacle(ctx, volume);
         is_ready = is_ready && volume->waits_for == NULL &&
                    (!is_automatic || has_waited_for_node(ctx->view, &volume->claim.binding));
     }
@@ -311,7 +311,7 @@ static enum failover_phase advance_failover(const struct reconcile_context *ctx,
                        awaits_handover(view, volume)))
         return FAILOVER_NONE;
     struct volume_group *group = group_find(ctx->control, view, volume->claim.key);
-    bool takes = group != NULL && (is_wanted || is_turn(ctx, group));
+    bool takes = group != NULL && (is_wanted || is_chosen_for(ctx, group));
     if (takes) {
         take_group(ctx, group, !is_wanted);
         tracked_schedule(ctx->control, volume, view->now.boot_ms + POLL_MS);

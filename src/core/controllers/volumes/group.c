@@ -250,7 +250,7 @@ void group_free(struct volume_group *group)
     mem_free(group);
 }
 
-bool group_is_repelled(const struct volume_group *group, const struct control_member *member)
+bool group_cannot_tolerate(const struct volume_group *group, const struct control_member *member)
 {
     static const struct model_workload intolerant;
     for (size_t i = 0; i < group->mounters_count; i++)

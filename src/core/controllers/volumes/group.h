@@ -46,7 +46,7 @@ enum mounter_fit group_fit(const struct control *control, const struct control_v
                            char ret_reason[static PLACE_REASON_BYTES]);
 /* Returns true if `member` is cordoned or has a taint, and one of the group's pods does not
  * tolerate that. A group without pods tolerates nothing. */
-bool group_is_repelled(const struct volume_group *group, const struct control_member *member);
+bool group_cannot_tolerate(const struct volume_group *group, const struct control_member *member);
 /* Reads what `node` has published about its replica of a volume. Returns false if nothing. */
 bool group_replica(const struct store *store, const struct group_volume *volume, uint64_t node,
                    struct model_replica *ret_replica);

@@ -89,7 +89,7 @@ static void add_candidate(struct survey *survey, uint64_t node)
     }
     /* A taint may be temporary, so a replica that exists stays until it can be replaced. */
     const struct control_member *member = member_of(view, node);
-    if (candidate.has_data || member == NULL || !group_is_repelled(survey->group, member))
+    if (candidate.has_data || member == NULL || !group_cannot_tolerate(survey->group, member))
         survey->candidates[survey->count++] = candidate;
 }
 

@@ -100,7 +100,8 @@ bool pod_must_leave_node(const struct control_view *view, const struct control_w
                          const struct model_workload *spec, uint64_t node,
                          const uint8_t pod_uid[static 16])
 {
-    const struct control_member *holder = view->repelled ? member_of(view, node) : NULL;
+    const struct control_member *holder =
+        view->has_no_execute_taints ? member_of(view, node) : NULL;
     if (holder == NULL || !place_has_no_execute_taint(holder->record))
         return false;
     const struct wire_assignment *assignment = store_assignment(view->store, node, pod_uid);

@@ -250,7 +250,7 @@ void object_writer_charge(const struct object_writer *writer, size_t cost_bytes)
     writer->ctx->control->run_bytes += cost_bytes;
 }
 
-bool object_writer_is_spent(const struct object_writer *writer)
+bool object_writer_is_over_budget(const struct object_writer *writer)
 {
     return writer->ctx->control->run_bytes - writer->run_bytes_before > RUN_BYTES_MAX;
 }

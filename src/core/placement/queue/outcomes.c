@@ -52,10 +52,9 @@ static bool shape_allows(const struct place_queue *queue, const struct shape *sh
            !queue_node_is_fetching(&queue->nodes[index], shape);
 }
 
-bool place_account_has_rival(const struct place_account *account, uint32_t entry_number,
-                             uint64_t node,
-                             bool (*matches)(void *context, const uint8_t *uid, uint32_t ordinal),
-                             void *context)
+bool place_account_has_earlier_preemptor(
+    const struct place_account *account, uint32_t entry_number, uint64_t node,
+    bool (*matches)(void *context, const uint8_t *uid, uint32_t ordinal), void *context)
 {
     ASSERT(account->queue->has_plan && entry_number >= 1 && entry_number <= account->entries_count);
     const uint32_t position = account->entries[entry_number - 1]->plan.position;

@@ -45,7 +45,7 @@ static void list_candidates(struct core *core)
     MEM_AUTO struct control_member *old = mem_dup(core->candidates, old_count * sizeof(*old));
     core->candidates_count = 0;
     core->unknown_count = 0;
-    core->repelled = false;
+    core->has_no_execute_taints = false;
     core->expected_count = core->side.long_dead_count = 0;
     core->side.recount_boot_ms = core->side.death_boot_ms = 0;
     for (size_t i = 0, at = 0; i < member_count(core->members); i++) {
@@ -70,7 +70,8 @@ static void list_candidates(struct core *core)
         else
             read_allocated(core, candidate);
         candidate->record = record;
-        core->repelled = core->repelled || place_has_no_execute_taint(record);
+        core->has_no_execute_taints =
+            core->has_no_execute_taints || place_has_no_execute_taint(record);
     }
 }
 

@@ -50,7 +50,7 @@ static bool is_sole_voter(const struct core *core)
 }
 
 /* Returns the number of nodes that could take over, and the node if there is only one. */
-static size_t count_rivals(const struct core *core, uint64_t *ret_only)
+static size_t count_possible_voters(const struct core *core, uint64_t *ret_only)
 {
     size_t count = 0;
     for (size_t i = 0; i < member_count(core->members); i++) {
@@ -64,7 +64,7 @@ static size_t count_rivals(const struct core *core, uint64_t *ret_only)
 }
 
 /* A query without an origin gets a response even if the rosters are equal. */
-static void query_rival(struct core *core)
+static void query_possible_voter(struct core *core)
 {
     struct member_view live[MEMBER_PICK_MAX];
     buf_auto_t payload = BUF_INIT;
@@ -84,9 +84,9 @@ static bool was_just_voting(const struct core *core)
 }
 
 /* A damaged disk may have lost the records of the members. --join may name former nodes. */
-static bool may_have_rivals(struct core *core)
+static bool may_have_other_voters(struct core *core)
 {
-    return count_rivals(core, &core->sole_voter.peer) > 0 ||
+    return count_possible_voters(core, &core->sole_voter.peer) > 0 ||
            (core->damage.has_lost_objects && !core->damage.had_no_peers &&
             core->config.seeds_count > 0);
 }
@@ -99,9 +99,9 @@ void sole_voter_start(struct core *core)
             store_sole_voter(core, SOLE_VOTER_NONE);
     } else if (voter->state == SOLE_VOTER_WAITING ||
                (voter->state != SOLE_VOTER_CONFIRMED && !was_just_voting(core) &&
-                may_have_rivals(core))) {
+                may_have_other_voters(core))) {
         store_sole_voter(core, SOLE_VOTER_WAITING);
-        query_rival(core);
+        query_possible_voter(core);
     }
 }
 
@@ -111,8 +111,8 @@ void sole_voter_timer(struct core *core)
     const bool is_alone = member_live_count(core->members) == 1 && is_sole_voter(core);
     if (voter->state == SOLE_VOTER_WAITING) {
         if (!is_alone && core->now.boot_ms >= voter->query_boot_ms)
-            query_rival(core);
-    } else if (!is_alone || count_rivals(core, &voter->peer) == 0) {
+            query_possible_voter(core);
+    } else if (!is_alone || count_possible_voters(core, &voter->peer) == 0) {
         if (voter->state != SOLE_VOTER_NONE)
             store_sole_voter(core, SOLE_VOTER_NONE);
     } else if (voter->state == SOLE_VOTER_NONE ||
@@ -125,7 +125,7 @@ void sole_voter_timer(struct core *core)
 void sole_voter_peer_returned(struct core *core)
 {
     if (core->sole_voter.state == SOLE_VOTER_WAITING)
-        query_rival(core);
+        query_possible_voter(core);
 }
 
 /* A node that has joined since the start would only repeat this node's own roster. */

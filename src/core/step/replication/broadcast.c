@@ -10,7 +10,7 @@
 
 /* A backlog of updates would repeat what the node's transfer brings. Only a synchronized sender
  * can tell a new node by its missing status. */
-static bool is_spared_backlog(const struct core *core, uint64_t node)
+static bool skips_backlog(const struct core *core, uint64_t node)
 {
     struct gossip_stats queue;
     gossip_stats(core->gossip, &queue);
@@ -20,7 +20,7 @@ static bool is_spared_backlog(const struct core *core, uint64_t node)
 void broadcast_piggyback(struct core *core, uint64_t node, struct buf *packet)
 {
     const size_t members_count = member_live_count(core->members);
-    if (is_spared_backlog(core, node))
+    if (skips_backlog(core, node))
         gossip_fill_system(core->gossip, packet, path_datagram_bytes(core, node), members_count);
     else
         (void)gossip_fill(core->gossip, packet, path_datagram_bytes(core, node), members_count,
@@ -46,7 +46,7 @@ static void flush_to(struct core *core, const struct member_view *target, size_t
 {
     buf_auto_t packet = BUF_INIT;
     struct address address = swim_address_of(&target->record->address);
-    if (is_spared_backlog(core, target->node)) {
+    if (skips_backlog(core, target->node)) {
         gossip_fill_system(core->gossip, &packet, DATAGRAM_BYTES_MAX, members_count);
         if (packet.size_bytes > 0)
             path_send(core, target->node, &address, MEMBER_VIA_DATAGRAM, bytes_of_buf(&packet));

@@ -117,7 +117,7 @@ bool acks_full(const struct core *core)
 }
 
 /* A peer takes later versions of the same term for descendants. That holds only for a version that
- * was decided in the term, not for one that shares its precedence with its rivals. */
+ * was decided in the term, not for one that shares its precedence with its competitors. */
 static void put_query(struct ack *ack, const struct wire_object *object, bool is_decided)
 {
     const bool has_term = is_decided || ack->object_key == NULL;
@@ -240,7 +240,7 @@ static struct tally tally_of(const struct core *core, const struct ack *ack)
 }
 
 /* A voter that has the write may have let a new coordinator fetch the key just before. It counts
- * only once the coordinator that it names has the write too, and so has accepted no rival. */
+ * only once the coordinator that it names has the write too, and so has accepted no competitor. */
 static bool is_known_to(const struct core *core, const struct ack *ack, uint64_t coordinator)
 {
     size_t at = 0;

@@ -256,7 +256,7 @@ static bool publish_end(const struct run *run, const struct step *step)
 /* Advances a step. Returns true if it has just finished, which may unblock others. */
 static bool advance(const struct run *run, struct step *step)
 {
-    if (has_ended(step) || object_writer_is_spent(run->writer))
+    if (has_ended(step) || object_writer_is_over_budget(run->writer))
         return false;
     if (step->state->phase == KUBE_STEP_PHASE_WAITING)
         begin_step(run, step);
@@ -333,7 +333,7 @@ static boot_ms_t advance_run(struct run run, const struct kube_pipeline_run_stat
         for (size_t i = 0; i < run.steps_count; i++)
             again = advance(&run, &steps[i]) || again;
     }
-    bool is_spent = object_writer_is_spent(run.writer);
+    bool is_over_budget = object_writer_is_over_budget(run.writer);
     json_t *document = status_of(&run);
     KUBE_LOCAL_TREE(pipeline_run_status, status, document);
     bool tracked = status->completion_time_wall_ms != 0 &&
@@ -342,7 +342,7 @@ static boot_ms_t advance_run(struct run run, const struct kube_pipeline_run_stat
     write_status(&run, document);
     for (size_t i = 0; i < run.steps_count; i++)
         kube_free(steps[i].state);
-    return tracked || is_spent ? now.boot_ms + 1 : now.boot_ms + POLL_MS;
+    return tracked || is_over_budget ? now.boot_ms + 1 : now.boot_ms + POLL_MS;
 }
 
 /* Deletes a finished run whose TTL has expired. Returns when to check again. */

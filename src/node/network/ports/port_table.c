@@ -24,7 +24,7 @@ static bool owner_covers(const struct port_owner *owner, uint32_t ip)
            (owner->ip == 0 && (owner->kind != PORT_SERVICE || ip >> 24 != IN_LOOPBACKNET));
 }
 
-static bool are_rivals(const struct port_owner *a, const struct port_owner *b)
+static bool are_competitors(const struct port_owner *a, const struct port_owner *b)
 {
     return a->protocol == b->protocol && (owner_covers(a, b->ip) || owner_covers(b, a->ip)) &&
            !string_equal(a->namespace_name, b->namespace_name);
@@ -55,7 +55,7 @@ const char *port_table_obstacle(const struct port_table *table, const struct por
          i < table->count && table->owners[i].port == wanted->port; i++) {
         const struct port_owner *owner = &table->owners[i];
         fits |= is_same_owner(wanted, owner);
-        if (are_rivals(wanted, owner) && !outranks(wanted, owner))
+        if (are_competitors(wanted, owner) && !outranks(wanted, owner))
             return owner->kind == PORT_HOST && !owner->is_active
                        ? "in the last 15 minutes, a process on this node used"
                        : obstacles[owner->kind];
@@ -114,7 +114,7 @@ const char *port_table_take(struct port_table *table, const struct port_owner *w
             renew_owner(table, owner, now_ms);
             return NULL;
         }
-        if (are_rivals(wanted, owner))
+        if (are_competitors(wanted, owner))
             remove_port_owner(table, at);
         else
             at++;

@@ -40,7 +40,7 @@ struct port_table {
 /* Returns NULL if `wanted` may have its port. Otherwise returns the start of a sentence that "port
  * 80" completes, which is a literal and names no namespace. O(log n). */
 const char *port_table_obstacle(const struct port_table *table, const struct port_owner *wanted);
-/* The same, but without an obstacle, `wanted` becomes active and its rivals are removed. */
+/* The same, but without an obstacle, `wanted` becomes active and its competitors are removed. */
 const char *port_table_take(struct port_table *table, const struct port_owner *wanted,
                             uint64_t now_ms);
 bool port_table_has_tcp(const struct port_table *table, enum port_kind kind, uint16_t port);

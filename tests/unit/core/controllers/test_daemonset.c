@@ -130,7 +130,7 @@ START_TEST(a_taint_keeps_a_pod_that_waits_for_its_replacement)
     world_run(&world, 10000);
     ck_assert_uint_eq(world_count(&world, 1, 0).ready, 1);
     ck_assert_uint_eq(world_count(&world, 2, 0).pods, 1);
-    world_repel(&world, 0);
+    world_taint_no_execute(&world, 0);
     world_run(&world, 3000);
     ck_assert_uint_eq(world_count(&world, -1, 0).pods, 0);
 }
@@ -172,7 +172,7 @@ START_TEST(a_cordoned_node_keeps_its_pod_and_one_that_leaves_does_not)
     world_apply_daemonset(&world, 1, 1, "\"tolerations\":[{\"operator\":\"Exists\"}],", NULL);
     world_run(&world, 1000);
     expect_on_each(1, 0, 4);
-    world_repel(&world, 4);
+    world_taint_no_execute(&world, 4);
     world_run(&world, 1000);
     expect_on_each(1, 0, 3);
 }

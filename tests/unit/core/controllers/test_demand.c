@@ -63,7 +63,7 @@ START_TEST(old_pods_leave_a_node)
 {
     given_held(_i);
     world_watch(&world);
-    world_repel(&world, 1);
+    world_taint_no_execute(&world, 1);
     world_run(&world, 3000);
     ck_assert_uint_eq(world_count(&world, 1, 0).ready, 2);
     ck_assert_uint_eq(world_count(&world, -1, 1).pods, 0);

@@ -503,7 +503,7 @@ START_TEST(pods_start_elsewhere_before_their_node_leaves)
     ck_assert_ptr_nonnull(world_assignment_of_slot(&world, 0, 0, &holder));
     ck_assert_uint_gt(world_count(&world, 1, holder).ready, 0);
     world_watch(&world);
-    world_repel(&world, holder);
+    world_taint_no_execute(&world, holder);
     world_run(&world, 10000);
     ck_assert_uint_eq(world_count(&world, 1, holder).pods, 0);
     ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 6);

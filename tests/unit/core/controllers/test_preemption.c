@@ -119,7 +119,7 @@ START_TEST(a_conflicting_pod_is_preempted_and_awaited)
 END_TEST
 
 /* That pod is the youngest. The preemptor fits beside it only in the first case. */
-START_TEST(a_pod_that_the_preemptor_must_run_beside_is_spared)
+START_TEST(a_pod_that_the_preemptor_must_run_beside_is_no_victim)
 {
     static const char beside[] =
         HIGH "\"affinity\":{\"podAffinity\":{\"requiredDuringSchedulingIgnoredDuringExecution\":[{"
@@ -200,7 +200,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_budget_is_violated_only_if_nothing_else_helps, 0, 2);
     tcase_add_loop_test(tcase, a_conflicting_pod_is_preempted_and_awaited, 0,
                         ARRAY_LENGTH(conflicts));
-    tcase_add_loop_test(tcase, a_pod_that_the_preemptor_must_run_beside_is_spared, 0, 2);
+    tcase_add_loop_test(tcase, a_pod_that_the_preemptor_must_run_beside_is_no_victim, 0, 2);
     tcase_add_test(tcase, a_daemonset_preempts_although_another_node_has_its_pod);
     tcase_add_loop_test(tcase, old_pods_keep_their_own_priority, 0, 2);
     tcase_add_loop_test(tcase, a_rollout_preempts_its_own_pods_only_if_no_new_pod_is_coming, 3, 5);

@@ -250,7 +250,7 @@ static struct control_view view_of(const struct world *world, struct world_node 
                                  .may_heal = true,
                                  .congestion = world->congestion,
                                  .has_backlog = world->has_backlog[node - world->nodes],
-                                 .repelled = world->repelled,
+                                 .has_no_execute_taints = world->has_no_execute_taints,
                                  .has_clients = has_clients,
                                  .context = (void *)(uintptr_t)world};
 }
@@ -656,13 +656,13 @@ void world_label(struct world *world, size_t per_zone)
     }
 }
 
-void world_repel(struct world *world, size_t index)
+void world_taint_no_execute(struct world *world, size_t index)
 {
     static struct wire_taint taint;
     taint = (struct wire_taint){.name = bytes_of("shoal.dev/leaving"),
                                 .value = bytes_of(""),
                                 .effect = bytes_of("NoExecute")};
-    world->repelled = true;
+    world->has_no_execute_taints = true;
     world->nodes[index].record.taints = &taint;
     world->nodes[index].record.taints_count = 1;
     world->nodes[index].record.unschedulable = true;

@@ -72,7 +72,7 @@ struct world {
     bool no_majority;                      /* The lease voters do not respond. */
     bool extends_leases;                   /* Grants have a ballot. */
     uint64_t extended_ms;                  /* When a node last asked for an extension. */
-    bool repelled;                         /* Set by world_repel(). */
+    bool has_no_execute_taints;            /* Set by world_taint_no_execute(). */
     bool has_clients;                      /* All pods have clients. */
     bool nobody_confirms;                  /* No node confirms that a pod has left its endpoints. */
     const char *pressure[WORLD_NODES_MAX]; /* Why the node rejects new pods, or NULL. */
@@ -140,7 +140,7 @@ void world_apply_statefulset(struct world *world, size_t at, int image, uint32_t
 void world_apply_gang(struct world *world, size_t at, int image, uint32_t size,
                       const char *members);
 /* Makes the node announce to all peers that its pods should move away. */
-void world_repel(struct world *world, size_t index);
+void world_taint_no_execute(struct world *world, size_t index);
 /* Sets why the node rejects new pods, or NULL, and publishes that. */
 void world_press(struct world *world, size_t index, const char *reason);
 /* Cordons or uncordons the node. */

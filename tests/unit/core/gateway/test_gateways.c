@@ -100,8 +100,8 @@ static char *as_admitted(const char *name, const char *spec)
     json_auto_t *object = json_pack("{s:{}, s:o}", "metadata", "spec", parse_yaml(spec));
     (void)sscanf(name, "%*s %63[^/]", namespace_name);
     char *body = model_dump_generated(object, &size_bytes);
-    const char *owner = services_catch_all_rival(core_services(c.peers[via].core), kind,
-                                                 namespace_name, bytes_of_string(body));
+    const char *owner = services_catch_all_competitor(core_services(c.peers[via].core), kind,
+                                                      namespace_name, bytes_of_string(body));
     if (owner == NULL)
         return body;
     mem_free(body);

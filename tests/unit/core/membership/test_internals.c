@@ -21,9 +21,9 @@ START_TEST(test_window_follows_lifeguard)
         {0, 0, 3600}, {5, 0, 3600}, /* With two members, no confirmation is possible. */
     };
     for (size_t i = 0; i < ARRAY_LENGTH(cases); i++)
-        ck_assert_uint_eq(window_ms(600, 3600, cases[i].confirmations, cases[i].wanted),
+        ck_assert_uint_eq(suspicion_timeout_ms(600, 3600, cases[i].confirmations, cases[i].wanted),
                           cases[i].expected_ms);
-    ck_assert_uint_eq(window_ms(7, 7, 1, 3), 7);
+    ck_assert_uint_eq(suspicion_timeout_ms(7, 7, 1, 3), 7);
 }
 END_TEST
 
@@ -39,8 +39,8 @@ START_TEST(test_window_grows_with_the_cluster)
         {1024, 2350, 3}, {8192, 3100, 3}, {65536, 3850, 3},
     };
     for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
-        ck_assert_uint_eq(window_min_ms(&lan, cases[i].live), cases[i].min_ms);
-        ck_assert_uint_eq(window_confirmations_wanted(cases[i].live), cases[i].wanted);
+        ck_assert_uint_eq(suspicion_timeout_min_ms(&lan, cases[i].live), cases[i].min_ms);
+        ck_assert_uint_eq(suspicion_confirmations_wanted(cases[i].live), cases[i].wanted);
     }
 }
 END_TEST

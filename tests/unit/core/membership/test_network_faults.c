@@ -34,7 +34,7 @@ START_TEST(test_one_member_alone)
 END_TEST
 
 /* The survivor of two may declare the other dead after the full suspicion window. Fails without the
- * two-member rule in window_confirmations_wanted(). */
+ * two-member rule in suspicion_confirmations_wanted(). */
 START_TEST(test_two_members)
 {
     struct cluster *cluster = cluster_of_joined(2, 2);

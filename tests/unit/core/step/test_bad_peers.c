@@ -238,8 +238,8 @@ static uint64_t bytes_of_the_honest(void)
 }
 
 /* A member sends every kind of accusation and extreme counters for 20 seconds. The others stay
- * alive, keep their clocks, and do not amplify the traffic. Fails unless unknown_node_met() waits
- * for a record that settles the accusation. */
+ * alive, keep their clocks, and do not amplify the traffic. Fails unless unknown_node_resolve()
+ * waits for a record that settles the accusation. */
 START_TEST(a_malicious_member_does_no_harm)
 {
     start(5);

@@ -886,7 +886,7 @@ START_TEST(a_handover_asks_the_previous_coordinator)
 END_TEST
 
 /* The voters store the write only after they have learned of a coordinator that could have accepted
- * a rival. */
+ * a competitor. */
 START_TEST(a_majority_includes_the_new_coordinator)
 {
     restart_cluster(5);

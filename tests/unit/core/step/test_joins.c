@@ -135,7 +135,7 @@ START_TEST(a_join_ends_although_every_transfer_is_long)
 }
 END_TEST
 
-START_TEST(a_new_node_is_spared_the_backlog_of_gossip)
+START_TEST(a_new_node_skips_the_backlog_of_gossip)
 {
     size_t received_bytes = 0;
     cluster_start(&c, 1);
@@ -170,7 +170,7 @@ static void isolate_peer_2(bool is_isolated)
     cluster_cut(&c, 2, 1, is_isolated);
 }
 
-START_TEST(a_node_that_returns_is_spared_large_records_until_it_has_caught_up)
+START_TEST(a_node_that_returns_skips_large_records_until_it_has_caught_up)
 {
     struct core_member member;
     cluster_start(&c, 1);
@@ -263,8 +263,8 @@ int main(void)
     tcase_add_test(tcase, late_reports_of_failed_streams_repeat_no_pages);
     tcase_add_test(tcase, a_part_of_the_state_completes_no_join_while_a_node_has_more);
     tcase_add_test(tcase, a_join_ends_although_every_transfer_is_long);
-    tcase_add_test(tcase, a_new_node_is_spared_the_backlog_of_gossip);
-    tcase_add_test(tcase, a_node_that_returns_is_spared_large_records_until_it_has_caught_up);
+    tcase_add_test(tcase, a_new_node_skips_the_backlog_of_gossip);
+    tcase_add_test(tcase, a_node_that_returns_skips_large_records_until_it_has_caught_up);
     tcase_add_test(tcase, writes_do_not_prolong_a_transfer_from_a_node_that_is_behind);
     tcase_add_loop_test(tcase, only_a_busy_node_polls_less_often, 9, 11);
     suite_add_tcase(suite, tcase);

@@ -417,7 +417,7 @@ END_TEST
 
 START_TEST(a_tenant_does_not_skip_the_queue)
 {
-    static const char *const rivals[] = {"deployments.apps", "daemonsets.apps"};
+    static const char *const competitors[] = {"deployments.apps", "daemonsets.apps"};
     char text[600];
     put_job('i', "");
     put_job('j', "");
@@ -430,7 +430,7 @@ START_TEST(a_tenant_does_not_skip_the_queue)
         "'example.com/gpu':'1'}}}]}}}}",
         _i == 0 ? "Deployment" : "DaemonSet", _i == 0 ? "'nodeName':'p0'," : "");
     if (_i < 2) {
-        put(rivals[_i], 'b', text);
+        put(competitors[_i], 'b', text);
     } else {
         put_model('b');
         request_model("services/tb/b");

@@ -76,7 +76,7 @@ struct control_view {
     /* Set by `control_plan`. Missing PVCs that a controller would create are then treated as
      * unbound PVCs. */
     bool is_plan;
-    bool repelled;       /* Some member has a NoExecute taint, which may evict pods. */
+    bool has_no_execute_taints; /* Some member has a NoExecute taint, which may evict pods. */
     bool lacks_majority; /* A majority of the voters has been unreachable for a few seconds. */
     bool may_lose; /* This node's version of an object may be about to lose to the majority's. */
     /* Fewer than half of the nodes respond, or this node has not caught up since they returned. */

@@ -133,10 +133,9 @@ void place_queue_each_changed(struct place_queue *queue,
                               void *context);
 /* Returns true if `matches` accepts an earlier entry that may preempt on the node, and is the next
  * of its shape. It must not use the queue. O(shapes * log nodes). */
-bool place_account_has_rival(const struct place_account *account, uint32_t entry_number,
-                             uint64_t node,
-                             bool (*matches)(void *context, const uint8_t *uid, uint32_t ordinal),
-                             void *context);
+bool place_account_has_earlier_preemptor(
+    const struct place_account *account, uint32_t entry_number, uint64_t node,
+    bool (*matches)(void *context, const uint8_t *uid, uint32_t ordinal), void *context);
 
 /* A pod that looks for a node. Without an entry, it comes after the whole queue. */
 struct place_seeker {

@@ -38,8 +38,9 @@ const struct gateway_report *services_gateway_report(const struct services *serv
                                                      const char *key);
 /* Returns the value of MODEL_ANNOTATION_CATCH_ALL_OWNER for an object that is about to be written,
  * or NULL if it needs none. Valid until the next step. */
-const char *services_catch_all_rival(const struct services *services, enum model_gateway_kind kind,
-                                     const char *namespace_name, struct bytes body);
+const char *services_catch_all_competitor(const struct services *services,
+                                          enum model_gateway_kind kind, const char *namespace_name,
+                                          struct bytes body);
 /* Returns true if Shoal serves any Ingress or Gateway. O(1). */
 bool services_have_routes(const struct services *services);
 
