@@ -1,3 +1,4 @@
+/* Parses, formats and compares IP addresses with ports. */
 #define _POSIX_C_SOURCE 200809L
 #include "base/address.h"
 

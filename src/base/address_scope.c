@@ -1,3 +1,4 @@
+/* Classifies IP addresses, so that a tenant cannot direct the agent at the host's own services. */
 #include "base/address_scope.h"
 
 #include <string.h>

@@ -1,3 +1,4 @@
+/* A bump allocator. It frees all of its allocations at once, so callers need not track them. */
 #include "base/arena.h"
 
 #include <stdalign.h>

@@ -1,3 +1,4 @@
+/* Encodes and decodes padded base64 (RFC 4648 section 4). */
 #include "base/base64.h"
 
 #include <string.h>

@@ -1,3 +1,4 @@
+/* A growable byte buffer with a size limit. */
 #include "base/buf.h"
 
 #include <stdio.h>

@@ -1,3 +1,4 @@
+/* Ranges of IPv4 or IPv6 addresses in CIDR notation. */
 #include "base/cidr.h"
 
 #include <stdio.h>

@@ -1,3 +1,4 @@
+/* Fills a `struct error`, and adds context to its message. */
 #include "base/error.h"
 
 #include <errno.h>

@@ -1,3 +1,4 @@
+/* Wraps XXH3. Peers compare its results, so they must never change. */
 #include "base/hash.h"
 
 #define XXH_INLINE_ALL

@@ -1,3 +1,5 @@
+/* A hash table of immutable, reference-counted blocks. It lets simulated nodes store what they all
+ * know only once. */
 #include "base/intern.h"
 
 #include <stdalign.h>

@@ -1,3 +1,4 @@
+/* Finds the end of a JSON string or value without parsing it. */
 #include "base/json_skip.h"
 
 typedef uint8_t block_t __attribute__((vector_size(16)));

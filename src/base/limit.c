@@ -1,3 +1,4 @@
+/* The table of cluster limits, with the text of each warning. */
 #include "base/limit.h"
 
 #include <inttypes.h>

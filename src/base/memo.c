@@ -1,3 +1,4 @@
+/* Caches values that are computed from immutable bytes, and evicts the least recently used. */
 #include "base/memo.h"
 
 #include "base/assert.h"

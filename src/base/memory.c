@@ -1,3 +1,4 @@
+/* Heap allocation that aborts instead of returning NULL. */
 #include "base/memory.h"
 
 #include <stdbool.h>

@@ -1,3 +1,4 @@
+/* Reports a failed assertion, and aborts. */
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -1,3 +1,4 @@
+/* Percent-encodes and decodes the parts of URLs (RFC 3986 2.1). */
 #include "base/percent.h"
 
 #include "base/ascii.h"

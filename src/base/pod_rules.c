@@ -1,3 +1,4 @@
+/* The formats of pod fields that both manifest validation and the runtime check. */
 #include "base/pod_rules.h"
 
 #include <string.h>

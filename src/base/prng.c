@@ -1,3 +1,5 @@
+/* The xoshiro256** generator. A seed determines all of its output, so simulations can be
+ * replayed. */
 #include "base/prng.h"
 
 #include "base/assert.h"

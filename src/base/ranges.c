@@ -1,3 +1,4 @@
+/* Sets of 32-bit numbers, stored as lists of ranges. */
 #include "base/ranges.h"
 
 #include <stdlib.h>

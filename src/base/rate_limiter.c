@@ -1,3 +1,4 @@
+/* Limits the request rate and the open requests of each client address. */
 #include "base/rate_limiter.h"
 
 #include <bsd/sys/queue.h>

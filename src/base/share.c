@@ -1,3 +1,5 @@
+/* The rule that divides a resource among tenants: a tenant may take more while it holds less than
+ * is free. */
 #include "base/share.h"
 
 #include "base/assert.h"

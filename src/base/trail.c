@@ -1,3 +1,4 @@
+/* Records which objects are being processed, so that a crash can be attributed to one. */
 #include "base/trail.h"
 
 #include <string.h>

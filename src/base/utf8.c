@@ -1,3 +1,4 @@
+/* Validates and converts UTF-8 (RFC 3629). */
 #include "base/utf8.h"
 
 #include <string.h>

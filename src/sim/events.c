@@ -1,3 +1,5 @@
+/* The simulator's event queue, its trace, and the reports of violated invariants. Simulated time
+ * jumps from one event to the next, so a run never sleeps. */
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>

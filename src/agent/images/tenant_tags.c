@@ -13,10 +13,12 @@
 bool tenant_tags_are_barred(struct agent *agent, const struct agent_pod *pod,
                             const struct model_pod *spec)
 {
+    /* The decision needs the manifest. If it is not in memory, use the copy on disk. */
     buf_auto_t saved = BUF_INIT;
     if (pod->body.size_bytes == 0)
         configs_read_body(agent, pod->uid, &saved);
     const struct bytes body = bytes_of_buf(pod->body.size_bytes > 0 ? &pod->body : &saved);
+    /* Fail closed: without the API or the manifest, assume that the pod is privileged. */
     return agent->api == NULL || body.size_bytes == 0 ||
            api_excludes_tenants(agent->api, spec->namespace_name, spec->fields.service_account_name,
                                 body);
@@ -26,8 +28,10 @@ int tenant_tags_admit(struct agent *agent, struct agent_pod *pod, const struct m
                       const struct image *image, const char *name, struct error *error)
 {
     struct error denial = ERROR_INIT;
+    /* An image that no tag of the namespace chose may run in any pod. */
     if (image_scope_check_privileged(image, spec->namespace_name, name, &denial) == 0)
         return 0;
+    /* Otherwise, whoever can move the tag must also be allowed to create the pod. */
     if (tenant_tags_are_barred(agent, pod, spec))
         return error_set(error, denial.code, "%s", denial.message);
     return 0;

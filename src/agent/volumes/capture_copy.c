@@ -1,5 +1,6 @@
-/* Brings one tree of a round up to date: a mirror, a snapshot, or the idle volume itself. This code
- * runs on the round's thread. */
+/* Provides a stable copy of a volume for replication or a backup to read. That is a snapshot if the
+ * volume has a dedicated file system, and otherwise a mirror of its directory. A volume that no pod
+ * uses can be read in place. This code runs on the thread of the capture round. */
 #include <errno.h>
 #include <inttypes.h>
 
@@ -18,8 +19,8 @@
 /* The largest idle volume that is copied. A larger one is read in place, and that read fails if a
  * pod starts meanwhile. */
 #define IDLE_COPY_BYTES_MAX ((uint64_t)1 << 30)
-/* The free space that a snapshot needs. If its dedicated file system has less, an idle volume is
- * read in place. */
+/* The free space that a snapshot needs in the volume's dedicated file system. With less than that,
+ * an idle volume is read in place instead. */
 #define IDLE_SNAPSHOT_FREE_BYTES_MIN ((uint64_t)32 << 20)
 
 uint64_t capture_new_id(void)
@@ -58,7 +59,8 @@ static int use_in_place(struct capture_tree *tree, int from_fd, struct error *er
     return tree->fd >= 0 ? 0 : error_set_errno(error, errno, "cannot open the volume");
 }
 
-/* Fails early, so that a volume that is too large does not fill the disk at every attempt. */
+/* Chooses between a mirror and reading in place for a volume that is a plain directory. It measures
+ * the volume first, so that one that is too large does not fill the disk at every attempt. */
 static int choose_for_directory(struct capture_tree *tree, struct error *error)
 {
     struct dirtree_size size = {.bytes = 0};
@@ -97,7 +99,9 @@ void capture_copy_drop(struct capture_tree *tree)
     tree->snapshot_id = 0;
 }
 
-/* Only a snapshot has stable extents, so a volume that is read in place counts as another tree. */
+/* Chooses between a snapshot and reading in place for a volume with a dedicated file system. Only a
+ * snapshot has stable extents, so a volume that is read in place gets another tree ID, and its
+ * extents are not compared with those of earlier rounds. */
 static int choose_for_filesystem(struct capture_tree *tree, struct error *error)
 {
     struct space space;

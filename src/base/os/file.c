@@ -1,3 +1,4 @@
+/* Blocking helpers that read and write files. */
 #include "os/file.h"
 
 #include <errno.h>

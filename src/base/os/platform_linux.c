@@ -1,3 +1,4 @@
+/* Implements os/platform.h for Linux. Clients on other systems use platform_posix.c. */
 #include "os/platform.h"
 
 #include <fcntl.h>

@@ -1,3 +1,4 @@
+/* Runs programs of the host, such as systemctl. */
 #include "os/program.h"
 
 #include <errno.h>

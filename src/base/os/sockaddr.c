@@ -1,3 +1,4 @@
+/* Converts between `struct address` and socket addresses, and creates sockets for them. */
 #include "os/sockaddr.h"
 
 #include <errno.h>

@@ -1,3 +1,4 @@
+/* Measures the space of a file system as df(1) does. */
 #include "os/space.h"
 
 #include <sys/statvfs.h>

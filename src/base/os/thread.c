@@ -1,3 +1,4 @@
+/* Creates threads. No other file may do so. */
 #include "os/thread.h"
 
 #include <signal.h>

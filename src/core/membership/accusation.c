@@ -77,8 +77,8 @@ static enum member_verdict against_unknown(struct member_table *table, uint32_t 
     return MEMBER_OK;
 }
 
-/* A node that has just started continues this count, so it must omit the time in which this node
- * could not have heard the member. */
+/* Returns how long a dead member has been silent. A peer that has just started adopts this figure,
+ * so it omits the time in which this node could not have heard the member. */
 static uint64_t silence_ms(const struct member_table *table, const struct entry *entry)
 {
     if (table->listening_boot_ms > entry->since_boot_ms)

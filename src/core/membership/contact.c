@@ -50,8 +50,9 @@ static bool is_superseded(struct member_table *table, uint32_t slot)
            memcmp(live->address.ip, old->address.ip, sizeof(old->address.ip)) == 0;
 }
 
-/* Every partition has a side that is not the larger one. Only that side hurries, so that a large
- * cluster does not flood the address of one dead member. */
+/* Returns true if this node should retry dead members in every period. Only a node that has lost at
+ * least half of the members does so. That is enough to heal a partition, and a large cluster does
+ * not flood the address of one dead member. */
 static bool heals_eagerly(const struct member_table *table)
 {
     return table->roster.lost.count >= roster_live_count(&table->roster) &&
@@ -85,7 +86,8 @@ static void send_self_to_address(struct member_table *table, const struct addres
         (heals_eagerly(table) ? table->timing.heal_interval_ms / HEAL_DEAD_COUNT : SEARCH_PAUSE_MS);
 }
 
-/* Another member may now have the address of one that does not respond, which in turn may have a
+/* Looks for members whose addresses have changed, as after a DHCP server has reassigned them.
+ * Another member may now have the address that does not respond, and the missing member may have a
  * former address of this node. */
 static void search_moved(struct member_table *table, const struct inquiry *inquiry,
                          struct member_output *output)

@@ -1,3 +1,6 @@
+/* An inquiry is the liveness check in progress on one member: a probe, a contact, a verification, a
+ * suspicion, or the wait before an eviction. A member has at most one, so checks never compete. All
+ * inquiries are in one tree, ordered by due time, and `inquiry_run` calls the next step of each. */
 #include "base/assert.h"
 #include "base/memory.h"
 #include "src/core/membership/table.h"

@@ -1,3 +1,5 @@
+/* Collects the actions that the module returns to its caller, such as packets to send and status
+ * changes. The module performs no I/O itself. Payloads are copied into the output's arena. */
 #include "base/memory.h"
 #include "src/core/membership/table.h"
 

@@ -28,8 +28,8 @@ static void echo_death(struct member_table *table, uint32_t slot, struct member_
     send_to(table, slot, MEMBER_VIA_DATAGRAM, buf, true, output);
 }
 
-/* Such a member may be able to send but not to receive, so only an ack shows that it works
- * (proto/gossip.md 4.2). */
+/* Returns true if the member has left many pings unanswered. It may be able to send but not to
+ * receive, so only an ack shows that it works (proto/gossip.md 4.2). */
 static bool is_unresponsive(const struct member_table *table, const struct peer *peer)
 {
     return peer->unanswered_count >= UNRESPONSIVE_PINGS &&
@@ -187,7 +187,8 @@ static void take_round_trip(const struct member_table *table, struct peer *peer,
     peer_rtt_sample(peer, rtt_us);
 }
 
-/* `srtt_us` would not do, because it learns only from acks that arrive within the timeouts. */
+/* Records the round trip of the first unanswered ping, however late its ack is. `srtt_us` cannot
+ * show a slow link, because it learns only from acks that arrive within the timeouts. */
 static void take_timed_ack(const struct member_table *table, struct peer *peer, uint32_t seq)
 {
     if (peer->timed_seq == 0 || seq != peer->timed_seq)

@@ -1,3 +1,4 @@
+/* Immutable member records. Each is decoded once, into a single allocation. */
 #include "src/core/membership/record.h"
 
 #include "base/assert.h"

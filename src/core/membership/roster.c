@@ -1,3 +1,6 @@
+/* The member list: a dense array of entries, with sorted indexes by node ID, address and name. A
+ * member keeps its position in the array, its *slot*, until it is forgotten. Every change also
+ * updates the view hash, which lets two members compare their lists in one ping. */
 #include "src/core/membership/roster.h"
 
 #include "base/assert.h"

@@ -1,3 +1,5 @@
+/* Builds outgoing messages in the table's scratch buffer, and adds them to the output. A ping also
+ * carries any accusation against its target, so that the target can refute it at once. */
 #include "base/assert.h"
 #include "effect/effects.h"
 #include "src/core/membership/table.h"

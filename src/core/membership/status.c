@@ -1,3 +1,4 @@
+/* The names of member statuses, and of the reasons for which they change. */
 #include "membership/status.h"
 
 #include "base/assert.h"

@@ -1,3 +1,6 @@
+/* Computes how long a suspect has to refute its suspicion (Lifeguard 4.2). The timeout starts long,
+ * and each independent confirmation shortens it. One slow node thus cannot get a healthy member
+ * declared dead quickly, while a real failure, which all members confirm, is detected soon. */
 #include "base/assert.h"
 #include "src/core/membership/table.h"
 

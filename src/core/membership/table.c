@@ -1,3 +1,5 @@
+/* Creates the member table, restores it from disk, and runs its timers. `member_timer` starts each
+ * probe round (probe.c) and advances the liveness checks that are due (inquiry.c). */
 #include "src/core/membership/table.h"
 #include "base/assert.h"
 #include "base/memory.h"

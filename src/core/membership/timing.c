@@ -1,3 +1,5 @@
+/* The default timing of the membership protocol, which assumes a LAN. protocol_time.c scales it for
+ * members with long round trips. */
 #include "membership/timing.h"
 
 #define SECONDS_MS 1000u

@@ -1,3 +1,6 @@
+/* Records what this node's pods have reserved, and decides whether another pod fits. Other nodes
+ * place pods from gossip, which may be out of date. This check uses only local state, so concurrent
+ * decisions cannot overcommit the node. */
 #include "placement/allocator.h"
 
 #include <stdio.h>

@@ -1,3 +1,5 @@
+/* Decides whether a node may run a pod at all: node selectors, node affinity, taints and the size
+ * of the node. The node's current load plays no part. */
 #include "placement/eligibility.h"
 
 #include <stdio.h>

@@ -1,3 +1,5 @@
+/* Reads a node's fault from its not-ready taint, and defines how long a fault lasts before the node
+ * is evacuated. */
 #include "placement/health.h"
 
 struct place_health place_health_of(const struct wire_member *member)

@@ -1,3 +1,6 @@
+/* Chooses the pods to preempt on one node, as kube-scheduler does. It first assumes that every pod
+ * of lower priority is gone. If the new pod then fits, it puts those pods back, most important
+ * first, as long as they fit too. The rest are the victims. */
 #include "placement/preemption.h"
 
 #include <stdlib.h>
@@ -52,7 +55,7 @@ bool place_cost_is_less(const struct place_cost *a, const struct place_cost *b)
     return a->count < b->count;
 }
 
-/* Orders pods so that those to be spared come first. */
+/* Orders pods from the most important to the least. */
 static int compare_occupants(const void *left, const void *right)
 {
     const struct place_occupant *a = left, *b = right;

@@ -1,3 +1,6 @@
+/* Orders the candidate nodes for a slot (`compare_candidates`). Weighted rendezvous hashing breaks
+ * the ties that the pod's preferences and the spread of replicas leave. Scores use fixed-point
+ * arithmetic, because every node must compute the same order. */
 #include "placement/preference_list.h"
 
 #include <stdlib.h>

@@ -1,3 +1,5 @@
+/* Decides from where each node reads the data of a source volume, and when its copy expires. Each
+ * node reads from the one that asked before it, so the source is downloaded only once. */
 #include "placement/source_queue.h"
 
 #include <string.h>

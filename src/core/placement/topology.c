@@ -1,3 +1,5 @@
+/* Counts the pods in each topology domain, such as a zone, and evaluates podAffinity,
+ * podAntiAffinity and topologySpreadConstraints against those counts. */
 #include "placement/topology.h"
 
 #include <stdio.h>

@@ -1,3 +1,5 @@
+/* The state machine of address conflict detection (RFC 5227), which keeps two nodes from using one
+ * floating address. It performs no I/O. */
 #include "network/acd.h"
 
 #include <string.h>

@@ -1,3 +1,4 @@
+/* Parses IPv4 subnets, and converts between addresses and 32-bit numbers. */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <stdio.h>

@@ -1,3 +1,4 @@
+/* Finds the chains of the host's firewalls, and the commands that open them for Shoal. */
 #include "network/firewall_advice.h"
 
 #include <fcntl.h>

@@ -1,3 +1,4 @@
+/* Finds the IPv4 address of the host, or of one of its interfaces. */
 #include "network/host_address.h"
 
 #include <errno.h>

@@ -1,3 +1,4 @@
+/* Encodes and decodes the datagrams of path probes (proto/probes.md). */
 #include "network/path_probe.h"
 
 #include <string.h>

@@ -21,7 +21,7 @@ struct affinity_match {
 
 struct affinity_rule {
     const struct model_pod_rule *rule;
-    /* Stands for all rules with this topologyKey by which other pods repel the pod. */
+    /* Stands for all rules with this topologyKey by which other pods exclude the pod. */
     bool is_foreign;
     bool counts_itself;             /* The rule also selects the pod being placed. */
     bool counts_siblings;           /* It selects the new pods of other slots. */

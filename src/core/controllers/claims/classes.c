@@ -1,3 +1,4 @@
+/* Finds the StorageClass of a PVC, and the cluster's default class. */
 #include "controllers/storage_classes.h"
 
 #include <string.h>

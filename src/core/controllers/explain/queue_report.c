@@ -1,3 +1,4 @@
+/* Lists the queue and its reservations, as far as a user may see them. */
 #include "controllers/queue_report.h"
 
 #include <string.h>

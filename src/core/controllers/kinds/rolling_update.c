@@ -19,7 +19,8 @@ static uint32_t total_replicas(const struct deployment *deployment)
     return total;
 }
 
-/* A set loses its unavailable pods first. What it may not gain goes to the current template. */
+/* Resizes a set, which loses its unavailable pods first. If the set may not grow, the current
+ * template gets the additional replicas instead. */
 static void resize_set(struct deployment *deployment, struct replica_set *set, uint32_t replicas)
 {
     if (replicas > set->replicas && !set->may_grow) {

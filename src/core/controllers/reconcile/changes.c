@@ -1,3 +1,5 @@
+/* Queues the changes of objects, and delivers them between reconciliations. A controller's own
+ * write thus never runs a handler while that controller is active. */
 #include "controllers/changes.h"
 
 #include "base/assert.h"

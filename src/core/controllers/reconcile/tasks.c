@@ -75,7 +75,7 @@ static boot_ms_t reconcile(const struct reconcile_context *ctx, const char *key,
         changes_release(ctx);
         if (outcome.queues_contents)
             objects_queue_namespace(ctx, writer.key.name);
-        /* A controller that has spent its budget asks to continue at once, and would repeat a
+        /* A controller that has used up its budget asks to continue at once, and would repeat a
          * failed write at that rate. */
         if (outcome.lacks_quota || (outcome.failed && object_writer_is_over_budget(&writer)) ||
             ((outcome.failed || object_writer_has_missed_objects(&writer)) &&

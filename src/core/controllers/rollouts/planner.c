@@ -82,8 +82,8 @@ static void grow_template(const struct workload_view *view, struct replica_plan 
     plan_fill(plan, index, count);
 }
 
-/* A pause scales a rollout to `replicas + maxSurge`, but a quota is charged only for the replicas.
- * It must not be exceeded by more than an ordinary rollout can do. */
+/* Limits maxSurge to the replica count in a namespace with a ResourceQuota. A quota is charged only
+ * for the replicas, but a paused rollout can stay at `replicas + maxSurge` pods. */
 static uint32_t limit_surge(const struct store *store, const struct model_workload *spec,
                             uint32_t surge)
 {
@@ -169,7 +169,7 @@ static void note_finished_rollout(const struct control_workload *workload,
                                   const struct workload_view *view, struct replica_plan *plan)
 {
     bool is_finished = rollout_complete(view) && !view->spec->paused;
-    for (uint32_t i = 0; i < view->slots_count; i++) /* A surplus pod stands in for no replica. */
+    for (uint32_t i = 0; i < view->slots_count; i++) /* Ignore the slots of surplus pods. */
         is_finished &= view->slots[i].updated || view->slots[i].given_up ||
                        !controller_wants(workload->controller, view->spec, i);
     if (is_finished && plan->stable_template != workload->template_hash) {
@@ -180,8 +180,9 @@ static void note_finished_rollout(const struct control_workload *workload,
 
 /* ---- Recording a step */
 
-/* A workload gets its first record when its template changes or it is scaled down. A plan that is
- * ahead is replaced too, because the write that it was made for may have been lost. */
+/* Returns true if the plan must be written. A workload gets its first record when its template
+ * changes or it is scaled down. A record for a later version of the workload than this node has
+ * (`is_ahead`) is replaced too, because that version may have been lost. */
 static bool needs_record(const struct control_workload *workload,
                          const struct effective_plan *effective, const struct replica_plan *next)
 {

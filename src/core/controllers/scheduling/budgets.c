@@ -1,3 +1,5 @@
+/* Counts the disruptions that PodDisruptionBudgets allow, so that preemption can prefer victims
+ * that violate none. */
 #include "src/core/controllers/scheduling/budgets.h"
 
 #include "base/memory.h"

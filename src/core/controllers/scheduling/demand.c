@@ -1,4 +1,6 @@
-/* Turns what a controller wants for each slot into the list of pods that are missing. */
+/* Turns what a controller wants for each slot into the list of *vacancies*: the pods that are
+ * missing. A new pod, a lost one and the next pod of a rollout all become vacancies, so placement.c
+ * handles them in the same way. */
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/minmax.h"

@@ -1,6 +1,9 @@
-/* The proposer of a vacancy offers it to the least loaded of the top four candidates, skipping
- * those with more replicas than the first. Outstanding offers count as load. After a decline or
- * timeout, it continues down the preference list. */
+/* Offers vacancies to other nodes. Offers let one node, the *proposer* (placement.c), spread many
+ * new pods at once, which nodes that each decide alone could not do evenly.
+ *
+ * The proposer offers a vacancy to the least loaded of the top four candidates, skipping those with
+ * more replicas than the first. Outstanding offers count as load. After a decline or timeout, it
+ * continues down the preference list. */
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"

@@ -82,8 +82,9 @@ static boot_ms_t first_turn_time(const struct control_view *view,
                    boot_ms != 0 ? boot_ms + stretched_ms(view, FIRST_PLACEMENT_WAIT_MS) : 0);
 }
 
-/* Prefers the node that wrote the workload. It also makes the first offers, so no two nodes offer
- * one pod. */
+/* Returns true if this node offers the workload's pods when they leave the queue. That is the node
+ * that wrote the workload, or the coordinator if that node is gone. The writer also makes the first
+ * offers, so no two nodes offer one pod. */
 static bool proposes_for_queue(const struct reconcile_context *ctx,
                                const struct control_workload *workload)
 {
@@ -92,6 +93,7 @@ static bool proposes_for_queue(const struct reconcile_context *ctx,
                                        : coordinates(ctx, workload->uid));
 }
 
+/* Returns true during the REPLACEMENT_SPAN_MS after `begin_boot_ms`. */
 static bool is_in_span(const struct reconcile_context *ctx, struct control_workload *workload,
                        boot_ms_t begin_boot_ms)
 {
@@ -165,6 +167,8 @@ static bool take_in_turn(const struct reconcile_context *ctx, struct control_wor
     return pod_assign(ctx, workload, vacancy->ordinal, vacancy->template_hash, &options);
 }
 
+/* Builds the vacancy's preference list once this node's turn is near, and takes the vacancy in that
+ * turn. Nodes act in the order of the list, so no leader is needed to choose one. */
 static void await_turn(const struct reconcile_context *ctx, struct control_workload *workload,
                        struct candidates *candidates, const struct vacancy *vacancy)
 {
@@ -220,7 +224,9 @@ static void preempt_first(const struct reconcile_context *ctx, struct control_wo
     }
 }
 
-/* Returns true while the workloads that were woken together with this one enter the queue. */
+/* Returns true if placement must wait until the workloads that were woken together with this one
+ * have entered the queue. The queue then decides their order, instead of the order of
+ * reconciliation. */
 static bool awaits_queue_order(const struct reconcile_context *ctx,
                                struct control_workload *workload)
 {

@@ -108,7 +108,8 @@ static bool is_preemptor(const struct preemptor *preemptor, const uint8_t pod_ui
     return preemptor->pod_uid != NULL && memcmp(preemptor->pod_uid, pod_uid, 16) == 0;
 }
 
-/* Of the pods that never yield, a Job is the one that users can do something about. */
+/* Remembers the pod that will yield its devices first, so that the status can say what the
+ * preemptor waits for. Among pods that never yield, it prefers a Job, which a user can stop. */
 static void note_obstacle(struct preemptor *preemptor, const struct control_workload *owner,
                           const struct wire_assignment *pod, enum yield_time time)
 {
@@ -143,6 +144,8 @@ static bool has_unready_sibling(const struct preemptor *preemptor)
     return false;
 }
 
+/* Applies the rules of yielding.c to a running pod, by adjusting the priority that
+ * `place_choose_victims` sees. INT32_MAX exempts the pod. */
 static void rate_occupant(struct preemptor *preemptor, const struct control_workload *owner,
                           const struct wire_assignment *pod, struct place_occupant *occupant)
 {
@@ -161,9 +164,10 @@ static void rate_occupant(struct preemptor *preemptor, const struct control_work
             note_obstacle(preemptor, owner, pod, terms.time);
 }
 
-/* Collects a possible victim. Skips terminating pods, which free their resources anyway. A gang
- * cannot wait for that, because it needs all of its places at once. It takes such pods first.
- * Any pod first takes what a rank has kept after it succeeded. */
+/* Collects a possible victim. Terminating pods are skipped, because they free their resources
+ * anyway. Only a gang counts them, as its cheapest victims, because it needs all of its places at
+ * once. A gang's pod that has succeeded but still holds its resources is the cheapest victim for
+ * any preemptor. */
 static void add_occupant(struct preemptor *preemptor, const struct wire_assignment *assignment)
 {
     const bool is_stopping = assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING;
@@ -228,8 +232,8 @@ static enum obstacle mark_obstacles(struct preemptor *preemptor, const struct co
     return obstacle;
 }
 
-/* Spares the most important pod that satisfies a required podAffinity on this node, unless the rule
- * would hold without any of them. */
+/* Exempts the most important pod that satisfies the preemptor's required podAffinity on this node,
+ * unless the rule would hold without any such pod. */
 static void protect_affinity_target(struct preemptor *preemptor, const struct affinity_rule *rule,
                                     size_t member)
 {
@@ -255,7 +259,8 @@ static void protect_affinity_target(struct preemptor *preemptor, const struct af
         best->priority = INT32_MAX;
 }
 
-/* The disruptions that a budget allows go to the pods that would be preempted first. */
+/* Marks the pods whose preemption would violate a PodDisruptionBudget. The disruptions that a
+ * budget allows go to the pods that would be preempted first. */
 static void mark_protected(struct preemptor *preemptor, uint64_t node)
 {
     const struct reconcile_context *ctx = preemptor->ctx;
@@ -334,7 +339,8 @@ bool preemption_would_fit(const struct reconcile_context *ctx,
 
 /* ---- Choosing the node */
 
-/* Returns true if a node has no reason to reject a pod, or one that is due to its other pods. */
+/* Returns true if `reason`, for which a node rejects a pod, is empty or can be removed by
+ * preempting other pods. */
 static bool is_resolvable(struct bytes reason)
 {
     return reason.size_bytes == 0 || bytes_have_prefix(reason, PLACE_SHORTAGE_PREFIX) ||
@@ -397,7 +403,7 @@ static bool is_assigned(const struct reconcile_context *ctx,
     return false;
 }
 
-/* Returns false if this node has a reason against the pod that no victim would remove. */
+/* Returns true if other pods are all that keeps the preemptor off this node. */
 static bool victims_help_here(struct preemptor *preemptor)
 {
     struct control *control = preemptor->ctx->control;
@@ -408,7 +414,8 @@ static bool victims_help_here(struct preemptor *preemptor)
                : is_resolvable(bytes_of_string(reason));
 }
 
-/* Returns true if an earlier pod of the queue would fit on this node once its turns are over. */
+/* Returns true if this pod, which is earlier in the queue, could preempt its way onto this node
+ * once the running models' turns are over. */
 static bool is_earlier_preemptor(void *context, const uint8_t *uid, uint32_t ordinal)
 {
     const struct reconcile_context *ctx = context;
@@ -427,7 +434,8 @@ static bool is_earlier_preemptor(void *context, const uint8_t *uid, uint32_t ord
            victims_help_here(&earlier);
 }
 
-/* Devices change hands in the order of the queue. */
+/* Returns true if the vacancy must leave this node's devices to a pod that is earlier in the queue.
+ * Otherwise, whichever workload was reconciled first would get them. */
 static bool has_earlier_preemptor(struct reconcile_context ctx,
                                   const struct control_workload *workload,
                                   const struct vacancy *vacancy)
@@ -439,7 +447,8 @@ static bool has_earlier_preemptor(struct reconcile_context ctx,
         workload->account, vacancy->entry, ctx.control->config.node, is_earlier_preemptor, &ctx);
 }
 
-/* A pod that only this node knows it cannot take would remain a competitor on all others. */
+/* Publishes a decline if this node rejects the pod for a local reason that no preemption removes.
+ * Without it, other nodes would keep expecting the pod to preempt here. */
 static void decline_if_unresolvable(const struct preemptor *preemptor,
                                     struct control_workload *workload, uint32_t ordinal)
 {
@@ -451,7 +460,9 @@ static void decline_if_unresolvable(const struct preemptor *preemptor,
                      DECLINE_HOLD_MS);
 }
 
-/* A model that requests wait for has no delay, and may take idle devices during a silence. */
+/* Preemption waits for nodes with free capacity, and for a silent node that may return with the
+ * pod. A model with waiting requests skips both waits, but takes only idle devices during the
+ * second (`takes_only_idle`). */
 static bool is_time_to_preempt(const struct reconcile_context *ctx,
                                struct control_workload *workload, uint32_t ordinal,
                                boot_ms_t since_boot_ms)
@@ -465,8 +476,9 @@ static bool is_time_to_preempt(const struct reconcile_context *ctx,
             (is_requested && !ctx->view->is_minority));
 }
 
-/* The queue reports when the nodes or a model's turn change, but only to the pods that are in it.
- */
+/* Schedules the next search for victims. The queue wakes the pods that are in it when a node
+ * changes, so a timer is needed only for other pods, for provisional results, and for the end of a
+ * model's turn. */
 static void schedule_search(const struct preemptor *preemptor, struct control_workload *workload,
                             bool needs_retry)
 {

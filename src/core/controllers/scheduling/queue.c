@@ -43,8 +43,9 @@ static int compare_node_ids(const void *a, const void *b)
     return compare_u64(*(const uint64_t *)a, *(const uint64_t *)b);
 }
 
-/* Applies a rule that keeps the pods of a gang apart, unless a node lacks its label. A gang with
- * too few domains is left with too few nodes, so that it neither starts nor reserves. */
+/* Applies a podAntiAffinity among the pods of a gang by allowing one pod per node, unless a node
+ * lacks the rule's label. If there are fewer domains than pods, it also shortens the list of nodes,
+ * so that the gang neither starts nor reserves capacity. */
 static void separate_siblings(const struct queue_pass *pass, const struct affinity_rule *rule,
                               struct place_demand *demand)
 {
@@ -64,7 +65,8 @@ static void separate_siblings(const struct queue_pass *pass, const struct affini
         demand->nodes_count = domains_count;
 }
 
-/* `demand` is the gang's first. If each rank has its own volume, it has only that rank's nodes. */
+/* Returns true if preemption could place the whole gang. `demand` describes its first pod. If each
+ * pod has its own volume, that lists only the first pod's nodes, so the others' are added. */
 static bool gang_can_make_room(const struct queue_pass *pass, struct place_demand demand)
 {
     const struct control_view *view = pass->ctx->view;
@@ -113,8 +115,9 @@ static void describe_gang(struct queue_pass *pass, const struct affinity *affini
         demand->standing = PLACE_BEGUN;
 }
 
-/* Each entry costs every plan a pass over all nodes, and a plan ends early. After a mass failure,
- * thousands of replicas would thus wait in a cluster that has room for all of them. */
+/* Returns true if so many nodes have room that these replicas can skip the queue. Each entry costs
+ * a plan one pass over all nodes, and a plan's work is bounded. After a mass failure, thousands of
+ * replicas would otherwise wait in a cluster that has room for all of them. */
 static bool has_ample_room(const struct queue_pass *pass, const struct model_workload *spec,
                            uint32_t ordinal, const struct preferences *list)
 {
@@ -266,7 +269,8 @@ static void note_room(const struct reconcile_context *ctx, struct vacancy *vacan
         vacancy->room_boot_ms = ctx->view->now.boot_ms;
 }
 
-/* The places of an entry go to its first vacancies. One without an entry fends for itself. */
+/* Records in each vacancy whether the plan has a place for it. The places of an entry go to its
+ * first vacancies. A vacancy without an entry is not held back by the queue. */
 static void take_outcomes(const struct queue_pass *pass)
 {
     const struct reconcile_context *ctx = pass->ctx;
@@ -315,7 +319,8 @@ static void yield_kept_places(const struct queue_pass *pass)
     workload_schedule(ctx->control, pass->workload, *until_boot_ms);
 }
 
-/* An edit that is not rolled out must not change the namespace's share. */
+/* Charges the pods of old templates to the namespace at their actual requests. Otherwise an edit
+ * that is not rolled out would change the namespace's share. */
 static void charge_old_pods(const struct store *store, const struct control_workload *workload)
 {
     struct wire_assignment space;
@@ -380,7 +385,8 @@ static void wake_workload(void *context, const uint8_t *uid, bool is_urgent)
                                 ctx->view->now.boot_ms + (is_urgent ? 0 : PREEMPT_COALESCE_MS));
 }
 
-/* Other nodes may have other tickets, and could not explain why this node stays idle. */
+/* Publishes for which workload this node is reserved. Each node plans on its own, so other nodes
+ * could not otherwise explain why this one stays idle. */
 static void publish_reservation(struct control *control)
 {
     const uint8_t *uid = place_queue_reserved_for(control->queue, control->config.node);

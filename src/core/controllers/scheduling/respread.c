@@ -27,7 +27,8 @@ static uint32_t count_stable_pods(const struct control_workload *workload)
     return count;
 }
 
-/* If a spare has caused the crowding, then the spare moves. */
+/* Returns the workload's newest local pod. If the replacement of a lost pod caused the crowding,
+ * that pod moves, and the pods that ran before stay. */
 static struct control_pod *youngest_pod(const struct reconcile_context *ctx,
                                         const struct control_workload *workload)
 {

@@ -1,5 +1,6 @@
-/* Decides which pod may displace which, and when (proto/queue.md 6). The queue decides who goes
- * first, and preemption.c chooses among the victims. */
+/* Decides whether a waiting pod may displace a running one, and when (proto/queue.md 6). Beyond
+ * priorities, a model that can scale to zero yields its GPUs when it is idle or its turn is over.
+ * The queue decides which waiting pod goes first, and preemption.c chooses among the victims. */
 #include "src/core/controllers/pods/turns.h"
 #include "src/core/controllers/scheduling/scheduling.h"
 #include "src/core/controllers/state/tenants.h"
@@ -11,8 +12,9 @@ bool yielding_benefits(const struct control *control, const struct control_workl
            (control->has_models && workload->has_devices && place_is_batch(workload->spec));
 }
 
-/* A model lends its devices within its tenant. It must be able to get them back from a lower
- * priority, unless it could not use them. */
+/* Returns true if `owner` may lend its devices to `taker`. Both must belong to one tenant. A taker
+ * of lower priority must also tolerate being displaced again, unless the pod has failed and cannot
+ * use the devices. */
 static bool lends(const struct control_view *view, const struct yield_taker *taker,
                   const struct control_workload *owner, const struct wire_assignment *pod,
                   int32_t priority)

@@ -1,3 +1,4 @@
+/* Derives the names under which nodes store the data of source volumes. */
 #include "controllers/source_names.h"
 
 #include "model/object/namespace.h"

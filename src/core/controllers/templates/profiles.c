@@ -272,7 +272,7 @@ static void profile_old_template(struct profiling *pass, uint64_t hash)
         profile->is_used = true;
 }
 
-/* One reconciliation may assign a pod of such a template, and then another that it repels. */
+/* One reconciliation may assign a pod of such a template, and then another that it excludes. */
 static void profile_plan(struct profiling *pass, const struct replica_plan *plan)
 {
     profile_old_template(pass, plan->stable_template);

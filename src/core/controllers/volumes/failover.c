@@ -111,8 +111,8 @@ static bool is_down(const struct control_view *view, uint64_t node)
                : view->now.boot_ms >= found.since_boot_ms + DOWN_MS;
 }
 
-/* An unhealthy node first gets a lease if it has none, and sends the last writes if it can read
- * them. */
+/* Returns true while the volume's node, which is unhealthy but reachable, prepares the failover. It
+ * first gets a lease if it has none, and sends its last writes if it can still read them. */
 static bool awaits_handover(const struct control_view *view, const struct tracked_volume *volume)
 {
     const struct model_binding *binding = &volume->claim.binding;
@@ -180,7 +180,9 @@ static const char *find_obstacle(const struct reconcile_context *ctx, struct tra
     return NULL;
 }
 
-/* An expired lease makes a failover safe, but it also expires while the voters are cut off. */
+/* Returns true once the volume's node has had its time to return. An expired lease makes a failover
+ * safe, but does not show that the node is gone: it also expires while the voters are
+ * unreachable. */
 static bool has_waited_for_node(const struct control_view *view,
                                 const struct model_binding *binding)
 {
@@ -200,8 +202,9 @@ static void write_takeover(const struct reconcile_context *ctx, struct tracked_v
     binding_request_write(ctx, volume, &binding);
 }
 
-/* An extension leaves the register's sequence as it is. An old response may therefore miss a period
- * in which the lease was held again, and understate the loss. */
+/* Takes the volume, but first reads the register again if the last response is old. Extending a
+ * lease does not change the register's sequence, so the compare-and-set would miss a period in
+ * which the node held the lease again. The reported loss would then be too small. */
 static void take_if_current(const struct reconcile_context *ctx, struct tracked_volume *volume)
 {
     const int64_t responded_boot_ms = volume->written_boot_ms + (int64_t)volume->age_ms;
@@ -243,6 +246,8 @@ static void take_group(const struct reconcile_context *ctx, const struct volume_
 
 /* ---- Promoting */
 
+/* Commits this node to taking over the rest of the group, even if the old node returns. The volumes
+ * are mounted together, so they must end up on one node. */
 static void commit_group(const struct reconcile_context *ctx, const struct tracked_volume *taken)
 {
     struct volume_group *group = group_find(ctx->control, ctx->view, taken->claim.key);
@@ -292,7 +297,7 @@ static enum failover_phase advance_failover(const struct reconcile_context *ctx,
     const struct model_binding *binding = &volume->claim.binding;
     bool is_here = binding->node == ctx->control->config.node;
     bool is_wanted = is_requested(view, volume) || is_committed(view, volume);
-    if (!is_wanted) { /* The administrator's word does not outlast the request. */
+    if (!is_wanted) { /* What the administrator confirmed expires with the request. */
         volume->off_node = 0;
         volume->promised_wall_ms = 0;
     }

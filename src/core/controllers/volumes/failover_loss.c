@@ -23,9 +23,9 @@ static bool has_every_write(const struct tracked_volume *volume)
            !has_replaced_data(volume);
 }
 
-/* A node that is cut off does not hear that it has lost the volume, and keeps serving its old data.
- * The time of a refresh thus says nothing about the writes on any other node. There are none if the
- * only change since then is a failover that has not finished. */
+/* Returns true if the volume has changed nodes since the replica was refreshed. A partitioned node
+ * keeps serving its old data, so a recent refresh from it says nothing about writes on the new
+ * node. An unfinished failover does not count, because no pod has written since. */
 static bool may_lack_writes_elsewhere(const struct tracked_volume *volume)
 {
     const struct model_binding *binding = &volume->claim.binding;

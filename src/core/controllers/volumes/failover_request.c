@@ -1,4 +1,6 @@
-/* Failover on an administrator's request: what it would do, and starting it. */
+/* Handles `shoal volume failover`: describes what a failover would do, starts it, and reports its
+ * progress. The client repeats its request with the plan that the administrator confirmed, and the
+ * request fails if the volume has changed since. failover.c does the work. */
 #include <inttypes.h>
 #include <stdio.h>
 

@@ -261,7 +261,8 @@ static void resume_if_extended(const struct reconcile_context *ctx, struct track
     tenure_set(volume, TENURE_RESUMING);
 }
 
-/* `disk_requested` lacks the writes of the current call, which may have created the plan. */
+/* Records which disk write makes the VolumeReplication durable. That is known only in the next
+ * call, because `disk_requested` lacks the writes of the current one. */
 static void note_plan(const struct reconcile_context *ctx, struct tracked_volume *volume)
 {
     const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
@@ -299,7 +300,8 @@ static bool next_leased(const struct reconcile_context *ctx, const struct tracke
            (binding->leased || (volume->tenure == TENURE_LEASED && is_stored));
 }
 
-/* After an outage, only the time in the register shows until when pods ran. */
+/* Returns true if the time in the register must be refreshed. After an outage of all nodes, only
+ * that time shows until when the pods ran, and thus how much a replica lacks. */
 static bool needs_new_time(const struct reconcile_context *ctx, const struct tracked_volume *volume)
 {
     return volume->claim.binding.leased && volume->idle_id == 0 && tracked_rewrite_ms(volume) > 0 &&
@@ -355,8 +357,8 @@ static void renew(const struct reconcile_context *ctx, struct tracked_volume *vo
                                                                   : RETRY_MS);
     if (last->number != 0 || (volume->tenure == TENURE_HELD && !wants && !volume->may_store_idle))
         return;
-    /* A voter that returns after a reset would confirm its old binding by its own vote. Its peers
-     * know better, if it can reach any (docs/adr/0190). */
+    /* A voter that returns after a reset would confirm its old binding by its own vote. It
+     * therefore first synchronizes with its peers, if it can reach any (docs/adr/0190). */
     if (is_yielding(ctx, volume) || (volume->tenure == TENURE_UNCONFIRMED && !ctx->view->is_synced))
         return;
     if (is_renewed && !is_outdated && binding.leased && volume->extension.ballot.counter != 0)
@@ -401,7 +403,7 @@ static void yield_if_unhealthy(const struct reconcile_context *ctx, struct track
             max_u64(volume->yields_until_boot_ms, ctx->view->now.boot_ms + LEASE_RENEW_MS);
 }
 
-/* The binding names this node, which has the data. */
+/* Confirms and renews this node's hold on a volume that is bound to it. */
 static void hold(const struct reconcile_context *ctx, struct tracked_volume *volume,
                  bool has_written)
 {
@@ -420,6 +422,7 @@ static void hold(const struct reconcile_context *ctx, struct tracked_volume *vol
     renew(ctx, volume);
 }
 
+/* Ends this node's hold on a volume that is now bound elsewhere, so that its pods stop at once. */
 static void lose(const struct reconcile_context *ctx, struct tracked_volume *volume)
 {
     const struct model_binding *binding = &volume->claim.binding;

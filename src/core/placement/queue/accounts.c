@@ -1,4 +1,6 @@
-/* Records what each workload runs and waits for. */
+/* Records what each workload runs and waits for. A workload's *account* has one *entry* for each
+ * group of identical waiting pods. Entries of a namespace with the same requests and allowed nodes
+ * share a *shape*, so a plan can skip all of them once one does not fit. */
 #include "base/assert.h"
 #include "base/integer.h"
 #include "base/memory.h"

@@ -16,7 +16,8 @@ int compare_ages(const struct place_account *a, const struct place_account *b)
     return order != 0 ? order : b->is_offer - a->is_offer;
 }
 
-/* A ticket leaves the order within its namespace alone, so it also covers the older entries. */
+/* Returns the ticket that ranks the entry against other namespaces, or 0. A ticket does not reorder
+ * its own namespace, so the entries ahead of its holder share it. */
 static uint64_t ticket_of(const struct entry *entry)
 {
     const struct reservation *reservation = &entry->account->tenant->reservation;
@@ -106,9 +107,9 @@ static uint64_t fraction_of(uint64_t amount, uint64_t total)
     return fraction < UINT64_MAX ? (uint64_t)fraction : UINT64_MAX;
 }
 
-/* Returns the largest fraction of a resource that the namespace uses, in units of 2^-32. Its oldest
- * Job is free, because its services or its later Jobs could otherwise keep that Job behind other
- * namespaces forever. */
+/* Returns the largest fraction of any resource that the namespace uses, in units of 2^-32 (Dominant
+ * Resource Fairness). The result is 0 until the namespace's oldest Job runs. Its services or later
+ * Jobs could otherwise keep that Job behind other namespaces forever. */
 static uint64_t dominant_share(const struct place_queue *queue, const struct tenant *tenant)
 {
     const struct usage *usage = &tenant->walk.usage;

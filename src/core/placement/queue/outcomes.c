@@ -1,4 +1,5 @@
-/* What the plan means for one workload. */
+/* Answers queries about the current plan: how many pods of a workload have a place, how much room a
+ * node has for them, and which workloads must be woken because that has changed. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -68,7 +69,8 @@ bool place_account_has_earlier_preemptor(
     return false;
 }
 
-/* A pod without devices could take the CPU or memory that a free device needs. */
+/* Returns how many kinds of free devices a pod could leave unusable on this node, by taking CPU or
+ * memory without requesting a device. */
 static uint32_t count_strandable_kinds(const struct place_queue *queue, const int64_t *row,
                                        const struct amounts *requests)
 {

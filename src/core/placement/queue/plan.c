@@ -194,7 +194,8 @@ static uint32_t place_pod(struct planner *planner, struct entry *entry, uint32_t
     return found_count > 0;
 }
 
-/* A reservation keeps nothing idle if earlier ones already hold all that is free. */
+/* Marks the reservations that deny `denied` a place on this node. It undoes them, newest first, and
+ * marks each one that adds a place. */
 static void blame_on_node(const struct place_queue *queue, const struct entry *denied,
                           uint32_t node)
 {

@@ -1,6 +1,7 @@
-/* What a reservation remembers. It costs nothing until it denies a later pod a place. From then on
- * it has a *ticket*, which puts it ahead of the shares: otherwise another namespace could take what
- * was kept idle. It also has to make progress. */
+/* Tracks reservations from one plan to the next. A reservation holds capacity for a pod that does
+ * not fit yet, and is free until that denies a later pod a place. It then gets a *ticket*, which
+ * ranks it ahead of the fair-share order. Otherwise another namespace could take the capacity that
+ * was kept idle. A reservation with a ticket lapses unless its shortfall keeps shrinking. */
 #include "base/minmax.h"
 #include "src/core/placement/queue/queue_internal.h"
 
@@ -40,7 +41,8 @@ void reservations_expire(struct place_queue *queue, boot_ms_t now_boot_ms)
     }
 }
 
-/* Gives the namespace's reservation to the entry. One that had it comes later in the queue. */
+/* Gives the namespace's only ticket to the entry. Any previous holder is later in the queue, and
+ * loses it. */
 static void issue_ticket(struct place_queue *queue, struct entry *entry)
 {
     struct reservation *reservation = &entry->account->tenant->reservation;

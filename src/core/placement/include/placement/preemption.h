@@ -49,7 +49,7 @@ struct place_cost {
 };
 bool place_cost_is_less(const struct place_cost *a, const struct place_cost *b);
 
-/* Sorts the pods that are to be spared first. As in Kubernetes, these are the protected ones, then
+/* Sorts the most important pods first. As in Kubernetes, these are the protected ones, then
  * those of higher priority, then older ones. */
 void place_sort_occupants(struct place_occupant *occupants, size_t count);
 /* Marks as few victims as necessary among the pods of lower priority. A shared GPU counts once, and
