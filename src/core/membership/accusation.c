@@ -51,6 +51,7 @@ static enum member_verdict against_suspect(struct member_table *table, uint32_t 
                                            struct member_output *output)
 {
     struct inquiry *inquiry = entry_inquiry(roster_at(&table->roster, slot));
+    ASSERT(inquiry != NULL && inquiry->kind == INQUIRY_SUSPECT);
     if (add_accusers(table, inquiry, from_node, accuse, output) == 0)
         return MEMBER_DUPLICATE;
     suspect_update_deadline(table, inquiry, output);

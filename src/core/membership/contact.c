@@ -104,6 +104,7 @@ static void search_moved(struct member_table *table, const struct inquiry *inqui
 static void contact_failed(struct member_table *table, struct inquiry *inquiry,
                            struct member_output *output)
 {
+    ASSERT(inquiry->kind == INQUIRY_CONTACT);
     struct entry *entry = roster_at(&table->roster, inquiry->slot);
     inquiry->own_failed = true;
     entry->renewed = false;

@@ -38,6 +38,7 @@ void inquiry_close(struct member_table *table, uint32_t slot)
     struct inquiry *inquiry = entry_inquiry(entry);
     if (inquiry == NULL)
         return;
+    ASSERT(inquiry->slot == slot && inquiry->node == entry_node(entry));
     table->contacts_count -= inquiry->kind == INQUIRY_CONTACT;
     RB_REMOVE(member_inquiries, &table->inquiries, inquiry);
     entry->peer->inquiry = NULL;
@@ -53,6 +54,7 @@ void inquiry_due(struct member_table *table, struct inquiry *inquiry, protocol_m
 
 void inquiry_become(struct member_table *table, struct inquiry *inquiry, enum inquiry_kind kind)
 {
+    ASSERT(inquiry->kind != INQUIRY_CONTACT || table->contacts_count > 0);
     table->contacts_count -= inquiry->kind == INQUIRY_CONTACT;
     table->contacts_count += kind == INQUIRY_CONTACT;
     inquiry->kind = kind;
@@ -61,6 +63,7 @@ void inquiry_become(struct member_table *table, struct inquiry *inquiry, enum in
 
 bool inquiry_accuse(struct inquiry *inquiry, uint64_t accuser, bool refused)
 {
+    ASSERT(inquiry->accusers_count <= MEMBER_ACCUSERS_MAX);
     uint32_t i = 0;
     while (i < inquiry->accusers_count && inquiry->accusers[i] != accuser)
         i++;
@@ -85,6 +88,8 @@ bool inquiry_accuse(struct inquiry *inquiry, uint64_t accuser, bool refused)
 
 void inquiry_run(struct member_table *table, struct inquiry *inquiry, struct member_output *output)
 {
+    ASSERT(inquiry->due_ms <= table->now_ms);
+    ASSERT(entry_inquiry(roster_at(&table->roster, inquiry->slot)) == inquiry);
     static void (*const steps[])(struct member_table *, struct inquiry *,
                                  struct member_output *) = {
         [INQUIRY_PROBE] = probe_step,   [INQUIRY_CONTACT] = contact_step,

@@ -194,6 +194,7 @@ void probe_woken(struct member_table *table)
 
 void probe_round(struct member_table *table, struct member_output *output)
 {
+    ASSERT(table->started && !table->left);
     uint32_t period_ms = clock_period_ms(table);
     uint32_t slot = next_target(table);
     if (table->round_end_ms < table->now_ms)
@@ -256,6 +257,8 @@ static bool is_only_slow(struct member_table *table, const struct inquiry *inqui
 
 void probe_step(struct member_table *table, struct inquiry *inquiry, struct member_output *output)
 {
+    ASSERT(inquiry->kind == INQUIRY_PROBE);
+    ASSERT(roster_at(&table->roster, inquiry->slot)->status == MEMBER_ALIVE);
     switch ((enum probe_step)inquiry->step) {
     case PROBE_START:
         send_ping(table, inquiry, MEMBER_VIA_DATAGRAM, output);

@@ -41,6 +41,7 @@ static enum member_verdict take_new(struct member_table *table, const struct wir
     uint32_t slot = roster_add(&table->roster, record_new(table->roster.shared, value));
     struct entry *entry = roster_at(&table->roster, slot);
     entry_settle(entry, table->now_ms, table->now_boot_ms);
+    ASSERT(table->roster.by_id.count <= table->members_max);
     entry->needs_broadcast = spread;
     if (value->status == WIRE_MEMBER_STATUS_LEFT) {
         change_left(table, slot, MEMBER_CHANGE_LEFT, output);
@@ -79,6 +80,8 @@ void contact_now(struct member_table *table, uint32_t slot, uint64_t reported_by
 {
     struct entry *entry = roster_at(&table->roster, slot);
     struct inquiry *inquiry = entry_inquiry(entry);
+    ASSERT(entry->status == MEMBER_UNKNOWN || entry->status == MEMBER_DEAD);
+    ASSERT(inquiry == NULL || inquiry->kind == INQUIRY_CONTACT || inquiry->kind == INQUIRY_DEAD);
     if (inquiry == NULL) {
         ASSERT(entry->status == MEMBER_DEAD);
         contact_open(table, slot, reported_by);
@@ -127,6 +130,8 @@ static enum member_verdict take_newer(struct member_table *table, uint32_t slot,
                                       uint64_t from_node, bool spread, struct member_output *output)
 {
     struct entry *entry = roster_at(&table->roster, slot);
+    /* A record never replaces a newer one. */
+    ASSERT(record_compare_age(value, &entry->record->value) >= 0);
     bool restarted = value->generation > entry->record->value.generation || entry->restarted;
     bool changed = !record_same_content(value, &entry->record->value);
     enum member_status status_old = (enum member_status)entry->status;

@@ -229,6 +229,8 @@ void roster_replace(struct roster *roster, uint32_t slot, const struct record *r
 
 void roster_set_status(struct roster *roster, uint32_t slot, enum member_status status)
 {
+    /* A node never suspects itself. */
+    ASSERT(slot != roster->self || status == MEMBER_ALIVE || status == MEMBER_LEFT);
     struct entry *entry = roster_at(roster, slot);
     struct slots *set = set_of(roster, slot);
     roster->view_hash ^= hash_of(entry);

@@ -13,6 +13,8 @@
 
 void self_replace(struct member_table *table, const struct wire_member *value)
 {
+    /* Peers would ignore an older record. */
+    ASSERT(record_compare_age(value, self_value(table)) >= 0);
     roster_replace(&table->roster, table->roster.self,
                    record_new_signed(table->roster.shared, value, &table->signer));
 }
@@ -106,6 +108,7 @@ enum member_verdict self_accused(struct member_table *table, uint64_t from_node,
 static void adopt_generation(struct member_table *table, uint64_t generation,
                              struct member_output *output)
 {
+    ASSERT(generation >= self_value(table)->generation);
     struct wire_member value = *self_value(table);
     if (generation == UINT64_MAX) {
         stop_exhausted(table, output);
@@ -255,6 +258,7 @@ static void send_self_to_peers(struct member_table *table, struct member_output 
 
 static void send_leave(struct member_table *table, struct member_output *output)
 {
+    ASSERT(table->left);
     send_self_to_peers(table, output);
     table->leave_rounds_count++;
     table->leave_due_ms = table->now_ms + LEAVE_PAUSE_MS;

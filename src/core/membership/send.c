@@ -62,6 +62,7 @@ static bool knows_us(const struct entry *entry)
 void send_ping(struct member_table *table, struct inquiry *inquiry, enum member_via via,
                struct member_output *output)
 {
+    ASSERT(inquiry->kind != INQUIRY_DEAD);
     struct entry *entry = roster_at(&table->roster, inquiry->slot);
     struct wire_ping ping = {
         .seq = ++table->seq,
@@ -100,6 +101,8 @@ void send_ping(struct member_table *table, struct inquiry *inquiry, enum member_
 void send_ping_requests(struct member_table *table, struct inquiry *inquiry,
                         struct member_output *output)
 {
+    /* `take_relayed` accepts an indirect ack only for these. */
+    ASSERT(inquiry->kind == INQUIRY_PROBE || inquiry->kind == INQUIRY_CONTACT);
     struct member_view relays[MEMBER_PICK_MAX];
     const struct entry *entry = roster_at(&table->roster, inquiry->slot);
     size_t count = 0;

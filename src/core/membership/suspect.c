@@ -49,6 +49,7 @@ static void verify_verdict(struct member_table *table, struct inquiry *inquiry,
 void verify_step(struct member_table *table, struct inquiry *inquiry, struct member_output *output)
 {
     const struct entry *entry = roster_at(&table->roster, inquiry->slot);
+    ASSERT(inquiry->kind == INQUIRY_VERIFY && entry->status == MEMBER_ALIVE);
     switch ((enum verify_step)inquiry->step) {
     case VERIFY_START:
         send_ping(table, inquiry, MEMBER_VIA_DATAGRAM, output);
@@ -77,6 +78,7 @@ void verify_step(struct member_table *table, struct inquiry *inquiry, struct mem
 void suspect_spread(struct member_table *table, const struct inquiry *inquiry, uint32_t index,
                     struct member_output *output)
 {
+    ASSERT(inquiry->kind == INQUIRY_SUSPECT && index < inquiry->accusers_count);
     const struct wire_member *value = &roster_at(&table->roster, inquiry->slot)->record->value;
     struct wire_accuse accuse = {
         .subject = value->node,
@@ -114,6 +116,9 @@ static protocol_ms_t evidence_ms(const struct member_table *table, const struct 
 void suspect_enter(struct member_table *table, struct inquiry *inquiry, enum member_change change,
                    struct member_output *output)
 {
+    /* Only this node's own failed check causes a suspicion, and none does right after a stall. */
+    ASSERT(inquiry->kind == INQUIRY_PROBE || inquiry->kind == INQUIRY_VERIFY);
+    ASSERT(!clock_is_muted(table));
     size_t live_count = roster_live_count(&table->roster);
     uint32_t accused_before = inquiry->accusers_count;
     if (inquiry->kind != INQUIRY_VERIFY)
@@ -178,6 +183,8 @@ static bool keeps_pinging(struct member_table *table, const struct inquiry *inqu
 
 void suspect_step(struct member_table *table, struct inquiry *inquiry, struct member_output *output)
 {
+    ASSERT(roster_at(&table->roster, inquiry->slot)->status == MEMBER_SUSPECT &&
+           inquiry->own_failed);
     if (table->now_ms >= inquiry->deadline_ms && !clock_is_muted(table)) {
         change_dead(table, inquiry->slot, MEMBER_CHANGE_WINDOW, output);
         return;
@@ -208,6 +215,7 @@ static protocol_ms_t restart_ends_ms(const struct member_table *table, const str
 void dead_step(struct member_table *table, struct inquiry *inquiry, struct member_output *output)
 {
     struct entry *entry = roster_at(&table->roster, inquiry->slot);
+    ASSERT(entry->status == MEMBER_DEAD);
     const protocol_ms_t blocked_until_ms = restart_ends_ms(table, entry);
     if (blocked_until_ms > table->now_ms) {
         inquiry_due(table, inquiry, blocked_until_ms);

@@ -64,6 +64,7 @@ static void verify_displaced(struct member_table *table, uint32_t slot,
 void change_alive(struct member_table *table, uint32_t slot, enum member_change change,
                   struct member_output *output)
 {
+    ASSERT(slot != table->roster.self);
     struct entry *entry = roster_at(&table->roster, slot);
     enum member_status status_old = (enum member_status)entry->status;
     bool met_before = entry->first_met;
@@ -99,6 +100,7 @@ void change_alive(struct member_table *table, uint32_t slot, enum member_change 
 
 void change_revived(struct member_table *table, uint32_t slot, struct member_output *output)
 {
+    ASSERT(roster_at(&table->roster, slot)->status == MEMBER_DEAD);
     bool restarted = roster_at(&table->roster, slot)->restarted;
     change_alive(table, slot, restarted ? MEMBER_CHANGE_RESTARTED : MEMBER_CHANGE_REFUTED, output);
 }
@@ -157,6 +159,7 @@ void change_dead(struct member_table *table, uint32_t slot, enum member_change c
 void change_left(struct member_table *table, uint32_t slot, enum member_change change,
                  struct member_output *output)
 {
+    ASSERT(slot != table->roster.self);
     struct entry *entry = roster_at(&table->roster, slot);
     enum member_status status_old = (enum member_status)entry->status;
     inquiry_close(table, slot);
@@ -184,6 +187,7 @@ void change_forget(struct member_table *table, uint32_t slot, struct member_outp
 {
     const struct entry *entry = roster_at(&table->roster, slot);
     ASSERT(entry->status == MEMBER_DEAD || entry->status == MEMBER_LEFT);
+    ASSERT(entry->evictable);
     (void)output_add(output, MEMBER_FORGET, entry_node(entry));
     inquiry_close(table, slot);
     roster_remove(&table->roster, slot);

@@ -124,6 +124,7 @@ static bool choose_victims(const struct place_need *need, const uint64_t *capaci
             keep_card(occupants, count, occupant->gpu_card, need->gpus_at);
             continue;
         }
+        ASSERT(occupant->priority < need->priority);
         ret_cost->count++;
         ret_cost->protected_count += occupant->is_protected;
         if (occupant->priority > ret_cost->highest_priority) {

@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/hash.h"
 #include "base/minmax.h"
 #include "base/text.h"
@@ -62,6 +63,8 @@ void place_source_plan(const struct model_source_copy *copies, size_t count,
         ret_plan->step = MODEL_SOURCE_FAIL;
         upstream = failed;
     }
+    /* A node that followed itself would wait forever. */
+    ASSERT(upstream == NULL || upstream->node != own->node);
     if (upstream != NULL)
         ret_plan->upstream = *upstream;
     else

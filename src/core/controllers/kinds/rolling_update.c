@@ -85,8 +85,10 @@ static void scale_sets(struct deployment *deployment)
         changes[i] += correction;
         remaining -= correction;
     }
-    for (uint32_t i = 0; i < count; i++)
+    for (uint32_t i = 0; i < count; i++) {
+        ASSERT(sets[i]->replicas + changes[i] >= 0);
         resize_set(deployment, sets[i], (uint32_t)(sets[i]->replicas + changes[i]));
+    }
 }
 
 /* ---- Rolling update */
@@ -98,6 +100,7 @@ static uint32_t remove_old(struct deployment *deployment, uint32_t count, bool o
         struct replica_set *set = &deployment->sets[i];
         if (i == deployment->current)
             continue;
+        ASSERT(set->available <= set->replicas);
         const uint32_t removed =
             (uint32_t)min_u64(count, set->replicas - (only_unavailable ? set->available : 0));
         resize_set(deployment, set, set->replicas - removed);

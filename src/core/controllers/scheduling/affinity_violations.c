@@ -9,6 +9,7 @@
  * unchanged. */
 #include <string.h>
 
+#include "base/assert.h"
 #include "src/core/controllers/lifecycle/lifecycle.h"
 #include "src/core/controllers/scheduling/scheduling.h"
 #include "src/core/controllers/state/members.h"
@@ -210,6 +211,7 @@ static void resolve_violation(const struct reconcile_context *ctx,
 {
     static const char reason[] = "podAntiAffinity: conflicts with an older pod";
     const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
+    ASSERT(violation != VIOLATION_NONE && !pod_is_stopping(pod));
     bool must = violation == VIOLATION_ANTI_AFFINITY;
     bool start_first = own->available && workload_may_overlap(workload);
     bool runs_to_end =

@@ -42,6 +42,8 @@ static boot_ms_t handover_time(const struct control_view *view,
                                const struct control_workload *workload,
                                const struct vacancy *vacancy)
 {
+    /* A blocked vacancy has no time, and the sums below would overflow. */
+    ASSERT(vacancy->since_boot_ms != BOOT_MS_NEVER);
     const boot_ms_t boot_ms =
         max_u64(open_time(view, workload, vacancy), workload->heal_since_boot_ms);
     if (workload->controller->per_node)

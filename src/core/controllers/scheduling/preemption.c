@@ -6,6 +6,7 @@
  * rescheduled like any lost pod. */
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/minmax.h"
@@ -537,6 +538,7 @@ bool preempt_for(const struct reconcile_context *ctx, struct control_workload *w
 
 static void displace(const struct preemptor *preemptor, struct control_pod *pod, const char *reason)
 {
+    ASSERT(!pod_is_stopping(pod) && !pod_is_finished(pod));
     const struct reconcile_context *ctx = preemptor->ctx;
     if (pod->workload->yielding.is_model) {
         pod->turn.has_yielded = pod->workload->yielding.has_yielded = true;
@@ -559,6 +561,7 @@ static bool stop_victims(struct preemptor *preemptor, const struct control_membe
     buf_printf(&reason, "preempted by %s, which has a higher priority", preemptor->workload->key);
     for (size_t i = 0; i < preemptor->count; i++) {
         const struct place_occupant *occupant = &preemptor->occupants[i];
+        ASSERT(!is_preemptor(preemptor, occupant->pod_uid));
         struct control_pod *victim =
             occupant->is_victim ? pod_find(ctx->control, occupant->pod_uid) : NULL;
         if (victim != NULL && pod_is_finished(victim))

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/integer.h"
 #include "base/memory.h"
 #include "src/core/controllers/admission/admission.h"
@@ -193,6 +194,7 @@ static void add_group(struct queue_pass *pass)
 {
     if (pass->group_count == 0)
         return;
+    ASSERT(pass->group_count <= pass->count);
     struct vacancy **group = pass->order + pass->count - pass->group_count;
     struct candidates *candidates = candidates_of_template(
         pass->ctx, pass->workload, pass->candidates, group[0]->template_hash);
@@ -253,6 +255,7 @@ static void add_vacancies(struct queue_pass *pass, bool are_old)
             workload->slots[last->ordinal].was_assigned !=
                 workload->slots[vacancy->ordinal].was_assigned)
             add_group(pass);
+        ASSERT(pass->count < workload->vacancies_count);
         pass->order[pass->count++] = vacancy;
         pass->group_count++;
         if (stands_alone)
@@ -287,6 +290,7 @@ static void take_outcomes(const struct queue_pass *pass)
             continue;
         const struct place_outcome outcome =
             place_account_outcome(workload->account, vacancy->entry);
+        ASSERT(vacancy->entry <= LOOKUPS_MAX);
         const bool has_room = counts[vacancy->entry]++ < outcome.placed_count;
         vacancy->may_preempt = outcome.is_next && !pass->is_atomic;
         /* The workload that freed the place may not have lowered its namespace's share yet. */

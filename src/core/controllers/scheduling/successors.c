@@ -2,6 +2,7 @@
  * have after the failure of the pod's node, without side effects. */
 #include "controllers/successors.h"
 
+#include "base/assert.h"
 #include "base/memory.h"
 #include "model/object/replication.h"
 #include "src/core/controllers/claims/constraints.h"
@@ -48,6 +49,7 @@ static void note_holder(struct search *search, const struct store_assignment_bri
         search->template_hash = assignment->template_hash;
         search->rank = 0;
     }
+    ASSERT(holder->node == 0 || search->holders_count > 0);
     search->holders_count -= holder->node != 0;
     *holder = (struct holder){.template_hash = assignment->template_hash};
     if (is_own || state_is_finished(assignment->state) ||
@@ -87,6 +89,7 @@ static uint32_t own_rank(const struct search *search, const struct model_workloa
 {
     const struct reconcile_context *ctx = search->ctx;
     const uint64_t holder = search->holders[ordinal].node;
+    ASSERT(holder != 0 && holder != ctx->control->config.node);
     ctx->control->run_bytes += NODE_BYTES * candidates->count;
     /* The holder may be among the nodes ahead, but is no successor. */
     candidates_count_in_zone(candidates, holder, false);

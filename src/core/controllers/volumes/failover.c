@@ -269,6 +269,8 @@ static void promote(const struct reconcile_context *ctx, struct tracked_volume *
 {
     struct model_binding binding = volume->claim.binding;
     const struct local_replica *replica = &volume->replica;
+    /* The register has decided for this node. */
+    ASSERT(binding.node == ctx->control->config.node && binding.promoting);
     volume->waits_for = "the replica is being promoted";
     volume->requested_until_boot_ms = volume->committed_until_boot_ms = 0;
     failover_announce(ctx, volume);

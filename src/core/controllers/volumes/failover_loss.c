@@ -6,6 +6,7 @@
  * agent is nothing left but the wall clock of the volume's node. */
 #include <stdio.h>
 
+#include "base/assert.h"
 #include "model/units/timestamp.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/volumes/replication.h"
@@ -123,7 +124,10 @@ static bool must_wait(const struct reconcile_context *ctx, const struct volume_g
 static struct tracked_volume *tracked_member(const struct reconcile_context *ctx,
                                              const struct group_volume *member)
 {
-    return tracked_find(ctx->control, member->key, member->binding.claim_uid);
+    struct tracked_volume *volume =
+        tracked_find(ctx->control, member->key, member->binding.claim_uid);
+    ASSERT(volume != NULL); /* `take_group` waits until every volume is tracked. */
+    return volume;
 }
 
 /* Logs the message and records it as an Event of the PVC. Frees `message`. */

@@ -15,6 +15,7 @@
  *
  * An agent that stops in order gives up the leases of the volumes that are in use. Their pods then
  * keep running, and no node takes them over (docs/adr/0187). */
+#include "base/assert.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/minmax.h"
@@ -238,6 +239,7 @@ static bool needs_new_length(const struct reconcile_context *ctx,
 
 static void note_write(const struct reconcile_context *ctx, struct tracked_volume *volume)
 {
+    ASSERT(volume->tenure != TENURE_NONE && volume->tenure != TENURE_LOST);
     if (!tenure_is_fenced(volume))
         volume->fenced_disk_sequence = ctx->view->disk_requested;
     bool is_leased = volume->claim.binding.leased || wants_lease(ctx, volume);
@@ -316,6 +318,9 @@ static bool is_yielding(const struct reconcile_context *ctx, const struct tracke
 
 static void extend(const struct reconcile_context *ctx, struct tracked_volume *volume)
 {
+    /* Only the volume's node may keep the lease, and only once it has the data. */
+    ASSERT(volume->claim.binding.node == ctx->control->config.node &&
+           !volume->claim.binding.promoting);
     struct lease_extension *extension = &volume->extension;
     char name[MODEL_BINDING_REGISTER_BYTES];
     boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
@@ -425,6 +430,8 @@ static void hold(const struct reconcile_context *ctx, struct tracked_volume *vol
 /* Ends this node's hold on a volume that is now bound elsewhere, so that its pods stop at once. */
 static void lose(const struct reconcile_context *ctx, struct tracked_volume *volume)
 {
+    ASSERT(volume->claim.binding.node != ctx->control->config.node ||
+           volume->claim.binding.promoting);
     const struct model_binding *binding = &volume->claim.binding;
     boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
     bool has_failed_over = binding->moved_from == 0 && binding->epoch > binding->adopted_epoch;

@@ -86,8 +86,10 @@ static struct shape *hold_shape(const struct place_account *account, struct shap
 
 static void release_shape(const struct place_account *account, struct shape *shape)
 {
+    ASSERT(shape->users_count > 0);
     if (--shape->users_count > 0)
         return;
+    ASSERT(RB_EMPTY(&shape->entries) && shape->set->users_count > 0);
     RB_REMOVE(shapes, &account->tenant->shapes, shape);
     if (--shape->set->users_count == 0) {
         RB_REMOVE(node_sets, &account->queue->sets, shape->set);
@@ -99,6 +101,8 @@ static void release_shape(const struct place_account *account, struct shape *sha
 /* A gang's size is part of its shape, because a smaller gang may fit where it does not. */
 static void reshape_gang(struct entry *entry, bool may_be_atomic)
 {
+    /* A queued entry is in the tree of its shape. */
+    ASSERT(entry->shape->traits.is_gang && !entry->is_queued);
     struct shape *old = entry->shape, probe = *old;
     probe.gang_count = entry->count;
     probe.traits.is_atomic &= may_be_atomic;
@@ -250,7 +254,9 @@ void place_account_commit(struct place_account **account)
     own->has_waited &= own->entries_count > 0;
     if (own->entries_count > 0 || own->usage.of[COLUMN_PODS] > 0)
         return;
+    ASSERT(!own->is_in_jobs && tenant->accounts_count > 0);
     if (--tenant->accounts_count == 0) {
+        ASSERT(RB_EMPTY(&tenant->shapes) && RB_EMPTY(&tenant->jobs) && RB_EMPTY(&tenant->heads));
         RB_REMOVE(tenants, &own->queue->tenants, tenant);
         mem_free(tenant);
     }

@@ -163,6 +163,7 @@ void queue_walk(struct place_queue *queue, queue_step step, void *context)
         const uint32_t count = step(context, tenant->walk.entry, tenant->walk.placed_count);
         if (count == WALK_END)
             break;
+        ASSERT(count <= tenant->walk.entry->count - tenant->walk.placed_count);
         RB_REMOVE(walkers, &walkers, tenant);
         MEM_GROW(added, added_count, added_capacity);
         added[added_count] = advance_tenant(tenant, count);

@@ -121,6 +121,7 @@ static uint32_t count_places(const struct planner *planner, const struct shape *
 static void allot_place(struct place_queue *queue, struct entry *entry, uint32_t node,
                         bool is_reservation)
 {
+    ASSERT(node < queue->nodes_count);
     const struct amounts *requests = &entry->shape->requests;
     uint32_t *last = &queue->nodes[node].last_allotment;
     if (*last == 0 || queue->allotments[*last - 1].entry != entry ||
@@ -245,6 +246,8 @@ static bool may_reserve(const struct planner *planner, const struct entry *entry
 
 static void reserve_places(struct planner *planner, struct entry *entry, uint32_t count)
 {
+    ASSERT(entry->shape->traits.may_reserve &&
+           planner->reservations_count < PLACE_RESERVATIONS_MAX);
     const struct place_queue *queue = planner->queue;
     const uint32_t first = queue->allotments_count;
     if (count_places(planner, entry->shape, ROW_EVENTUAL, count) < count)
@@ -262,6 +265,7 @@ static void reserve_places(struct planner *planner, struct entry *entry, uint32_
 
 static uint32_t plan_step(void *context, struct entry *entry, uint32_t placed_count)
 {
+    ASSERT(entry->is_queued && placed_count < entry->count);
     struct planner *planner = context;
     struct place_queue *queue = planner->queue;
     const struct place_traits *traits = &entry->shape->traits;
