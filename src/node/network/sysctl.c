@@ -10,6 +10,7 @@
 #include "base/array.h"
 #include "base/assert.h"
 #include "base/buf.h"
+#include "base/bytes.h"
 #include "base/text.h"
 #include "os/file.h"
 #include "src/node/network/podnet_internal.h"
@@ -31,12 +32,6 @@ int podnet_sysctl(const char *family, const char *interface, const char *name, c
 #define CLOSE_WAIT "/proc/sys/net/netfilter/nf_conntrack_tcp_timeout_close_wait"
 #define FORWARDING "/proc/sys/net/ipv4/ip_forward"
 #define REDIRECTS  "/proc/sys/net/ipv4/conf/all/accept_redirects"
-/* The original sysctl values are noted in the alias of the gateway interface, so that a later agent
- * can restore them. */
-#define NOTE_FORWARDING "ip_forward was 0"
-#define NOTE_REDIRECTS  ", accept_redirects was 0"
-#define NOTE_LIBERAL    ", be_liberal was 0"
-#define NOTE_CLOSE_WAIT ", close_wait was "
 
 static bool is_off(const char *path)
 {
@@ -44,23 +39,42 @@ static bool is_off(const char *path)
     return file_read_string(AT_FDCWD, path, value, sizeof(value)) > 0 && value[0] == '0';
 }
 
+/* The host's original values are noted in the alias of the gateway interface, as a list such as
+ * "ip_forward=0,accept_redirects=1". A later agent needs them to restore the host. Unlike a file,
+ * the alias lasts exactly as long as the changed sysctls: both belong to the network namespace,
+ * and neither survives a reboot.
+ *
+ * Returns the value of `name` in the note, or -1. Any text may separate a name from its number,
+ * because earlier builds wrote " was " there. */
+static long noted_value(const char *note, const char *name)
+{
+    while (*(note += strspn(note, ", ")) != '\0') {
+        const size_t name_bytes = strcspn(note, "= ,");
+        if (bytes_equal_string((struct bytes){(const uint8_t *)note, name_bytes}, name))
+            return strtol(note + strcspn(note, "0123456789"), NULL, 10);
+        note += strcspn(note, ",");
+    }
+    return -1;
+}
+
 /* What an earlier agent has noted takes precedence, because this one found that agent's values. */
 static void merge_note(struct podnet *podnet, const char *note, struct buf *ret_note)
 {
-    const char *close_wait = strstr(note, NOTE_CLOSE_WAIT);
-    if (strstr(note, NOTE_FORWARDING) != NULL) {
+    const long close_wait_s = noted_value(note, "close_wait");
+    if (noted_value(note, "ip_forward") == 0) {
         podnet->forwarding_was_off = true;
-        podnet->redirects_were_off = strstr(note, NOTE_REDIRECTS) != NULL;
+        podnet->redirects_were_off = noted_value(note, "accept_redirects") == 0;
     }
-    if (close_wait != NULL) {
-        podnet->old_close_wait_s = strtoul(close_wait + strlen(NOTE_CLOSE_WAIT), NULL, 10);
-        podnet->liberal_was_off = strstr(note, NOTE_LIBERAL) != NULL;
+    if (close_wait_s >= 0) {
+        podnet->old_close_wait_s = (unsigned long)close_wait_s;
+        podnet->liberal_was_off = noted_value(note, "be_liberal") == 0;
     }
-    buf_printf(ret_note, "%s%s", podnet->forwarding_was_off ? NOTE_FORWARDING : "ip_forward was 1",
-               podnet->redirects_were_off ? NOTE_REDIRECTS : "");
+    buf_printf(ret_note, "ip_forward=%d", !podnet->forwarding_was_off);
+    if (podnet->forwarding_was_off)
+        buf_printf(ret_note, ",accept_redirects=%d", !podnet->redirects_were_off);
     if (podnet->old_close_wait_s != 0)
-        buf_printf(ret_note, "%s" NOTE_CLOSE_WAIT "%lu",
-                   podnet->liberal_was_off ? NOTE_LIBERAL : "", podnet->old_close_wait_s);
+        buf_printf(ret_note, ",be_liberal=%d,close_wait=%lu", !podnet->liberal_was_off,
+                   podnet->old_close_wait_s);
 }
 
 int podnet_note_settings(struct podnet *podnet, struct error *error)

@@ -111,6 +111,30 @@ START_TEST(only_a_router_forwards_for_other_hosts)
 }
 END_TEST
 
+static const char *const notes[] = {
+    "ip_forward=0,accept_redirects=0,be_liberal=0,close_wait=60",
+    "ip_forward was 0, accept_redirects was 0, be_liberal was 0, close_wait was 60",
+};
+
+START_TEST(the_note_of_an_earlier_agent_is_honored)
+{
+    struct fixture fixture;
+    struct error error = ERROR_INIT;
+    char command[256];
+    set_up(&fixture);
+    run_in(fixture.node, PLAIN);
+    podnet_close(netns_network("10.77.2.0/24"));
+    TEXT_FORMAT(command, "ip link set shoal0 alias '%s'", notes[_i]);
+    run_in(fixture.node, command);
+    fixture.network = netns_network("10.77.2.0/24");
+    TEXT_FORMAT(command, "ip link show shoal0 | grep -q 'alias %s$'", notes[0]);
+    run_in(fixture.node, command);
+    ck_assert_msg(podnet_destroy(fixture.network, &error) == 0, "%s", error.message);
+    podnet_close(fixture.network);
+    run_in(fixture.node, "grep -q 0 /proc/sys/net/ipv4/ip_forward");
+}
+END_TEST
+
 /* With br_netfilter, which Docker may load, bridged frames pass the forward hook. */
 START_TEST(an_uplink_keeps_bridging)
 {
@@ -170,6 +194,7 @@ int main(void)
     TCase *tcase = tcase_create("forwarding");
     tcase_set_timeout(tcase, 60);
     tcase_add_loop_test(tcase, only_a_router_forwards_for_other_hosts, 0, (int)ARRAY_LENGTH(hosts));
+    tcase_add_loop_test(tcase, the_note_of_an_earlier_agent_is_honored, 0, ARRAY_LENGTH(notes));
     tcase_add_test(tcase, an_uplink_keeps_bridging);
     tcase_add_loop_test(tcase, the_advice_suits_the_firewall, 0, (int)ARRAY_LENGTH(firewalls));
     suite_add_tcase(suite, tcase);
