@@ -1,4 +1,11 @@
-/* Chooses a range that does not overlap the host's networks, and encodes it in the cluster ID. */
+/* Chooses a Service range that does not overlap the host's networks, and stores it in the last four
+ * bytes of the cluster ID (docs/adr/0155).
+ *
+ * A separate field would be worse. Every node must use the same range, and needs it before it has
+ * synchronized any object. The cluster ID is the only immutable value that every join token, data
+ * directory and backup already has, and nodes with different IDs cannot communicate. So nodes
+ * cannot disagree on the range, and nothing has to detect or repair that. The ID is not a secret,
+ * and its other 96 bits keep it unique. */
 #include "src/agent/addresses/service_range.h"
 
 #include "base/array.h"

@@ -1,4 +1,5 @@
 /* Lists the metrics that this node should scrape from its pods (proto/placement.md 8.2). */
+#include "base/memory.h"
 #include "src/core/controllers/autoscaling/autoscaler.h"
 #include "src/core/controllers/autoscaling/metrics.h"
 #include "src/core/controllers/state/pods.h"
@@ -8,27 +9,44 @@
 #define METRICS_PER_WORKLOAD_MAX 8
 #define IDENTIFIER_BYTES_MAX     1024
 
+/* The metrics that have been listed for one workload. */
+struct listed_metrics {
+    const struct control_workload *workload;
+    uint64_t hashes[METRICS_PER_WORKLOAD_MAX];
+    size_t count;
+};
+
 struct search {
     const struct control *control;
     void (*visit)(void *context, const uint8_t pod_uid[static 16],
                   const struct kube_metric_identifier *identifier, uint64_t hash);
     void *context;
-    json_t *visited; /* Maps the key of a workload to the set of its metrics' hashes. */
+    struct listed_metrics *listed; /* Only of workloads that have pods on this node. */
+    size_t count, capacity;
 };
 
 /* Returns false if the workload already has this metric, or too many. */
-static bool add_metric(json_t *visited, const char *key, uint64_t hash)
+static bool add_metric(struct search *search, const struct control_workload *workload,
+                       uint64_t hash)
 {
-    if (json_object_get(visited, key) == NULL)
-        json_object_set_new(visited, key, json_object());
-    json_t *hashes = json_object_get(visited, key);
-    const size_t count = json_object_size(hashes);
-    if (count < METRICS_PER_WORKLOAD_MAX)
-        json_object_setn_new_nocheck(hashes, (const char *)&hash, sizeof(hash), json_true());
-    return json_object_size(hashes) > count;
+    size_t at = 0;
+    while (at < search->count && search->listed[at].workload != workload)
+        at++;
+    if (at == search->count) {
+        MEM_GROW(search->listed, search->count, search->capacity);
+        search->listed[search->count++] = (struct listed_metrics){.workload = workload};
+    }
+    struct listed_metrics *listed = &search->listed[at];
+    for (size_t i = 0; i < listed->count; i++)
+        if (listed->hashes[i] == hash)
+            return false;
+    if (listed->count == METRICS_PER_WORKLOAD_MAX)
+        return false;
+    listed->hashes[listed->count++] = hash;
+    return true;
 }
 
-static void visit_pods(const struct search *search, const struct scale_target *target,
+static void visit_pods(struct search *search, const struct scale_target *target,
                        const struct kube_metric_identifier *identifier)
 {
     const uint64_t hash = metric_hash(identifier);
@@ -36,7 +54,7 @@ static void visit_pods(const struct search *search, const struct scale_target *t
         const struct control_workload *workload =
             workload_find(search->control, target->workloads[i]->uid);
         const struct control_pod *pod = workload != NULL ? workload_pods_first(workload) : NULL;
-        if (pod == NULL || !add_metric(search->visited, target->workloads[i]->key, hash))
+        if (pod == NULL || !add_metric(search, workload, hash))
             continue;
         for (; pod != NULL; pod = workload_pods_after(workload, pod->uid))
             if (pod_is_active(pod))
@@ -51,7 +69,7 @@ void control_each_scrape(const struct control *control, const struct store *stor
                          void *context)
 {
     struct scale_cache cache = {.node = control->config.node};
-    struct search search = {control, visit, context, json_object()};
+    struct search search = {control, visit, .context = context};
     STORE_OBJECTS_FOREACH (autoscaler, store,
                            KEY_PREFIX(&model_kind_horizontalpodautoscaler, NULL)) {
         struct scale_target target = {.object = NULL};
@@ -64,6 +82,6 @@ void control_each_scrape(const struct control *control, const struct store *stor
         }
         scale_target_fini(&target);
     }
-    json_decref(search.visited);
+    mem_free(search.listed);
     scale_cache_fini(&cache);
 }
