@@ -46,11 +46,7 @@ static bool review_node(struct write *write)
     struct error error = ERROR_INIT;
     if (model_node_check_edits(write->document, &error) == 0)
         return admit_objects(write, ADMISSION_VALIDATE, &write->document, write->current);
-    respond_failure(write->request, 422, "Invalid",
-                    json_pack("[{s:s, s:s%, s:s}]", "reason", "FieldValueInvalid", "field",
-                              error.message, strcspn(error.message, ":"), "message",
-                              strstr(error.message, ": ") + 2),
-                    "%s", error.message);
+    respond_failure(write->request, 422, "Invalid", NULL, "%s", error.message);
     return false;
 }
 

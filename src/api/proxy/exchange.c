@@ -7,6 +7,7 @@
 #include "api/host/https.h"
 #include "base/array.h"
 #include "base/bytes.h"
+#include "base/status/error_texts.h"
 #include "http1/forward.h"
 #include "http1/framing.h"
 #include "http1/request.h"
@@ -114,7 +115,7 @@ static void fail(struct exchange *exchange, const char *message)
         respond_raw_end(exchange->request);
     else
         respond_failure(exchange->request, 503, "ServiceUnavailable", NULL,
-                        "error trying to reach service: %s", message);
+                        ERROR_TEXT_PROXY_FAILED ": %s", message);
 }
 
 static void finish(struct exchange *exchange)

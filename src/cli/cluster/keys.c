@@ -39,6 +39,7 @@ struct rotation {
     bool is_unfinished;    /* A new key is installed, and steps remain. */
     bool has_overlap;      /* The old CA and signing key are valid beside new ones. */
     bool has_old_data_key; /* According to the last response to `repeat_step`. */
+    bool keeps_data_key;   /* `remove_replaced_keys` failed because that key is still needed. */
 };
 
 static bool wait_to_retry(struct rotation *rotation)
@@ -171,6 +172,7 @@ static int remove_replaced_keys(struct rotation *rotation, int64_t forced)
     rotation->until_ms = client_now_ms(rotation->client) + rotation->timeout_ms;
     if (remove_others(rotation, forced) < 0)
         return -1;
+    rotation->keeps_data_key = resealed < 0 || (rotation->has_old_data_key && forced == 0);
     if (resealed < 0)
         return error_set(rotation->error, ERROR_CONFLICT, DATA_KEY_KEPT "%s", cause.message);
     if (rotation->has_old_data_key && forced == 0)
@@ -353,7 +355,7 @@ static int remove_kept_keys(struct rotation *rotation, const json_t *ring)
                          "a rotation was interrupted; run `shoal key rotate` again");
     if (remove_replaced_keys(rotation, 0) == 0)
         return 0;
-    if (string_has_prefix(rotation->error->message, DATA_KEY_KEPT))
+    if (rotation->keeps_data_key)
         return -1; /* A revocation would not remove that key. */
     return error_prefix(rotation->error, "run this again later, or run `shoal key revoke ID`");
 }

@@ -12,6 +12,7 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/status/error_texts.h"
 #include "model/encoding/json_field.h"
 #include "model/object/upload_part.h"
 #include "model/units/display.h"
@@ -313,7 +314,7 @@ static int ship_delta(struct shipment shipment, const json_t *layers, uint64_t *
 /* Clears the error if more data would help. It would not after a quota or a full disk. */
 static bool needs_more_data(struct error *error)
 {
-    if (strstr(error->message, " is missing") == NULL)
+    if (strstr(error->message, ERROR_TEXT_MISSING) == NULL)
         return false;
     *error = ERROR_INIT;
     return true;

@@ -5,6 +5,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/status/error_texts.h"
 #include "base/text.h"
 #include "dockerfile/ignore.h"
 #include "model/encoding/json_field.h"
@@ -200,7 +201,7 @@ int cp_source_start_reader(struct cp_source *source, struct own_pod *reader, str
 {
     MEM_AUTO char *path = mem_strdup(buf_text(&source->path));
     if (own_pod_create(reader, reader_manifest(source, false), error) < 0 &&
-        (strstr(error->message, "PodSecurity \"restricted") == NULL ||
+        (strstr(error->message, ERROR_TEXT_RESTRICTED) == NULL ||
          own_pod_create(reader, reader_manifest(source, true), error) < 0))
         return error_prefix(error, "cannot create a pod that reads the volume");
     if (own_pod_await_start(reader, READER_START_MS, error) < 0)

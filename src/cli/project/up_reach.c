@@ -5,6 +5,7 @@
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/status/error_texts.h"
 #include "base/text.h"
 #include "model/decode/ingress.h"
 #include "model/encoding/json_field.h"
@@ -191,7 +192,7 @@ bool reach_is_refused(const struct project *project, const json_t *pod, uint16_t
                                            .is_proxied = true};
     if (client_request(project->client, &request, &response, &error) == 0) {
         is_refused = client_response_check(&response, &error) < 0 &&
-                     strstr(error.message, "error trying to reach service") != NULL &&
+                     strstr(error.message, ERROR_TEXT_PROXY_FAILED) != NULL &&
                      strcasestr(error.message, "connection refused") != NULL;
         client_response_fini(&response);
     }

@@ -5,6 +5,7 @@
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/status/error_texts.h"
 #include "base/text.h"
 #include "cli/run.h"
 #include "model/encoding/json_field.h"
@@ -28,7 +29,7 @@ int run_attach(const struct run *run, const char *pod, struct error *error)
     if (session_attach(run->cli, run->client, buf_text(&path), run->input, run->terminal, error) ==
         0)
         return 0;
-    if (strstr(error->message, "is not running") == NULL)
+    if (strstr(error->message, ERROR_TEXT_NOT_RUNNING) == NULL)
         return -1;
     *error = ERROR_INIT;
     return 1;

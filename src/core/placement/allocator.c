@@ -175,7 +175,7 @@ bool place_allocator_fits(const struct place_allocator *allocator,
         taken_port(allocator, NULL, tenant_of_workload(workload), workload->host_ports,
                    workload->host_ports_count);
     if (port != NULL)
-        snprintf(reason, PLACE_REASON_BYTES, "host port %u is in use", port->port);
+        snprintf(reason, PLACE_REASON_BYTES, PLACE_HOST_PORT_PREFIX " %u is in use", port->port);
     return port == NULL;
 }
 

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "placement/allocator.h"
 #include "placement/eligibility.h"
 
 /* An open-addressing table from the hash of a label value to its domain number. */
@@ -149,7 +150,8 @@ void place_rule_explain(const struct model_pod_rule *rule, const struct place_to
                         size_t node, char reason[static PLACE_REASON_BYTES])
 {
     if (rule->kind == MODEL_RULE_ANTI_AFFINITY)
-        snprintf(reason, PLACE_REASON_BYTES, "podAntiAffinity: a conflicting pod has the same %s",
+        snprintf(reason, PLACE_REASON_BYTES,
+                 PLACE_ANTI_AFFINITY_PREFIX ": a conflicting pod has the same %s",
                  rule->topology_key);
     else if (topology->domains[node] == PLACE_NO_DOMAIN)
         snprintf(reason, PLACE_REASON_BYTES, "the node has no label %s, which %s needs",

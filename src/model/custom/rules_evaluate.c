@@ -5,6 +5,7 @@
 #include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
+#include "src/model/cel/value.h"
 #include "src/model/custom/rules.h"
 
 /* The work of visiting a value, and of setting up an evaluation. */
@@ -124,7 +125,7 @@ static void report_error(struct walk *walk, const struct subject *subject, const
         return;
     }
     walk->is_stopped = error->code == ERROR_LIMIT;
-    if (walk->is_stopped || string_has_prefix(error->message, "no such overload"))
+    if (walk->is_stopped || string_has_prefix(error->message, CEL_NO_OVERLOAD))
         report(walk, subject, "'%s': %s for rule: %.*s", error->message,
                walk->is_stopped
                    ? "no further validation rules will be run due to call cost exceeds limit"

@@ -181,7 +181,7 @@ static void reject(const struct reconcile_context *ctx, struct control_pod *pod,
         TEXT_FORMAT(reason, "OutOf%.*s", (int)strcspn(resource, ":"), resource);
         if (strchr(reason, ' ') != NULL)
             *strchr(reason, ' ') = '-'; /* "ephemeral storage" */
-    } else if (string_has_prefix(message, "host port")) {
+    } else if (string_has_prefix(message, PLACE_HOST_PORT_PREFIX)) {
         TEXT_FORMAT(reason, "NodePorts");
     }
     assignment->state = WIRE_ASSIGNMENT_STATE_FAILED;

@@ -345,7 +345,8 @@ bool preemption_would_fit(const struct reconcile_context *ctx,
 static bool is_resolvable(struct bytes reason)
 {
     return reason.size_bytes == 0 || bytes_have_prefix(reason, PLACE_SHORTAGE_PREFIX) ||
-           bytes_have_prefix(reason, "host port") || bytes_have_prefix(reason, "podAntiAffinity");
+           bytes_have_prefix(reason, PLACE_HOST_PORT_PREFIX) ||
+           bytes_have_prefix(reason, PLACE_ANTI_AFFINITY_PREFIX);
 }
 
 /* Returns the node where preemption costs the least. Returns 0 if preemption cannot help or is not

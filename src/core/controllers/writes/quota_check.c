@@ -3,6 +3,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/status/error_texts.h"
 #include "base/text.h"
 #include "controllers/quota_usage.h"
 #include "model/admission/quota.h"
@@ -107,7 +108,8 @@ static void check_quota(struct quota_check *check, size_t index, struct buf *rej
         reject_excess(check, quota, json_array_get(check->before, index),
                       json_array_get(check->after, index));
     if (check->reason.size_bytes > 0)
-        buf_printf(rejection, "%s: %s: %s", unspecified ? "failed quota" : "exceeded quota",
+        buf_printf(rejection, "%s: %s: %s",
+                   unspecified ? ERROR_TEXT_QUOTA_FAILED : ERROR_TEXT_QUOTA_EXCEEDED,
                    quota->metadata->name, buf_text(&check->reason));
 }
 

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/status/error_texts.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/build_pod.h"
 #include "src/cli/client/resource.h"
@@ -79,7 +80,7 @@ static int create(struct own_pod *pod, json_t *manifest, struct error *error)
 {
     if (own_pod_create(pod, json_incref(manifest), error) == 0)
         return 0;
-    if (strstr(error->message, "PodSecurity \"restricted") != NULL) {
+    if (strstr(error->message, ERROR_TEXT_RESTRICTED) != NULL) {
         fprintf(pod->cli->io.err,
                 "Namespace %s enforces the restricted Pod Security Standard, so RUN needs a "
                 "USER other than root.\n",
@@ -89,10 +90,11 @@ static int create(struct own_pod *pod, json_t *manifest, struct error *error)
             return 0;
     }
     const struct error cause = *error;
-    return error_set(error, cause.code, "cannot create the build's pod: %s%s", cause.message,
-                     strstr(cause.message, "quota") != NULL
-                         ? "; `shoal image build` sets its limits with --cpus, --memory and --disk"
-                         : "");
+    const bool is_quota = strstr(cause.message, ERROR_TEXT_QUOTA_EXCEEDED) != NULL ||
+                          strstr(cause.message, ERROR_TEXT_QUOTA_FAILED) != NULL;
+    return error_set(
+        error, cause.code, "cannot create the build's pod: %s%s", cause.message,
+        is_quota ? "; `shoal image build` sets its limits with --cpus, --memory and --disk" : "");
 }
 
 int build_pod_start(struct own_pod *pod, const struct build_request *request, struct error *error)

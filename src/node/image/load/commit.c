@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "base/status/error_texts.h"
 #include "base/text.h"
 #include "image/digest.h"
 #include "os/space.h"
@@ -64,7 +65,8 @@ static int open_blob(const struct commit *commit, const struct plan_layer *layer
         return fd;
     fd_close(fd);
     return error_set(error, ERROR_CORRUPT,
-                     "the archive is truncated or incomplete: the layer is missing, and this node "
+                     "the archive is truncated or incomplete: the layer" ERROR_TEXT_MISSING
+                     ", and this node "
                      "does not have it");
 }
 
@@ -149,7 +151,7 @@ static int prepare_layer(struct commit *commit, const struct plan_layer *layer, 
     if (layer->file == NULL && commit->bundle->own_blobs != NULL &&
         json_object_get(commit->bundle->own_blobs, layer->digest) == NULL)
         return error_set(error, ERROR_CORRUPT,
-                         "the archive is truncated or incomplete: layer %s is missing",
+                         "the archive is truncated or incomplete: layer %s" ERROR_TEXT_MISSING,
                          layer->digest);
     hold_pair(commit, layer->digest, layer->diff_id);
     if (find_layer(commit, layer->diff_id) != NULL)

@@ -11,6 +11,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/share.h"
+#include "base/status/error_texts.h"
 #include "os/file.h"
 #include "runtime/exec.h"
 #include "src/node/runtime/common/unix_socket.h"
@@ -361,7 +362,7 @@ static int find_running(struct runtime *runtime, const char *pod_id, const char 
     if (choose_container(pod, name, &index, error) < 0)
         return -1;
     if (pod->containers[index]->stage != CONTAINER_RUN)
-        return error_set(error, ERROR_CONFLICT, "container %s of pod %s is not running",
+        return error_set(error, ERROR_CONFLICT, "container %s of pod %s" ERROR_TEXT_NOT_RUNNING,
                          pod->spec.containers[index].name, pod->spec.name);
     if (!has_session_slot(pod))
         return error_set(error, ERROR_LIMIT,

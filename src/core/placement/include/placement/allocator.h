@@ -18,6 +18,10 @@
 #define PLACE_REASON_BYTES    161
 /* The prefix of every reason that reports insufficient capacity. */
 #define PLACE_SHORTAGE_PREFIX "not enough "
+/* Likewise for a host port that is in use, and for a conflict with another pod. Reasons travel as
+ * text in declines, and these prefixes show other nodes that preemption could help. */
+#define PLACE_HOST_PORT_PREFIX     "host port"
+#define PLACE_ANTI_AFFINITY_PREFIX "podAntiAffinity"
 
 struct place_entry;
 RB_HEAD(place_entries, place_entry);
