@@ -207,6 +207,20 @@ static const struct cli_option list_options[] = {
     {.name = NULL},
 };
 
+/* The node stores a namespace's image under a tag that is its whole digest. The table would shorten
+ * only a digest that follows an @. */
+static void add_reference(struct table *table, const char *reference, size_t length)
+{
+    enum { DIGITS_COUNT = 64, HIDDEN_COUNT = 52 };
+    if (length == 0)
+        table_cell(table, TONE_NONE, "<none>");
+    else if (length > DIGITS_COUNT && reference[length - DIGITS_COUNT - 1] == ':' &&
+             strspn(reference + length - DIGITS_COUNT, "0123456789abcdef") == DIGITS_COUNT)
+        table_cell(table, TONE_NONE, "%.*s...", (int)length - HIDDEN_COUNT, reference);
+    else
+        table_cell(table, TONE_NONE, "%.*s", (int)length, reference);
+}
+
 static void add_image(const struct images_scope *scope, const json_t *image, struct table *table)
 {
     const struct cli *cli = scope->cli;
@@ -219,8 +233,7 @@ static void add_image(const struct images_scope *scope, const json_t *image, str
         id += 7;
     do { /* One row per reference. */
         size_t length = strcspn(references, " ");
-        table_cell(table, TONE_NONE, "%.*s", length > 0 ? (int)length : 6,
-                   length > 0 ? references : "<none>");
+        add_reference(table, references, length);
         table_cell(table, TONE_NONE, "%.12s", id);
         table_cell(table, TONE_NONE, "%s",
                    model_amount_bytes(size_bytes > 0 ? (uint64_t)size_bytes : 0, size));

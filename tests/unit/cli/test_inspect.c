@@ -662,6 +662,20 @@ START_TEST(test_image_load)
 }
 END_TEST
 
+START_TEST(test_image_list_shortens_a_digest_in_a_tag)
+{
+    static const struct fake_exchange script[] = {
+        {.request = "GET /shoal/v1/images",
+         .status = 200,
+         .body = "{\"items\":[{\"references\":\"namespaces.shoal.dev/shop:"
+                 "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef b:2\"}]}"}};
+    struct fake_run run = FAKE_RUN(script, "image", "list");
+    EXPECT_HAS(run.out, "\nnamespaces.shoal.dev/shop:0123456789ab... ");
+    EXPECT_HAS(run.out, "\nb:2 ");
+    fake_run_fini(&run);
+}
+END_TEST
+
 START_TEST(test_image_list)
 {
     static const struct fake_exchange script[] = {
@@ -800,6 +814,7 @@ int main(void)
     tcase_add_test(tcase, test_logs_of_a_deleted_workload);
     tcase_add_test(tcase, test_image_load);
     tcase_add_test(tcase, test_image_list);
+    tcase_add_test(tcase, test_image_list_shortens_a_digest_in_a_tag);
     tcase_add_test(tcase, test_image_pull);
     tcase_add_test(tcase, test_image_removal);
     tcase_add_loop_test(tcase, test_image_save, 0, 2);
