@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/compare.h"
 #include "base/json/list.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
@@ -55,11 +56,6 @@ static json_t *entry_of_driver(const json_t *driver)
     return entry;
 }
 
-static int compare_strings(const void *a, const void *b)
-{
-    return strcmp(json_text(*(json_t *const *)a), json_text(*(json_t *const *)b));
-}
-
 static int compare_entries(const void *a, const void *b)
 {
     return strcmp(field_text(*(json_t *const *)a, "name"), field_text(*(json_t *const *)b, "name"));
@@ -75,7 +71,7 @@ static json_t *list_entries(struct agent *agent, const struct kube_csi_node *sto
     node->absences = json_object();
     JSON_ARRAY_FOREACH (driver, drivers) {
         json_t *entry = entry_of_driver(driver);
-        json_list_sort(field_at(entry, "topologyKeys"), compare_strings);
+        json_list_sort(field_at(entry, "topologyKeys"), compare_string_items);
         json_array_append_new(entries, entry);
     }
     KUBE_FOREACH (entry, stored->spec->drivers) {

@@ -66,27 +66,21 @@ struct access_attrs access_attrs_of(const struct api_request *request)
     return attrs;
 }
 
-static const char *query_or_empty(const struct api_request *request, const char *name)
-{
-    const char *value = request_query(request, name);
-    return value != NULL ? value : "";
-}
-
 /* Returns the permission that the request needs. */
 static struct access_attrs required_attrs(const struct api_request *request)
 {
     struct access_attrs attrs = {.verb = "get",
                                  .group = "",
                                  .subresource = "",
-                                 .namespace_name = query_or_empty(request, "namespace"),
+                                 .namespace_name = request_query_text(request, "namespace"),
                                  .name = ""};
     if (request->rule == RULE_QUERY_LOGS) {
         attrs.resource = "pods";
         attrs.subresource = "log";
-        attrs.name = query_or_empty(request, "pod");
+        attrs.name = request_query_text(request, "pod");
     } else if (request->rule == RULE_QUERY_PVC) {
         attrs.resource = "persistentvolumeclaims";
-        attrs.name = query_or_empty(request, "name");
+        attrs.name = request_query_text(request, "name");
     } else if (request->rule == RULE_QUERY_EXEC) {
         attrs.verb = "create";
         attrs.resource = "pods";

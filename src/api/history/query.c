@@ -51,18 +51,12 @@ static void history_result_free(void *state)
     mem_free(result);
 }
 
-static const char *history_parameter(struct api_request *request, const char *name)
-{
-    const char *text = request_query(request, name);
-    return text != NULL ? text : "";
-}
-
 /* Returns NULL after an error response. */
 static struct history_result *history_result_new(struct api_request *request)
 {
-    const char *namespace_name = history_parameter(request, "namespace");
-    const char *subject = history_parameter(request, "for");
-    const uint64_t since_s = strtoull(history_parameter(request, "sinceSeconds"), NULL, 10);
+    const char *namespace_name = request_query_text(request, "namespace");
+    const char *subject = request_query_text(request, "for");
+    const uint64_t since_s = strtoull(request_query_text(request, "sinceSeconds"), NULL, 10);
     const wall_ms_t now_wall_ms = api_now(request->api).wall_ms;
     const bool is_usage = string_equal(request->name, HISTORY_USAGE);
     if (!is_usage && !string_equal(request->name, HISTORY_WARNINGS)) {
@@ -159,7 +153,7 @@ static int compare_newest_first(const void *a, const void *b)
 /* Returns NULL after an error response. */
 static json_t *history_page(struct api_request *request)
 {
-    const char *namespace_name = history_parameter(request, "namespace");
+    const char *namespace_name = request_query_text(request, "namespace");
     buf_auto_t prefix = BUF_INIT;
     struct history_result *result = history_result_new(request);
     if (result == NULL)
@@ -245,7 +239,7 @@ static const struct gather_handler history_handler = {
 void history_query_all(struct api_request *request)
 {
     static const char *const passed[] = {"namespace", "for", "sinceSeconds"};
-    const char *namespace_name = history_parameter(request, "namespace");
+    const char *namespace_name = request_query_text(request, "namespace");
     json_t *own = history_page(request);
     if (own == NULL)
         return;
@@ -254,6 +248,6 @@ void history_query_all(struct api_request *request)
     peer_target_segment(&target, "here");
     peer_target_query(&target, "scope", log_scope_of(request->api, namespace_name).id);
     for (size_t i = 0; i < ARRAY_LENGTH(passed); i++)
-        peer_target_query(&target, passed[i], history_parameter(request, passed[i]));
+        peer_target_query(&target, passed[i], request_query_text(request, passed[i]));
     gather(request, target, own, &history_handler, history_result_new(request));
 }

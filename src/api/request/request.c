@@ -170,6 +170,12 @@ const char *request_query(const struct api_request *request, const char *name)
     return NULL;
 }
 
+const char *request_query_text(const struct api_request *request, const char *name)
+{
+    const char *value = request_query(request, name);
+    return value != NULL ? value : "";
+}
+
 void request_override_query(struct api_request *request, const char *name, const char *value)
 {
     MEM_GROW(request->queries, request->queries_count, request->queries_capacity);

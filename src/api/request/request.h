@@ -247,6 +247,8 @@ void request_finish_query(struct api_request *request);
 void request_parse_path(struct api_request *request, const char *path, size_t size_bytes);
 /* Returns NULL if the parameter is absent. */
 const char *request_query(const struct api_request *request, const char *name);
+/* Likewise, but returns "" for a missing parameter. */
+const char *request_query_text(const struct api_request *request, const char *name);
 /* Adds a parameter, which takes precedence over those of the same name. */
 void request_override_query(struct api_request *request, const char *name, const char *value);
 /* As in Kubernetes, a parameter that is present is true unless it is "false" or "0". */

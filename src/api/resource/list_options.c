@@ -8,12 +8,6 @@
 #include "model/encoding/json_writer.h"
 #include "src/api/resource/resource.h"
 
-static const char *parameter(const struct api_request *request, const char *name)
-{
-    const char *text = request_query(request, name);
-    return text != NULL ? text : "";
-}
-
 /* Parses a decimal number, which ends at `*ret_end`. */
 static bool take_number(const char *text, char **ret_end, uint64_t *ret_number)
 {
@@ -26,7 +20,7 @@ static bool take_number(const char *text, char **ret_end, uint64_t *ret_number)
 static bool parse_number(struct api_request *request, const char *name, bool is_signed,
                          uint64_t *ret_number)
 {
-    const char *text = parameter(request, name);
+    const char *text = request_query_text(request, name);
     bool negative = is_signed && text[0] == '-';
     char *end = NULL;
     if (text[0] == '\0' || (take_number(text + negative, &end, ret_number) && *end == '\0')) {
@@ -75,7 +69,7 @@ static bool parse_continue(struct api_request *request, struct list_options *opt
         return true;
     if (options->revision != 0)
         problem = "specifying resource version is not allowed when using continue";
-    else if (!take_token(parameter(request, "continue"), options))
+    else if (!take_token(request_query_text(request, "continue"), options))
         problem = "invalid continue token: list again without it";
     if (problem != NULL)
         respond_failure(request, 400, "BadRequest", NULL, "%s", problem);
@@ -88,8 +82,8 @@ static bool parse_continue(struct api_request *request, struct list_options *opt
 static const char *contradiction(const struct api_request *request,
                                  const struct list_options *options)
 {
-    const char *match = parameter(request, "resourceVersionMatch");
-    bool chooses_initial = parameter(request, "sendInitialEvents")[0] != '\0';
+    const char *match = request_query_text(request, "resourceVersionMatch");
+    bool chooses_initial = request_query_text(request, "sendInitialEvents")[0] != '\0';
     if (chooses_initial && !options->watch)
         return "sendInitialEvents: Forbidden: it applies only to a watch";
     if (match[0] == '\0')
@@ -100,7 +94,7 @@ static const char *contradiction(const struct api_request *request,
         return "resourceVersionMatch: Forbidden: it cannot be combined with continue";
     if (options->watch && !chooses_initial)
         return "resourceVersionMatch: Forbidden: in a watch, it requires sendInitialEvents";
-    if (!options->watch && parameter(request, "resourceVersion")[0] == '\0')
+    if (!options->watch && request_query_text(request, "resourceVersion")[0] == '\0')
         return "resourceVersionMatch: Forbidden: it requires resourceVersion";
     if (options->exact && options->revision == 0)
         return "resourceVersionMatch: Forbidden: Exact cannot be combined with resourceVersion 0";
@@ -112,8 +106,8 @@ bool list_options_parse(struct api_request *request, struct list_options *ret_op
     struct list_options *options = ret_options;
     *options = (struct list_options){
         .watch = request_flag(request, "watch"),
-        .exact = string_equal(parameter(request, "resourceVersionMatch"), "Exact"),
-        .continues = parameter(request, "continue")[0] != '\0',
+        .exact = string_equal(request_query_text(request, "resourceVersionMatch"), "Exact"),
+        .continues = request_query_text(request, "continue")[0] != '\0',
         .bookmarks = request_flag(request, "allowWatchBookmarks"),
         .marks_initial_end = request_flag(request, "sendInitialEvents"),
     };
@@ -122,11 +116,11 @@ bool list_options_parse(struct api_request *request, struct list_options *ret_op
         !parse_number(request, "timeoutSeconds", true, &options->timeout_s))
         return false;
     /* As in Kubernetes, a client that accepts any version gets one page. Informers start so. */
-    if (string_equal(parameter(request, "resourceVersion"), "0") && !options->continues)
+    if (string_equal(request_query_text(request, "resourceVersion"), "0") && !options->continues)
         options->limit = 0;
     if (options->timeout_s > UINT32_MAX)
         options->timeout_s = 0;
-    options->initial_events = parameter(request, "sendInitialEvents")[0] != '\0'
+    options->initial_events = request_query_text(request, "sendInitialEvents")[0] != '\0'
                                   ? options->marks_initial_end
                                   : options->revision == 0;
     const char *problem = contradiction(request, options);

@@ -136,29 +136,25 @@ static void on_adoption_checked(void *user, enum error_code code, const char *me
     host->volumes->reserve(host->context, assignment, on_reserved, adoption);
 }
 
-static const char *query(const struct api_request *request, const char *name)
-{
-    const char *value = request_query(request, name);
-    return value != NULL ? value : "";
-}
-
 static void adopt_local(struct api_request *request)
 {
     struct api *api = request->api;
     struct api_volume_assignment wanted = {
-        .replace = string_equal(query(request, "replace"), "true"),
-        .exchange = string_equal(query(request, "exchange"), "true"),
-        .discard = string_equal(query(request, "discard"), "true")};
+        .replace = string_equal(request_query_text(request, "replace"), "true"),
+        .exchange = string_equal(request_query_text(request, "exchange"), "true"),
+        .discard = string_equal(request_query_text(request, "discard"), "true")};
     struct model_key key;
     struct model_binding binding;
-    TEXT_COPY(wanted.volume, query(request, "volume"));
+    TEXT_COPY(wanted.volume, request_query_text(request, "volume"));
     const struct store_object *pvc =
-        model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, query(request, "namespace"),
-                      query(request, "claim"))
+        model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM,
+                      request_query_text(request, "namespace"),
+                      request_query_text(request, "claim"))
             ? core_get(api->host.core, model_key_format(&key, wanted.pvc))
             : NULL;
     if (pvc == NULL) {
-        respond_not_found(request, &model_kind_persistentvolumeclaim, query(request, "claim"));
+        respond_not_found(request, &model_kind_persistentvolumeclaim,
+                          request_query_text(request, "claim"));
         return;
     }
     memcpy(wanted.pvc_uid, pvc->uid, sizeof(pvc->uid));
@@ -174,7 +170,7 @@ static void adopt_local(struct api_request *request)
 
 void volumes_adopt(struct api_request *request)
 {
-    const char *name = query(request, "node");
+    const char *name = request_query_text(request, "node");
     uint64_t node;
     size_t count = nodes_count_named(request->api, name, true, &node);
     if (count == 0)

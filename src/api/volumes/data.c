@@ -24,15 +24,9 @@ const char *api_volume_source_name(enum api_volume_source source)
     return names[source];
 }
 
-static const char *text_of(const struct api_request *request, const char *name)
-{
-    const char *text = request_query(request, name);
-    return text != NULL ? text : "";
-}
-
 static uint64_t number_of(const struct api_request *request, const char *name, int base)
 {
-    return strtoull(text_of(request, name), NULL, base);
+    return strtoull(request_query_text(request, name), NULL, base);
 }
 
 static uint32_t revision_of(const struct api_request *request)
@@ -57,15 +51,15 @@ void volumes_data(struct api_request *request)
         respond_error(request, ERROR_INVALID, "the request does not name the receiving node");
         return;
     }
-    (void)host->volumes->open(host->context, text_of(request, "claim"), to, revision_of(request),
-                              outflow_on_more, request, &handle, &error);
+    (void)host->volumes->open(host->context, request_query_text(request, "claim"), to,
+                              revision_of(request), outflow_on_more, request, &handle, &error);
     begin_response(request, handle, &error);
 }
 
 void volumes_delta(struct api_request *request)
 {
     const struct api_host *host = &request->api->host;
-    struct api_volume_delta wanted = {.pvc = text_of(request, "claim"),
+    struct api_volume_delta wanted = {.pvc = request_query_text(request, "claim"),
                                       .to = number_of(request, "to", 16),
                                       .base_digest = number_of(request, "base", 16),
                                       .is_indexed = number_of(request, "indexed", 10) != 0,
@@ -74,8 +68,9 @@ void volumes_delta(struct api_request *request)
                                       .revision = revision_of(request)};
     struct error error = ERROR_INIT;
     void *handle = NULL;
-    while (wanted.source < API_VOLUME_SOURCES_COUNT &&
-           !string_equal(text_of(request, "source"), api_volume_source_name(wanted.source)))
+    while (
+        wanted.source < API_VOLUME_SOURCES_COUNT &&
+        !string_equal(request_query_text(request, "source"), api_volume_source_name(wanted.source)))
         wanted.source++;
     if (wanted.source == API_VOLUME_SOURCES_COUNT || wanted.to == 0) {
         respond_error(request, ERROR_INVALID, "the request needs a valid source and node");
@@ -107,12 +102,12 @@ void volumes_archive(struct api_request *request)
     struct error error = ERROR_INIT;
     void *handle = NULL;
     uint64_t node = 0;
-    if (nodes_count_named(request->api, text_of(request, "node"), true, &node) == 0) {
+    if (nodes_count_named(request->api, request_query_text(request, "node"), true, &node) == 0) {
         respond_error(request, ERROR_NOT_FOUND, "the volume's node is down or does not exist");
     } else if (node != relay_self(request->api)) {
         relay(request, node, "the volume's node");
     } else {
-        (void)host->volumes->open_archive(host->context, text_of(request, "volume"),
+        (void)host->volumes->open_archive(host->context, request_query_text(request, "volume"),
                                           outflow_on_more, request, &handle, &error);
         begin_response(request, handle, &error);
     }

@@ -1,6 +1,7 @@
 /* Gives each VOLUME of an image a volume, as Docker does (docs/adr/0224). */
 #include <string.h>
 
+#include "base/compare.h"
 #include "base/json/list.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
@@ -44,11 +45,6 @@ static bool is_guarded(const struct inspection *inspection, const struct up_serv
     return !inspection->trusts_namespace || up_needs_administrator(service->compose->workload);
 }
 
-static int compare_paths(const void *a, const void *b)
-{
-    return strcmp(json_text(*(json_t *const *)a), json_text(*(json_t *const *)b));
-}
-
 /* Returns the borrowed, sorted VOLUMEs of the container's image, or NULL and sets `error`. */
 static json_t *read_volumes(struct inspection *inspection, const struct up_service *service,
                             const json_t *container, bool may_pull, struct error *error)
@@ -66,7 +62,7 @@ static json_t *read_volumes(struct inspection *inspection, const struct up_servi
     JSON_OBJECT_FOREACH (path, unused, field_at(config, "config.Volumes"))
         if (json_array_size(paths) < IMAGE_VOLUMES_MAX)
             json_array_append_new(paths, json_string(path));
-    json_list_sort(paths, compare_paths);
+    json_list_sort(paths, compare_string_items);
     json_object_set_new(inspection->known, json_text(key), paths);
     return paths;
 }
@@ -85,7 +81,7 @@ static int recall_volumes(struct inspection *inspection, const struct up_service
         if (strncmp(mark, service->compose->name, length) == 0 && mark[length] == ':')
             json_array_append_new(paths, json_string(mark + length + 1));
     }
-    json_list_sort(paths, compare_paths);
+    json_list_sort(paths, compare_string_items);
     return 0;
 }
 

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/buf.h"
+#include "base/compare.h"
 #include "base/json/list.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
@@ -156,18 +157,13 @@ int watch_tree_scan(struct watch_tree *tree, wall_ms_t since_wall_ms, struct err
     return 0;
 }
 
-static int compare_paths(const void *a, const void *b)
-{
-    return strcmp(json_text(*(json_t *const *)a), json_text(*(json_t *const *)b));
-}
-
 json_t *watch_tree_changes(const struct watch_tree *tree, json_int_t version)
 {
     json_t *paths = json_array();
     JSON_OBJECT_FOREACH (path, number, tree->changes)
         if (json_integer_value(number) > version)
             json_array_append_new(paths, json_string_nocheck(path));
-    json_list_sort(paths, compare_paths);
+    json_list_sort(paths, compare_string_items);
     return paths;
 }
 

@@ -11,17 +11,9 @@
 #include <string.h>
 
 #include "base/bisect.h"
+#include "base/bytes.h"
 
 /* ---- Sorted arrays of slots */
-
-static int compare_bytes(struct bytes a, struct bytes b)
-{
-    size_t common = a.size_bytes < b.size_bytes ? a.size_bytes : b.size_bytes;
-    int order = common == 0 ? 0 : memcmp(a.data, b.data, common);
-    if (order != 0)
-        return order;
-    return a.size_bytes < b.size_bytes ? -1 : a.size_bytes > b.size_bytes;
-}
 
 static int compare_address(const struct wire_address *a, const struct wire_address *b)
 {
@@ -44,7 +36,7 @@ static int compare(enum sorting sorting, const struct wire_member *a, const stru
     if (sorting == BY_ADDRESS)
         order = compare_address(&a->address, &b->address);
     else if (sorting == BY_NAME)
-        order = compare_bytes(a->name, b->name);
+        order = bytes_compare(a->name, b->name);
     return order != 0 ? order : compare_u64(a->node, b->node);
 }
 
@@ -286,7 +278,7 @@ size_t roster_find_name(const struct roster *roster, struct bytes name, size_t *
     size_t at = lower_bound(roster, &roster->by_name, BY_NAME, &key);
     size_t end = at;
     while (end < roster->by_name.count &&
-           compare_bytes(roster->entries[roster->by_name.items[end]].record->value.name, name) == 0)
+           bytes_compare(roster->entries[roster->by_name.items[end]].record->value.name, name) == 0)
         end++;
     *ret_count = end - at;
     return at;

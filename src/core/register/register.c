@@ -27,15 +27,6 @@ void bytes_free(struct bytes bytes)
     mem_free(data);
 }
 
-int bytes_compare(struct bytes a, struct bytes b)
-{
-    size_t size_bytes = a.size_bytes < b.size_bytes ? a.size_bytes : b.size_bytes;
-    int order = size_bytes == 0 ? 0 : memcmp(a.data, b.data, size_bytes);
-    if (order != 0 || a.size_bytes == b.size_bytes)
-        return order;
-    return a.size_bytes < b.size_bytes ? -1 : 1;
-}
-
 struct registers *registers_new(const struct registers_config *config)
 {
     ASSERT(config->node != 0);

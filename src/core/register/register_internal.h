@@ -2,6 +2,7 @@
 #ifndef SHOAL_REGISTER_INTERNAL_H
 #define SHOAL_REGISTER_INTERNAL_H
 
+#include "base/bytes.h"
 #include "base/prng.h"
 #include "base/tree.h"
 #include "register/register.h"
@@ -233,7 +234,6 @@ struct registers {
 
 struct bytes bytes_copy(struct bytes bytes);
 void bytes_free(struct bytes bytes);
-int bytes_compare(struct bytes a, struct bytes b);
 
 /* ---- register.c */
 /* Sends a message. Messages to this node wait in the inbox until the current call ends. */

@@ -13,6 +13,7 @@
 #include "model/pod/compose_settings.h"
 #include "model/pod/identity.h"
 #include "src/model/decode/derive.h"
+#include "src/model/decode/template.h"
 #include "src/model/encoding/json/json.h"
 
 #define AFFINITY_S_DEFAULT 10800
@@ -44,15 +45,6 @@ static void decode_ports(struct derivation *decoder, struct kube_service_port_li
             .target_name = derive_text(decoder, target.text),
             .app_protocol = derive_text(decoder, item->app_protocol)};
     }
-}
-
-static struct model_pairs derive_pairs(struct derivation *decoder, struct model_pairs pairs)
-{
-    struct model_pair *items = MODEL_ARENA_ARRAY(&decoder->arena, struct model_pair, pairs.count);
-    for (size_t i = 0; i < pairs.count; i++)
-        items[i] = (struct model_pair){derive_text(decoder, pairs.items[i].key),
-                                       derive_text(decoder, pairs.items[i].value)};
-    return (struct model_pairs){items, pairs.count};
 }
 
 static const char *service_annotation(const struct kube_service *service, const char *key)
@@ -203,7 +195,7 @@ int model_service_decode(struct bytes canonical, struct model_service *ret_servi
         .headless = string_equal(spec->cluster_ip, "None"),
         .cluster_ip = model_ipv4_parse(spec->cluster_ip),
         .external_name = derive_text(&decoder, spec->external_name),
-        .selector = derive_pairs(&decoder, spec->selector),
+        .selector = derive_labels(&decoder, spec->selector),
         .client_affinity = spec->session_affinity == KUBE_SESSION_AFFINITY_CLIENT_IP,
         .affinity_timeout_s = timeout_s < AFFINITY_S_DEFAULT ? timeout_s : 0,
         .publish_not_ready = spec->publish_not_ready_addresses,
@@ -267,7 +259,7 @@ int model_pod_template_decode(struct bytes canonical, const struct model_pod_ori
     struct derivation decoder = {.invalid_field =
                                      spec->is_set ? template->metadata->invalid_field : "spec"};
     struct model_pod_template pod_template = {
-        .labels = derive_pairs(&decoder, template->metadata->labels),
+        .labels = derive_labels(&decoder, template->metadata->labels),
         .name_label = info->name_label,
         .index_label = info->index_label,
         .hostname = derive_text(&decoder, spec->hostname),

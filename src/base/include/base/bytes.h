@@ -24,6 +24,16 @@ static inline bool bytes_equal(struct bytes a, struct bytes b)
            (a.size_bytes == 0 || memcmp(a.data, b.data, a.size_bytes) == 0);
 }
 
+/* Compares like memcmp(3). A prefix comes first. */
+static inline int bytes_compare(struct bytes a, struct bytes b)
+{
+    size_t size_bytes = a.size_bytes < b.size_bytes ? a.size_bytes : b.size_bytes;
+    int order = size_bytes == 0 ? 0 : memcmp(a.data, b.data, size_bytes);
+    if (order != 0 || a.size_bytes == b.size_bytes)
+        return order;
+    return a.size_bytes < b.size_bytes ? -1 : 1;
+}
+
 static inline bool bytes_equal_string(struct bytes bytes, const char *string)
 {
     return bytes_equal(bytes, bytes_of_string(string));

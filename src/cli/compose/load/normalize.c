@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <unistd.h>
 
+#include "base/compare.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -74,11 +75,6 @@ static void normalize_dependencies(json_t *service)
         put_default(item, "required", json_true());
 }
 
-static int compare_texts(const void *a, const void *b)
-{
-    return strcmp(json_text(*(json_t *const *)a), json_text(*(json_t *const *)b));
-}
-
 static void normalize_build(const struct scope *scope, json_t *build)
 {
     json_t *arguments = json_object_get(build, "args"), *value = NULL;
@@ -92,7 +88,7 @@ static void normalize_build(const struct scope *scope, json_t *build)
         if (json_is_null(value))
             json_object_del(arguments, name);
     }
-    json_list_sort(json_object_get(build, "extra_hosts"), compare_texts);
+    json_list_sort(json_object_get(build, "extra_hosts"), compare_string_items);
 }
 
 static void normalize_device_requests(json_t *requests)
@@ -120,7 +116,7 @@ static void normalize_lists(json_t *service)
             json_array_remove(servers, i - 1);
     normalize_device_requests(json_object_get(service, "gpus"));
     normalize_device_requests(field_at(service, "deploy.resources.reservations.devices"));
-    json_list_sort(json_object_get(service, "extra_hosts"), compare_texts);
+    json_list_sort(json_object_get(service, "extra_hosts"), compare_string_items);
 }
 
 static void read_env_files(const struct scope *outer, json_t *service,

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/compare.h"
 #include "base/integer.h"
 #include "base/memory.h"
 #include "src/core/controllers/admission/admission.h"
@@ -38,11 +39,6 @@ struct queue_pass {
     struct vacancy **order;
     uint32_t count, group_count;
 };
-
-static int compare_node_ids(const void *a, const void *b)
-{
-    return compare_u64(*(const uint64_t *)a, *(const uint64_t *)b);
-}
 
 /* Applies a podAntiAffinity among the pods of a gang by allowing one pod per node, unless a node
  * lacks the rule's label. If there are fewer domains than pods, it also shortens the list of nodes,
@@ -171,7 +167,7 @@ static uint32_t add_demand(struct queue_pass *pass, struct candidates *candidate
     for (size_t i = 0; i < list.count; i++)
         nodes[i] = list.nodes[i].node;
     if (list.preferred_count < list.count)
-        qsort(nodes, list.count, sizeof(*nodes), compare_node_ids);
+        qsort(nodes, list.count, sizeof(*nodes), compare_u64_items);
     struct place_demand demand = room_demand(ctx->view, workload, own.spec, ordinal);
     demand.nodes = nodes;
     demand.nodes_count = list.count;
