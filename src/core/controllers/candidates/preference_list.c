@@ -210,7 +210,8 @@ struct preferences slot_allowed_nodes(const struct reconcile_context *ctx,
 /* Outweighs all preferences of a pod. */
 #define SMALL_DOMAIN_POINTS (INT64_C(1) << 56)
 
-/* A gang's first pod chooses the domain of the others, and packing would choose the fullest. */
+/* Ranks last the topology domains that cannot hold a whole gang with podAffinity. The first pod
+ * determines the domain of the others, and bin packing would choose the fullest one. */
 static void demote_small_domains(const struct control_view *view, const struct affinity_rule *rule,
                                  uint32_t pods_count, struct preferences *list)
 {

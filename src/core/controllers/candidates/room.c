@@ -1,3 +1,5 @@
+/* Connects the controllers to the queue (placement/queue.h). It supplies each node's free capacity,
+ * and reports which nodes have room for a pod once the earlier pods of the queue have theirs. */
 #include "src/core/controllers/candidates/room.h"
 
 #include <stdio.h>
@@ -95,7 +97,8 @@ struct pod_size room_size(const struct model_workload *spec)
     return size;
 }
 
-/* An edit must not turn small replicas into large ones that go ahead of the queue. */
+/* Returns true if the pods have become much larger since the workload last ran completely. Lost
+ * replicas go ahead in the queue, and an edit must not give that advantage to large new pods. */
 static bool has_outgrown(const struct control_workload *workload, const struct model_workload *spec)
 {
     const struct pod_size old = workload->settled_size, size = room_size(spec);
@@ -121,8 +124,9 @@ static bool may_gain_by_update(const struct store *store, const struct control_w
     return false;
 }
 
-/* A tenant chooses its kinds and its autoscalers, so neither may put it ahead of other namespaces.
- */
+/* Returns the pod's class in the queue. Replacements for lost pods, DaemonSet pods and models with
+ * waiting requests go first. In a namespace with tenants, only true replacements go ahead of other
+ * namespaces, because a tenant can create the other two at will. */
 static enum place_standing standing_in_queue(const struct control_view *view,
                                              const struct control_workload *workload,
                                              const struct model_workload *spec, uint32_t ordinal)
@@ -337,7 +341,7 @@ bool room_explain(const struct control *control, const struct control_view *view
     return true;
 }
 
-/* It goes without saying that a Job waits for other Jobs. */
+/* A Job that merely waits for other Jobs has no obstacle worth reporting. */
 bool room_has_obstacle(const struct control *control, const struct control_workload *workload)
 {
     const struct yield_obstacle *obstacle = &workload->yielding.obstacle;

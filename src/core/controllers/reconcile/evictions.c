@@ -15,7 +15,8 @@
 #include "src/core/controllers/templates/templates.h"
 #include "src/core/controllers/volumes/replication.h"
 
-/* How long a pod outstays a NoExecute taint while its replacement has no node, or is not Ready. */
+/* How long a pod stays despite a NoExecute taint while its replacement has no node, or is not
+ * Ready. */
 #define UNPLACED_MS 5000
 #define UNREADY_MS  30000
 /* How often a pod that stays on an unhealthy node is considered again. */
@@ -59,8 +60,8 @@ static bool is_leaving(const struct wire_member *member)
     return false;
 }
 
-/* Returns how many serving pods may stop for planned moves. The slots that a rollout has taken do
- * not count, because it may never return them. */
+/* Returns how many serving pods may stop for planned moves. Slots that are unavailable because of a
+ * rollout do not lower the result, because a stuck rollout would then block all moves. */
 static int64_t move_budget(const struct control_workload *workload,
                            const struct slot_assignments *slots, const struct slot_action *actions)
 {
@@ -127,7 +128,8 @@ static bool has_healthy_candidate(const struct control_view *view,
     return false;
 }
 
-/* The pod may still work, and cannot start here again. It stops only if it can start elsewhere. */
+/* Returns true if the pod could start on another node. A pod on an unhealthy node may still work,
+ * and could not restart here, so it is stopped only in that case. */
 static bool may_evacuate(const struct reconcile_context *ctx, const struct control_pod *pod,
                          const struct volume_constraints *volumes, const struct pod_info *info)
 {

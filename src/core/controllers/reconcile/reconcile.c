@@ -86,8 +86,8 @@ static struct control_pod *pod_due_to_start(const struct reconcile_context *ctx,
     return workload_has_reached(ctx, workload, pod->intent_until_boot_ms) ? pod : NULL;
 }
 
-/* A pod may wait long for its start, and the node may change meanwhile. Its capacity does not
- * matter, because the pod has a reservation. */
+/* Returns true if this node no longer matches a pod that has waited for its start, for example
+ * after a change of labels. Capacity does not matter, because the pod has a reservation. */
 static bool has_lost_eligibility(const struct reconcile_context *ctx, const struct control_pod *pod)
 {
     const struct control_member *self = member_of(ctx->view, ctx->control->config.node);
@@ -122,7 +122,7 @@ static void start_due_pods(const struct reconcile_context *ctx, struct control_w
         for (const struct pod_info *info = slots[i].pods; info != NULL; info = info->next)
             if ((pod = pod_due_to_start(ctx, workload, view, info)) != NULL)
                 release_if_unable(ctx, pod);
-    /* A gang must not start on the strength of an assignment that no longer exists. The release has
+    /* A gang must not count an assignment that this node has just released. The release has
      * scheduled another reconciliation. */
     if (workload->controller->may_start != NULL && released_own_pod(ctx, view))
         return;
@@ -237,8 +237,9 @@ static void schedule_progress_update(const struct reconcile_context *ctx,
     workload->complete = complete;
 }
 
-/* Whatever changes these inputs schedules another reconciliation, which clears the result. One that
- * is already due soon may follow from a change that this one made. */
+/* Marks a workload as steady and records its Ready count, if its rollout is complete and nothing is
+ * pending. Any change schedules another reconciliation, which clears the mark. A workload that is
+ * due again soon is skipped, because this reconciliation may have changed something. */
 static void note_steady(const struct reconcile_context *ctx, struct control_workload *workload,
                         struct workload_view *view)
 {
@@ -251,7 +252,8 @@ static void note_steady(const struct reconcile_context *ctx, struct control_work
         workload_set_steady(workload, view->pods.ready);
 }
 
-/* Builds the view of the workload's pods, after ending what the results of its runs have ended. */
+/* Builds the view of the workload's pods. It first applies the results of finished pods, which can
+ * end a gang's attempt and stop its other pods. */
 static void observe_pods(const struct reconcile_context *ctx, struct control_workload *workload,
                          struct workload_view *ret_view)
 {
@@ -355,7 +357,7 @@ static bool has_finished(const struct reconcile_context *ctx,
 
 void workload_reconcile(const struct reconcile_context *ctx, struct control_workload *workload)
 {
-    workload_set_settled(workload, workload->pending != NULL); /* Its workload looks after it. */
+    workload_set_settled(workload, workload->pending != NULL); /* Its owner reconciles it. */
     ASSERT(workload->due_boot_ms == BOOT_MS_NEVER && !workload->is_steady);
     workload->awaits_capacity = false;
     ctx->control->reconciles_count++;

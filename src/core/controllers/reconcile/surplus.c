@@ -29,9 +29,10 @@ struct surplus_check {
     uint32_t ordinal;
 };
 
-/* A pod that has started yields to a better one of its template once that is Ready, or if it is a
- * replica that is not Ready either. If only one pod may run at a time, one that has not started
- * yields to a started pod of any template. */
+/* Returns true if another pod of the slot makes `own` redundant. That takes a better pod of the
+ * same template (`pod_info_is_better`). If `own` has started, the other must also be Ready or
+ * finished, unless both are replicas that run without being Ready. If only one pod may run at a
+ * time, an unstarted pod also yields to a started one of any template. */
 static bool is_duplicate_pod(const struct surplus_check *check, const struct pod_info *own)
 {
     const bool is_started = own->state != WIRE_ASSIGNMENT_STATE_INTENT;
@@ -56,9 +57,10 @@ static bool is_duplicate_pod(const struct surplus_check *check, const struct pod
     return false;
 }
 
-/* An old pod that is not Ready may hold the only port or device that its replacement could use.
- * One that was created after the edit stays, because room was evidently not what is missing. */
-static bool blocks_its_repair(const struct surplus_check *check, const struct pod_info *own)
+/* Returns true if an old pod that is not Ready should stop early, because it may hold the only port
+ * or device that its replacement could use. A pod that was created after the edit stays: it found
+ * room, so room is not what the replacement lacks. */
+static bool blocks_replacement(const struct surplus_check *check, const struct pod_info *own)
 {
     const struct reconcile_context *ctx = check->ctx;
     struct control_workload *workload = check->workload;
@@ -85,7 +87,7 @@ static bool is_unwanted(const struct surplus_check *check, const struct pod_info
         return false;
     return (own->template_hash != action->old_template &&
             own->template_hash != action->new_template) ||
-           blocks_its_repair(check, own);
+           blocks_replacement(check, own);
 }
 
 static bool has_peer_without_pressure(const struct reconcile_context *ctx,
@@ -104,7 +106,8 @@ static bool has_peer_without_pressure(const struct reconcile_context *ctx,
     return false;
 }
 
-/* Under disk pressure, a pod that is not Ready stops anyway, which may free space. */
+/* Returns true if the pod's replacement could start. Under disk pressure that may take another
+ * node, but a pod that is not Ready stops anyway, which may free space. */
 static bool can_be_replaced(const struct surplus_check *check, const struct pod_info *own)
 {
     const struct reconcile_context *ctx = check->ctx;
@@ -139,8 +142,9 @@ static bool sibling_awaits_data(const struct surplus_check *check)
     return false;
 }
 
-/* A model or a pod with sources serves until this node has its replacement's data. The template
- * does not show which images a webhook will choose. */
+/* Returns true while a model or a pod with source volumes should keep serving, because this node is
+ * still fetching its replacement's data. That is skipped for a pod that a webhook has mutated,
+ * since the template does not show which images the replacement will use. */
 static bool awaits_data(const struct surplus_check *check, const struct pod_info *own,
                         struct control_pod *pod)
 {
@@ -217,9 +221,9 @@ static void stop_if_surplus(const struct surplus_check *check, const struct pod_
     }
 }
 
-/* A pod may have died while its node was silent, so no other pod stops for it until the node
- * publishes it again. Only a pod that shares its slot needs this, and most returns therefore cost
- * no traffic. */
+/* Publishes a local pod's assignment again after this node was silent. The pod might have died
+ * meanwhile, so its duplicates keep running until they see this confirmation. Only a pod that
+ * shares its slot needs it, so most returning nodes send nothing. */
 static void confirm_to_duplicates(const struct surplus_check *check, const struct pod_info *own)
 {
     const struct reconcile_context *ctx = check->ctx;

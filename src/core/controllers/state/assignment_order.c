@@ -1,3 +1,6 @@
+/* Lists the pods of a slot, and decides which of two wins (`pod_info_is_better`). A slot can have
+ * several pods, as after a partition. Every node applies the same total order, so the loser's node
+ * stops its pod without any negotiation. */
 #include <string.h>
 
 #include "src/core/controllers/state/assignment_order.h"
@@ -68,7 +71,9 @@ bool rollout_complete(const struct workload_view *workload)
     return pods->available >= replicas && pods->updated == pods->active && pods->active == replicas;
 }
 
-/* A node raises its incarnation to refute its death, and its generation when it restarts. */
+/* Compares the assignment with the node's current record. A node raises its incarnation to refute
+ * its death, and its generation when it restarts, so an assignment with lower numbers predates
+ * that. */
 bool pod_info_is_confirmed(const struct control_view *view, const struct pod_info *pod_info)
 {
     const struct control_member *member = member_of(view, pod_info->node);

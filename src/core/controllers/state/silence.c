@@ -1,3 +1,7 @@
+/* Decides what the silence of a node permits, and when. A silent node may be alive and still
+ * running its pods, so each action waits according to what a mistake would cost. An extra pod for a
+ * Deployment is harmless and starts at once. Restarting a Job loses its work, so that waits
+ * longer. */
 #include "src/core/controllers/state/silence.h"
 
 #include "base/assert.h"
@@ -61,12 +65,12 @@ boot_ms_t silence_deadline(const struct control_view *view, const struct control
         return BOOT_MS_NEVER;
     /* The last survivor must serve, but a node that has lost most peers is more likely cut off. */
     if (cost.action == SILENCE_START_SPARE) {
-        const bool hesitates = view->is_minority && cost.toleration_s == TOLERATION_UNSET;
-        return end_of(node, hesitates ? SILENCE_SHORT_MS : wait_ms);
+        const bool is_delayed = view->is_minority && cost.toleration_s == TOLERATION_UNSET;
+        return end_of(node, is_delayed ? SILENCE_SHORT_MS : wait_ms);
     }
     if (view->is_minority)
         return BOOT_MS_NEVER;
-    /* Silence proves nothing about the time in which this node could not have heard the other. */
+    /* Do not count the time in which this node could not have heard the other. */
     if (view->side_since_boot_ms > node->since_boot_ms)
         return view->side_since_boot_ms + wait_ms;
     return end_of(node, wait_ms);

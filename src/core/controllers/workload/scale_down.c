@@ -34,42 +34,44 @@ json_t *scale_down_adopted_pods(const struct reconcile_context *ctx,
 }
 
 /* The criteria, most important first. The slot with the higher value is kept. */
-enum merit {
-    MERIT_HAS_POD,
-    MERIT_PHASE,
-    MERIT_IS_READY,
-    MERIT_IS_AVAILABLE,
-    MERIT_DELETION_COST,
-    MERIT_IS_ALONE, /* Its slot has no available pod of another template that could take over. */
-    MERIT_FEW_NEIGHBORS,
-    MERIT_READY_FOR, /* This and the next two are negated, so that earlier or fewer is better. */
-    MERIT_FEW_RESTARTS,
-    MERIT_AGE,
-    MERITS_COUNT,
+enum criterion {
+    CRITERION_HAS_POD,
+    CRITERION_PHASE,
+    CRITERION_IS_READY,
+    CRITERION_IS_AVAILABLE,
+    CRITERION_DELETION_COST,
+    CRITERION_IS_ALONE, /* Its slot has no available pod of another template that could take over.
+                         */
+    CRITERION_FEW_NEIGHBORS,
+    CRITERION_READY_FOR, /* This and the next two are negated, so that earlier or fewer is better.
+                          */
+    CRITERION_FEW_RESTARTS,
+    CRITERION_AGE,
+    CRITERIA_COUNT,
 };
 
 struct ranked_slot {
-    int64_t merits[MERITS_COUNT];
+    int64_t criteria[CRITERIA_COUNT];
     uint64_t node;
     uint32_t ordinal;
     const char *adopted_key; /* Not NULL if this is an adopted Pod instead of a slot. */
 };
 
-static int compare_merits(const void *a_item, const void *b_item)
+static int compare_criteria(const void *a_item, const void *b_item)
 {
     const struct ranked_slot *a = a_item, *b = b_item;
-    for (size_t i = 0; i < MERITS_COUNT; i++)
-        if (a->merits[i] != b->merits[i])
-            return a->merits[i] > b->merits[i] ? -1 : 1;
+    for (size_t i = 0; i < CRITERIA_COUNT; i++)
+        if (a->criteria[i] != b->criteria[i])
+            return a->criteria[i] > b->criteria[i] ? -1 : 1;
     if ((a->adopted_key == NULL) != (b->adopted_key == NULL))
         return a->adopted_key != NULL ? -1 : 1;
     return compare_u64(a->ordinal, b->ordinal);
 }
 
-static int compare_nodes_then_merits(const void *a_item, const void *b_item)
+static int compare_nodes_then_criteria(const void *a_item, const void *b_item)
 {
     const struct ranked_slot *a = a_item, *b = b_item;
-    return a->node != b->node ? compare_u64(a->node, b->node) : compare_merits(a, b);
+    return a->node != b->node ? compare_u64(a->node, b->node) : compare_criteria(a, b);
 }
 
 /* Returns the deletion cost of a Pod or a pod template. An invalid one counts as 0. */
@@ -129,16 +131,16 @@ static void rank_pod(const struct ranking *ranking, const struct wire_assignment
     uint64_t restarts = 0;
     for (size_t i = 0; i < pod->containers_count; i++)
         restarts = max_u64(restarts, pod->containers[i].restarts);
-    ranked.merits[MERIT_HAS_POD] = true;
-    ranked.merits[MERIT_PHASE] = pod->phase == WIRE_POD_PHASE_RUNNING;
-    ranked.merits[MERIT_IS_READY] = pod->ready;
-    ranked.merits[MERIT_IS_AVAILABLE] = is_available_pod(ranking, pod);
-    ranked.merits[MERIT_DELETION_COST] = pod_cost_of(ranking, pod, slot->adopted_key != NULL);
-    ranked.merits[MERIT_IS_ALONE] = true;
-    ranked.merits[MERIT_READY_FOR] = pod->ready ? -(int64_t)(pod->ready_wall_ms / 1000) : 0;
-    ranked.merits[MERIT_FEW_RESTARTS] = -(int64_t)restarts;
-    ranked.merits[MERIT_AGE] = -(int64_t)(pod->created_wall_ms / 1000);
-    if (compare_merits(&ranked, slot) < 0)
+    ranked.criteria[CRITERION_HAS_POD] = true;
+    ranked.criteria[CRITERION_PHASE] = pod->phase == WIRE_POD_PHASE_RUNNING;
+    ranked.criteria[CRITERION_IS_READY] = pod->ready;
+    ranked.criteria[CRITERION_IS_AVAILABLE] = is_available_pod(ranking, pod);
+    ranked.criteria[CRITERION_DELETION_COST] = pod_cost_of(ranking, pod, slot->adopted_key != NULL);
+    ranked.criteria[CRITERION_IS_ALONE] = true;
+    ranked.criteria[CRITERION_READY_FOR] = pod->ready ? -(int64_t)(pod->ready_wall_ms / 1000) : 0;
+    ranked.criteria[CRITERION_FEW_RESTARTS] = -(int64_t)restarts;
+    ranked.criteria[CRITERION_AGE] = -(int64_t)(pod->created_wall_ms / 1000);
+    if (compare_criteria(&ranked, slot) < 0)
         *slot = ranked;
 }
 
@@ -153,7 +155,7 @@ static struct ranked_slot rank_slot(const struct ranking *ranking, uint32_t ordi
             rank_pod(ranking, pod, &slot);
         else
             is_alone &= !is_available_pod(ranking, pod);
-    slot.merits[MERIT_IS_ALONE] = is_alone;
+    slot.criteria[CRITERION_IS_ALONE] = is_alone;
     return slot;
 }
 
@@ -164,19 +166,21 @@ static struct ranked_slot rank_adopted(const struct ranking *ranking, const char
     struct ranked_slot slot = {.ordinal = position, .adopted_key = key};
     STORE_ASSIGNMENTS_FOREACH (pod, store, .workload_uid = store_object(store, key)->uid)
         rank_pod(ranking, pod, &slot);
-    slot.merits[MERIT_HAS_POD] = true;
+    slot.criteria[CRITERION_HAS_POD] = true;
     return slot;
 }
 
-/* Only better pods count as neighbors. A large decrement then has the result of as many single
- * ones, instead of emptying the most crowded node. */
+/* Sorts the slots that should be kept first. Each pod is penalized only for the better pods on its
+ * node. A large scale-down thus has the same result as many single steps, instead of emptying the
+ * most crowded node. */
 static void sort_slots(struct ranked_slot *slots, size_t count)
 {
-    qsort(slots, count, sizeof(slots[0]), compare_nodes_then_merits);
+    qsort(slots, count, sizeof(*slots), compare_nodes_then_criteria);
     for (size_t i = 1; i < count; i++)
         if (slots[i].node == slots[i - 1].node)
-            slots[i].merits[MERIT_FEW_NEIGHBORS] = slots[i - 1].merits[MERIT_FEW_NEIGHBORS] - 1;
-    qsort(slots, count, sizeof(slots[0]), compare_merits);
+            slots[i].criteria[CRITERION_FEW_NEIGHBORS] =
+                slots[i - 1].criteria[CRITERION_FEW_NEIGHBORS] - 1;
+    qsort(slots, count, sizeof(*slots), compare_criteria);
 }
 
 void scale_down(const struct reconcile_context *ctx, const struct control_workload *workload,

@@ -1,3 +1,6 @@
+/* Computes how long a workload waits for a silent node before its pods are replaced, or preempt
+ * others. It supplies the facts, such as a pod's age and tolerations, and state/silence.c has the
+ * rule. */
 #include "src/core/controllers/workload/waits.h"
 
 #include "base/minmax.h"
