@@ -5,6 +5,7 @@
 #include "agent/docker_rules.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/pod/qos.h"
 #include "network/podnet.h"
 #include "service/service.h"
@@ -89,7 +90,7 @@ static void on_disk_low(void *user, const char *reason)
     if (reason != NULL)
         event.payload = bytes_of_string(reason);
     agent_log_at(reason != NULL ? AGENT_WARNING : AGENT_INFO, "this node accepts %s%s",
-                 reason != NULL ? "no new pods: " : "pods again", reason != NULL ? reason : "");
+                 reason != NULL ? "no new pods: " : "pods again", string_or_empty(reason));
     if (reason != NULL)
         volume_monitor_on_pressure(agent);
     agent_step(agent, &event);

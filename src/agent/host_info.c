@@ -80,7 +80,7 @@ static int apply_option(const char *option, struct wire_resources *capacity, str
 
 int host_forbidden(const char *list, model_privileges_t *ret_forbidden, struct error *error)
 {
-    MEM_AUTO char *copy = mem_strdup(list != NULL ? list : "");
+    MEM_AUTO char *copy = mem_strdup(string_or_empty(list));
     char *rest = NULL;
     int result = 0;
     *ret_forbidden = 0;

@@ -7,12 +7,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
+
 static const uint8_t ipv4_prefix[12] = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff};
 
 bool address_is_set(const struct address *address)
 {
     static const uint8_t none[sizeof(address->ip)];
-    return memcmp(address->ip, none, sizeof(none)) != 0;
+    return !ARRAY_EQUAL(none, address->ip);
 }
 
 bool address_is_ipv4(const struct address *address)
@@ -22,7 +24,7 @@ bool address_is_ipv4(const struct address *address)
 
 bool address_equal(const struct address *a, const struct address *b)
 {
-    return a->port == b->port && memcmp(a->ip, b->ip, sizeof(a->ip)) == 0;
+    return a->port == b->port && ARRAY_EQUAL(a->ip, b->ip);
 }
 
 const char *address_format_ip(const uint8_t ip[static 16], char text[static ADDRESS_TEXT_BYTES_MAX])

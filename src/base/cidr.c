@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 
 /* Parses a prefix length. Returns a number above 128 if it is invalid. */
@@ -30,7 +31,7 @@ int cidr_parse(const char *text, struct cidr *ret_cidr, struct error *error)
         address.port != 0)
         return error_set(error, ERROR_INVALID,
                          "'%.60s' is not an IP address or a CIDR such as 10.0.0.0/24", text);
-    memcpy(ret_cidr->ip, address.ip, sizeof(ret_cidr->ip));
+    ARRAY_COPY(ret_cidr->ip, address.ip);
     ret_cidr->bits = (uint8_t)bits;
     return 0;
 }

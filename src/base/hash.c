@@ -1,12 +1,19 @@
 /* Wraps XXH3. Peers compare its results, so they must never change. */
 #include "base/hash.h"
 
+#include <string.h>
+
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
 uint64_t hash64(const void *data, size_t size_bytes, uint64_t seed)
 {
     return XXH3_64bits_withSeed(data, size_bytes, seed);
+}
+
+uint64_t hash64_string(const char *string, uint64_t seed)
+{
+    return hash64(string, strlen(string), seed);
 }
 
 /* Applies the MurmurHash3 finalizer to both words (Appleby, public domain constants). */

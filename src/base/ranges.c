@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 
 struct number_range ranges_of_subnet(uint32_t network, uint8_t prefix_bits)
@@ -24,7 +25,7 @@ size_t ranges_normalize(struct number_range *ranges, size_t count)
 {
     size_t kept = 0;
     if (count > 1)
-        qsort(ranges, count, sizeof(ranges[0]), compare);
+        ARRAY_SORT(ranges, count, compare);
     for (size_t i = 0; i < count; i++) {
         if (kept == 0 || ranges[i].first > ranges[kept - 1].last)
             ranges[kept++] = ranges[i];

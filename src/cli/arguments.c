@@ -130,7 +130,7 @@ static const char *flag_value(const struct cli_option *option, const char *value
 {
     if (value == NULL || !string_equal(option->name, "dry-run"))
         return value;
-    if (string_equal(value, "client") || string_equal(value, "server"))
+    if (STRING_IS_ONE_OF(value, "client", "server"))
         return "true";
     return string_equal(value, "none") ? "false" : value;
 }
@@ -140,8 +140,7 @@ static int take(struct cli_arguments *arguments, const struct cli_option *option
 {
     if (option->value == NULL)
         value = flag_value(option, value);
-    if (option->value == NULL && value != NULL && !string_equal(value, "true") &&
-        !string_equal(value, "false"))
+    if (option->value == NULL && value != NULL && !STRING_IS_ONE_OF(value, "true", "false"))
         return error_set(error, ERROR_INVALID, "--%s must be true or false, not '%.100s'",
                          option->name, value);
     if (option->value != NULL && !is_choice(option, value))

@@ -180,7 +180,7 @@ static void match_words(const struct cli *cli, char *const *words, size_t words_
 {
     for (size_t i = 0; i < words_count && (i == 0 || match->subcommands.size_bytes > 0); i++) {
         if (i > 0 && words[i][0] == '-') {
-            match->asks_for_help = string_equal(words[i], "--help") || string_equal(words[i], "-h");
+            match->asks_for_help = STRING_IS_ONE_OF(words[i], "--help", "-h");
             return;
         }
         buf_printf(&match->name, "%s%s", i > 0 ? " " : "", words[i]);

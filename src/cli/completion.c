@@ -269,7 +269,7 @@ static int run_completion(struct cli *cli, const struct cli_arguments *arguments
         fputs("# zsh completion of shoal: source <(shoal completion zsh)\n"
               "autoload -U +X bashcompinit && bashcompinit\n",
               out);
-    if (string_equal(shell, "bash") || string_equal(shell, "zsh"))
+    if (STRING_IS_ONE_OF(shell, "bash", "zsh"))
         write_bash(cli, out);
     else if (string_equal(shell, "fish"))
         write_fish(cli, out);

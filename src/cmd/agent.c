@@ -148,9 +148,7 @@ static int check_join_address(const char *text, struct error *error)
 /* Splits the comma-separated `list` in place into `agent->join`. `list` must stay allocated. */
 static int add_join(struct agent_options *agent, char *list, struct error *error)
 {
-    char *rest = NULL;
-    for (char *host = strtok_r(list, ", ", &rest); host != NULL;
-         host = strtok_r(NULL, ", ", &rest)) {
+    TOKENS_FOREACH (host, list, ", ") {
         if (agent->join_count == AGENT_JOIN_MAX)
             return error_set(error, ERROR_LIMIT, "--join takes at most %d addresses",
                              AGENT_JOIN_MAX);
@@ -164,9 +162,7 @@ static int add_join(struct agent_options *agent, char *list, struct error *error
 static int add_ranges(struct agent_ranges *ranges, const char *option, char *list,
                       struct error *error)
 {
-    char *rest = NULL;
-    for (char *range = strtok_r(list, ", ", &rest); range != NULL;
-         range = strtok_r(NULL, ", ", &rest)) {
+    TOKENS_FOREACH (range, list, ", ") {
         if (ranges->count == AGENT_RANGES_MAX)
             return error_set(error, ERROR_LIMIT, "%s takes at most %d ranges", option,
                              AGENT_RANGES_MAX);

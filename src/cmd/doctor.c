@@ -71,14 +71,12 @@ static bool has_controller(const char *path, const char *name, bool columns)
     bool has = false;
     FILE *file = fopen(path, "re");
     while (file != NULL && fgets(line, sizeof(line), file) != NULL) {
-        char *rest = NULL;
         if (columns) {
             has = has || (sscanf(line, "%63s %d %d %d", found, &hierarchy, &count, &enabled) == 4 &&
                           string_equal(found, name) && enabled == 1);
             continue;
         }
-        for (char *word = strtok_r(line, " \n", &rest); word != NULL;
-             word = strtok_r(NULL, " \n", &rest))
+        TOKENS_FOREACH (word, line, " \n")
             has = has || string_equal(word, name);
     }
     if (file != NULL)

@@ -6,6 +6,7 @@
 
 #include "base/architecture.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "cli/run.h"
 #include "device/device.h"
 #include "src/cmd/cmd_internal.h"
@@ -47,7 +48,6 @@ static bool print_inventory(struct cli *cli, const struct device_table *table)
 {
     buf_auto_t problems = BUF_INIT;
     const struct device_kind *kind = device_table_get(table, GPU_RESOURCE);
-    char *rest = NULL;
     if (kind != NULL && kind->count > 0 && device_kind_offered_count(kind) > 0) {
         const struct device_edits *common = kind->items[0].common;
         print_finding(cli, "ok", "devices", "%zu from %s, with %zu mounts and %zu hooks in common",
@@ -58,8 +58,7 @@ static bool print_inventory(struct cli *cli, const struct device_table *table)
     }
     device_table_explain(table, &problems);
     MEM_AUTO char *lines = mem_strdup(buf_text(&problems));
-    for (char *line = strtok_r(lines, "\n", &rest); line != NULL;
-         line = strtok_r(NULL, "\n", &rest))
+    TOKENS_FOREACH (line, lines, "\n")
         print_finding(cli, "FAIL", "devices", "%s", line);
     return problems.size_bytes == 0;
 }

@@ -134,8 +134,7 @@ static const char *find_temporary_rule(char *runtime, const char *permanent)
         if (word == line)
             zone = find_zone(permanent, word);
         else if (word != NULL && zone != NULL &&
-                 (string_equal(word, "sources:") || string_equal(word, "services:") ||
-                  string_equal(word, "ports:")))
+                 STRING_IS_ONE_OF(word, "sources:", "services:", "ports:"))
             while ((word = strtok_r(NULL, " ", &words)) != NULL)
                 if (!zone_has_word(zone, word))
                     return word;

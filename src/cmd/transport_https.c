@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "http/stream.h"
@@ -123,7 +124,7 @@ static void on_poll(uv_poll_t *poll, int status, int events)
 static void https_write(void *context, struct bytes data)
 {
     struct stream *stream = context;
-    buf_append(&stream->queue, data.data, data.size_bytes);
+    buf_append_bytes(&stream->queue, data);
     update_poll(stream);
 }
 

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/big_endian.h"
+#include "base/bytes.h"
 
 /* The default buckets of the Prometheus client libraries. */
 const uint32_t ingress_buckets_ms[INGRESS_BUCKETS_COUNT] = {5,   10,   25,   50,   100,  250,
@@ -17,8 +18,8 @@ void ingress_put_frame(struct buf *out, enum ingress_frame_kind kind, struct byt
     buf_append_be(out, size_bytes - 4, 4);
     buf_append_be(out, kind, 1);
     buf_append_be(out, key.size_bytes, 2);
-    buf_append(out, key.data, key.size_bytes);
-    buf_append(out, value.data, value.size_bytes);
+    buf_append_bytes(out, key);
+    buf_append_bytes(out, value);
 }
 
 bool ingress_take_frame(struct bytes input, struct ingress_frame *ret_frame, size_t *ret_size_bytes)
@@ -72,7 +73,7 @@ void ingress_put_string(struct buf *value, const char *text)
 void ingress_put_bytes(struct buf *value, struct bytes data)
 {
     buf_append_be(value, data.size_bytes, 4);
-    buf_append(value, data.data, data.size_bytes);
+    buf_append_bytes(value, data);
 }
 
 bool ingress_has_more(const struct ingress_reader *reader)

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/integer.h"
 #include "model/decode/service_range.h"
@@ -11,7 +12,7 @@
 static struct address advertised_by(const struct wire_member *record)
 {
     struct address address = {.port = record->address.port};
-    memcpy(address.ip, record->address.ip, sizeof(address.ip));
+    ARRAY_COPY(address.ip, record->address.ip);
     return address;
 }
 
@@ -61,7 +62,7 @@ struct podnet_node peer_node_of(const struct core *core, const struct wire_membe
         .is_public = has_public_address(self) || has_public_address(peer),
         .behind_nat = peer->behind_nat};
     if (has_tunnel_key(peer))
-        memcpy(node.key, peer->tunnel_key.data, sizeof(node.key));
+        ARRAY_COPY(node.key, peer->tunnel_key.data);
     if (subnet_decode(peer->pod_subnet, &subnet)) {
         node.subnet = subnet.network;
         node.prefix_bits = subnet.prefix_bits;

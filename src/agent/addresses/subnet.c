@@ -69,7 +69,7 @@ static bool overlaps_member(const struct core *core, const struct subnet *candid
 {
     CORE_MEMBERS_FOREACH (member, core) {
         struct subnet pods, node = {.prefix_bits = 32};
-        memcpy(node.network.ip, member->record->address.ip, sizeof(node.network.ip));
+        ARRAY_COPY(node.network.ip, member->record->address.ip);
         if (!member->self && member->status != CORE_MEMBER_LEFT &&
             (subnet_overlaps(&node, candidate) ||
              (subnet_decode(member->record->pod_subnet, &pods) &&

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "src/agent/agent_internal.h"
@@ -47,7 +48,7 @@ static void on_message(void *context, const struct net_origin *from, struct byte
     if (wire_message_decode(payload, &arena, &message, &consumed_bytes) == WIRE_OK &&
         message.type == WIRE_MESSAGE_KEY_RING) {
         wire_key_ring_encode(&message.as.key_ring, &ring);
-        if (keys_joined(join->agent, (struct bytes){ring.data, ring.size_bytes}, &error) == 0)
+        if (keys_joined(join->agent, bytes_of_buf(&ring), &error) == 0)
             join->joined = true;
         else
             join->rejection = error;
@@ -105,8 +106,8 @@ static void send_request(uv_timer_t *timer)
     wire_put_key_request(&payload, &request);
     for (size_t i = 0; i < agent->seeds_count; i++) {
         struct error error = ERROR_INIT;
-        (void)net_send_stream_message(join->net, 0, &agent->seeds[i],
-                                      (struct bytes){payload.data, payload.size_bytes}, &error);
+        (void)net_send_stream_message(join->net, 0, &agent->seeds[i], bytes_of_buf(&payload),
+                                      &error);
     }
 }
 

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "disk/disk.h"
@@ -67,16 +68,14 @@ static bool note_names(void *context, struct bytes key, struct bytes value)
     const bool is_valid = wire_member_decode(value, &arena, &record) == WIRE_OK;
     const struct bytes first = is_valid ? first_name_of(&record) : (struct bytes){.data = NULL};
     if (is_valid && record.node == names->node) {
-        TEXT_FORMAT(names->last, "%.*s", (int)record.name.size_bytes,
-                    (const char *)record.name.data);
-        TEXT_FORMAT(names->first, "%.*s", (int)first.size_bytes, (const char *)first.data);
+        TEXT_FORMAT(names->last, "%.*s", BYTES_ARGS(record.name));
+        TEXT_FORMAT(names->first, "%.*s", BYTES_ARGS(first));
         names->address = record.address;
     } else if (first.size_bytes > 0 && bytes_equal_string(first, names->first)) {
         /* A record with the same address is an earlier identity of this host. */
-        names->is_shared |=
-            record.status != WIRE_MEMBER_STATUS_LEFT &&
-            (record.address.port != names->address.port ||
-             memcmp(record.address.ip, names->address.ip, sizeof(record.address.ip)) != 0);
+        names->is_shared |= record.status != WIRE_MEMBER_STATUS_LEFT &&
+                            (record.address.port != names->address.port ||
+                             !ARRAY_EQUAL(record.address.ip, names->address.ip));
     }
     wire_arena_fini(&arena);
     return true;

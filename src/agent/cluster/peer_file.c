@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "agent/uninstall.h"
+#include "base/array.h"
 #include "base/text.h"
 #include "disk/disk.h"
 #include "os/file.h"
@@ -91,7 +92,7 @@ static size_t list_peers(const struct agent *agent, bool wants_dead, size_t coun
     CORE_MEMBERS_FOREACH (member, agent->core) {
         char text[ADDRESS_TEXT_BYTES_MAX];
         struct address address = {.port = member->record->address.port};
-        memcpy(address.ip, member->record->address.ip, sizeof(address.ip));
+        ARRAY_COPY(address.ip, member->record->address.ip);
         if (member->record
                 ->behind_nat) /* Its own address may be on another network of this host. */
             address = core_link(agent->core, member->node).endpoint;

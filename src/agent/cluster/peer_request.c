@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "base/json/parse.h"
 #include "model/encoding/json_field.h"
 #include "src/agent/cluster/peer_bridge.h"
 
@@ -36,7 +37,7 @@ static int fail_with_response(struct http_exchange *exchange, struct error *erro
     buf_auto_t body = BUF_INIT;
     struct error ignored = ERROR_INIT;
     json_auto_t *json = http_read_all(exchange, ERROR_BYTES_MAX, &body, &ignored) == 0
-                            ? json_loadb(buf_text(&body), body.size_bytes, 0, NULL)
+                            ? json_parse_buf(&body)
                             : NULL;
     const char *message = field_text(json, "message");
     error_set(error, ERROR_NOT_FOUND, "%s",

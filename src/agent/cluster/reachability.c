@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/big_endian.h"
 #include "base/bytes.h"
 #include "base/memory.h"
@@ -48,7 +49,7 @@ static void request_dials(uv_timer_t *timer)
     struct dial_check *check = timer->data;
     struct wire_dial_back request = {.has_address = true, .address.port = check->advertised.port};
     buf_auto_t payload = BUF_INIT;
-    memcpy(request.address.ip, check->advertised.ip, sizeof(request.address.ip));
+    ARRAY_COPY(request.address.ip, check->advertised.ip);
     wire_put_dial_back(&payload, &request);
     check->silent_count++;
     for (size_t i = 0; i < check->agent->seeds_count; i++) {

@@ -50,7 +50,7 @@ static struct proof proof_of(const char *secrets, const char *digest, const char
     struct proof proof;
     buf_auto_t text = BUF_INIT;
     buf_printf(&text, "%.*s/%s/%s", (int)strcspn(secrets, "/"), secrets, digest,
-               diff_id != NULL ? diff_id : "");
+               string_or_empty(diff_id));
     seal_digest(bytes_of_buf(&text), proof.hash);
     return proof;
 }

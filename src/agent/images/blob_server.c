@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/json/parse.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -171,7 +172,7 @@ static int begin_fetch(struct blobs *blobs, const char *origin,
         fetch = MEM_NEW(struct fetch);
         fetch->blobs = blobs;
         fetch->image = mem_strdup(request->image);
-        fetch->secrets = mem_strdup(request->secrets != NULL ? request->secrets : "");
+        fetch->secrets = mem_strdup(string_or_empty(request->secrets));
         fetch->size_bytes = request->size_bytes;
         memcpy(fetch->digest, request->digest, strlen(request->digest) + 1);
         memcpy(fetch->origin, origin, strlen(origin) + 1);
@@ -231,7 +232,7 @@ static bool lists_blob(struct agent *agent, const char *manifest_digest, const c
     char path[FD_PATH_BYTES_MAX];
     (void)file_read(AT_FDCWD, fd_path(fd, path), 0, IMAGE_MANIFEST_BYTES_MAX, &text, &ignored);
     close(fd);
-    json_auto_t *manifest = json_loadb(buf_text(&text), text.size_bytes, 0, NULL);
+    json_auto_t *manifest = json_parse_buf(&text);
     bool found = false;
     JSON_ARRAY_FOREACH (layer, json_object_get(manifest, "layers"))
         found = found || string_equal(field_text(layer, "digest"), digest);

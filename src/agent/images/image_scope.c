@@ -144,8 +144,8 @@ static int add_entry(const struct scope_list *list, struct bytes entry, struct e
     if (directory_fd < 0)
         return error_set_errno(error, errno, "%s", list->directory);
     fd_auto_t fd = open(list->path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
-    if (fd < 0 || dprintf(fd, "%.*s\n", (int)entry.size_bytes, (const char *)entry.data) <= 0 ||
-        fsync(fd) < 0 || fsync(directory_fd) < 0)
+    if (fd < 0 || dprintf(fd, "%.*s\n", BYTES_ARGS(entry)) <= 0 || fsync(fd) < 0 ||
+        fsync(directory_fd) < 0)
         return error_set_errno(error, errno, "%s", list->path);
     return 0;
 }

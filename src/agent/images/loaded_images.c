@@ -10,6 +10,7 @@
 #include <time.h>
 
 #include "base/architecture.h"
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/json/dump.h"
@@ -207,7 +208,7 @@ static json_t *metadata_of(struct agent *agent, const char *name, const char *ke
 {
     const size_t begin = strlen(MODEL_FILES_IMAGE);
     char namespace_name[IMAGE_NAMESPACE_BYTES_MAX];
-    json_t *metadata = json_pack("{s:s}", "name", strrchr(key, '/') + 1), *owner = NULL;
+    json_t *metadata = json_pack("{s:s}", "name", model_key_name(key)), *owner = NULL;
     if (strncmp(name, MODEL_FILES_IMAGE, begin) == 0)
         json_object_set_new(metadata, "namespace",
                             json_stringn(name + begin, strcspn(name + begin, ":")));
@@ -273,7 +274,7 @@ void loaded_announce(struct agent *agent, struct image_strings *references, load
             continue; /* An image without a name needs no LoadedImage object. */
         struct loaded_image image = {.size_bytes = known.is_namespaced ? known.disk_bytes : 0};
         image_reference_format(&reference, image.name);
-        memcpy(image.digest, known.manifest_digest, sizeof(image.digest));
+        ARRAY_COPY(image.digest, known.manifest_digest);
         announce(announcement, &image);
     }
     image_strings_fini(references);

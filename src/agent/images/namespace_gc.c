@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "image/digest.h"
 #include "image/store.h"
@@ -77,13 +78,12 @@ static bool has_tag(struct search *search, const char *namespace_name)
 /* Looks for the digest in workloads, in their revisions and in the status of their pods. */
 static bool is_used(struct search *search, const char *namespace_name)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     for (int kind = 0; kind < MODEL_KINDS_COUNT && !search->found; kind++) {
         const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
         if (!info->namespaced || info->sealed)
             continue;
-        CORE_OBJECTS_FOREACH (object, search->agent->core,
-                              model_key_prefix(info, namespace_name, prefix), .is_raw = true) {
+        CORE_OBJECTS_FOREACH (object, search->agent->core, MODEL_KEY_PREFIX(info, namespace_name),
+                              .is_raw = true) {
             /* `shoal rollback` can bring back a Job or a removed service, which only the ConfigMap
              * of a revision names. */
             if (!info->holds_data)
@@ -290,7 +290,7 @@ static void collect_copies(struct agent *agent)
     size_t checks_count = 0;
     image_store_list(agent->image_store, &list);
     if (list.count > 1)
-        qsort(list.items, list.count, sizeof(list.items[0]), compare_newest_first);
+        ARRAY_SORT(list.items, list.count, compare_newest_first);
     for (size_t i = 0; i < list.count; i++)
         for (size_t j = 0; j < list.items[i].references.count; j++) {
             const char *name = list.items[i].references.items[j];

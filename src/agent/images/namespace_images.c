@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "image/sharing.h"
@@ -29,7 +30,7 @@ static int tag_of(const char *namespace_name, const struct image_reference *give
                   struct image_reference *ret_tag, struct error *error)
 {
     char name[IMAGE_NAME_BYTES_MAX], text[2 * IMAGE_REFERENCE_BYTES_MAX];
-    memcpy(name, given->name, sizeof(name));
+    ARRAY_COPY(name, given->name);
     replace_in_host(name, ':', '_');
     TEXT_FORMAT(text, IMAGE_NAMESPACE_PREFIX "%s/%s:%s", namespace_name, name, given->tag);
     if (image_reference_parse(text, ret_tag, error) < 0)
@@ -196,7 +197,7 @@ static int add_objects(struct agent *agent, const char *namespace_name, const ch
     if (!image_store_has(agent->image_store, &given, &known))
         return error_set(error, ERROR_CONFLICT, "the image was removed meanwhile; try again");
     struct loaded_image image = {.size_bytes = known.disk_bytes};
-    memcpy(image.digest, given.digest, sizeof(image.digest));
+    ARRAY_COPY(image.digest, given.digest);
     bool is_listed = false;
     for (size_t i = 0; i < *count; i++)
         is_listed = is_listed || string_equal(images[i].digest, image.digest);

@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "image/digest.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/cluster/peer_request.h"
@@ -418,7 +419,7 @@ void peers_origin(const char *image, const char *secrets,
                   char ret_origin[static IMAGE_REFERENCE_BYTES_MAX])
 {
     struct image_reference reference;
-    const char *list = secrets != NULL ? secrets : "";
+    const char *list = string_or_empty(secrets);
     ret_origin[0] = '\0';
     if (image != NULL && image_reference_parse(image, &reference, &ERROR_INIT) == 0)
         snprintf(ret_origin, IMAGE_REFERENCE_BYTES_MAX, "%.*s/%.*s",

@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
+#include "base/bytes.h"
 #include "base/text.h"
 #include "image/store.h"
 #include "model/encoding/json_parser.h"
@@ -57,7 +59,7 @@ static void note_digest(struct search *search, const struct wire_assignment *ass
     bool older = search->digest[0] == '\0' || assignment->created_wall_ms < search->created_wall_ms;
     if (assignment->template_hash != search->own->template_hash ||
         assignment->mutation != search->own->mutation || assignment->images_hash != 0 || !older ||
-        memcmp(assignment->pod_uid, search->own->pod_uid, sizeof(assignment->pod_uid)) == 0 ||
+        ARRAY_EQUAL(assignment->pod_uid, search->own->pod_uid) ||
         !running_image_digest(assignment, search->container, image.digest) ||
         (search->prefetched_in != NULL && !is_prefetched(search->prefetched_in, &image)))
         return;
@@ -71,14 +73,13 @@ static void search_history(const struct agent *agent, const struct search *searc
     struct model_key workload, revision;
     struct model_owner owners[MODEL_OWNERS_MAX];
     char text[MODEL_KEY_TEXT_BYTES_MAX];
-    TEXT_FORMAT(text, "%.*s", (int)own->workload_key.size_bytes,
-                (const char *)own->workload_key.data);
+    TEXT_FORMAT(text, "%.*s", BYTES_ARGS(own->workload_key));
     if (!model_key_parse(text, &workload) ||
         !model_revision_key(&workload, own->template_hash, &revision))
         return;
     const struct store_object *object = core_get(agent->core, model_key_format(&revision, text));
     if (object == NULL || model_owners_of(object->body, owners) == 0 ||
-        memcmp(owners[0].uid, own->slot.workload_uid, sizeof(owners[0].uid)) != 0)
+        !ARRAY_EQUAL(owners[0].uid, own->slot.workload_uid))
         return;
     json_auto_t *json = model_stored_parse(object->body.data, object->body.size_bytes);
     const struct bytes digest = model_revision_image(json, search->container);

@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/backoff.h"
 #include "base/integer.h"
 #include "base/memory.h"
@@ -219,7 +220,7 @@ static void settle_stored(struct prefetch *prefetch, const struct image_strings 
     for (size_t i = 0; i < digests->count && prefetch->job.kind == JOB_NONE; i++) {
         struct image_reference reference = {.name = ""};
         struct image_known known;
-        memcpy(reference.digest, digests->items[i], sizeof(reference.digest));
+        ARRAY_COPY(reference.digest, digests->items[i]);
         if (is_listed(&prefetch->list, reference.digest) ||
             !image_store_has(prefetch->agent->image_store, &reference, &known))
             continue;

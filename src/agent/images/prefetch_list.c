@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
+#include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -55,7 +57,7 @@ void prefetch_image_refresh(struct agent *agent, struct prefetch_image *image)
         return;
     image->state = known.is_prefetched && known.pins_count == 0 ? PREFETCH_STORED : PREFETCH_IN_USE;
     image->size_bytes = known.disk_bytes;
-    memcpy(image->manifest_digest, known.manifest_digest, sizeof(image->manifest_digest));
+    ARRAY_COPY(image->manifest_digest, known.manifest_digest);
 }
 
 static void image_fini(struct prefetch_image *image)
@@ -81,7 +83,7 @@ struct scan {
 static struct prefetch_image *find_or_add(struct prefetch_list *list, const char *namespace_name,
                                           const char *name, const char *digest)
 {
-    uint64_t namespace_hash = hash64(namespace_name, strlen(namespace_name), 0);
+    uint64_t namespace_hash = hash64_string(namespace_name, 0);
     size_t namespace_count = 0;
     for (size_t i = 0; i < list->count; i++) {
         struct prefetch_image *image = &list->images[i];
@@ -153,8 +155,7 @@ static void add_pod(void *context, const struct wire_assignment *pod, struct byt
     struct error ignored = ERROR_INIT;
     if (model_pod_decode(body, spec, &ignored) < 0)
         return;
-    TEXT_FORMAT(scan->workload_key, "%.*s", (int)pod->workload_key.size_bytes,
-                (const char *)pod->workload_key.data);
+    TEXT_FORMAT(scan->workload_key, "%.*s", BYTES_ARGS(pod->workload_key));
     scan->rank = rank;
     add_containers(scan, pod);
     for (size_t i = 0; i < spec->volumes_count; i++)

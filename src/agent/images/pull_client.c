@@ -1,6 +1,7 @@
 /* Lets an API client such as `shoal image pull` wait for an image as a pod does. */
 #include "api/host/images.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "image/shared_digest.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/images/image_scope.h"
@@ -61,7 +62,7 @@ int pull_client_join(void *context, const char *namespace_name, const char *imag
     buf_auto_t secrets = BUF_INIT;
     pull_secrets_list_default(agent, namespace_name, &secrets);
     request.secrets = buf_text(&secrets);
-    waiting->pull = pulls_hold(agent, namespace_name != NULL ? namespace_name : "", &request);
+    waiting->pull = pulls_hold(agent, string_or_empty(namespace_name), &request);
     waiting->agent = agent;
     waiting->reference = reference;
     waiting->on_progress = on_progress;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/base64.h"
+#include "base/json/parse.h"
 #include "base/pod_rules.h"
 #include "base/text.h"
 #include "model/kind.h"
@@ -53,9 +54,7 @@ static json_t *load_key(const json_t *secret, const char *key)
     const char *encoded = model_pairs_get(&opened->data, key);
     if (encoded != NULL)
         base64_decode(encoded, &text);
-    return text.size_bytes <= CONFIG_BYTES_MAX
-               ? json_loadb(buf_text(&text), text.size_bytes, 0, NULL)
-               : NULL;
+    return text.size_bytes <= CONFIG_BYTES_MAX ? json_parse_buf(&text) : NULL;
 }
 
 static void read_one(struct agent *agent, const char *name, json_t *logins, struct buf *missing)

@@ -442,8 +442,7 @@ static void name_sender(const struct pull *pull, char text[static 80])
     if (atomic_load(&pull->peer_progress.is_limited))
         snprintf(text, 80, ", waiting for the server's rate limit");
     else if (node != 0 && core_member(pull->pulls->agent->core, node, &member))
-        snprintf(text, 80, ", from %.*s", (int)member.record->name.size_bytes,
-                 (const char *)member.record->name.data);
+        snprintf(text, 80, ", from %.*s", BYTES_ARGS(member.record->name));
 }
 
 static const char *reason_of(const struct pull *pull)

@@ -7,7 +7,7 @@
 
 static uint64_t score_of(const struct ranking *ranking, uint64_t node)
 {
-    return hash64_pair(hash64(ranking->digest, strlen(ranking->digest), 0), node);
+    return hash64_pair(hash64_string(ranking->digest, 0), node);
 }
 
 bool ranking_has(const struct ranking *ranking, uint64_t node)

@@ -1,6 +1,7 @@
 /* Checks the layers of stored images in the background, and repairs them (docs/adr/0268). */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "image/repair.h"
@@ -52,7 +53,7 @@ static int repair_image(struct scrub *scrub, const struct image_summary *image,
     if (error->code != ERROR_NOT_FOUND || image->references.count == 0 || image->pins_count == 0)
         return -1;
     struct fetch_request request = {.image = image->references.items[0], .secrets = ""};
-    memcpy(request.pinned_digest, image_shared_digest(known), sizeof(request.pinned_digest));
+    ARRAY_COPY(request.pinned_digest, image_shared_digest(known));
     jobs_call(agent->jobs, find_loaded, &request);
     if (!known->is_pulled && !string_equal(request.loaded.digest, request.pinned_digest))
         return -1;

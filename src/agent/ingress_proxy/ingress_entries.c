@@ -36,7 +36,7 @@ static void put_path(const char *path, struct buf *value)
 {
     buf_auto_t space = BUF_INIT;
     struct bytes normal = routes_normalize(bytes_of_string(path), &space);
-    buf_append(value, normal.data, normal.size_bytes);
+    buf_append_bytes(value, normal);
     buf_append_byte(value, 0);
 }
 
@@ -173,7 +173,7 @@ static void put_routes(struct agent *agent, const struct services *services,
     int key_bytes = snprintf(key, sizeof(key), "%s/%s", ingress->namespace_name, ingress->name);
     ingress_put_frame(frames, INGRESS_ROUTES,
                       (struct bytes){(const uint8_t *)key, (size_t)key_bytes},
-                      (struct bytes){value.data, value.size_bytes});
+                      bytes_of_buf(&value));
 }
 
 static void put_host(const char *host, const char *owner, struct buf *value)
@@ -206,7 +206,7 @@ static void put_certificate(const struct model_ingress *ingress, size_t index,
         snprintf(key, sizeof(key), "%s/%s %zu", ingress->namespace_name, ingress->name, index);
     ingress_put_frame(frames, INGRESS_CERTIFICATE,
                       (struct bytes){(const uint8_t *)key, (size_t)key_bytes},
-                      (struct bytes){value.data, value.size_bytes});
+                      bytes_of_buf(&value));
 }
 
 static void put_certificates(struct agent *agent, const struct model_ingress *ingress,

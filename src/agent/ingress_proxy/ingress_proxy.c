@@ -221,8 +221,7 @@ static void put_settings(const struct agent_options *options, struct buf *frames
 {
     buf_auto_t value = BUF_INIT;
     ingress_put_string(&value, CLUSTER_DOMAIN);
-    ingress_put_frame(frames, INGRESS_DOMAIN, (struct bytes){0},
-                      (struct bytes){value.data, value.size_bytes});
+    ingress_put_frame(frames, INGRESS_DOMAIN, (struct bytes){0}, bytes_of_buf(&value));
     table_entries_of_zone(frames);
     ingress_put_frame(frames, INGRESS_PROXY_PROTOCOL, (struct bytes){0},
                       (struct bytes){(const uint8_t *)options->proxy_protocol.items,
@@ -332,9 +331,8 @@ static void on_problems_changed(void *context, const char *text)
 static void mark_ingresses(struct ingress_proxy *ingress_proxy, const struct model_kind_info *kind,
                            const char *namespace_name)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     CORE_OBJECTS_FOREACH (object, ingress_proxy->agent->core,
-                          model_key_prefix(kind, namespace_name, prefix))
+                          MODEL_KEY_PREFIX(kind, namespace_name))
         mark_ingress(ingress_proxy, object->key);
 }
 
@@ -587,7 +585,7 @@ void ingress_proxy_serving(struct agent *agent, const char *problem)
                       "node, or was in the last 15 minutes");
     else
         agent_problem(agent, "IngressUnavailable", PROBLEM_ERROR, problem);
-    TEXT_COPY(ingress_proxy->problem, problem != NULL ? problem : "");
+    TEXT_COPY(ingress_proxy->problem, string_or_empty(problem));
     note_proxy_ports(ingress_proxy, ingress_proxy->problem);
     ingress_proxy->served = true;
     services_try_again(agent); /* A Service may be waiting for an Ingress port. */

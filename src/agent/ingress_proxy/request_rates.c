@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/integer.h"
 #include "base/memory.h"
 #include "model/kind.h"
@@ -24,7 +25,7 @@ static void add_rate(struct request_rates *rates, enum model_kind kind, const ch
     MEM_GROW(rates->items, rates->count, rates->capacity);
     struct wire_request_rate *rate = &rates->items[rates->count++];
     *rate = *measured;
-    memcpy(rate->object_uid, object->uid, sizeof(rate->object_uid));
+    ARRAY_COPY(rate->object_uid, object->uid);
 }
 
 void request_rates_add(void *user, const struct request_delta *delta)
@@ -48,7 +49,7 @@ void request_rates_add_connections(void *user, const uint8_t *counted_uid, bool 
     MEM_GROW(rates->items, rates->count, rates->capacity);
     struct wire_request_rate *rate = &rates->items[rates->count++];
     *rate = (struct wire_request_rate){.concurrent_milli = is_active ? 1 : 0};
-    memcpy(rate->object_uid, counted_uid, sizeof(rate->object_uid));
+    ARRAY_COPY(rate->object_uid, counted_uid);
 }
 
 static int compare(const void *a, const void *b)
@@ -61,7 +62,7 @@ void request_rates_add_up(struct request_rates *rates)
 {
     size_t count = 0;
     if (rates->count > 1)
-        qsort(rates->items, rates->count, sizeof(rates->items[0]), compare);
+        ARRAY_SORT(rates->items, rates->count, compare);
     for (size_t i = 0; i < rates->count; i++) {
         struct wire_request_rate *last = count > 0 ? &rates->items[count - 1] : NULL;
         const struct wire_request_rate *next = &rates->items[i];

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
@@ -113,7 +114,7 @@ static void send_hosts(const struct service *service, const struct dns_name *nam
         if (service->endpoints[i].ready &&
             (service->spec->headless || service->endpoints[i].hostname[0] != '\0'))
             hosts[count++] = service->endpoints[i];
-    qsort(hosts, count, sizeof(hosts[0]), compare_hosts);
+    ARRAY_SORT(hosts, count, compare_hosts);
     for (size_t i = 0; i < count; i++) {
         const struct service_endpoint *next = i + 1 < count ? &hosts[i + 1] : NULL;
         if ((next != NULL && compare_hosts(&hosts[i], next) == 0) ||
@@ -262,8 +263,7 @@ static void send_backend(const struct service *service, size_t index, struct buf
         if (names[i][0] == '\0')
             continue;
         (void)ingress_proxy_backend_key(service->namespace_name, service->name, names[i], key);
-        ingress_put_frame(frames, INGRESS_BACKEND, bytes_of_string(key),
-                          (struct bytes){pods.data, pods.size_bytes});
+        ingress_put_frame(frames, INGRESS_BACKEND, bytes_of_string(key), bytes_of_buf(&pods));
     }
 }
 

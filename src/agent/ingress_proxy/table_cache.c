@@ -6,6 +6,7 @@
 
 #include <bsd/sys/queue.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
@@ -244,7 +245,7 @@ static void put_changes(struct table_cache *cache, const struct buf *old, const 
             (struct sent){.key = key_of(&frame), .value = value_of(&frame), .frame = frame};
     }
     if (count > 0)
-        qsort(sent, count, sizeof(sent[0]), compare_sent);
+        ARRAY_SORT(sent, count, compare_sent);
     for (size_t at = 0; next_frame(frames, &at, &frame);) {
         const struct sent wanted = {.key = key_of(&frame)};
         struct sent *found =

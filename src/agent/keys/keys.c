@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/memory.h"
@@ -67,10 +68,10 @@ static int take_ring(struct agent *agent, struct bytes ring, struct error *error
     size_t count = 0;
     if (core_keys_decode(ring, keys, &count, error) != 0)
         return -1;
-    memcpy(id, agent->keys->cluster.id, sizeof(id));
+    ARRAY_COPY(id, agent->keys->cluster.id);
     for (size_t i = 0; i < count; i++) {
         struct seal_key key = {.id = keys[i].id};
-        memcpy(key.bytes, keys[i].secret, sizeof(key.bytes));
+        ARRAY_COPY(key.bytes, keys[i].secret);
         if (i == 0)
             seal_cluster_init(&agent->keys->cluster, id, &key);
         else if (seal_cluster_install_key(&agent->keys->cluster, &key, error) != 0)
@@ -78,7 +79,7 @@ static int take_ring(struct agent *agent, struct bytes ring, struct error *error
     }
     if (ring.data != agent->keys->ring.data) {
         buf_clear(&agent->keys->ring);
-        buf_append(&agent->keys->ring, ring.data, ring.size_bytes);
+        buf_append_bytes(&agent->keys->ring, ring);
     }
     secrets_reload(agent);
     agent->keys->has_keys = true;
@@ -107,7 +108,7 @@ void keys_generate(struct agent *agent, struct wire_ring_key *ret_key)
                                       .id = key.id,
                                       .changed = agent_now().wall_ms << 16 | 1,
                                       .created_wall_ms = agent_now().wall_ms};
-    memcpy(ret_key->secret, key.bytes, sizeof(ret_key->secret));
+    ARRAY_COPY(ret_key->secret, key.bytes);
 }
 
 /* ---- Startup */
@@ -151,7 +152,7 @@ static int load_ring_file(struct agent *agent, struct buf *ring, struct error *e
     uint8_t id[SEAL_CLUSTER_ID_BYTES];
     if (ring_file_read(data_dir, id, ring, error) < 0)
         return -1;
-    if (agent->cluster_id[0] != '\0' && memcmp(id, agent->keys->cluster.id, sizeof(id)) != 0)
+    if (agent->cluster_id[0] != '\0' && !ARRAY_EQUAL(id, agent->keys->cluster.id))
         return error_set(error, ERROR_CONFLICT,
                          "%s/ring holds the keys of another cluster; move it away to continue with "
                          "the state in that directory",
@@ -176,7 +177,7 @@ static int load_stored(struct agent *agent, struct disk_batch *batch, bool *ret_
     if (result < 0)
         return error->code == ERROR_NOT_FOUND ? 0 : -1;
     *ret_stored = true;
-    result = take_ring(agent, (struct bytes){ring.data, ring.size_bytes}, error);
+    result = take_ring(agent, bytes_of_buf(&ring), error);
     if (result < 0)
         error_prefix(error, "cannot load the cluster keys in %s", agent->options->data_dir);
     else if (restored)
@@ -215,8 +216,7 @@ static int consider_token(struct agent *agent, const struct seal_cluster *token,
                       : error_set_errno(error, ENOENT, "cannot read the token file %s",
                                         options->token_file);
     struct seal_cluster given = *token;
-    if (agent->cluster_id[0] != '\0' &&
-        memcmp(given.id, agent->keys->cluster.id, sizeof(given.id)) != 0)
+    if (agent->cluster_id[0] != '\0' && !ARRAY_EQUAL(given.id, agent->keys->cluster.id))
         return error_set(error, ERROR_CONFLICT,
                          "%s and the token in %s belong to different clusters; use another "
                          "--data-dir, or move its files state.mdb and ring away. Keep the volumes "
@@ -258,7 +258,7 @@ static int create_cluster(struct agent *agent, struct error *error)
         secrets_generate(agent, (enum wire_key_purpose)(WIRE_KEY_PURPOSE_AUTHORITY + i),
                          &others[i]);
     wire_key_ring_encode(&ring, &encoded);
-    return take_ring(agent, (struct bytes){encoded.data, encoded.size_bytes}, error);
+    return take_ring(agent, bytes_of_buf(&encoded), error);
 }
 
 int keys_load(struct agent *agent, const struct seal_cluster *token, struct disk_batch *batch,
@@ -348,7 +348,7 @@ void keys_describe_lockout(const struct agent *agent, struct buf *message)
         buf_printf(message,
                    "it has missed a key rotation: %.*s is running, but uses a key that this node "
                    "lacks. Get a new token there with `shoal token`",
-                   (int)peer.record->name.size_bytes, (const char *)peer.record->name.data);
+                   BYTES_ARGS(peer.record->name));
 }
 
 /* A node that has missed a rotation cannot open the response, but learns that this one runs. */

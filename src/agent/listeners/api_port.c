@@ -147,9 +147,7 @@ static bool is_dns_name(const char *name)
 static size_t add_floating(const struct agent *agent, struct address addresses[ADDRESSES_MAX],
                            size_t count)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    CORE_OBJECTS_FOREACH (pool, agent->core,
-                          model_key_prefix(&model_kind_addresspool, NULL, prefix)) {
+    CORE_OBJECTS_FOREACH (pool, agent->core, MODEL_KEY_PREFIX(&model_kind_addresspool, NULL)) {
         const uint32_t ip = htonl(model_ipv4_parse(KUBE_OF(address_pool, pool)->spec->api));
         if (ip == 0 || count == ADDRESSES_MAX)
             continue;

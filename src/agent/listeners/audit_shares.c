@@ -9,6 +9,7 @@
 
 #include "api/token.h"
 #include "base/bisect.h"
+#include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
 
@@ -42,12 +43,12 @@ static void find_record_client(struct bytes line, char group[static CLIENT_NAME_
     static const char provider[] = "\"shoal:oidc\"";
     const struct bytes user = record_member(line, "\"user\":{", '}');
     struct bytes name = record_member(user, "\"username\":", ',');
-    snprintf(client, CLIENT_NAME_BYTES, "%.*s", (int)name.size_bytes, name.data);
+    snprintf(client, CLIENT_NAME_BYTES, "%.*s", BYTES_ARGS(name));
     if (memmem(user.data, user.size_bytes, provider, strlen(provider)) != NULL) {
         snprintf(group, CLIENT_NAME_BYTES, "provider");
     } else if (name.size_bytes == 0 || string_equal(client, "\"system:anonymous\"")) {
         name = record_member(line, "\"sourceIPs\":[", ']');
-        snprintf(client, CLIENT_NAME_BYTES, "%.*s", (int)name.size_bytes, name.data);
+        snprintf(client, CLIENT_NAME_BYTES, "%.*s", BYTES_ARGS(name));
         snprintf(group, CLIENT_NAME_BYTES, "anonymous");
     } else if (string_has_prefix(client, "\"" TOKEN_ACCOUNT) ||
                string_has_prefix(client, "\"shoal:namespace:")) {

@@ -249,7 +249,7 @@ static void begin_writing(struct agent *agent, const struct agent_pod *pod, int 
     struct writing *writing = MEM_NEW(struct writing);
     *writing = (struct writing){
         .agent = agent, .pod_fd = fd, .podspec = *podspec, .share = secret_share_of(agent, pod)};
-    memcpy(writing->pod_uid, pod->uid, sizeof(writing->pod_uid));
+    ARRAY_COPY(writing->pod_uid, pod->uid);
     if (jobs_start(agent->jobs, run_writing, on_written, writing)) {
         agent->pods->configs_job = writing;
         *podspec = NULL;
@@ -288,8 +288,7 @@ static int write_description(int pod_fd, const struct agent_pod *pod, struct err
     buf_auto_t text = BUF_INIT;
     buf_printf(&text, "%s\n", pod->key);
     buf_append(&text, pod->body.data, pod->body.size_bytes);
-    return config_files_write(pod_fd, CONFIGS_DESCRIPTION, 0600,
-                              (struct bytes){text.data, text.size_bytes}, error);
+    return config_files_write(pod_fd, CONFIGS_DESCRIPTION, 0600, bytes_of_buf(&text), error);
 }
 
 static int take_result(struct agent_pod *pod, struct error *error)

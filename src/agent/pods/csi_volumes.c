@@ -301,10 +301,8 @@ int csi_volumes_confirm(void *user, const struct runtime_pod *pod, struct error 
 
 void csi_volumes_republish(struct agent *agent)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     bool found = false;
-    CORE_OBJECTS_FOREACH (object, agent->core,
-                          model_key_prefix(&model_kind_csidriver, NULL, prefix))
+    CORE_OBJECTS_FOREACH (object, agent->core, MODEL_KEY_PREFIX(&model_kind_csidriver, NULL))
         found = found || KUBE_OF(csi_driver, object)->spec->requires_republish;
     if (!found)
         return;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "api/host/images.h"
+#include "base/array.h"
 #include "base/memory.h"
 #include "model/admission/pod_security.h"
 #include "model/pod/config_refs.h"
@@ -167,7 +168,7 @@ void ephemeral_add(void *context, const uint8_t pod_uid[static 16], const char *
                                   .text = mem_strdup(text),
                                   .done = done,
                                   .user = user};
-    memcpy(addition->pod_uid, pod_uid, sizeof(addition->pod_uid));
+    ARRAY_COPY(addition->pod_uid, pod_uid);
     buf_auto_t reason = BUF_INIT;
     addition->is_privileged = model_needs_administrator(body, &reason);
     int result = check_forbidden(agent, body, &error);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "image/repair.h"
 #include "model/admission/runtime_class.h"
@@ -56,7 +57,7 @@ static bool has_image(struct agent *agent, const struct wanted_image *wanted,
     struct image_reference pinned = {.name = ""};
     bool has = image_store_has_layers(agent->image_store, reference, &known);
     if (request->pinned_digest[0] != '\0') {
-        memcpy(pinned.digest, request->pinned_digest, sizeof(pinned.digest));
+        ARRAY_COPY(pinned.digest, request->pinned_digest);
         return image_store_has_layers(agent->image_store, &pinned, &known);
     }
     if (request->loaded.digest[0] != '\0')
@@ -342,7 +343,7 @@ static int apply_compose_settings(struct agent *agent, struct agent_pod *pod,
     struct compose_task task = {.data_dir = agent->options->data_dir};
     struct model_key key;
     if (assignment != NULL && model_workload_key(assignment->workload_key, &key)) {
-        memcpy(task.workload_uid, assignment->slot.workload_uid, sizeof(task.workload_uid));
+        ARRAY_COPY(task.workload_uid, assignment->slot.workload_uid);
         task.slot = model_kind_info(key.kind)->runs_per_node ? 0 : assignment->slot.ordinal + 1;
     }
     if (compose_settings_apply(podspec, &task, error) < 0)

@@ -27,7 +27,6 @@ void pod_object_changed(struct agent *agent, const char *key)
 
 void pod_object_apply_all(struct agent *agent)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    CORE_OBJECTS_FOREACH (object, agent->core, model_key_prefix(&model_kind_pod, NULL, prefix))
+    CORE_OBJECTS_FOREACH (object, agent->core, MODEL_KEY_PREFIX(&model_kind_pod, NULL))
         apply(agent, object);
 }

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "runtime/traffic.h"
@@ -55,7 +56,7 @@ static struct pod_fetch *fetch_add(struct agent *agent, const uint8_t uid[static
                                    uint64_t update_hash, struct bytes workload)
 {
     struct pod_fetch *fetch = MEM_NEW(struct pod_fetch);
-    memcpy(fetch->watched_uid, uid, sizeof(fetch->watched_uid));
+    ARRAY_COPY(fetch->watched_uid, uid);
     fetch->update_hash = update_hash;
     if (workload.size_bytes > 0)
         fetch->podspec = podspec_new(workload, &ERROR_INIT);
@@ -76,8 +77,7 @@ static void fetch_advance(struct agent *agent, struct pod_fetch *fetch, struct p
     if (wait.reason[0] == '\0')
         pulls_describe(&fetch->pod, &wait);
     const boot_ms_t now_boot_ms = agent_now().boot_ms;
-    if (wait.reason[0] != '\0' && !string_equal(wait.reason, "Pulling") &&
-        !string_equal(wait.reason, "ContainerCreating")) {
+    if (wait.reason[0] != '\0' && !STRING_IS_ONE_OF(wait.reason, "Pulling", "ContainerCreating")) {
         fetch->failure = wait;
         fetch->failure_until_boot_ms = now_boot_ms + FAILURE_SHOWN_MS;
     }
@@ -131,7 +131,7 @@ static void measure_watched(void *context, const struct pod_watch *watch)
                             .is_draining = watch->is_draining,
                             .needs_files = watch->needs_files,
                             .update_hash = watch->update_hash};
-    memcpy(use->pod_uid, watch->pod_uid, sizeof(use->pod_uid));
+    ARRAY_COPY(use->pod_uid, watch->pod_uid);
 }
 
 static void on_watch_timer(uv_timer_t *timer)
@@ -163,7 +163,7 @@ void pod_watch_fetch(struct agent *agent, const struct effect *effect)
         memset(earlier->watched_uid, 0, sizeof(earlier->watched_uid));
     struct pod_fetch *fetch = fetch_add(agent, effect->pod_uid, 0, effect->body);
     /* The pinned digests are found by the pod's UID. */
-    memcpy(fetch->pod.uid, effect->pod_uid, sizeof(fetch->pod.uid));
+    ARRAY_COPY(fetch->pod.uid, effect->pod_uid);
     fetch->is_watched = true;
     if (timer->data != NULL && !agent->closing)
         uv_timer_start(timer, on_watch_timer, 0, 0);

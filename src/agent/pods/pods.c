@@ -504,8 +504,8 @@ static void retry_blocked_pods(struct agent *agent)
 {
     struct agent_pod *pod = NULL;
     while ((pod = pods_next(agent, pod)) != NULL)
-        if (pod->state == AGENT_POD_WAITING && (string_equal(pod->reason, WRITERS_REASON) ||
-                                                string_equal(pod->reason, DEVICES_WAIT_REASON)))
+        if (pod->state == AGENT_POD_WAITING &&
+            STRING_IS_ONE_OF(pod->reason, WRITERS_REASON, DEVICES_WAIT_REASON))
             pods_enqueue(agent, pod);
     /* Start the pods later, because the runtime keeps a removed pod's ID reserved until this
      * callback returns. */

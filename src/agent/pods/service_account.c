@@ -27,11 +27,10 @@
 static const struct store_object *find_account(const struct agent *agent,
                                                const struct model_pod *spec)
 {
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
     return model_key_set(&key, MODEL_KIND_SERVICEACCOUNT, spec->namespace_name,
                          spec->fields.service_account_name)
-               ? core_get(agent->core, model_key_format(&key, text))
+               ? core_get(agent->core, MODEL_KEY_TEXT(&key))
                : NULL;
 }
 

@@ -152,14 +152,13 @@ static void link_names(int volume_fd, const char *generation)
     while (now != NULL && (entry = readdir(now)) != NULL) {
         buf_auto_t target = BUF_INIT;
         buf_printf(&target, CONFIG_FILES_DATA_LINK "/%s", entry->d_name);
-        if (!string_equal(entry->d_name, ".") && !string_equal(entry->d_name, ".."))
+        if (!STRING_IS_ONE_OF(entry->d_name, ".", ".."))
             (void)!symlinkat(buf_text(&target), volume_fd, entry->d_name);
     }
     while (before != NULL && (entry = readdir(before)) != NULL) {
         struct stat status;
         bool own = string_has_prefix(entry->d_name, "..") || string_equal(entry->d_name, ".");
-        if (own && !string_equal(entry->d_name, ".") && !string_equal(entry->d_name, "..") &&
-            !string_equal(entry->d_name, CONFIG_FILES_DATA_LINK) &&
+        if (own && !STRING_IS_ONE_OF(entry->d_name, ".", "..", CONFIG_FILES_DATA_LINK) &&
             !string_equal(entry->d_name, generation))
             (void)dirtree_remove(volume_fd, entry->d_name);
         else if (!own && fstatat(volume_fd, entry->d_name, &status, 0) < 0)

@@ -100,9 +100,7 @@ static void describe_devices(const struct agent *agent, struct buf *out)
 static void log_devices(const struct buf *description)
 {
     MEM_AUTO char *lines = mem_strdup(buf_text(description));
-    char *rest = NULL;
-    for (char *line = strtok_r(lines, "\n", &rest); line != NULL;
-         line = strtok_r(NULL, "\n", &rest))
+    TOKENS_FOREACH (line, lines, "\n")
         agent_log("devices: %s", line);
 }
 

@@ -7,6 +7,8 @@
 #include <string.h>
 
 #include "api/vault.h"
+#include "base/array.h"
+#include "base/bytes.h"
 #include "base/text.h"
 #include "model/encoding/json_parser.h"
 #include "model/kind.h"
@@ -129,8 +131,7 @@ struct podspec *pod_object_describe_uid(struct agent *agent, const uint8_t uid[s
     TEXT_FORMAT(key, "%s/%s", model_kind_pod.plural, name);
     read_template(agent, assignment, key, &body);
     struct podspec *podspec =
-        body.size_bytes > 0 ? podspec_new((struct bytes){body.data, body.size_bytes}, &ignored)
-                            : NULL;
+        body.size_bytes > 0 ? podspec_new(bytes_of_buf(&body), &ignored) : NULL;
     if (podspec != NULL)
         pod_object_read(agent, &(struct podspec_place){.uid = uid, .key = name}, podspec);
     return podspec;
@@ -152,15 +153,12 @@ const struct store_object *pod_object_find_standalone(struct agent *agent,
     const struct wire_assignment *assignment = core_assignment_of_pod(agent->core, uid);
     if (assignment == NULL)
         return NULL;
-    snprintf(key, MODEL_KEY_TEXT_BYTES_MAX, "%.*s", (int)assignment->workload_key.size_bytes,
-             (const char *)assignment->workload_key.data);
+    snprintf(key, MODEL_KEY_TEXT_BYTES_MAX, "%.*s", BYTES_ARGS(assignment->workload_key));
     const struct model_kind_info *kind = model_key_kind(key);
     const struct store_object *object =
         kind != NULL && kind->standalone ? core_get(agent->core, key) : NULL;
-    return object != NULL &&
-                   memcmp(object->uid, assignment->slot.workload_uid, sizeof(object->uid)) == 0
-               ? object
-               : NULL;
+    return object != NULL && ARRAY_EQUAL(object->uid, assignment->slot.workload_uid) ? object
+                                                                                     : NULL;
 }
 
 bool pod_object_has_build_image(struct agent *agent, const uint8_t uid[static 16])

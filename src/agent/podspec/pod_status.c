@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/bytes.h"
 #include "base/text.h"
 #include "base/utf8.h"
 #include "device/shares.h"
@@ -18,13 +19,12 @@ static void container_status(const struct runtime_container_status *from,
     *to = (struct wire_container_status){
         .name = utf8_prefix(from->name, WIRE_CONTAINER_STATUS_NAME_BYTES_MAX),
         .init = from->init_container,
-        .ephemeral = utf8_prefix(from->ephemeral != NULL ? from->ephemeral : "",
+        .ephemeral = utf8_prefix(string_or_empty(from->ephemeral),
                                  WIRE_CONTAINER_STATUS_EPHEMERAL_BYTES_MAX),
         .ready = from->ready,
         .restarts = from->restart_count,
         .started_wall_ms = from->started_wall_ms,
-        .user =
-            utf8_prefix(from->user != NULL ? from->user : "", WIRE_CONTAINER_STATUS_USER_BYTES_MAX),
+        .user = utf8_prefix(string_or_empty(from->user), WIRE_CONTAINER_STATUS_USER_BYTES_MAX),
     };
     if (from->has_size) {
         to->has_size = true;
@@ -156,9 +156,8 @@ void pod_status_prepend_message(struct pod_status *report, const struct core_pod
         struct wire_container_status *container = &report->containers[i];
         if (container->init || container->state != WIRE_CONTAINER_STATE_TERMINATED)
             continue;
-        TEXT_FORMAT(report->message, "%s%.*s%.*s", line, (int)container->message.size_bytes,
-                    (const char *)container->message.data, (int)container->message_rest.size_bytes,
-                    (const char *)container->message_rest.data);
+        TEXT_FORMAT(report->message, "%s%.*s%.*s", line, BYTES_ARGS(container->message),
+                    BYTES_ARGS(container->message_rest));
         container->message = utf8_prefix(report->message, WIRE_CONTAINER_STATUS_MESSAGE_BYTES_MAX);
         container->message_rest = utf8_prefix(report->message + container->message.size_bytes,
                                               WIRE_CONTAINER_STATUS_MESSAGE_REST_BYTES_MAX);
@@ -234,8 +233,8 @@ void pod_status_from_runtime(struct agent *agent, const struct runtime_status *s
     if (agent->behind_nat)
         podnet_gateway(agent->podnet, &host);
     const bool is_host = memcmp(status->ip.ip, agent->local_address.ip, sizeof(none)) == 0;
-    if (memcmp(status->ip.ip, none, sizeof(none)) != 0)
-        memcpy(ret_pod->ip, is_host ? host.ip : status->ip.ip, sizeof(ret_pod->ip));
+    if (!ARRAY_EQUAL(none, status->ip.ip))
+        ARRAY_COPY(ret_pod->ip, is_host ? host.ip : status->ip.ip);
     summarize(status, report, &ret_pod->reason, &ret_pod->message);
 }
 

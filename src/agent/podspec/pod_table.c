@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/assert.h"
 #include "base/memory.h"
@@ -48,7 +49,7 @@ void pod_id_parse(const char *id, uint8_t ret_uid[static 16])
 struct agent_pod *agent_pod_find(struct agent *agent, const uint8_t uid[static 16])
 {
     struct agent_pod key;
-    memcpy(key.uid, uid, sizeof(key.uid));
+    ARRAY_COPY(key.uid, uid);
     return RB_FIND(agent_pods, &agent->pod_table, &key);
 }
 
@@ -61,7 +62,7 @@ struct agent_pod *pods_next(struct agent *agent, struct agent_pod *pod)
 struct agent_pod *pods_add(struct agent *agent, const uint8_t uid[static 16])
 {
     struct agent_pod *pod = MEM_NEW(struct agent_pod);
-    memcpy(pod->uid, uid, sizeof(pod->uid));
+    ARRAY_COPY(pod->uid, uid);
     RB_INSERT(agent_pods, &agent->pod_table, pod);
     return pod;
 }

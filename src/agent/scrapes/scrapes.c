@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
@@ -68,7 +69,7 @@ static void on_scraped(void *user, enum tcp_outcome outcome, const void *parsed,
         struct wire_pod_metric *result = &scrapes->results[scrapes->results_count++];
         *result = (struct wire_pod_metric){.metric_hash = scrape->gauges.items[i].hash,
                                            .value_milli = reply->values_milli[i]};
-        memcpy(result->pod_uid, scrape->pod_uid, sizeof(result->pod_uid));
+        ARRAY_COPY(result->pod_uid, scrape->pod_uid);
     }
     scrape->query = NULL;
     scrape_close(scrape);
@@ -137,12 +138,10 @@ static struct podspec *describe(struct agent *agent, const uint8_t pod_uid[stati
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     if (pod == NULL)
         return NULL;
-    TEXT_FORMAT(text, "%.*s", (int)pod->workload_key.size_bytes,
-                (const char *)pod->workload_key.data);
+    TEXT_FORMAT(text, "%.*s", BYTES_ARGS(pod->workload_key));
     if (!model_key_parse(text, ret_workload))
         return NULL;
-    TEXT_FORMAT(text, "%s/%.*s", ret_workload->namespace_name, (int)pod->pod_name.size_bytes,
-                (const char *)pod->pod_name.data);
+    TEXT_FORMAT(text, "%s/%.*s", ret_workload->namespace_name, BYTES_ARGS(pod->pod_name));
     return pod_object_describe_uid(agent, pod_uid, text);
 }
 
@@ -166,7 +165,7 @@ static struct scrape *scrape_new(struct scrapes *scrapes, const uint8_t pod_uid[
 {
     struct scrape *scrape = MEM_NEW(struct scrape);
     scrape->scrapes = scrapes;
-    memcpy(scrape->pod_uid, pod_uid, sizeof(scrape->pod_uid));
+    ARRAY_COPY(scrape->pod_uid, pod_uid);
     LIST_INSERT_HEAD(&scrapes->open, scrape, link);
     return scrape;
 }
@@ -178,7 +177,7 @@ static void add_gauge(void *context, const uint8_t pod_uid[static 16],
 {
     struct scrapes *scrapes = context;
     struct scrape *scrape = LIST_FIRST(&scrapes->open);
-    while (scrape != NULL && memcmp(scrape->pod_uid, pod_uid, sizeof(scrape->pod_uid)) != 0)
+    while (scrape != NULL && !ARRAY_EQUAL(scrape->pod_uid, pod_uid))
         scrape = LIST_NEXT(scrape, link);
     if (scrape == NULL)
         scrape = scrape_new(scrapes, pod_uid);

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/json/dump.h"
 #include "base/memory.h"
@@ -63,7 +64,7 @@ static int load(struct session *session, struct error *error)
     if (repository_list(session->repository, snapshots, error) < 0)
         return -1;
     if (snapshots->count > 0)
-        qsort(snapshots->items, snapshots->count, sizeof(*snapshots->items), compare_snapshots);
+        ARRAY_SORT(snapshots->items, snapshots->count, compare_snapshots);
     return 0;
 }
 

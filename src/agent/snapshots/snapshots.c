@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/backoff.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -202,13 +203,12 @@ static void examine(struct agent *agent, const struct bound_pvc *bound)
 /* Examines the next bindings that name this node. Returns true if a whole batch was left. */
 static bool scan_bindings(struct agent *agent)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX], after[MODEL_KEY_TEXT_BYTES_MAX], node[17];
+    char after[MODEL_KEY_TEXT_BYTES_MAX], node[17];
     struct bound_pvc bound;
     size_t count = 0;
     TEXT_FORMAT(node, "%016llx", (unsigned long long)agent->identity.id);
-    memcpy(after, agent->snapshots->scan_last, sizeof(after));
-    CORE_OBJECTS_FOREACH (object, agent->core,
-                          model_key_prefix(&model_kind_volumebinding, NULL, prefix),
+    ARRAY_COPY(after, agent->snapshots->scan_last);
+    CORE_OBJECTS_FOREACH (object, agent->core, MODEL_KEY_PREFIX(&model_kind_volumebinding, NULL),
                           .after = after) {
         if (memmem(object->body.data, object->body.size_bytes, node, 16) == NULL)
             continue;

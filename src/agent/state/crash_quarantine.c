@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "base/bytes.h"
 #include "base/text.h"
 #include "model/kind.h"
 #include "src/agent/agent_internal.h"
@@ -37,8 +38,7 @@ bool quarantine_enter_pod(struct agent *agent, const uint8_t pod_uid[static 16])
     char key[MODEL_KEY_TEXT_BYTES_MAX] = "";
     const struct wire_assignment *assignment = core_assignment_of_pod(agent->core, pod_uid);
     if (assignment != NULL)
-        TEXT_FORMAT(key, "%.*s", (int)assignment->workload_key.size_bytes,
-                    (const char *)assignment->workload_key.data);
+        TEXT_FORMAT(key, "%.*s", BYTES_ARGS(assignment->workload_key));
     core_enter(agent->core, key);
     return !core_is_quarantined(agent->core, key);
 }

@@ -326,7 +326,7 @@ static int write_changes(struct agent *agent, const struct disk_batch *batch,
     return ring->size_bytes == 0
                ? 0
                : ring_file_write(agent->options->data_dir, keys_current(agent)->id,
-                                 (struct bytes){ring->data, ring->size_bytes}, error);
+                                 bytes_of_buf(ring), error);
 }
 
 static void write_batch(void *context)

@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/minmax.h"
@@ -149,7 +150,7 @@ static bool may_become_empty_object(struct bytes earlier_record, struct bytes cu
     const bool result = wire_object_decode(earlier_record, &arena, &earlier) == WIRE_OK &&
                         !earlier.deleted && earlier.body.size_bytes == 0 &&
                         wire_object_decode(current_record, &arena, &current) == WIRE_OK &&
-                        memcmp(earlier.uid, current.uid, sizeof(current.uid)) != 0;
+                        !ARRAY_EQUAL(current.uid, earlier.uid);
     wire_arena_fini(&arena);
     return result;
 }

@@ -10,6 +10,7 @@
 #include "api/api.h"
 #include "base/array.h"
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/kind.h"
@@ -124,7 +125,7 @@ static void notify(struct agent *agent, const struct effect *effect)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX] = "";
     if (effect->table == EFFECT_TABLE_OBJECT)
-        TEXT_FORMAT(key, "%.*s", (int)effect->key.size_bytes, (const char *)effect->key.data);
+        TEXT_FORMAT(key, "%.*s", BYTES_ARGS(effect->key));
     core_enter(agent->core, key);
     uint64_t node = core_ban_node(key);
     if (node != 0 && core_is_banned(agent->core, node))

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/array.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "disk/disk.h"
@@ -84,7 +85,7 @@ static void queue_reply(struct agent *agent, struct pending_submit **link, enum 
     submit->next = NULL;
     submit->code = code;
     buf_append_text(&submit->message, message);
-    buf_append(&submit->object, object.data, object.size_bytes);
+    buf_append_bytes(&submit->object, object);
     while (*end != NULL)
         end = &(*end)->next;
     *end = submit;

@@ -25,7 +25,7 @@ static bool note_used_object(void *usage, struct bytes key, struct bytes value)
         (wire_object_decode(value, &arena, &object) == WIRE_OK && object.deleted);
     wire_arena_fini(&arena);
     if (!is_unused)
-        buf_printf(usage, "the object %.*s", (int)key.size_bytes, (const char *)key.data);
+        buf_printf(usage, "the object %.*s", BYTES_ARGS(key));
     return is_unused;
 }
 

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "src/agent/agent_internal.h"
@@ -65,7 +66,7 @@ void capture_report_failure(struct agent *agent, const char *claim_key, enum cap
     struct capture_failure *failure = MEM_NEW(struct capture_failure);
     *failure = (struct capture_failure){.stage = stage, .until_boot_ms = until_boot_ms};
     TEXT_COPY(failure->claim_key, claim_key);
-    memcpy(failure->message, error->message, sizeof(failure->message));
+    ARRAY_COPY(failure->message, error->message);
     forget_stage(agent, claim_key, stage);
     LIST_INSERT_HEAD(&agent->volumes->capture_failures, failure, in_volumes);
     agent->volumes->snapshot_stats.failures_count++;

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "api/adopt.h"
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "runtime/active_pods.h"
@@ -244,7 +245,7 @@ bool conversions_start(struct agent *agent, const char *claim_key, enum conversi
                                       .epoch = bound.binding.epoch,
                                       .blocks_captures = cause == CONVERSION_NEEDED};
     buf_append(&conversion->path, path.data, path.size_bytes);
-    memcpy(conversion->volume.name, bound.binding.volume, sizeof(conversion->volume.name));
+    ARRAY_COPY(conversion->volume.name, bound.binding.volume);
     TEXT_COPY(conversion->volume.pvc, claim_key);
     LIST_INSERT_HEAD(&agent->volumes->conversions, conversion, in_volumes);
     check_pods(agent, conversion);

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/encoding/json_parser.h"
@@ -238,7 +239,7 @@ static void judge_directory(void *owner, void *context)
         if (captures_are_open(agent))
             (void)conversions_start(agent, pass->manifest.pvc, CONVERSION_REQUESTED);
     } else if (pass->directories_count++ == 0) {
-        memcpy(pass->directory_pvc, pass->manifest.pvc, sizeof(pass->directory_pvc));
+        ARRAY_COPY(pass->directory_pvc, pass->manifest.pvc);
     }
 }
 
@@ -319,13 +320,12 @@ static void on_pass_due(uv_timer_t *timer)
 {
     struct agent *agent = timer->data;
     struct filesystems *state = agent->volumes->filesystems;
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     const boot_ms_t now_boot_ms = agent_now().boot_ms;
     const bool reviews =
         now_boot_ms >= state->review_boot_ms || now_boot_ms < state->changed_boot_ms;
     bool is_needed = reviews;
     CORE_OBJECTS_FOREACH (pvc, agent->core,
-                          model_key_prefix(&model_kind_persistentvolumeclaim, NULL, prefix)) {
+                          MODEL_KEY_PREFIX(&model_kind_persistentvolumeclaim, NULL)) {
         is_needed = true;
         break;
     }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "api/api.h"
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -28,9 +29,8 @@
 const struct store_object *pvc_find_volume(const struct agent *agent, const char *name)
 {
     struct model_key key;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
     return model_key_set(&key, MODEL_KIND_PERSISTENTVOLUME, "", name)
-               ? core_get(agent->core, model_key_format(&key, text))
+               ? core_get(agent->core, MODEL_KEY_TEXT(&key))
                : NULL;
 }
 
@@ -57,7 +57,7 @@ bool pvc_of_binding(const struct agent *agent, const struct store_object *bindin
     return MODEL_BINDING_OF(binding, &ret_bound->binding) && /* Fails for a mere reservation. */
            model_owners_of(binding->body, owners) > 0 &&
            pvc_find(agent, owners[0].key, ret_bound) &&
-           memcmp(ret_bound->claim.uid, owners[0].uid, sizeof(owners[0].uid)) == 0;
+           ARRAY_EQUAL(owners[0].uid, ret_bound->claim.uid);
 }
 
 bool pvc_binding_names_this_node(const struct agent *agent, const struct bound_pvc *bound)

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
 #include "model/object/volume.h"
@@ -32,17 +33,15 @@ bool pvc_storage_read(const struct agent *agent, const char *claim_key,
 /* Returns the key of the PVC that the data is for. A restore fills a temporary PVC first. */
 static const char *find_target(const struct agent *agent, const char *claim_key)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     const struct model_pairs *labels = &KUBE_METADATA(core_get(agent->core, claim_key))->labels;
     struct model_key key;
     uint8_t uid[16];
     if (!model_key_parse(claim_key, &key) ||
         !model_uid_parse(model_pairs_text(labels, MODEL_LABEL_RESTORE_OF), uid))
         return claim_key;
-    CORE_OBJECTS_FOREACH (
-        pvc, agent->core,
-        model_key_prefix(&model_kind_persistentvolumeclaim, key.namespace_name, prefix))
-        if (memcmp(pvc->uid, uid, sizeof(uid)) == 0)
+    CORE_OBJECTS_FOREACH (pvc, agent->core,
+                          MODEL_KEY_PREFIX(&model_kind_persistentvolumeclaim, key.namespace_name))
+        if (ARRAY_EQUAL(uid, pvc->uid))
             return pvc->key;
     return claim_key;
 }

@@ -66,7 +66,6 @@ bool remote_servers_find_service(const struct agent *agent, const char *name,
                                  char text[static ADDRESS_TEXT_BYTES_MAX])
 {
     char service[MODEL_NAME_CHARS_MAX + 1], namespace_name[MODEL_NAME_CHARS_MAX + 1], rest[64];
-    char key_text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
     struct address address;
     struct error ignored = ERROR_INIT;
@@ -74,7 +73,7 @@ bool remote_servers_find_service(const struct agent *agent, const char *name,
         (!string_equal(rest, "svc") && !string_equal(rest, "svc." CLUSTER_DOMAIN)) ||
         !model_key_set(&key, MODEL_KIND_SERVICE, namespace_name, service))
         return false;
-    const struct store_object *object = core_get(agent->core, model_key_format(&key, key_text));
+    const struct store_object *object = core_get(agent->core, MODEL_KEY_TEXT(&key));
     bool found = object != NULL && address_parse(KUBE_OF(service, object)->spec->cluster_ip, 0,
                                                  &address, &ignored) == 0;
     if (found)

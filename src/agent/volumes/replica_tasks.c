@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/object/owner.h"
@@ -38,7 +39,7 @@ static bool is_of_pvc(const struct replica *replica, const char *claim_key,
 {
     uint8_t uid[16];
     return replica->volume[0] != '\0' && string_equal(replica->pvc, claim_key) &&
-           model_uid_parse(replica->uid, uid) && memcmp(uid, claim_uid, sizeof(uid)) == 0;
+           model_uid_parse(replica->uid, uid) && ARRAY_EQUAL(uid, claim_uid);
 }
 
 static void report(struct agent *agent, const struct replica *replica,
@@ -81,7 +82,7 @@ static void finish(void *context)
         job_free(job);
         return;
     }
-    memcpy(result.claim_uid, job->task.claim_uid, sizeof(result.claim_uid));
+    ARRAY_COPY(result.claim_uid, job->task.claim_uid);
     /* The failure of a copy is reported to the client of its move. */
     if ((failed && job->task.ticket == 0) || (outcomes[job->task.verb] != NULL && !job->was_absent))
         agent_log_at(failed ? AGENT_WARNING : AGENT_INFO, "replica of %s: %s", job->claim_key,
@@ -128,7 +129,7 @@ static void demote(struct replica_job *job, const char *uid)
                               .metadata_digest = job->task.metadata_digest};
     struct volume_inquiry before, after;
     buf_auto_t path = BUF_INIT;
-    memcpy(replica.volume, job->volume, sizeof(replica.volume));
+    ARRAY_COPY(replica.volume, job->volume);
     memcpy(replica.pvc, job->claim_key, sizeof(job->claim_key));
     TEXT_COPY(replica.uid, uid);
     job->was_absent = true;

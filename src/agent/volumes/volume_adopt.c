@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -93,10 +94,10 @@ static void rename_volume(struct adoption *adoption, const struct volume_manifes
         .retain = !wanted->discard, .history = old->history, .stale = true};
     TEXT_COPY(manifest.pvc, wanted->pvc);
     model_uid_format(wanted->pvc_uid, manifest.uid);
-    memcpy(manifest.size, old->size, sizeof(manifest.size));
+    ARRAY_COPY(manifest.size, old->size);
     /* The volume stops being temporary when another PVC takes it. */
     if (string_equal(manifest.pvc, old->pvc) && string_equal(manifest.uid, old->uid))
-        memcpy(manifest.restore_of, old->restore_of, sizeof(manifest.restore_of));
+        ARRAY_COPY(manifest.restore_of, old->restore_of);
     if (volume_manifest_write(data_dir, wanted->volume, &manifest, &adoption->error) == 0)
         (void)volume_rename(data_dir, wanted->volume, wanted->name, &adoption->error);
 }

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "effect/volume_request.h"
@@ -173,7 +174,7 @@ static void begin_copy(struct clone *clone, const struct bound_pvc *source, cons
     TEXT_COPY(clone->snapshot, snapshot);
     clone->restore = (struct snapshot_task){
         .claim_key = clone->claim, .run = restore_snapshot, .ended = on_restored, .context = clone};
-    memcpy(clone->restore.volume, source->binding.volume, sizeof(clone->restore.volume));
+    ARRAY_COPY(clone->restore.volume, source->binding.volume);
     snapshot_task_submit(clone->agent, &clone->restore);
 }
 
@@ -197,8 +198,7 @@ static bool may_start(const struct agent *agent, const struct store_object *clai
     const struct clone *clone;
     size_t count = 0;
     LIST_FOREACH (clone, &agent->volumes->clones, in_volumes) {
-        if (string_equal(clone->claim, claim->key) &&
-            memcmp(clone->claim_uid, claim->uid, sizeof(claim->uid)) == 0)
+        if (string_equal(clone->claim, claim->key) && ARRAY_EQUAL(claim->uid, clone->claim_uid))
             return false;
         count += clone->retry_boot_ms == 0 &&
                  string_equal(clone->key.namespace_name, key->namespace_name);
@@ -252,7 +252,6 @@ static struct clone *consider(struct agent *agent, const struct store_object *ob
 void volume_clone_reconcile(struct agent *agent)
 {
     struct clone *copied = NULL;
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct clone *clone, *next;
     if (agent->closing || agent->api == NULL)
         return;
@@ -260,7 +259,7 @@ void volume_clone_reconcile(struct agent *agent)
     if (clone->retry_boot_ms != 0 && clone->retry_boot_ms <= agent_now().boot_ms)
         clone_free(clone);
     CORE_OBJECTS_FOREACH (pvc, agent->core,
-                          model_key_prefix(&model_kind_persistentvolumeclaim, NULL, prefix))
+                          MODEL_KEY_PREFIX(&model_kind_persistentvolumeclaim, NULL))
         if ((copied = consider(agent, pvc)) != NULL)
             break;
     if (copied != NULL) /* This steps the core, so it must follow the search. */

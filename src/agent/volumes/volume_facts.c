@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/encoding/json_parser.h"
@@ -75,12 +76,10 @@ static void name_holder(struct volume_manifest *manifest, const struct store_obj
  * the volume's manifest. */
 static void find_holder(const struct agent *agent, struct volume_inquiry *inquiry)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct bound_pvc holder;
     bool is_found =
         pvc_find(agent, inquiry->manifest.pvc, &holder) && holds(agent, inquiry, &holder);
-    CORE_OBJECTS_FOREACH (object, agent->core,
-                          model_key_prefix(&model_kind_volumebinding, NULL, prefix)) {
+    CORE_OBJECTS_FOREACH (object, agent->core, MODEL_KEY_PREFIX(&model_kind_volumebinding, NULL)) {
         if (is_found)
             break;
         is_found = string_equal(KUBE_OF(volume_binding, object)->spec->volume, inquiry->name) &&
@@ -104,8 +103,7 @@ static void read_claim(const struct agent *agent, struct volume_inquiry *inquiry
     bool is_bound = pvc_find(agent, key, &bound);
     bool names_volume = is_bound && string_equal(bound.binding.volume, inquiry->name);
     facts->pvc.deleted = core_is_deleted(agent->core, key, uid);
-    facts->pvc.exists =
-        names_volume || (claim != NULL && memcmp(claim->uid, uid, sizeof(uid)) == 0);
+    facts->pvc.exists = names_volume || (claim != NULL && ARRAY_EQUAL(uid, claim->uid));
     if (!facts->pvc.exists)
         return;
     if (!is_bound) {
@@ -230,8 +228,8 @@ bool volume_facts_replica_is_lost(struct agent *agent, const struct replica *rep
     struct volume_manifest *manifest = &ret_inquiry->manifest;
     *ret_inquiry = (struct volume_inquiry){
         .name = replica->volume, .manifest.history.created_wall_ms = replica->created_wall_ms};
-    memcpy(manifest->pvc, replica->pvc, sizeof(manifest->pvc));
-    memcpy(manifest->uid, replica->uid, sizeof(manifest->uid));
+    ARRAY_COPY(manifest->pvc, replica->pvc);
+    ARRAY_COPY(manifest->uid, replica->uid);
     jobs_call(agent->jobs, read_claim_on_loop, ret_inquiry);
     volume_note_loss(manifest, &ret_inquiry->facts);
     return manifest->loss != VOLUME_NOT_LOST;

@@ -232,10 +232,9 @@ static void note_expected(struct review *review, const struct store_object *obje
 static void list_expected(void *owner, void *context)
 {
     const struct agent *agent = owner;
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     if (!agent->closing)
         CORE_OBJECTS_FOREACH (object, agent->core,
-                              model_key_prefix(&model_kind_volumebinding, NULL, prefix))
+                              MODEL_KEY_PREFIX(&model_kind_volumebinding, NULL))
             note_expected(context, object);
 }
 
@@ -245,8 +244,7 @@ static bool has_files(const char *path)
     const struct dirent *entry = NULL;
     bool found = false;
     while (dir != NULL && !found && (entry = readdir(dir)) != NULL)
-        found = !string_equal(entry->d_name, ".") && !string_equal(entry->d_name, "..") &&
-                !string_equal(entry->d_name, "lost+found");
+        found = !STRING_IS_ONE_OF(entry->d_name, ".", "..", "lost+found");
     if (dir != NULL)
         closedir(dir);
     return found;

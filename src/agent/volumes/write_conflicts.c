@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
+#include "base/bytes.h"
 #include "base/text.h"
 #include "csi/csi.h"
 #include "model/object/volume.h"
@@ -74,9 +76,9 @@ static struct relation relation_of(struct search *search, const struct runtime_p
         tag.slot = now->slot;
         tag.workload_key = now->workload_key;
     }
-    TEXT_FORMAT(key, "%.*s", (int)tag.workload_key.size_bytes, (const char *)tag.workload_key.data);
+    TEXT_FORMAT(key, "%.*s", BYTES_ARGS(tag.workload_key));
     bool abandoned = !core_raw_object(search->agent->core, key, &workload) ||
-                     memcmp(workload.uid, tag.slot.workload_uid, sizeof(workload.uid)) != 0;
+                     !ARRAY_EQUAL(workload.uid, tag.slot.workload_uid);
     bool terminating = abandoned || now == NULL || now->state == WIRE_ASSIGNMENT_STATE_STOPPING;
     bool same_replica = tag.slot.ordinal == search->own.slot.ordinal &&
                         search->own.workload_key.size_bytes == strlen(key) &&
@@ -123,12 +125,11 @@ static model_access_modes_t modes_of(const struct agent *agent, const char *name
                                      const struct model_volume *volume)
 {
     struct model_key key;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
     if (volume->kind != MODEL_VOLUME_CLAIM ||
         !model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, namespace_name, volume->claim))
         return 0;
     return model_claim_modes(
-        KUBE_OF(persistent_volume_claim, core_get(agent->core, model_key_format(&key, text))));
+        KUBE_OF(persistent_volume_claim, core_get(agent->core, MODEL_KEY_TEXT(&key))));
 }
 
 int writers_admit(struct agent *agent, const struct podspec *podspec, struct error *error)

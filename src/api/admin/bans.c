@@ -49,8 +49,7 @@ static void match_member(struct search *search, const struct core_member *member
     search->count = is_current == search->is_current ? search->count + 1 : 1;
     search->is_current = is_current;
     search->node = member->node;
-    TEXT_FORMAT(search->name, "%.*s", (int)record->name.size_bytes,
-                (const char *)record->name.data);
+    TEXT_FORMAT(search->name, "%.*s", BYTES_ARGS(record->name));
 }
 
 static void match_ban(struct search *search, const struct store_object *object)
@@ -61,7 +60,7 @@ static void match_ban(struct search *search, const struct store_object *object)
     if (node == search->id || (name != NULL && string_equal(name, search->text))) {
         search->count++;
         search->node = node;
-        TEXT_COPY(search->name, name != NULL ? name : "");
+        TEXT_COPY(search->name, string_or_empty(name));
     }
 }
 
@@ -125,7 +124,7 @@ void bans_put(struct api_request *request)
     }
     TEXT_FORMAT(id, "%016" PRIx64, search.node);
     json_auto_t *json = json_pack("{s:s, s:s, s:s, s:s}", "by", api->host.node_name, "name",
-                                  search.name, "node", id, "reason", reason != NULL ? reason : "");
+                                  search.name, "node", id, "reason", string_or_empty(reason));
     char *text = json != NULL ? json_dump_text(json, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
     if (text == NULL || strlen(text) > 4096)
         respond_failure(request, 422, "Invalid", NULL,

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "api/host/node.h"
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/json/dump.h"
@@ -82,7 +83,7 @@ bool credentials_may_manage(const struct access_user *user, const char *namespac
 static const char *text_of(const json_t *json, const char *name)
 {
     const char *text = json_string_value(json_object_get(json, name));
-    return text != NULL ? text : "";
+    return string_or_empty(text);
 }
 
 /* ---- Reading */
@@ -257,7 +258,7 @@ struct params {
  * "system:" names need no check, because credential names cannot contain a colon. */
 static bool is_system_name(const char *name)
 {
-    return string_equal(name, "root") || string_equal(name, "join-token");
+    return STRING_IS_ONE_OF(name, "root", "join-token");
 }
 
 /* Returns a validation error, or NULL if the request is valid. */
@@ -268,8 +269,7 @@ static const char *validate(const struct params *params)
     if (length == 0 || length > ACCESS_NAME_CHARS_MAX ||
         strspn(params->name, "abcdefghijklmnopqrstuvwxyz0123456789-.@_") != length)
         return "name: must be 1 to 63 characters from a-z, 0-9, '-', '.', '@' and '_'";
-    if (string_equal(params->name, ".") || string_equal(params->name, "..") ||
-        is_system_name(params->name))
+    if (STRING_IS_ONE_OF(params->name, ".", "..") || is_system_name(params->name))
         return "name: this name is reserved; choose another one";
     if (!access_role_find(params->role, &role))
         return "role: must be admin, edit, view, or none (role bindings only)";
@@ -571,7 +571,7 @@ static void add_server(json_t *servers, const struct core_member *member)
     if (member->banned || member->status == CORE_MEMBER_LEFT || record->api_port == 0)
         return;
     struct address address = {.port = record->api_port};
-    memcpy(address.ip, record->address.ip, sizeof(address.ip));
+    ARRAY_COPY(address.ip, record->address.ip);
     json_array_append_new(servers, json_pack("{s:o, s:s, s:b}", "name", present_text(record->name),
                                              "address", address_format(&address, text), "self",
                                              (int)member->self));

@@ -29,7 +29,7 @@ static const char *record_key(const char *cluster, const char *type, const char 
                               char ret_key[static MODEL_KEY_TEXT_BYTES_MAX])
 {
     uint64_t hash = hash64(cluster, strnlen(cluster, MODEL_BACKUP_CLUSTER_CHARS), 0);
-    hash = hash64(name, strlen(name), hash64(type, strlen(type), hash));
+    hash = hash64_string(name, hash64_string(type, hash));
     snprintf(ret_key, MODEL_KEY_TEXT_BYTES_MAX, MODEL_BACKUP_RESTORED_PREFIX "%016" PRIx64, hash);
     return ret_key;
 }

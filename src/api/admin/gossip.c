@@ -7,6 +7,7 @@
 #include "api/host/keys.h"
 #include "api/host/metrics.h"
 #include "api/host/node.h"
+#include "base/array.h"
 #include "base/text.h"
 #include "shoal/majority.h"
 #include "shoal/paths.h"
@@ -59,7 +60,7 @@ static void add_member(struct api *api, json_t *items, const struct core_member 
     for (size_t i = 0; i < member->accusers_count; i++)
         json_array_append_new(accusers, id_of(member->accusers[i]));
     address.port = member->record->address.port;
-    memcpy(address.ip, member->record->address.ip, sizeof(address.ip));
+    ARRAY_COPY(address.ip, member->record->address.ip);
     address_format(&address, text);
     json_t *json = json_pack(
         "{s:o, s:o, s:s, s:s, s:b, s:I, s:I, s:I, s:I, s:o, s:o, s:b}", "id", id_of(member->node),

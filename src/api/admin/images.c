@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "api/host/images.h"
+#include "base/text.h"
 #include "shoal/majority.h"
 #include "src/api/admin/admin.h"
 #include "src/api/lookup/lookup.h"
@@ -226,9 +227,8 @@ void images_pull(struct api_request *request)
     struct pulling *pulling =
         request_suspend(request, sizeof(*pulling), (struct pending){.release = pulling_cancel});
     pulling->request = request;
-    if (api->host.images->pull(api->host.context, images_namespace(request),
-                               image != NULL ? image : "", on_pulling, request, &pulling->pull,
-                               &error) < 0)
+    if (api->host.images->pull(api->host.context, images_namespace(request), string_or_empty(image),
+                               on_pulling, request, &pulling->pull, &error) < 0)
         respond_error(request, error.code, error.message);
     else
         respond_begin(request, 200, "application/json");

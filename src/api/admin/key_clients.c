@@ -115,7 +115,6 @@ static void respond_key_clients(void *state, struct api_request *request)
     struct key_clients clients = {.api = request->api, .items = json_array()};
     struct core *core = request->api->host.core;
     struct authority_keys authorities;
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     core_authority_keys(core, &authorities);
     if (authorities.count > 1) {
         clients.used_wall_ms = authorities.keys[0].changed >> 16;
@@ -123,7 +122,7 @@ static void respond_key_clients(void *state, struct api_request *request)
             clients.nodes_count += !member->banned && member->status != CORE_MEMBER_LEFT;
         CORE_OBJECTS_FOREACH (object, core, ACCESS_PREFIX)
             add_old_credential(&clients, object);
-        CORE_OBJECTS_FOREACH (object, core, model_key_prefix(&model_kind_secret, NULL, prefix))
+        CORE_OBJECTS_FOREACH (object, core, MODEL_KEY_PREFIX(&model_kind_secret, NULL))
             add_old_secret(&clients, object);
         JSON_OBJECT_FOREACH (key, seen, json_object_get(state, "clients"))
             add_seen_client(&clients, seen);

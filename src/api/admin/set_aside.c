@@ -1,6 +1,7 @@
 /* /shoal/v1/set-aside: the objects that this node set aside (shoal/set_aside.h). */
 #include "shoal/set_aside.h"
 
+#include "base/text.h"
 #include "src/api/admin/set_aside.h"
 #include "src/api/auth/authorize.h"
 #include "src/api/lookup/lookup.h"
@@ -63,5 +64,5 @@ void set_aside_discard(struct api_request *request)
     if (key != NULL && key[0] == '\0')
         respond_error(request, ERROR_INVALID, "specify a key from `shoal admin set-aside list`");
     else
-        submit(request, CORE_SET_ASIDE_DISCARD, key != NULL ? key : "");
+        submit(request, CORE_SET_ASIDE_DISCARD, string_or_empty(key));
 }

@@ -67,7 +67,7 @@ json_t *trusted_list(struct api *api, const json_t *credentials)
     for (size_t i = 0; i < NAMESPACES_BUILTIN_COUNT; i++)
         add_trusted_namespace(&listing, namespaces_builtin[i]);
     CORE_OBJECTS_FOREACH (object, api->host.core, "namespaces/") {
-        const char *name = strrchr(object->key, '/') + 1;
+        const char *name = model_key_name(object->key);
         if (!namespace_is_builtin(name))
             add_trusted_namespace(&listing, name);
     }

@@ -111,7 +111,7 @@ static bool ignores_status(const struct api_request *request)
     const struct model_kind_info *kind = request->subject.kind;
     const char *subresource = request->url.subresource;
     return (kind->custom == NULL || kind->custom->has_status) &&
-           !string_equal(subresource, "status") && !string_equal(subresource, "approval");
+           !STRING_IS_ONE_OF(subresource, "status", "approval");
 }
 
 /* Returns `object` without the fields that change while the stored object stays the same. */

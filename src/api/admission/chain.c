@@ -95,10 +95,9 @@ bool admission_may_apply(struct api *api, unsigned phases,
 
 uint64_t admission_fingerprint(struct api *api, const struct model_kind_info *kind)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     uint64_t fingerprint = 0;
-    CORE_OBJECTS_FOREACH (object, api->host.core, model_key_prefix(kind, NULL, prefix))
-        fingerprint = hash64_pair(hash64(object->key, strlen(object->key), fingerprint),
+    CORE_OBJECTS_FOREACH (object, api->host.core, MODEL_KEY_PREFIX(kind, NULL))
+        fingerprint = hash64_pair(hash64_string(object->key, fingerprint),
                                   hash64_pair(object->version.hlc, object->version.node));
     return fingerprint;
 }

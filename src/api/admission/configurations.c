@@ -90,14 +90,13 @@ static struct statistics *statistics_of(const struct list *list, const json_t *w
 static struct list *refreshed(struct api *api, enum admission_phase phase)
 {
     struct list *list = &api->webhooks->lists[phase == ADMISSION_VALIDATE];
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     const uint64_t fingerprint = admission_fingerprint(api, list->kind);
     if (fingerprint == list->fingerprint)
         return list;
     const struct list before = *list;
     list->fingerprint = fingerprint;
     list->items = json_array();
-    CORE_OBJECTS_FOREACH (object, api->host.core, model_key_prefix(list->kind, NULL, prefix))
+    CORE_OBJECTS_FOREACH (object, api->host.core, MODEL_KEY_PREFIX(list->kind, NULL))
         add_webhooks(list->items, object);
     list->statistics = MEM_NEW_ARRAY(struct statistics, json_array_size(list->items) + 1);
     for (size_t i = 0; i < json_array_size(list->items); i++) {

@@ -92,8 +92,7 @@ json_t *admit_connect_options(const struct api_request *request, const char *kin
 int64_t delete_grace_s(const json_t *pod, int64_t given_s)
 {
     const char *phase = field_text(pod, "status.phase");
-    if (field_at(pod, "spec.nodeName") == NULL || string_equal(phase, "Succeeded") ||
-        string_equal(phase, "Failed"))
+    if (field_at(pod, "spec.nodeName") == NULL || STRING_IS_ONE_OF(phase, "Succeeded", "Failed"))
         return 0;
     return given_s >= 0 ? given_s : field_number(pod, "spec.terminationGracePeriodSeconds", 0);
 }

@@ -30,14 +30,13 @@ static void add_binding(struct api *api, json_t *policies, const struct store_ob
     json_t *policy = json_object_get(policies, name);
     if (policy != NULL)
         json_array_append_new(api->policy_bindings,
-                              json_pack("{s:s, s:O, s:O}", "name", strrchr(object->key, '/') + 1,
+                              json_pack("{s:s, s:O, s:O}", "name", model_key_name(object->key),
                                         "spec", spec, "policy", policy));
 }
 
 json_t *policies_bindings(struct api *api)
 {
     const struct model_kind_info *kind = &model_kind_validatingadmissionpolicybinding;
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     const uint64_t fingerprint =
         hash64_pair(admission_fingerprint(api, kind),
                     admission_fingerprint(api, &model_kind_validatingadmissionpolicy));
@@ -47,7 +46,7 @@ json_t *policies_bindings(struct api *api)
     json_decref(api->policy_bindings);
     api->policy_bindings = json_array();
     api->policies_fingerprint = fingerprint;
-    CORE_OBJECTS_FOREACH (binding, api->host.core, model_key_prefix(kind, NULL, prefix))
+    CORE_OBJECTS_FOREACH (binding, api->host.core, MODEL_KEY_PREFIX(kind, NULL))
         add_binding(api, policies, binding);
     return api->policy_bindings;
 }

@@ -39,7 +39,7 @@ static bool uses_v1(const struct review *review)
 {
     JSON_ARRAY_FOREACH (item, json_object_get(review->webhook, "admissionReviewVersions")) {
         const char *version = json_text(item);
-        if (string_equal(version, "v1") || string_equal(version, "v1beta1"))
+        if (STRING_IS_ONE_OF(version, "v1", "v1beta1"))
             return string_equal(version, "v1");
     }
     return true;

@@ -123,14 +123,12 @@ static struct extension_list *refreshed(struct api *api)
 {
     struct extensions *extensions = api->extensions;
     struct extension_list before;
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     if (!extensions->is_stale)
         return &extensions->all;
     extensions->is_stale = false;
     TAILQ_INIT(&before);
     TAILQ_CONCAT(&before, &extensions->all, link);
-    CORE_OBJECTS_FOREACH (object, api->host.core,
-                          model_key_prefix(&model_kind_apiservice, "", prefix))
+    CORE_OBJECTS_FOREACH (object, api->host.core, MODEL_KEY_PREFIX(&model_kind_apiservice, ""))
         add_stored(api, &before, object);
     free_all(&before);
     return &extensions->all;

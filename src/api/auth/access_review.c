@@ -11,11 +11,9 @@
 
 static const struct model_kind_info *kind_of(const char *group, const char *plural)
 {
-    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
-        const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
+    MODEL_KINDS_FOREACH (info)
         if (string_equal(info->group, group) && string_equal(info->plural, plural))
             return info;
-    }
     return NULL;
 }
 

@@ -9,6 +9,7 @@
 
 #include "api/token.h"
 #include "api/token_keys.h"
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/json_foreach.h"
@@ -120,7 +121,7 @@ static const struct credentials *load_credentials(struct api *api)
             add_users(api, object, credentials);
         oidc_users_add_ids(api, &credentials->ids);
         if (credentials->count > 0)
-            qsort(credentials->users, credentials->count, sizeof(credentials->users[0]), compare);
+            ARRAY_SORT(credentials->users, credentials->count, compare);
         credentials->known = true;
     }
     return credentials;
@@ -255,7 +256,7 @@ static uint64_t bound_hash_of(const json_t *about)
                        pod[0] != '\0' ? pod : field_text(about, "secret.name")))
         return 0;
     model_key_format(&key, text);
-    return hash64(text, strlen(text), 0);
+    return hash64_string(text, 0);
 }
 
 /* The label trusts everyone who came earlier. */

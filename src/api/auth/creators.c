@@ -19,7 +19,7 @@ struct access_creators credential_ids(const char *name, const json_t *credential
 {
     struct access_creators ids = creators_parse(field_text(credential, "ids"));
     if (ids.count == 0) /* A client may restore one without IDs. It must still be revocable. */
-        creators_add(&ids, hash64(name, strlen(name), 0) & ~OIDC_USER_FIRST_BIT);
+        creators_add(&ids, hash64_string(name, 0) & ~OIDC_USER_FIRST_BIT);
     return ids;
 }
 

@@ -247,7 +247,7 @@ bool rbac_index_note(struct api *api, struct bytes key)
         kind++;
     if (kind == RBAC_PREFIXES_COUNT)
         return false;
-    TEXT_FORMAT(prefix, "%.*s", (int)key.size_bytes, (const char *)key.data);
+    TEXT_FORMAT(prefix, "%.*s", BYTES_ARGS(key));
     if (string_has_prefix(prefix, RBAC_CLUSTER_ROLES)) {
         clusterroles_forget(api, prefix);
         rbac_entries_clear(api->rbac, &api->rbac->computed);

@@ -232,13 +232,12 @@ static void add_referenced(const struct reference *row, struct bytes body, const
  * serve the targets change more often, so callers resolve those each time. */
 static json_t *stored_targets(struct api *api)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     if (api->referenced != NULL)
         return api->referenced;
     api->referenced = json_object();
     for (const struct reference *row = references; row < references + references_count; row++)
         if (row->find != NULL)
-            CORE_OBJECTS_FOREACH (object, api->host.core, model_key_prefix(row->kind, "", prefix))
+            CORE_OBJECTS_FOREACH (object, api->host.core, MODEL_KEY_PREFIX(row->kind, ""))
                 add_referenced(row, object->body, object->key, api->referenced);
     const struct store_object *provider = core_get(api->host.core, OIDC_KEY);
     if (provider != NULL)

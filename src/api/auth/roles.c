@@ -119,7 +119,7 @@ static bool has_level(const struct access_user *user, enum level level)
 
 bool access_verb_reads(const char *verb)
 {
-    return string_equal(verb, "get") || string_equal(verb, "list") || string_equal(verb, "watch");
+    return STRING_IS_ONE_OF(verb, "get", "list", "watch");
 }
 
 bool access_writes_status(const struct access_attrs *attrs)

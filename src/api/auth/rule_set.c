@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/hash.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
@@ -41,7 +42,7 @@ struct rule_set {
 
 static struct rule_term rule_term_of(const char *text)
 {
-    return (struct rule_term){text, (uint32_t)hash64(text, strlen(text), 0)};
+    return (struct rule_term){text, (uint32_t)hash64_string(text, 0)};
 }
 
 static int rule_term_compare(const void *left, const void *right)
@@ -89,7 +90,7 @@ struct rule_set *rule_set_new(const json_t *rules)
             text += size_bytes;
             sorted->has_wildcard = sorted->has_wildcard || string_equal(item, "*");
         }
-        qsort(terms, sorted->count, sizeof(*terms), rule_term_compare);
+        ARRAY_SORT(terms, sorted->count, rule_term_compare);
         terms += sorted->count;
     }
     return set;

@@ -59,8 +59,8 @@ static void add_port_owners(struct api *api, const struct api_server *server, js
     else if (kept != NULL)
         add_server_owner(owners, kept->namespace_name);
     CORE_OBJECTS_FOREACH (stored, core, "namespaces/")
-        if (trust_has_host_port(api, strrchr(stored->key, '/') + 1, port))
-            add_server_owner(owners, strrchr(stored->key, '/') + 1);
+        if (trust_has_host_port(api, model_key_name(stored->key), port))
+            add_server_owner(owners, model_key_name(stored->key));
 }
 
 /* Returns true if only a namespace can have the address. */

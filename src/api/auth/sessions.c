@@ -235,7 +235,7 @@ static void start(struct api_request *request, const char *key, const char *orig
     if (derive_secret(api, slot, 0, secret)) {
         seal_text(secret, key, bytes_of_string(original), &sealed);
         buf_printf(&token, SESSION_TOKEN_PREFIX "%s~", key + strlen(SESSION_PREFIX));
-        base64_encode((struct bytes){sealed.data, sealed.size_bytes}, &token);
+        base64_encode(bytes_of_buf(&sealed), &token);
         store(request, key, slot,
               json_pack("{s:s, s:s, s:s}", "kind", "Session", "user", request->user.name, "token",
                         buf_text(&token)));

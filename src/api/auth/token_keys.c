@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/big_endian.h"
 #include "base/bytes.h"
@@ -58,13 +59,13 @@ static size_t find_signer(struct token_keys *keys, const char *text)
     seal_digest(bytes_of_string(text), digest);
     struct verified_token *known =
         &keys->verified[load_be(digest + VERIFIED_DIGEST_BYTES, 4) % VERIFIED_COUNT];
-    if (memcmp(known->digest, digest, sizeof(known->digest)) == 0)
+    if (ARRAY_EQUAL(known->digest, digest))
         return known->key_index;
     for (size_t index = 0; index < keys->pairs.count; index++) {
         const struct jwt_keys one = {.keys = {keys->pairs.keys[index]}, .count = 1};
         json_auto_t *payload = NULL;
         if (jwt_verify(&one, text, &payload) == JWT_VALID) {
-            memcpy(known->digest, digest, sizeof(known->digest));
+            ARRAY_COPY(known->digest, digest);
             known->key_index = (uint8_t)index;
             return index;
         }

@@ -126,12 +126,10 @@ static bool find_root_workload(void *context, const struct store_object *object)
 void trust_each_workload(struct api *api, const char *namespace_name, core_object_visit visit,
                          void *context)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     for (int i = 0; i < MODEL_NAMED_KINDS_COUNT; i++) {
         const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
         if (kind->pod_keys != NULL || kind->jobs != NULL)
-            CORE_OBJECTS_FOREACH (object, api->host.core,
-                                  model_key_prefix(kind, namespace_name, prefix))
+            CORE_OBJECTS_FOREACH (object, api->host.core, MODEL_KEY_PREFIX(kind, namespace_name))
                 if (!visit(context, object))
                     break;
     }
@@ -167,7 +165,6 @@ const char *trust_find_privilege(struct api *api, const char *namespace_name)
 /* A tenant's write must not cause a search of its whole namespace. */
 void trust_on_change(struct api *api, struct bytes key)
 {
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key parsed;
     const struct store_object *object = NULL;
     buf_auto_t found = BUF_INIT;
@@ -182,7 +179,7 @@ void trust_on_change(struct api *api, struct bytes key)
         json_object_del(api->root_workloads, parsed.name);
     else if (known != NULL && (kind->pod_keys != NULL || kind->jobs != NULL) &&
              (json_string_length(known) > 0 ||
-              ((object = core_get(api->host.core, model_key_format(&parsed, text))) != NULL &&
+              ((object = core_get(api->host.core, MODEL_KEY_TEXT(&parsed))) != NULL &&
                !find_root_workload(&(struct trust_search){api, parsed.namespace_name, &found},
                                    object))))
         json_object_del(api->root_workloads, parsed.namespace_name);
@@ -252,8 +249,7 @@ bool trust_is_tenant_subject(struct api *api, const char *namespace_name,
     if (subject_home(subject, home))
         return !string_equal(home, namespace_name) && rbac_index_find_outside(api, home) == NULL;
     return !string_has_prefix(subject.name, "system:") ||
-           string_equal(subject.name, SUBJECT_EVERYONE) ||
-           string_equal(subject.name, SUBJECT_ACCOUNTS);
+           STRING_IS_ONE_OF(subject.name, SUBJECT_EVERYONE, SUBJECT_ACCOUNTS);
 }
 
 static void find_bound_tenant(void *context, struct rbac_subject subject, const char *binding)
@@ -271,7 +267,7 @@ static bool find_tenant_credential(const struct trust_search *search,
     if (slice_text(slice_member(object->body, "namespace"), scope, sizeof(scope)) &&
         string_equal(scope, search->namespace_name) &&
         slice_text(slice_member(object->body, "role"), role, sizeof(role)) &&
-        (string_equal(role, "edit") || string_equal(role, "admin")))
+        STRING_IS_ONE_OF(role, "edit", "admin"))
         buf_printf(search->found, "the credential %s", object->key + strlen(ACCESS_PREFIX));
     return search->found->size_bytes == 0;
 }

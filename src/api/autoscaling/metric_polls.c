@@ -5,6 +5,7 @@
 
 #include "api/host/metrics.h"
 #include "api/peer_target.h"
+#include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
@@ -186,8 +187,7 @@ static void on_response(void *user, const struct call_result *result)
                    field_text(list, "message"));
     else
         json_object_set_new(poll->report, "values", values_of(json_object_get(list, "items")));
-    json_object_set_new(poll->report, "problem",
-                        present_text((struct bytes){problem.data, problem.size_bytes}));
+    json_object_set_new(poll->report, "problem", present_text(bytes_of_buf(&problem)));
     host->usage->report_metric(host->context, poll->report);
     poll->call = NULL;
     poll_free(poll);
@@ -253,7 +253,6 @@ void metric_polls_tick(struct api *api)
 {
     struct metric_polls *polls = api->metric_polls;
     const boot_ms_t now_boot_ms = api_now(api).boot_ms;
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     if (now_boot_ms < metric_polls_deadline(api))
         return;
     const bool has_adapter =
@@ -263,7 +262,7 @@ void metric_polls_tick(struct api *api)
     polls->is_paused = false;
     if (has_adapter)
         CORE_OBJECTS_FOREACH (object, api->host.core,
-                              model_key_prefix(&model_kind_horizontalpodautoscaler, NULL, prefix),
+                              MODEL_KEY_PREFIX(&model_kind_horizontalpodautoscaler, NULL),
                               .after = polls->after)
             if (!poll_autoscaler(polls, object))
                 break;

@@ -172,10 +172,9 @@ static bool visit(struct rescaler *rescaler, const struct store_object *object)
 
 static void run_round(struct rescaler *rescaler, boot_ms_t now_boot_ms)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     rescaler->is_paused = false;
     CORE_OBJECTS_FOREACH (object, rescaler->api->host.core,
-                          model_key_prefix(&model_kind_horizontalpodautoscaler, NULL, prefix),
+                          MODEL_KEY_PREFIX(&model_kind_horizontalpodautoscaler, NULL),
                           .after = rescaler->after)
         if (!visit(rescaler, object))
             break;

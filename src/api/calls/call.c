@@ -5,10 +5,12 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/share.h"
+#include "base/text.h"
 #include "http1/request.h"
 #include "http1/response.h"
 #include "seal/digest.h"
@@ -298,7 +300,7 @@ static struct link *find_link(struct call *call, bool may_reuse)
     uint8_t key[SEAL_DIGEST_BYTES];
     link_key(&call->destination, key);
     TAILQ_FOREACH (link, &call->api->calls->idle, entry)
-        if (may_reuse && memcmp(link->key, key, sizeof(key)) == 0)
+        if (may_reuse && ARRAY_EQUAL(key, link->key))
             return take_idle(link);
     link = MEM_NEW(struct link);
     link->api = call->api;
@@ -335,8 +337,8 @@ static void format_request(struct call *call, const struct call_request *request
 {
     const char *authority = buf_text(&call->destination.authority);
     const char *path = buf_text(&call->destination.path);
-    const char *suffix = request->suffix != NULL ? request->suffix : "";
-    const char *headers = request->headers != NULL ? request->headers : "";
+    const char *suffix = string_or_empty(request->suffix);
+    const char *headers = string_or_empty(request->headers);
     const char *slash = (path[0] != '\0' ? path : suffix)[0] == '/' ? "" : "/";
     bool posts = request->body.size_bytes > 0;
     buf_printf(&call->label, "%s \"https://%s%s%s%s\"", posts ? "Post" : "Get", authority, slash,

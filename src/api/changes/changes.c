@@ -151,7 +151,7 @@ static struct note *report(struct api *api, const char *key, enum effect_change 
     if (change == EFFECT_VANISHED && !note->report.vanished) {
         note->report.vanished = true;
         note->report.assigned = assigned;
-        buf_append(&note->report.last, last.data, last.size_bytes);
+        buf_append_bytes(&note->report.last, last);
         changes->notes_bytes += note->report.last.capacity_bytes;
     }
     /* A pod is made from more than its object. */
@@ -235,7 +235,7 @@ const char *note_key_of(const struct model_kind_info *kind, const json_t *item,
 
 uint64_t note_key_hash(const struct api *api, const char *key)
 {
-    return hash64(key, strlen(key), hash64(api->change_log_key, sizeof(api->change_log_key), 0));
+    return hash64_string(key, hash64(api->change_log_key, sizeof(api->change_log_key), 0));
 }
 
 void changes_remember(struct api *api, const struct model_kind_info *kind, const char *key,

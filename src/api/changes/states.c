@@ -15,7 +15,7 @@
 uint64_t render_uid_hash(const json_t *item)
 {
     const char *uid = field_text(item, "metadata.uid");
-    return uid[0] != '\0' ? hash64(uid, strlen(uid), 0) : 0;
+    return uid[0] != '\0' ? hash64_string(uid, 0) : 0;
 }
 
 struct object_state render_state(const struct model_kind_info *kind, const json_t *item,

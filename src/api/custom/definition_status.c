@@ -59,8 +59,7 @@ static bool update_init(struct api *api, const struct model_object *object, stru
 {
     const struct definition *known = definitions_find(api, object->key.name);
     update->before = known != NULL ? &known->model : NULL;
-    char key[MODEL_KEY_TEXT_BYTES_MAX];
-    update->current = core_get(api->host.core, model_key_format(&object->key, key));
+    update->current = core_get(api->host.core, MODEL_KEY_TEXT(&object->key));
     return known != NULL && update->current != NULL &&
            model_definition_init(model_object_body(object), &update->after);
 }
@@ -76,7 +75,7 @@ static void insert_record(struct model_object *object, struct bytes record)
         return;
     buf_append(&text, body.data, head_bytes);
     buf_append_text(&text, ",\"shoal\":");
-    buf_append(&text, record.data, record.size_bytes);
+    buf_append_bytes(&text, record);
     buf_append(&text, body.data + head_bytes, body.size_bytes - head_bytes);
     mem_free(object->canonical);
     object->canonical = (char *)buf_take(&text, &object->size_bytes);
@@ -134,7 +133,6 @@ static bool lists_all(struct api_request *request, const json_t *spec, const jso
  * webhook, an object of any version is readable. */
 static bool keeps_objects_readable(struct api_request *request, const struct update *update)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     bool removes = false;
     for (size_t i = 0; i < update->before->versions_count; i++)
         removes = removes || model_definition_api_version(
@@ -142,7 +140,7 @@ static bool keeps_objects_readable(struct api_request *request, const struct upd
     if (!removes || update->before->webhook == NULL)
         return true;
     CORE_OBJECTS_FOREACH (object, request->api->host.core,
-                          model_key_prefix(&update->before->storage->info, NULL, prefix))
+                          MODEL_KEY_PREFIX(&update->before->storage->info, NULL))
         if (!custom_is_stored_in(request->api, object, &update->after))
             return reject(
                 request, json_string("spec.versions"),
@@ -214,7 +212,7 @@ static void add_conditions(const struct definition *definition, json_t *status)
 
 json_t *definition_status(struct api *api, const struct store_object *object)
 {
-    const struct definition *definition = definitions_find(api, strrchr(object->key, '/') + 1);
+    const struct definition *definition = definitions_find(api, model_key_name(object->key));
     json_auto_t *item =
         json_pack("{s:O*}", "spec", definition != NULL ? definition->model.spec : NULL);
     json_t *status = definition_initial_status(item);

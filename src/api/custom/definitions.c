@@ -170,8 +170,8 @@ static struct definition *read_definition(struct definitions *definitions, struc
         TAILQ_INSERT_HEAD(&definitions->all, definition, link);
     }
     TEXT_COPY(definition->key, object->key);
-    definition->name = strrchr(definition->key, '/') + 1;
-    memcpy(definition->uid, object->uid, sizeof(definition->uid));
+    definition->name = model_key_name(definition->key);
+    ARRAY_COPY(definition->uid, object->uid);
     definition->hlc = object->version.hlc;
     definition->spec_hash = spec_hash;
     definition->created_wall_ms = object->created_wall_ms;
@@ -186,7 +186,7 @@ static void add_stored(struct definitions *definitions, struct definition *defin
                        const struct store_object *object)
 {
     if (definition == NULL || definition->hlc != object->version.hlc ||
-        memcmp(definition->uid, object->uid, sizeof(object->uid)) != 0)
+        !ARRAY_EQUAL(object->uid, definition->uid))
         definition = read_definition(definitions, definition, object);
     if (definition != NULL) {
         definition->is_retired = false;
@@ -228,7 +228,6 @@ static struct definitions *refreshed(struct api *api)
     struct definitions *definitions = api->definitions;
     struct definition **before = definitions->current;
     const size_t before_count = definitions->current_count;
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     if (!definitions->is_stale)
         return definitions;
     definitions->is_stale = false;
@@ -237,8 +236,8 @@ static struct definitions *refreshed(struct api *api)
     for (size_t i = 0; i < before_count; i++)
         before[i]->is_retired = true;
     CORE_OBJECTS_FOREACH (object, api->host.core,
-                          model_key_prefix(&model_kind_customresourcedefinition, "", prefix))
-        add_stored(definitions, find_among(before, before_count, strrchr(object->key, '/') + 1),
+                          MODEL_KEY_PREFIX(&model_kind_customresourcedefinition, ""))
+        add_stored(definitions, find_among(before, before_count, model_key_name(object->key)),
                    object);
     mem_free(before);
     assign_names(api);

@@ -3,6 +3,7 @@
  * on the second holder, and a change of holders. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "src/api/events/events_internal.h"
@@ -57,7 +58,7 @@ static void rank(struct ranking *ranking, const struct core_member *member)
 
 struct holders holders_of(struct api *api, const char *namespace_name)
 {
-    struct ranking ranking = {.seed = hash64(namespace_name, strlen(namespace_name), 0)};
+    struct ranking ranking = {.seed = hash64_string(namespace_name, 0)};
     CORE_MEMBERS_FOREACH (member, api->host.core)
         rank(&ranking, member);
     struct holders holders = {.count = ranking.count, .members_count = ranking.members_count};
@@ -148,7 +149,7 @@ static void send_batch(struct events *events, const char *namespace_name,
                        const struct holders *holders, struct bytes batch)
 {
     struct exchange *exchange = exchange_new(events, "POST", batch);
-    memcpy(events->delivering, namespace_name, sizeof(events->delivering));
+    ARRAY_COPY(events->delivering, namespace_name);
     events->delivering_identity = holders->identity;
     events->delivering_since_boot_ms = api_now(events->api).boot_ms;
     for (size_t i = 0; i < holders->count; i++) {

@@ -89,8 +89,7 @@ static uint64_t id_of(struct event_ring *ring, const struct api_object_event *ev
                       wall_ms_t now_wall_ms)
 {
     if (event->shared)
-        return hash64(event->reason, strlen(event->reason),
-                      hash64(event->uid, strlen(event->uid), 0));
+        return hash64_string(event->reason, hash64_string(event->uid, 0));
     return now_wall_ms << 16 | (++ring->created_count & 0xffff);
 }
 
@@ -169,7 +168,7 @@ static json_t *involved(const struct entry *entry)
 static json_t *metadata_of(const struct entry *entry)
 {
     char name[MODEL_NAME_CHARS_MAX + 20], uid_text[MODEL_UID_TEXT_BYTES];
-    const uint64_t words[4] = {entry->id, hash64(entry->uid, strlen(entry->uid), 0)};
+    const uint64_t words[4] = {entry->id, hash64_string(entry->uid, 0)};
     uint8_t uid[16];
     TEXT_FORMAT(name, "%.*s.%016" PRIx64, MODEL_NAME_CHARS_MAX - 17, entry->name, entry->id);
     model_uid_generate(words, 0, uid);

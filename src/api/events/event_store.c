@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 
@@ -90,7 +91,7 @@ bool event_store_merge(struct event_store *store, const struct text_object *even
     struct event_namespace *namespace = event_store_namespace(store, key.namespace_name);
     if (namespace == NULL) {
         namespace = MEM_NEW(struct event_namespace);
-        memcpy(namespace->name, key.namespace_name, sizeof(namespace->name));
+        ARRAY_COPY(namespace->name, key.namespace_name);
         text_table_init(&namespace->events);
         TAILQ_INSERT_TAIL(&store->namespaces, namespace, link);
     }

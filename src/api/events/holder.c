@@ -31,7 +31,7 @@ static void select_in(struct events *events, struct event_namespace *namespace,
             (query->within_ms != 0 && now_boot_ms - entry->stored_boot_ms > query->within_ms))
             return;
         if ((query->name != NULL &&
-             !string_equal(strrchr(entry->object.key, '/') + 1, query->name)) ||
+             !string_equal(model_key_name(entry->object.key), query->name)) ||
             held_is_obsolete(events, namespace->name, entry))
             continue;
         const struct text_object event = text_entry_object(entry, now_boot_ms);

@@ -40,8 +40,8 @@ __attribute__((format(printf, 5, 6))) static void note(struct fact_scan *fact_sc
 {
     char message[TEXT_BYTES_MAX];
     struct facts *now = &fact_scan->now;
-    uint64_t hash = hash64(reason, strlen(reason), since);
-    hash = hash64(fact_scan->event.container, strlen(fact_scan->event.container), hash);
+    uint64_t hash = hash64_string(reason, since);
+    hash = hash64_string(fact_scan->event.container, hash);
     ASSERT(now->count < FACTS_MAX);
     now->hashes[now->count++] = hash;
     for (size_t i = 0; i < fact_scan->before->count; i++)
@@ -85,7 +85,7 @@ static void note_wait(struct fact_scan *fact_scan, const struct wire_container_s
         message[0] = message[0] == 'b' ? 'B' : message[0]; /* Capitalize "back-off ...". */
         note(fact_scan, true, "BackOff", container->restarts, "%s", message);
     } else if (strstr(reason, "Error") != NULL) {
-        note(fact_scan, true, "Failed", hash64(message, strlen(message), 0), "Error: %s", message);
+        note(fact_scan, true, "Failed", hash64_string(message, 0), "Error: %s", message);
     }
 }
 
@@ -105,7 +105,7 @@ static void note_container(struct fact_scan *fact_scan,
     else if (container->started_wall_ms > 0)
         note_start(fact_scan, container);
     if (container->state == WIRE_CONTAINER_STATE_RUNNING && !container->ready && message[0] != '\0')
-        note(fact_scan, true, "Unhealthy", hash64(message, strlen(message), 0), "%s", message);
+        note(fact_scan, true, "Unhealthy", hash64_string(message, 0), "%s", message);
     const bool is_ready = container->state == WIRE_CONTAINER_STATE_RUNNING && container->ready;
     if (is_ready && string_has_prefix(message, MODEL_UNMOUNTED_VOLUME_PREFIX))
         note(fact_scan, true, MODEL_UNMOUNTED_VOLUME_REASON, 0, "%s", message);
@@ -135,14 +135,14 @@ static void note_pull(struct fact_scan *fact_scan, const char *message)
 /* Records why the pod has no containers yet. */
 static void note_problem(struct fact_scan *fact_scan, const char *reason, const char *message)
 {
-    uint64_t hash = hash64(message, strlen(message), 0);
+    uint64_t hash = hash64_string(message, 0);
     if (string_equal(reason, "Pulling"))
         note_pull(fact_scan, message);
     else if (string_equal(reason, "ErrImagePull"))
         note(fact_scan, true, "Failed", hash, "Failed to pull %s", message);
     else if (string_equal(reason, "ImagePullBackOff"))
         note(fact_scan, true, "BackOff", hash, "Back-off pulling %s", message);
-    else if (string_equal(reason, "Evicted") || string_equal(reason, "FailedCreatePodSandBox"))
+    else if (STRING_IS_ONE_OF(reason, "Evicted", "FailedCreatePodSandBox"))
         note(fact_scan, true,
              string_equal(reason, "Evicted") ? "Evicted" : "FailedCreatePodSandBox", hash, "%s",
              message);

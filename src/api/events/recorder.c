@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "api/ingress.h"
+#include "base/array.h"
 #include "base/backoff.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -103,12 +104,12 @@ static const struct wire_assignment *own_assignment(struct api *api, const uint8
 static struct observed *observe(struct recorder *recorder, const uint8_t uid[static 16])
 {
     struct observed key;
-    memcpy(key.uid, uid, sizeof(key.uid));
+    ARRAY_COPY(key.uid, uid);
     struct observed *pod = RB_FIND(observed_pods, &recorder->pods, &key);
     if (pod != NULL)
         return pod;
     pod = MEM_NEW(struct observed);
-    memcpy(pod->uid, uid, sizeof(pod->uid));
+    ARRAY_COPY(pod->uid, uid);
     RB_INSERT(observed_pods, &recorder->pods, pod);
     return pod;
 }

@@ -111,7 +111,7 @@ static bool overlaps_service_range(struct bytes body, struct number_range range)
 
 bool addresspool_admit(struct api_request *request, const struct model_object *object)
 {
-    char key[MODEL_KEY_TEXT_BYTES_MAX], prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
     size_t stored_count = 0, others_count = 0;
     model_key_format(&object->key, key);
     const struct bytes body = {(const uint8_t *)object->canonical, object->size_bytes};
@@ -125,7 +125,7 @@ bool addresspool_admit(struct api_request *request, const struct model_object *o
         return false;
     }
     CORE_OBJECTS_FOREACH (pool, request->api->host.core,
-                          model_key_prefix(&model_kind_addresspool, NULL, prefix)) {
+                          MODEL_KEY_PREFIX(&model_kind_addresspool, NULL)) {
         if (string_equal(pool->key, key))
             stored_count = size_of(pool->body);
         else

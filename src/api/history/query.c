@@ -167,8 +167,7 @@ static json_t *history_page(struct api_request *request)
         buf_append_text(&prefix, "//");
     history_store_each(request->api->history, buf_text(&prefix), match_history_entry, result);
     if (result->entries_count > PAGE_WARNINGS_MAX)
-        qsort(result->entries, result->entries_count, sizeof(result->entries[0]),
-              compare_newest_first);
+        ARRAY_SORT(result->entries, result->entries_count, compare_newest_first);
     for (size_t i = 0; i < result->entries_count && i < PAGE_WARNINGS_MAX; i++) {
         json_auto_t *event = json_loadb((const char *)result->entries[i]->data,
                                         result->entries[i]->size_bytes, 0, NULL);

@@ -71,7 +71,7 @@ static void draft_about_owners(struct history_draft *draft, const struct model_k
         kind = model_key_kind(object->key);
         if (kind == NULL || kind->is_custom)
             return;
-        draft_about(draft, kind->name, strrchr(object->key, '/') + 1);
+        draft_about(draft, kind->name, model_key_name(object->key));
     }
 }
 
@@ -139,8 +139,7 @@ void api_history_add_pod(struct api *api, const uint8_t pod_uid[static 16], uint
     const struct model_kind_info *kind = model_kind_info(workload.kind);
     /* A Job may use thousands of slots, one after another. */
     const uint32_t ordinal = kind->runs_to_completion ? 0 : assignment->slot.ordinal;
-    TEXT_FORMAT(pod_name, "%.*s", (int)assignment->pod_name.size_bytes,
-                (const char *)assignment->pod_name.data);
+    TEXT_FORMAT(pod_name, "%.*s", BYTES_ARGS(assignment->pod_name));
     draft_about(&draft, model_kind_pod.name, pod_name);
     if (!kind->standalone)
         draft_about(&draft, kind->name, workload.name);

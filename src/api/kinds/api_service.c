@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/hash.h"
 #include "base/integer.h"
 #include "model/decode/address_pool.h"
@@ -48,7 +49,7 @@ static void add_members(const struct core *core, struct collector *collector)
          */
         bool is_reachable = !record->behind_nat || collector->nodes == API_SERVICE_THIS_NODE;
         if (is_wanted && is_live && is_reachable && !member->banned && record->api_port != 0 &&
-            memcmp(record->address.ip, ipv4, sizeof(ipv4)) == 0)
+            ARRAY_EQUAL(ipv4, record->address.ip))
             add(collector, member);
         if (collector->count == ENDPOINTS_MAX)
             break;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/compare.h"
 #include "base/json_text.h"
@@ -105,7 +106,7 @@ bool apiservices_each(struct api *api, const char *namespace_name, struct list_c
         if (strcmp(name, cursor->after) > 0)
             sorted[count++] = name;
     }
-    qsort(sorted, count, sizeof(*sorted), compare_string_items);
+    ARRAY_SORT(sorted, count, compare_string_items);
     while (added_count < count &&
            add(context, apiservices_find(api, namespace_name, sorted[added_count])))
         TEXT_COPY(cursor->after, sorted[added_count++]);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
@@ -52,14 +53,13 @@ static json_t *scaled_owner(struct tally *tally, const json_t *pod)
     json_t *owner = json_array_get(field_at(pod, "metadata.ownerReferences"), 0);
     const struct model_kind_info *kind =
         model_kind_find_api(field_text(owner, "apiVersion"), field_text(owner, "kind"));
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_owner above[MODEL_OWNERS_MAX];
     struct model_key key;
     const struct store_object *revision = NULL;
     if (kind != NULL && kind->revision_label != NULL &&
         model_key_of(&key, kind, field_text(pod, "metadata.namespace"),
                      field_text(owner, "name")) &&
-        (revision = core_get(tally->api->host.core, model_key_format(&key, text))) != NULL &&
+        (revision = core_get(tally->api->host.core, MODEL_KEY_TEXT(&key))) != NULL &&
         model_owners_of(revision->body, above) > 0 && model_key_parse(above[0].key, &key) &&
         model_kind_info(key.kind)->revisions == kind)
         return model_owner_reference(&key, above[0].uid);
@@ -181,20 +181,19 @@ static void match_budget(const json_t *pod, struct match *match, const struct st
     if (model_key_parse(object->key, &key) && model_budget_selects(&budget, pod) &&
         match->count++ == 0) {
         match->budget = budget;
-        memcpy(match->uid, object->uid, sizeof(match->uid));
-        memcpy(match->name, key.name, sizeof(match->name));
+        ARRAY_COPY(match->uid, object->uid);
+        ARRAY_COPY(match->name, key.name);
     }
 }
 
 void budget_find_match(struct api *api, const json_t *pod, struct match *ret_match)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     const char *namespace_name = field_text(pod, "metadata.namespace");
     *ret_match = (struct match){.count = 0};
     struct core *core = api->host.core;
     uint64_t hidden_count = core_hidden_count(core);
     CORE_OBJECTS_FOREACH (object, core,
-                          model_key_prefix(&model_kind_poddisruptionbudget, namespace_name, prefix))
+                          MODEL_KEY_PREFIX(&model_kind_poddisruptionbudget, namespace_name))
         match_budget(pod, ret_match, object);
     ret_match->is_incomplete = core_hidden_count(core) != hidden_count;
     if (ret_match->count == 0)

@@ -5,6 +5,8 @@
 
 #include "base/bytes.h"
 #include "base/hash.h"
+#include "base/json_foreach.h"
+#include "base/text.h"
 #include "model/decode/endpoints.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
@@ -144,7 +146,7 @@ static json_t *metadata_of(struct api *api, const struct service *service, const
     for (uint64_t i = 0; i < 2; i++) {
         uint64_t hash =
             hash64(object.uid, sizeof(object.uid),
-                   i + hash64(name != NULL ? name : "", name != NULL ? strlen(name) : 0, 0));
+                   i + hash64(string_or_empty(name), name != NULL ? strlen(name) : 0, 0));
         memcpy(own_uid + 8 * i, &hash, sizeof(hash));
     }
     model_uid_format(own_uid, uid);
@@ -267,8 +269,7 @@ static struct bytes mirrored_subsets(struct api *api, const struct service *serv
 
 static void mirror_addresses(const json_t *addresses, bool is_ready, json_t *endpoints)
 {
-    for (size_t i = 0; i < json_array_size(addresses); i++) {
-        const json_t *address = json_array_get(addresses, i);
+    JSON_ARRAY_FOREACH (address, addresses) {
         if (strchr(field_text(address, "ip"), ':') != NULL)
             continue; /* Services do not support IPv6. */
         json_array_append_new(endpoints,

@@ -7,6 +7,7 @@
 
 #include "api/api_service.h"
 #include "base/hash.h"
+#include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
 #include "model/decode/address_pool.h"
@@ -239,8 +240,7 @@ static void check_endpoint_ips(struct api_request *request, const json_t *groups
     const struct number_range range = core_service_range(request->api->host.core);
     for (size_t i = 0; i < json_array_size(groups); i++) {
         const json_t *addresses = json_object_get(json_array_get(groups, i), "addresses");
-        for (size_t j = 0; j < json_array_size(addresses); j++) {
-            const json_t *address = json_array_get(addresses, j);
+        JSON_ARRAY_FOREACH (address, addresses) {
             const char *text =
                 json_is_string(address) ? json_text(address) : field_text(address, "ip");
             if (!model_service_range_contains(range, model_ipv4_parse(text)))

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/compare.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -122,12 +123,11 @@ static void collect(struct merge *merge, const char *namespace_name)
 
 static void collect_all(struct merge *merge)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     for (size_t i = 0; i < NAMESPACES_BUILTIN_COUNT; i++)
         collect(merge, namespaces_builtin[i]);
     CORE_OBJECTS_FOREACH (namespace, merge->api->host.core,
-                          model_key_prefix(&model_kind_namespace, NULL, prefix)) {
-        const char *name = strrchr(namespace->key, '/') + 1;
+                          MODEL_KEY_PREFIX(&model_kind_namespace, NULL)) {
+        const char *name = model_key_name(namespace->key);
         if (!namespace_is_builtin(name))
             collect(merge, name);
     }
@@ -182,7 +182,7 @@ bool implicit_each(struct api *api, const struct resource_path *path, struct lis
     else
         collect(&merge, path->namespace_name);
     if (merge.count > 1)
-        qsort(merge.keys, merge.count, sizeof(merge.keys[0]), compare_string_items);
+        ARRAY_SORT(merge.keys, merge.count, compare_string_items);
     bool whole =
         emit_all(&merge, model_key_prefix(path->kind, all ? NULL : path->namespace_name, prefix));
     for (size_t i = 0; i < merge.count; i++)

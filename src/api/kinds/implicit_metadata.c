@@ -43,7 +43,7 @@ static json_t *derive_uid(const char *name, const void *seed, size_t seed_bytes)
     char text[MODEL_UID_TEXT_BYTES];
     uint8_t uid[16];
     for (uint64_t i = 0; i < 2; i++) {
-        uint64_t hash = hash64(name, strlen(name), hash64(seed, seed_bytes, i));
+        uint64_t hash = hash64_string(name, hash64(seed, seed_bytes, i));
         memcpy(uid + sizeof(hash) * i, &hash, sizeof(hash));
     }
     return json_string(model_uid_format(uid, text));

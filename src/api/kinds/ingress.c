@@ -59,7 +59,7 @@ static bool is_own_class(const struct core *core, const char *name)
     const struct store_object *class = lookup_get(core, &model_kind_ingressclass, "", name);
     if (class != NULL)
         return model_ingress_class_served(class->body);
-    return name[0] == '\0' || string_equal(name, "shoal") || string_equal(name, "nginx");
+    return name[0] == '\0' || STRING_IS_ONE_OF(name, "shoal", "nginx");
 }
 
 size_t ingress_apply_canary_step(const struct core *core, const uint8_t uid[static 16],
@@ -67,10 +67,9 @@ size_t ingress_apply_canary_step(const struct core *core, const uint8_t uid[stat
 {
     struct model_ingress_canary *canary = &ingress->canary;
     const struct model_key key = model_canary_progress_key(ingress->namespace_name, uid);
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
     const struct store_object *progress = NULL;
     if (canary->steps.count == 0 || canary->stopped[0] != '\0' ||
-        (progress = core_get(core, model_key_format(&key, text))) == NULL)
+        (progress = core_get(core, MODEL_KEY_TEXT(&key))) == NULL)
         return 0;
     size_t index =
         model_canary_step_at(&canary->steps, model_canary_progress_weight(progress->body));

@@ -42,7 +42,6 @@ static void describe_remaining(struct api *api, const char *name, struct buf *ob
                                struct buf *finalizers)
 {
     struct remaining remaining = {.finalizers = json_object()};
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     const struct model_kind_info *kind = NULL;
     size_t pods_count = 0; /* Most pods have no stored object, and none keeps it while it stops. */
     core_each_assignment_by_name(api->host.core, name, NULL, count_pod, &pods_count);
@@ -50,7 +49,7 @@ static void describe_remaining(struct api *api, const char *name, struct buf *ob
         remaining.count = 0;
         if (kind->namespaced && kind->writable &&
             (kind->custom == NULL || kind->custom == kind->custom->definition->storage))
-            CORE_OBJECTS_FOREACH (object, api->host.core, model_key_prefix(kind, name, prefix))
+            CORE_OBJECTS_FOREACH (object, api->host.core, MODEL_KEY_PREFIX(kind, name))
                 if (!count_object(&remaining, object))
                     break;
         if (kind->standalone && remaining.count < pods_count)
@@ -90,7 +89,7 @@ json_t *namespace_status(struct api *api, const struct store_object *object)
         return json_pack("{s:s}", "phase", "Active");
     json_t *list = json_array();
     json_auto_t *since = present_time(KUBE_METADATA(object)->deletion_timestamp_wall_ms);
-    describe_remaining(api, strrchr(object->key, '/') + 1, &problems[CONDITIONS_COUNT - 2],
+    describe_remaining(api, model_key_name(object->key), &problems[CONDITIONS_COUNT - 2],
                        &problems[CONDITIONS_COUNT - 1]);
     for (size_t i = 0; i < CONDITIONS_COUNT; i++) {
         bool holds = problems[i].size_bytes > 0;

@@ -168,9 +168,8 @@ static json_t *revision_of(struct api *api, const struct core_member *member)
     const struct core_member_details details = core_member_details(api->host.core, member->node);
     struct instant now = api_now(api);
     uint64_t since = (now.wall_ms - (now.boot_ms - member->since_boot_ms)) << 16;
-    return revision_of_variant(
-        details.records_seq > since ? details.records_seq : since,
-        hash64(api->host.node_name, strlen(api->host.node_name), (uint16_t)details.records_seq));
+    return revision_of_variant(details.records_seq > since ? details.records_seq : since,
+                               hash64_string(api->host.node_name, (uint16_t)details.records_seq));
 }
 
 /* Builds status.nodeInfo. The architecture comes from a label, which users may have removed. */
@@ -178,10 +177,10 @@ static json_t *node_info(const struct wire_member *record, const json_t *labels,
 {
     const char *architecture = json_string_value(json_object_get(labels, "kubernetes.io/arch"));
     return json_pack("{s:o, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s}", "kubeletVersion",
-                     present_text(record->software), "architecture",
-                     architecture != NULL ? architecture : "", "operatingSystem", "linux", "bootID",
-                     "", "machineID", id, "systemUUID", id, "kernelVersion", "", "osImage", "",
-                     "containerRuntimeVersion", "shoal", "kubeProxyVersion", "");
+                     present_text(record->software), "architecture", string_or_empty(architecture),
+                     "operatingSystem", "linux", "bootID", "", "machineID", id, "systemUUID", id,
+                     "kernelVersion", "", "osImage", "", "containerRuntimeVersion", "shoal",
+                     "kubeProxyVersion", "");
 }
 
 /* The handler without a name is the default one. */

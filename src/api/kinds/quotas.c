@@ -13,8 +13,7 @@
 static json_t *list_implicit(struct api *api, const char *namespace_name)
 {
     json_t *keys = json_array();
-    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
-        const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
+    MODEL_KINDS_FOREACH (info) {
         const struct implicit *implicit = NULL;
         char text[MODEL_KEY_TEXT_BYTES_MAX];
         struct model_key key;

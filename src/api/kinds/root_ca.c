@@ -7,6 +7,7 @@
 #include "api/host/node.h"
 #include "api/token.h"
 #include "base/base64.h"
+#include "base/bytes.h"
 #include "base/json_text.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
@@ -24,9 +25,8 @@ static void restore_data(struct api *api, json_t *object)
     buf_auto_t encoded = BUF_INIT, pem = BUF_INIT;
     if (api->host.node->authority(api->host.context, &encoded))
         base64_decode(buf_text(&encoded), &pem);
-    json_object_set_new(
-        object, "data",
-        json_pack("{s:o}", "ca.crt", present_text((struct bytes){pem.data, pem.size_bytes})));
+    json_object_set_new(object, "data",
+                        json_pack("{s:o}", "ca.crt", present_text(bytes_of_buf(&pem))));
 }
 
 /* Returns the time from which the nodes could have the object's certificates. A rotation adds a
@@ -69,14 +69,12 @@ static void note_config_map(struct api *api, const char *namespace_name, const c
 
 void api_authority_changed(struct api *api)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     note_config_map(api, implicit_extension_authentication.namespace_name,
                     implicit_extension_authentication.name);
     for (size_t i = 0; i < NAMESPACES_BUILTIN_COUNT; i++)
         note_config_map(api, namespaces_builtin[i], ROOT_CA);
-    CORE_OBJECTS_FOREACH (namespace, api->host.core,
-                          model_key_prefix(&model_kind_namespace, NULL, prefix))
-        note_config_map(api, strrchr(namespace->key, '/') + 1, ROOT_CA);
+    CORE_OBJECTS_FOREACH (namespace, api->host.core, MODEL_KEY_PREFIX(&model_kind_namespace, NULL))
+        note_config_map(api, model_key_name(namespace->key), ROOT_CA);
 }
 
 static bool is_root_ca(const json_t *object)

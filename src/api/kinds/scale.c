@@ -1,6 +1,7 @@
 #include "src/api/kinds/scale.h"
 #include "base/array.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "model/custom/definition.h"
 #include "model/encoding/json_field.h"
 #include "model/patch/managed_fields.h"
@@ -10,8 +11,7 @@ static void put_selector(const json_t *workload, struct buf *text)
 {
     JSON_OBJECT_FOREACH (key, value, field_selector(workload)) {
         const char *label = json_string_value(value);
-        buf_printf(text, "%s%s=%s", text->size_bytes > 0 ? "," : "", key,
-                   label != NULL ? label : "");
+        buf_printf(text, "%s%s=%s", text->size_bytes > 0 ? "," : "", key, string_or_empty(label));
     }
 }
 

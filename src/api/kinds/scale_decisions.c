@@ -59,13 +59,12 @@ static bool selects_template(const struct model_pairs *selector, struct bytes wo
 
 bool autoscaled_service_is_idle(struct api *api, const struct service *service, size_t *spent_bytes)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX], key[MODEL_KEY_TEXT_BYTES_MAX];
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
     bool has_pods = false;
     for (size_t i = 0; i < service->endpoints_count; i++)
         has_pods |= !service->endpoints[i].terminating;
-    CORE_OBJECTS_FOREACH (
-        decision, api->host.core,
-        model_key_prefix(&model_kind_scaledecision, service->namespace_name, prefix)) {
+    CORE_OBJECTS_FOREACH (decision, api->host.core,
+                          MODEL_KEY_PREFIX(&model_kind_scaledecision, service->namespace_name)) {
         *spent_bytes += decision->body.size_bytes;
         if (*spent_bytes > IDLE_SEARCH_BYTES_MAX)
             break;

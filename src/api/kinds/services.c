@@ -42,7 +42,7 @@ void service_enrich(struct api *api, const struct store_object *object, json_t *
     const struct service *service = services_find(table_of(api), field_text(metadata, "namespace"),
                                                   field_text(metadata, "name"));
     /* The Service of a dry run is not in the table. */
-    bool is_known = service != NULL && memcmp(service->uid, object->uid, sizeof(service->uid)) == 0;
+    bool is_known = service != NULL && ARRAY_EQUAL(service->uid, object->uid);
     if (is_known && service->cluster_ip != 0)
         json_object_set_new(spec, "clusterIP", present_ipv4(service->cluster_ip));
     if (json_object_get(spec, "clusterIP") != NULL) {
@@ -610,7 +610,7 @@ bool service_choose(struct api_request *request, const struct resource_path *pat
         stored != NULL ? services_find(writing.services, path->namespace_name, name) : NULL;
     const char *type = field_text(writing.spec, "type");
     bool external = string_equal(type, "ExternalName");
-    bool on_nodes = string_equal(type, "NodePort") || string_equal(type, "LoadBalancer");
+    bool on_nodes = STRING_IS_ONE_OF(type, "NodePort", "LoadBalancer");
     json_t *ports = json_object_get(writing.spec, "ports");
     /* Validation rejects the document later. */
     if (json_array_size(ports) > MODEL_SERVICE_PORTS_MAX)

@@ -46,8 +46,7 @@ void unscheduled_warn(struct api_request *request, const char *namespace_name)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     size_t warnings_count = 0;
-    for (int i = 0; i < MODEL_KINDS_COUNT; i++) {
-        const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
+    MODEL_KINDS_FOREACH (kind) {
         if (!model_kind_is_workload(kind))
             continue;
         model_key_prefix(kind, namespace_name[0] != '\0' ? namespace_name : NULL, prefix);

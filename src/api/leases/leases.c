@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -198,7 +199,7 @@ static void write_register(struct lease_op *op)
         .duration_ms = lease_duration_ms(lease),
         .check_sequence = true,
         .sequence = op->sequence,
-        .object = bytes_of_string(text != NULL ? text : ""),
+        .object = bytes_of_string(string_or_empty(text)),
         .overrides = !op->write.unconditional || op->write.base_version == 0};
     if (has_object && text == NULL)
         fail(op, ERROR_INVALID, "the Lease is too large: its JSON must fit in about 3,800 bytes");
@@ -223,7 +224,7 @@ static void on_base_read(struct lease_op *op, const struct outcome *outcome)
     struct lease_view view;
     uint64_t version = view_of(op, outcome, &view) ? view.object.version : 0;
     op->sequence = sequence_of(outcome);
-    memcpy(op->base_writes, view.writes, sizeof(op->base_writes));
+    ARRAY_COPY(op->base_writes, view.writes);
     if (outcome->code != ERROR_NONE)
         fail(op, outcome->code, outcome->message);
     else if (version != op->write.base_version)

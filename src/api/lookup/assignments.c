@@ -1,6 +1,7 @@
 /* Finds the assignments of pods. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "model/object/owner.h"
@@ -22,8 +23,8 @@ struct store_assignment_cursor pods_cursor_at(const struct wire_assignment *assi
 {
     struct store_assignment_cursor at = {.ordinal = assignment->slot.ordinal,
                                          .node = assignment->node};
-    memcpy(at.workload_uid, assignment->slot.workload_uid, sizeof(at.workload_uid));
-    memcpy(at.pod_uid, assignment->pod_uid, sizeof(at.pod_uid));
+    ARRAY_COPY(at.workload_uid, assignment->slot.workload_uid);
+    ARRAY_COPY(at.pod_uid, assignment->pod_uid);
     return at;
 }
 

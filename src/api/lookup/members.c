@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/bytes.h"
 #include "src/api/lookup/lookup.h"
 
 uint64_t relay_self(struct api *api)
@@ -25,8 +26,7 @@ const char *nodes_name(struct api *api, uint64_t node, char text[static 256])
 {
     struct core_member member;
     if (core_member(api->host.core, node, &member))
-        snprintf(text, 256, "%.*s", (int)member.record->name.size_bytes,
-                 (const char *)member.record->name.data);
+        snprintf(text, 256, "%.*s", BYTES_ARGS(member.record->name));
     else
         snprintf(text, 256, "%016" PRIx64, node);
     return text;

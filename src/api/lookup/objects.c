@@ -22,21 +22,18 @@
 const struct store_object *lookup_get(const struct core *core, const struct model_kind_info *kind,
                                       const char *namespace_name, const char *name)
 {
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    return model_key_of(&key, kind, namespace_name, name)
-               ? core_get(core, model_key_format(&key, text))
-               : NULL;
+    return model_key_of(&key, kind, namespace_name, name) ? core_get(core, MODEL_KEY_TEXT(&key))
+                                                          : NULL;
 }
 
 json_t *progress_status(struct api *api, const struct store_object *object, enum model_kind kind)
 {
     struct model_key key;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
     if (!model_key_parse(object->key, &key))
         return json_object();
     model_progress_key(&key, kind, object->uid);
-    const struct store_object *progress = core_get(api->host.core, model_key_format(&key, text));
+    const struct store_object *progress = core_get(api->host.core, MODEL_KEY_TEXT(&key));
     if (progress == NULL)
         return json_object();
     json_auto_t *json = present_body(api, progress);
@@ -155,13 +152,12 @@ static void note_default(struct class_search *search, const struct store_object 
     const struct model_priority priority = model_priority_of(KUBE_OF(priority_class, object));
     if (search->default_name[0] == '\0' || priority.value < search->priority.value) {
         search->priority = priority;
-        TEXT_COPY(search->default_name, strrchr(object->key, '/') + 1);
+        TEXT_COPY(search->default_name, model_key_name(object->key));
     }
 }
 
 json_t *priorityclasses_pod_fields(struct api *api, const char *name)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct class_search search = {.priority = {.preempts = true}};
     const struct store_object *object = NULL;
     size_t builtin = model_priority_builtin_find(name);
@@ -171,7 +167,7 @@ json_t *priorityclasses_pod_fields(struct api *api, const char *name)
         search.priority = model_priority_of(KUBE_OF(priority_class, object));
     else
         CORE_OBJECTS_FOREACH (class, api->host.core,
-                              model_key_prefix(&model_kind_priorityclass, NULL, prefix))
+                              MODEL_KEY_PREFIX(&model_kind_priorityclass, NULL))
             note_default(&search, class);
     return json_pack("{s:i, s:s, s:s*}", "priority", (int)search.priority.value, "preemptionPolicy",
                      search.priority.preempts ? "PreemptLowerPriority" : "Never",

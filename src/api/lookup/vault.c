@@ -5,6 +5,7 @@
 
 #include "api/host/keys.h"
 #include "base/base64.h"
+#include "base/bytes.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_writer.h"
 #include "model/object/reseal.h"
@@ -53,9 +54,9 @@ static int seal_value(const struct location *location, const char *text, struct 
     for (int i = DATA_KEY_FINGERPRINT_BYTES - 1; i >= 0; i--)
         buf_append_byte(&sealed, (uint8_t)(key.fingerprint >> 8 * i));
     format_location(location, &name);
-    seal_text(key.secret, buf_text(&name), (struct bytes){plain.data, plain.size_bytes}, &sealed);
+    seal_text(key.secret, buf_text(&name), bytes_of_buf(&plain), &sealed);
     buf_append_byte(out, DATA_KEY_SEALED_MARK);
-    base64_encode((struct bytes){sealed.data, sealed.size_bytes}, out);
+    base64_encode(bytes_of_buf(&sealed), out);
     explicit_bzero(&key, sizeof(key));
     wipe(&plain);
     buf_fini(&sealed);
@@ -94,10 +95,9 @@ static int open_value(const struct location *location, const char *text, struct 
 {
     struct buf plain = BUF_INIT, sealed = BUF_INIT;
     base64_decode(text + 1, &sealed);
-    int result =
-        open_bytes(location, (struct bytes){sealed.data, sealed.size_bytes}, &plain, error);
+    int result = open_bytes(location, bytes_of_buf(&sealed), &plain, error);
     if (result == 0 && location->encoded)
-        base64_encode((struct bytes){plain.data, plain.size_bytes}, out);
+        base64_encode(bytes_of_buf(&plain), out);
     else if (result == 0)
         buf_append(out, plain.data, plain.size_bytes);
     wipe(&plain);

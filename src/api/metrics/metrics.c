@@ -7,6 +7,7 @@
 #include "api/host/logs.h"
 #include "api/host/metrics.h"
 #include "base/array.h"
+#include "base/bytes.h"
 #include "base/text.h"
 #include "src/api/admission/webhooks.h"
 #include "src/api/hooks.h"
@@ -139,8 +140,7 @@ static void put_own_problems(struct buf *out, const struct core *core)
     for (size_t i = 0; i < self.problems_count; i++) {
         const struct wire_problem *problem = &self.problems[i];
         buf_printf(out, "shoal_problem{reason=\"%.*s\",level=\"%s\"} 1\n",
-                   (int)problem->reason.size_bytes, (const char *)problem->reason.data,
-                   problem->warning ? "warning" : "error");
+                   BYTES_ARGS(problem->reason), problem->warning ? "warning" : "error");
     }
 }
 

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/bytes.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "shoal/coordinator.h"
@@ -52,9 +53,8 @@ static bool is_reporter(const struct scrape *scrape, uint64_t node, const char *
 
 static void add_objects(struct scrape *scrape)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    CORE_OBJECTS_FOREACH (object, scrape->api->host.core,
-                          model_key_prefix(scrape->kind, NULL, prefix), .after = scrape->after) {
+    CORE_OBJECTS_FOREACH (object, scrape->api->host.core, MODEL_KEY_PREFIX(scrape->kind, NULL),
+                          .after = scrape->after) {
         if (!may_continue(scrape))
             break;
         TEXT_COPY(scrape->after, object->key);
@@ -76,8 +76,7 @@ static void add_assigned_pods(struct scrape *scrape)
         if (!may_continue(scrape))
             break;
         scrape->assignment = pods_cursor_at(&assignment);
-        TEXT_FORMAT(key, "%.*s", (int)assignment.workload_key.size_bytes,
-                    (const char *)assignment.workload_key.data);
+        TEXT_FORMAT(key, "%.*s", BYTES_ARGS(assignment.workload_key));
         if (is_reporter(scrape, assignment.node, key))
             state_samples_add(scrape->samples, scrape->kind,
                               pods_present(scrape->api, &assignment));

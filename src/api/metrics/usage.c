@@ -138,7 +138,7 @@ void usage_handle(struct api_request *request)
 {
     const char *namespace_name = request_query(request, "namespace");
     const struct history history = {.seconds = seconds_of(request),
-                                    .namespace_name = namespace_name != NULL ? namespace_name : "",
+                                    .namespace_name = string_or_empty(namespace_name),
                                     .pod = request_query(request, "pod"),
                                     .node = request_query(request, "node")};
     respond_json(request, 200, usage_local(request->api, &history));

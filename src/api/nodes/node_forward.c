@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/text.h"
 #include "src/api/lookup/lookup.h"
 #include "src/api/peers/peer_request.h"
@@ -65,7 +66,7 @@ static void respond_when_known(void *state)
 static void on_data(void *context, struct bytes data)
 {
     struct forward *forward = context;
-    buf_append(&forward->response, data.data, data.size_bytes);
+    buf_append_bytes(&forward->response, data);
 }
 
 static void on_writable(void *context)

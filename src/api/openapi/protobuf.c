@@ -20,7 +20,7 @@ static void put_text(struct buf *buf, uint32_t field, const char *text)
 /* Appends `message` as a field, and frees its contents. */
 static void put_message(struct buf *buf, uint32_t field, struct buf *message)
 {
-    model_protobuf_put_bytes(field, (struct bytes){message->data, message->size_bytes}, buf);
+    model_protobuf_put_bytes(field, bytes_of_buf(message), buf);
     buf_fini(message);
 }
 

@@ -2,6 +2,7 @@
 
 #include "base/bytes.h"
 #include "base/percent.h"
+#include "base/text.h"
 #include "http1/request.h"
 #include "model/object/harm.h"
 #include "src/api/request/upgrade.h"
@@ -27,8 +28,7 @@ static void add_upgrade(struct head *head, const struct api_request *request)
     buf_auto_t offers = BUF_INIT; /* Without the client's token, which no other node may see. */
     struct bytes offer;
     for (const char *at = buf_text(&request->subprotocols); upgrade_next_offer(&at, &offer);)
-        buf_printf(&offers, "%s%.*s", offers.size_bytes > 0 ? "," : "", (int)offer.size_bytes,
-                   (const char *)offer.data);
+        buf_printf(&offers, "%s%.*s", offers.size_bytes > 0 ? "," : "", BYTES_ARGS(offer));
     /* Add "close", so that the peer closes the tunnel if it does not switch protocols. */
     add_header(head, "Connection", "Upgrade, close");
     if (request->tail != NULL) { /* The other headers are in `fields`. */
@@ -96,7 +96,7 @@ int peer_request_send(struct api *api, uint64_t node, const struct peer_request 
     const char *tail = client != NULL ? client->tail : NULL;
     const char *method = outgoing->method != NULL ? outgoing->method : "GET";
     http1_request_begin(&head.text, client != NULL ? http1_method_str(client->method) : method,
-                        NULL, "%s%s", target != NULL ? target : "", tail != NULL ? tail : "");
+                        NULL, "%s%s", string_or_empty(target), string_or_empty(tail));
     add_header(&head, "Host",
                tail != NULL && client->host.size_bytes > 0 ? buf_text(&client->host) : "shoal");
     if (client != NULL) {

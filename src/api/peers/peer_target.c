@@ -29,7 +29,7 @@ void peer_target_fini(struct peer_target *target)
 void peer_target_segment(struct peer_target *target, const char *segment)
 {
     if (target->has_query || segment[0] == '\0' || strchr(segment, '/') != NULL ||
-        string_equal(segment, ".") || string_equal(segment, ".."))
+        STRING_IS_ONE_OF(segment, ".", ".."))
         target->invalid = true;
     buf_append_byte(&target->text, '/');
     append_encoded(&target->text, segment);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "api/host/peers.h"
+#include "base/bytes.h"
 #include "src/api/peers/peer_request.h"
 
 #define SWITCHING       "HTTP/1.1 101 "
@@ -57,7 +58,7 @@ static void relay_input(void *state, struct bytes data)
     const struct api_host *host = &request->api->host;
     struct error error = ERROR_INIT;
     if (relay->status_bytes < SWITCHING_BYTES) {
-        buf_append(&relay->early, data.data, data.size_bytes);
+        buf_append_bytes(&relay->early, data);
         if (relay->early.overflowed)
             respond_abort(request);
         return;
@@ -80,7 +81,7 @@ static void relay_on_data(void *context, struct bytes data)
     if (relay->status_bytes == SWITCHING_BYTES && relay->early.size_bytes > 0) {
         buf_auto_t early = relay->early;
         relay->early = BUF_INIT;
-        relay_input(relay, (struct bytes){early.data, early.size_bytes});
+        relay_input(relay, bytes_of_buf(&early));
     }
 }
 

@@ -47,7 +47,7 @@ const struct lost_pod *lost_pods_find(const struct api *api, const char *namespa
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     if (api->lost_pods == NULL)
         return NULL;
-    TEXT_FORMAT(key, "pods/%s/%.*s", namespace_name, (int)name.size_bytes, (const char *)name.data);
+    TEXT_FORMAT(key, "pods/%s/%.*s", namespace_name, BYTES_ARGS(name));
     return lost_pods_find_key(api, key);
 }
 
@@ -84,7 +84,7 @@ static bool is_lost_unannounced(const struct wire_assignment *assignment)
 static bool has_started_namesake(struct api *api, const char *key, const struct wire_slot *slot)
 {
     struct wire_assignment namesake;
-    return pods_in_slot(api, slot, strrchr(key, '/') + 1, &namesake) &&
+    return pods_in_slot(api, slot, model_key_name(key), &namesake) &&
            namesake.state != WIRE_ASSIGNMENT_STATE_INTENT;
 }
 

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "model/decode/workload.h"
 #include "model/pod/identity.h"
@@ -59,11 +60,10 @@ void missing_versions_free(struct api *api)
 /* Returns true if the pod's version is missing. An old one arrives as a saved template. */
 static bool is_early(struct api *api, const struct wire_assignment *assignment)
 {
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
     if (!model_workload_key(assignment->workload_key, &key))
         return false;
-    if (core_get(api->host.core, model_key_format(&key, text)) == NULL)
+    if (core_get(api->host.core, MODEL_KEY_TEXT(&key)) == NULL)
         return true;
     if (assignment->adopted && assignment->phase > WIRE_POD_PHASE_RUNNING)
         return false; /* It is old, and a restart brings thousands. */
@@ -78,7 +78,7 @@ bool early_pods_withhold(struct api *api, const struct model_key *key, enum effe
     size_t count = 0;
     struct missing_version **link = &api->early_pods;
     for (; *link != NULL; link = &(*link)->next, count++)
-        if (memcmp((*link)->pod_uid, assignment->pod_uid, sizeof(assignment->pod_uid)) == 0) {
+        if (ARRAY_EQUAL(assignment->pod_uid, (*link)->pod_uid)) {
             if (change == EFFECT_VANISHED)
                 forget(link);
             return true;
@@ -95,7 +95,7 @@ bool early_pods_withhold(struct api *api, const struct model_key *key, enum effe
 bool early_pods_contain(const struct api *api, const struct wire_assignment *assignment)
 {
     for (const struct missing_version *pod = api->early_pods; pod != NULL; pod = pod->next)
-        if (memcmp(pod->pod_uid, assignment->pod_uid, sizeof(pod->pod_uid)) == 0)
+        if (ARRAY_EQUAL(pod->pod_uid, assignment->pod_uid))
             return true;
     return false;
 }
@@ -165,7 +165,7 @@ const struct store_object *deleted_pods_find(const struct api *api,
                                              const struct wire_assignment *assignment)
 {
     for (const struct missing_version *pod = api->deleted_pods; pod != NULL; pod = pod->next)
-        if (memcmp(pod->object.uid, assignment->slot.workload_uid, sizeof(pod->object.uid)) == 0 &&
+        if (ARRAY_EQUAL(pod->object.uid, assignment->slot.workload_uid) &&
             (pod->template_hash == 0 || pod->template_hash == assignment->template_hash))
             return &pod->object;
     return NULL;

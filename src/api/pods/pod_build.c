@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/json_text.h"
@@ -88,10 +89,9 @@ static json_t *cached_template(struct pod_listing *listing,
                                const struct wire_assignment *assignment)
 {
     char hash[33];
-    if (memcmp(listing->workload_uid, assignment->slot.workload_uid,
-               sizeof(listing->workload_uid)) != 0)
+    if (!ARRAY_EQUAL(listing->workload_uid, assignment->slot.workload_uid))
         json_object_clear(listing->templates);
-    memcpy(listing->workload_uid, assignment->slot.workload_uid, sizeof(listing->workload_uid));
+    ARRAY_COPY(listing->workload_uid, assignment->slot.workload_uid);
     /* The template of one generation can be lost while that of another is still stored. */
     TEXT_FORMAT(hash, "%016" PRIx64 "%016" PRIx64, assignment->template_hash ^ assignment->mutation,
                 assignment->object_generation);
@@ -332,12 +332,11 @@ static void put_version_inputs(struct pod_listing *listing, const struct wire_as
 
 static uint64_t classes_stamp(struct pod_listing *listing)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     if (listing->classes_stamp != 0)
         return listing->classes_stamp;
     uint64_t stamp = 1;
     CORE_OBJECTS_FOREACH (class, listing->api->host.core,
-                          model_key_prefix(&model_kind_priorityclass, NULL, prefix))
+                          MODEL_KEY_PREFIX(&model_kind_priorityclass, NULL))
         stamp = hash64_pair(stamp, rendered_stamp(listing->api, class));
     return listing->classes_stamp = stamp;
 }
@@ -367,7 +366,7 @@ static bool put_live_inputs(const struct pod_parts *parts, const struct wire_ass
     if (parts->node != NULL)
         RENDERED_INPUT(inputs, parts->node->address.ip);
     buf_append(inputs, parts->node_name, strlen(parts->node_name) + 1);
-    buf_append_text(inputs, parts->why != NULL ? parts->why : "");
+    buf_append_text(inputs, string_or_empty(parts->why));
     buf_append_byte(inputs, 0);
     /* Without an object, the state is one version of an assignment, which the numbers identify. */
     const bool is_identified = object == NULL || wire_assignment_equal(state, &unassigned);
@@ -466,7 +465,7 @@ struct presented pod_build_assigned(struct pod_listing *listing,
     const bool is_standalone = model_kind_info(workload->kind)->standalone;
     const uint8_t *uid = is_standalone ? assignment->slot.workload_uid : assignment->pod_uid;
     const struct store_object *object = core_get(core, parts.key);
-    if (object != NULL && memcmp(object->uid, uid, sizeof(object->uid)) == 0) {
+    if (object != NULL && ARRAY_EQUAL(object->uid, uid)) {
         parts.object = object;
     } else if (is_standalone && (object = deleted_pods_find(listing->api, assignment)) != NULL) {
         named = *object;

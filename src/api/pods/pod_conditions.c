@@ -74,9 +74,9 @@ static json_t *unready_message(const struct wire_assignment *assignment, const j
         first_with_message != NULL ? first_with_message->message : assignment->message;
     if (message.size_bytes > 0 && !init) {
         buf_append_text(&text, ": ");
-        buf_append(&text, message.data, message.size_bytes);
+        buf_append_bytes(&text, message);
     }
-    return present_text((struct bytes){text.data, text.size_bytes});
+    return present_text(bytes_of_buf(&text));
 }
 
 static bool are_containers_ready(const struct wire_assignment *assignment, const json_t *spec)
@@ -189,10 +189,8 @@ static json_t *in_progress_condition(const struct wire_assignment *assignment)
         const struct wire_container_status *status = &assignment->containers[i];
         if (status->resize_error.size_bytes > 0)
             return condition("PodResizeInProgress", true, wall_ms, "Error",
-                             json_sprintf("container %.*s: %.*s", (int)status->name.size_bytes,
-                                          (const char *)status->name.data,
-                                          (int)status->resize_error.size_bytes,
-                                          (const char *)status->resize_error.data));
+                             json_sprintf("container %.*s: %.*s", BYTES_ARGS(status->name),
+                                          BYTES_ARGS(status->resize_error)));
     }
     return condition("PodResizeInProgress", true, wall_ms, NULL, NULL);
 }

@@ -9,6 +9,7 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/status/container_id.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/pod/qos.h"
@@ -22,7 +23,7 @@ static json_t *whole_message(const struct wire_container_status *status)
     buf_auto_t text = BUF_INIT;
     buf_append(&text, status->message.data, status->message.size_bytes);
     buf_append(&text, status->message_rest.data, status->message_rest.size_bytes);
-    return present_text((struct bytes){text.data, text.size_bytes});
+    return present_text(bytes_of_buf(&text));
 }
 
 /* Returns the ID of one run of a container. Runs are numbered by the restart count. */
@@ -80,8 +81,7 @@ static json_t *devices_status(struct bytes devices)
 {
     json_t *json = json_array();
     MEM_AUTO char *text = mem_strndup((const char *)devices.data, devices.size_bytes);
-    char *rest = NULL;
-    for (char *name = strtok_r(text, ",", &rest); name != NULL; name = strtok_r(NULL, ",", &rest)) {
+    TOKENS_FOREACH (name, text, ",") {
         char *equals = strchr(name, '=');
         if (equals == NULL)
             continue;

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "model/object/finalizers.h"
@@ -169,8 +170,8 @@ static bool pods_is_assigned(struct api *api, const struct store_object *object)
     if (model_pod_mirror_read(object->body, &mirror) && mirror.node == 0) {
         /* A StatefulSet's pod that returns from a partition has the name of its replacement. */
         struct wire_slot slot = {.ordinal = (uint32_t)mirror.slot};
-        memcpy(slot.workload_uid, mirror.workload_uid, sizeof(slot.workload_uid));
-        assigned = pods_in_slot(api, &slot, strrchr(object->key, '/') + 1, &namesake);
+        ARRAY_COPY(slot.workload_uid, mirror.workload_uid);
+        assigned = pods_in_slot(api, &slot, model_key_name(object->key), &namesake);
     }
     return assigned || (model_pod_given_uid(object->body, uid) &&
                         core_assignment_of_pod(api->host.core, uid) != NULL);

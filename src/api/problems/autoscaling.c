@@ -51,7 +51,7 @@ void diagnose_autoscaler(struct problem_scan *scan, const struct store_object *o
     if (condition == NULL || string_equal(reason, "ScalingDisabled") ||
         string_equal(field_text(condition, "type"), "ScalingLimited"))
         return;
-    base.hint = string_equal(reason, "FailedGetScale") || string_equal(reason, "AmbiguousSelector")
+    base.hint = STRING_IS_ONE_OF(reason, "FailedGetScale", "AmbiguousSelector")
                     ? HINT_AUTOSCALER_TARGET
                     : hint_of_metric(scan, object, base.namespace_name);
     TEXT_FORMAT(title, "%s/%s", base.kind->singular, base.name);

@@ -192,8 +192,7 @@ static void add_conditions(struct problem_scan *scan, const struct core_member *
                   "some addresses may be unreachable: ", details.overlap);
     for (size_t i = 0; i < details.problems_count; i++) {
         const struct wire_problem *problem = &details.problems[i];
-        TEXT_FORMAT(reason, "%.*s", (int)problem->reason.size_bytes,
-                    (const char *)problem->reason.data);
+        TEXT_FORMAT(reason, "%.*s", BYTES_ARGS(problem->reason));
         const enum hint hint = hint_of_condition(reason); /* A newer agent has more reasons. */
         struct problem_type type = {
             reason, problem->warning ? PROBLEM_SEVERITY_WARNING : PROBLEM_SEVERITY_ERROR,

@@ -28,16 +28,15 @@ void diagnose_driver(struct problem_scan *scan, const json_t *pvc, struct findin
             : field_at(pvc, "status.shoal.driver"));
     char entry[MODEL_DRIVER_CHARS_MAX + 16];
     uint64_t node = 0;
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     buf_auto_t message = BUF_INIT;
     if (driver == NULL || !model_provisioner_is_external(driver))
         return;
     TEXT_FORMAT(entry, "\"name\":\"%s\"", driver);
     /* A CSINode outlives its node, and may come from a backup. */
     CORE_OBJECTS_FOREACH (csinode, scan->api->host.core,
-                          model_key_prefix(&model_kind_csinode, NULL, prefix))
+                          MODEL_KEY_PREFIX(&model_kind_csinode, NULL))
         if (model_json_contains(csinode->body, entry, 0) &&
-            nodes_count_named(scan->api, strrchr(csinode->key, '/') + 1, false, &node) > 0)
+            nodes_count_named(scan->api, model_key_name(csinode->key), false, &node) > 0)
             return;
     buf_printf(&message, "its CSI driver %.63s is not registered on any node", driver);
     base.type = &driver_missing;

@@ -62,8 +62,7 @@ static const struct kube_failure_record *crashes_of(struct problem_scan *scan,
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     const wall_ms_t now_wall_ms = scan_now_wall_ms(scan);
-    TEXT_FORMAT(key, "%.*s", (int)assignment->workload_key.size_bytes,
-                (const char *)assignment->workload_key.data);
+    TEXT_FORMAT(key, "%.*s", BYTES_ARGS(assignment->workload_key));
     const struct kube_failure_record *record =
         failures_of(scan, key, assignment->slot.workload_uid);
     /* A time that is further ahead comes from a wrong clock. */
@@ -151,10 +150,8 @@ void diagnose_recovery(struct problem_scan *scan, const struct wire_assignment *
         buf_auto_t label = BUF_INIT, message = BUF_INIT;
         if (!is_recovering(assignment, container, scan_now_wall_ms(scan)))
             continue;
-        TEXT_FORMAT(pod, "%.*s", (int)assignment->pod_name.size_bytes,
-                    (const char *)assignment->pod_name.data);
-        TEXT_FORMAT(name, "%.*s", (int)container->name.size_bytes,
-                    (const char *)container->name.data);
+        TEXT_FORMAT(pod, "%.*s", BYTES_ARGS(assignment->pod_name));
+        TEXT_FORMAT(name, "%.*s", BYTES_ARGS(container->name));
         buf_printf(&label, "pod/%s", pod);
         buf_printf(&message, "container %s has just restarted after it exited with code %" PRId64,
                    name, container->last_exit_code);
@@ -192,13 +189,13 @@ void schedule_find(struct problem_scan *scan, struct finding *finding)
     for (int depth = 0; depth < SCHEDULE_DEPTH_MAX; depth++) {
         if (model_owners_of(object->body, owners) == 0 ||
             (object = core_get(core, owners[0].key)) == NULL ||
-            memcmp(object->uid, owners[0].uid, sizeof(object->uid)) != 0)
+            !ARRAY_EQUAL(object->uid, owners[0].uid))
             return;
         const struct scheduled_kind *scheduled = scheduled_kind_of(object->key);
         if (scheduled != NULL && failures_of(scan, object->key, object->uid)->is_set) {
             finding->schedule.reason = scheduled->type.reason;
             finding->schedule.kind = scheduled->kind;
-            TEXT_COPY(finding->schedule.name, strrchr(object->key, '/') + 1);
+            TEXT_COPY(finding->schedule.name, model_key_name(object->key));
             return;
         }
     }

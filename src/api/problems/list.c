@@ -68,7 +68,7 @@ const char *problem_hint(const struct problem *problem)
 
 static char *copy_text(const char *text)
 {
-    char *copy = mem_strdup(text != NULL ? text : "");
+    char *copy = mem_strdup(string_or_empty(text));
     utf8_repair(copy);
     return copy;
 }

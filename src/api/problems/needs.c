@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
@@ -219,9 +220,9 @@ static const json_t *needs_of(struct problem_scan *scan, const struct wire_assig
     struct core *core = scan->api->host.core;
     const uint8_t *uid = assignment->slot.workload_uid;
     char hash[17];
-    if (memcmp(scan->needs_workload_uid, uid, sizeof(scan->needs_workload_uid)) != 0)
+    if (!ARRAY_EQUAL(scan->needs_workload_uid, uid))
         json_object_clear(scan->needs);
-    memcpy(scan->needs_workload_uid, uid, sizeof(scan->needs_workload_uid));
+    ARRAY_COPY(scan->needs_workload_uid, uid);
     TEXT_FORMAT(hash, "%016" PRIx64, assignment->template_hash ^ assignment->mutation);
     if (json_object_get(scan->needs, hash) == NULL)
         json_object_set_new(
@@ -328,8 +329,7 @@ void diagnose_needs(struct problem_scan *scan, const struct wire_assignment *ass
 {
     const json_t *needs = needs_of(scan, assignment, base.namespace_name);
     char pod_name[MODEL_NAME_CHARS_MAX + 1], claim[2 * sizeof(pod_name)];
-    TEXT_FORMAT(pod_name, "%.*s", (int)assignment->pod_name.size_bytes,
-                (const char *)assignment->pod_name.data);
+    TEXT_FORMAT(pod_name, "%.*s", BYTES_ARGS(assignment->pod_name));
     base.pod = pod_name;
     const struct running_pod pod = {.scan = scan, .assignment = assignment, .base = base};
     for (size_t i = 0; i < CONFIG_SOURCES_COUNT; i++)

@@ -127,7 +127,7 @@ static void finish(struct exchange *exchange)
         return;
     }
     links_end(&exchange->links, &rest);
-    respond_chunk(exchange->request, (struct bytes){rest.data, rest.size_bytes});
+    respond_chunk(exchange->request, bytes_of_buf(&rest));
     respond_end(exchange->request);
 }
 
@@ -195,14 +195,14 @@ static void send_head(struct exchange *exchange, struct http1_head *head)
     exchange->stage = head->status == 101 ? STAGE_TUNNEL : STAGE_BODY;
     if (location != NULL && !exchange->is_extension) {
         links_rewrite_url(&exchange->links, location->value, &url);
-        location->value = (struct bytes){url.data, url.size_bytes};
+        location->value = bytes_of_buf(&url);
     }
     if (exchange->stage == STAGE_BODY && (exchange->rewrites || head->body == HTTP1_BODY_TO_END))
         head->body = HTTP1_BODY_CHUNKED;
     head->upgrades = exchange->stage == STAGE_TUNNEL;
     exchange->request->response.is_chunked = !head->upgrades && head->body == HTTP1_BODY_CHUNKED;
     http1_forward_response(head, HTTP1_CLOSE, &text);
-    respond_raw(exchange->request, (struct bytes){text.data, text.size_bytes});
+    respond_raw(exchange->request, bytes_of_buf(&text));
 }
 
 /* Sends what follows the head to the client.  */
@@ -215,10 +215,10 @@ static void send_body(struct exchange *exchange, struct bytes data)
     bool valid = !is_body || exchange->body.done || data.size_bytes == 0 ||
                  http1_framing_decode(&exchange->body, data, &plain, NULL, &used_bytes);
     if (is_body)
-        data = (struct bytes){plain.data, plain.size_bytes};
+        data = bytes_of_buf(&plain);
     if (is_body && exchange->rewrites) {
         links_rewrite_page(&exchange->links, data, &page);
-        data = (struct bytes){page.data, page.size_bytes};
+        data = bytes_of_buf(&page);
     }
     if (data.size_bytes > 0)
         (request->response.is_chunked ? respond_chunk : respond_raw)(request, data);
@@ -237,7 +237,7 @@ static enum http1_verdict read_head(struct exchange *exchange, struct http1_head
         enum http1_verdict verdict =
             input->size_bytes == 0
                 ? HTTP1_MORE
-                : http1_read_response((struct bytes){input->data, input->size_bytes},
+                : http1_read_response(bytes_of_buf(input),
                                       bytes_of_string(http1_method_str(request->method)), ret_head);
         if (verdict != HTTP1_COMPLETE || ret_head->status >= 200)
             return verdict;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "api/peer_target.h"
+#include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/percent.h"
@@ -70,7 +71,7 @@ static void add_upgrade(const struct api_request *request, struct buf *head)
     for (const char *at = buf_text(&request->subprotocols); upgrade_next_offer(&at, &offer);)
         buf_printf(head, "%s: %.*s\r\n",
                    is_websocket ? "Sec-WebSocket-Protocol" : "X-Stream-Protocol-Version",
-                   (int)offer.size_bytes, (const char *)offer.data);
+                   BYTES_ARGS(offer));
 }
 
 static void format_head(const struct api_request *request, const char *host, struct buf *head)

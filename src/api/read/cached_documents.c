@@ -46,7 +46,7 @@ bool documents_respond_unchanged(struct api_request *request, const char *conten
     char tag[24];
     /* Other nodes and builds must not match it. */
     TEXT_FORMAT(tag, "\"%016" PRIx64 "\"",
-                hash64(content_type, strlen(content_type), stamp ^ request->api->documents_seed));
+                hash64_string(content_type, stamp ^ request->api->documents_seed));
     respond_header(request, "ETag", tag);
     respond_header(request, "Vary", "Accept");
     if (strstr(buf_text(&request->if_none_match), tag) == NULL)

@@ -26,7 +26,7 @@ void version_handle(struct api_request *request)
     const struct api *api = request->api;
     buf_auto_t git = BUF_INIT;
     buf_printf(&git, "v1.34.0+shoal%s", api->host.version);
-    const char *commit = api->host.commit != NULL ? api->host.commit : "";
+    const char *commit = string_or_empty(api->host.commit);
     size_t digits = strspn(commit, "0123456789abcdef");
     respond_json(request, 200,
                  json_pack("{s:s, s:s, s:s, s:s%, s:s, s:s, s:s, s:s, s:s, s:s}", "major", "1",

@@ -306,7 +306,7 @@ static bool reject_expired(const struct list_response *list_response,
                            "list again without it, or use the token in this response to read the "
                            "remaining objects in their current state\",\"reason\":\"Expired\","
                            "\"code\":410}\n");
-    respond(request, 410, "application/json", (struct bytes){body.data, body.size_bytes});
+    respond(request, 410, "application/json", bytes_of_buf(&body));
     return true;
 }
 

@@ -4,6 +4,7 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 
 /* ---- Limits */
 
@@ -84,7 +85,7 @@ static void put_query(const struct api_request *request, struct buf *query)
         request->path, buf_text(&request->accept), request_query(request, "labelSelector"),
         request_query(request, "fieldSelector"), request_query(request, "includeObject")};
     for (size_t i = 0; i < ARRAY_LENGTH(parts); i++) {
-        buf_append_text(query, parts[i] != NULL ? parts[i] : "");
+        buf_append_text(query, string_or_empty(parts[i]));
         buf_append_byte(query, 0);
     }
 }

@@ -1,5 +1,6 @@
 /* The why subresource, a Shoal extension: explains the placement of a pod or of a workload's
  * pods. Also serves GET /shoal/v1/queue[?namespace=NAME]. */
+#include "base/text.h"
 #include "model/pod/mirror.h"
 #include "shoal/pod_objects.h"
 #include "shoal/queue.h"
@@ -15,8 +16,8 @@ static bool may_list_pods(void *request, const char *namespace_name)
 void queue_handle(struct api_request *request)
 {
     const char *namespace_name = request_query(request, "namespace");
-    const struct core_queue_query query = {NULL, namespace_name != NULL ? namespace_name : "",
-                                           may_list_pods, request};
+    const struct core_queue_query query = {NULL, string_or_empty(namespace_name), may_list_pods,
+                                           request};
     respond_json(request, 200, core_queue(request->api->host.core, &query));
 }
 

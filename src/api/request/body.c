@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/bytes.h"
 #include "base/text.h"
 #include "model/decode/service.h"
 #include "model/encoding/duplicate_fields.h"
@@ -62,7 +63,7 @@ static json_t *cause_of(const struct api_request *request, const struct model_is
     const char *key = issue->path + length;
     buf_printf(&message, "%s%s%s", key, key[0] != '\0' ? ": " : "", issue->message);
     return json_pack("{s:s, s:o, s:o}", "reason", model_reason_name(issue->reason), "message",
-                     present_text((struct bytes){message.data, message.size_bytes}), "field",
+                     present_text(bytes_of_buf(&message)), "field",
                      reported_field(issue->path, length));
 }
 
@@ -82,7 +83,7 @@ static bool is_undecodable(const struct api_request *request, const struct model
     return issue->reason == MODEL_REASON_DOCUMENT || issue->reason == MODEL_REASON_UNKNOWN_FIELD ||
            (!is_patch &&
             ((issue->reason == MODEL_REASON_TYPE_INVALID && is_typed(request, issue->path)) ||
-             string_equal(issue->path, "kind") || string_equal(issue->path, "apiVersion")));
+             STRING_IS_ONE_OF(issue->path, "kind", "apiVersion")));
 }
 
 void respond_issues(struct api_request *request, int status, const char *reason,

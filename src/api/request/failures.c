@@ -210,7 +210,7 @@ void respond_write_failure(struct api_request *request, const char *key, enum er
                            const char *message)
 {
     const struct model_kind_info *kind = request->subject.kind;
-    const char *name = strrchr(key, '/') + 1, *group = request->url.group;
+    const char *name = model_key_name(key), *group = request->url.group;
     const char *dot = group[0] != '\0' ? "." : "";
     if (code == ERROR_NOT_FOUND)
         respond_not_found(request, kind, name);

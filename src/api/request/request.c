@@ -75,7 +75,7 @@ static const char *segment_problem(const char *segment)
 {
     if (segment[0] == '\0')
         return "has two slashes in a row";
-    if (string_equal(segment, ".") || string_equal(segment, ".."))
+    if (STRING_IS_ONE_OF(segment, ".", ".."))
         return "has a path segment \".\" or \"..\"";
     for (; *segment != '\0'; segment++)
         if (*segment == '/' || (uint8_t)*segment < ' ' || *segment == 0x7f)
@@ -173,7 +173,7 @@ const char *request_query(const struct api_request *request, const char *name)
 const char *request_query_text(const struct api_request *request, const char *name)
 {
     const char *value = request_query(request, name);
-    return value != NULL ? value : "";
+    return string_or_empty(value);
 }
 
 void request_override_query(struct api_request *request, const char *name, const char *value)

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/text.h"
 #include "model/encoding/json_writer.h"
 #include "src/api/resource/resource.h"
@@ -43,7 +44,7 @@ void list_token_write(uint64_t revision, struct list_page page, const struct lis
     if (page.list_id != 0)
         buf_printf(&token, "-%" PRIu64 "-%" PRIu64, page.list_id, page.taken_count);
     buf_printf(&token, ".%u.%s", cursor->part, cursor->after);
-    model_json_write_string((struct bytes){token.data, token.size_bytes}, text);
+    model_json_write_string(bytes_of_buf(&token), text);
 }
 
 static bool take_token(const char *text, struct list_options *options)

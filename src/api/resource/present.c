@@ -90,8 +90,7 @@ static bool shows_generation(const struct model_kind_info *kind)
         [MODEL_KIND_PRIORITYCLASS] = true,
     };
     return kind->pod_keys != NULL || kind->is_custom || kind->defines_resource ||
-           others[kind->kind] || string_equal(kind->group, "shoal.dev") ||
-           string_equal(kind->group, MODEL_ADMISSION_GROUP);
+           others[kind->kind] || STRING_IS_ONE_OF(kind->group, "shoal.dev", MODEL_ADMISSION_GROUP);
 }
 
 static uint64_t shown_generation(const struct store_object *object,
@@ -207,7 +206,7 @@ static bool has_computed_fields(const struct store_object *object,
 {
     const struct api_kind *hooks = api_kind(kind);
     bool enriched = hooks->enriches_only_implicit
-                        ? string_equal(strrchr(object->key, '/') + 1, hooks->implicit->name)
+                        ? string_equal(model_key_name(object->key), hooks->implicit->name)
                         : hooks->enrich != NULL;
     return kind->is_custom || enriched || hooks->status != NULL || hooks->complete != NULL ||
            model_has_implied(kind) || status_is_writable(kind);

@@ -1,6 +1,7 @@
 /* The lifecycle of connections, and the events of their transports. */
 #include <sys/param.h>
 
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "src/api/server/connection.h"
 
@@ -66,7 +67,7 @@ void api_connection_data(struct api_connection *connection, struct bytes data)
     if (request != NULL && driver_takes_input(request) && connection->input.size_bytes == 0) {
         driver_input(request, data);
     } else {
-        buf_append(&connection->input, data.data, data.size_bytes);
+        buf_append_bytes(&connection->input, data);
         if (connection->input.overflowed)
             output_close(connection);
         else

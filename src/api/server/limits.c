@@ -142,7 +142,7 @@ static bool exceeds_failures(const struct api_request *request)
     const char *address = buf_text(&request->forwarded_for);
     return request->client.needs_auth && request->user.role == ACCESS_NOBODY &&
            request->rule != RULE_PUBLIC &&
-           !is_within_rate(request->api, hash64(address, strlen(address), 0) % ADDRESS_ZONES_COUNT,
+           !is_within_rate(request->api, hash64_string(address, 0) % ADDRESS_ZONES_COUNT,
                            USER_REQUESTS_PER_S);
 }
 
@@ -154,7 +154,7 @@ const char *limits_admit(const struct api_connection *connection)
         return "this address has sent too many requests without a valid token; try again later";
     if (tenant == 0)
         return NULL;
-    if (!is_within_rate(connection->api, hash64(user, strlen(user), tenant), USER_REQUESTS_PER_S))
+    if (!is_within_rate(connection->api, hash64_string(user, tenant), USER_REQUESTS_PER_S))
         return "this user has sent too many requests; try again later";
     if (!is_within_rate(connection->api, tenant, TENANT_REQUESTS_PER_S))
         return "the users of this namespace have sent too many requests; try again later";

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "api/floating.h"
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/json_text.h"
 #include "model/object/adoption.h"
@@ -209,7 +210,7 @@ static void note_assignment(struct api *api, enum effect_change change, struct b
         (mirror != NULL &&
          (model_deletion_of(mirror->body).has_finalizers ||
           (has_appeared && model_pod_mirror_read(mirror->body, &mark) && mark.node == 0)) &&
-         memcmp(mirror->uid, assignment.pod_uid, sizeof(mirror->uid)) == 0))
+         ARRAY_EQUAL(mirror->uid, assignment.pod_uid)))
         change = EFFECT_CHANGED;
     if (lost_pods_withhold(api, text, change, &assignment))
         return;
@@ -248,7 +249,7 @@ static bool is_still_shown(struct api *api, const char *text, const struct effec
         return (mirror.node != 0 && !model_deletion_of(object.body).has_finalizers) ||
                core_assignment_of_pod(api->host.core, object.uid) != NULL;
     struct wire_slot slot = {.ordinal = 0};
-    memcpy(slot.workload_uid, object.uid, sizeof(slot.workload_uid));
+    ARRAY_COPY(slot.workload_uid, object.uid);
     return pods_in_slot(api, &slot, key.name, &assignment);
 }
 
@@ -261,7 +262,7 @@ static void note_owners(struct api *api, const char *key, bool is_new)
     size_t count = object != NULL ? model_owners_of(object->body, owners) : 0;
     for (size_t i = 0; i < count; i++) {
         const struct store_object *owner = core_get(core, owners[i].key);
-        if (owner == NULL || memcmp(owner->uid, owners[i].uid, sizeof(owner->uid)) != 0)
+        if (owner == NULL || !ARRAY_EQUAL(owner->uid, owners[i].uid))
             continue;
         note_changed(api, owners[i].key);
         if (is_new)
@@ -323,7 +324,7 @@ static bool status_find_object(struct api *api, const char *key,
         return node != NULL;
     }
     const struct store_object *object = core_get(api->host.core, ret_key);
-    return object != NULL && memcmp(object->uid, uid, sizeof(uid)) == 0;
+    return object != NULL && ARRAY_EQUAL(uid, object->uid);
 }
 
 /* Each runs when an object of its kind changes, on any node. */

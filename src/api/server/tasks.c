@@ -57,7 +57,7 @@ struct api *api_new(const struct api_host *host)
     api->extensions = extensions_new();
     api->metric_polls = metric_polls_new(api);
     api->rescaler = rescaler_new(api);
-    api->request_seed = hash64(host->node_name, strlen(host->node_name), 0);
+    api->request_seed = hash64_string(host->node_name, 0);
     api->documents_seed = hash64_pair(api->request_seed, host->now(host->context).wall_ms);
     api->webhooks = webhooks_new();
     HOOKS_FOREACH (table, features_api, create)

@@ -81,7 +81,7 @@ static bool wide_group_admits(struct api_request *request, const struct model_ob
         return true;
     trust_require_majority(request);
     CORE_OBJECTS_FOREACH (stored, request->api->host.core, "namespaces/") {
-        const char *name = strrchr(stored->key, '/') + 1;
+        const char *name = model_key_name(stored->key);
         const enum trust_usage usage = trust_parse(stored->body).usage;
         buf_auto_t who = BUF_INIT;
         if ((usage == USED_BY_TENANTS ||

@@ -43,7 +43,7 @@ bool certificate_request_choose(struct api_request *request, const struct resour
 
 static bool is_decision(const char *type)
 {
-    return string_equal(type, "Approved") || string_equal(type, "Denied");
+    return STRING_IS_ONE_OF(type, "Approved", "Denied");
 }
 
 static bool is_final(const char *type)
@@ -63,7 +63,7 @@ static const char *condition_problem(const json_t *conditions, const json_t *con
         return NULL;
     if (is_final(type))
         return "the status of Approved, Denied and Failed must be True";
-    return string_equal(state, "False") || string_equal(state, "Unknown")
+    return STRING_IS_ONE_OF(state, "False", "Unknown")
                ? NULL
                : "the status must be True, False or Unknown";
 }

@@ -44,11 +44,9 @@ static bool holds(struct comparison *comparison, const struct access_attrs *attr
 
 static bool is_namespaced(const char *group, const char *resource)
 {
-    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
-        const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
+    MODEL_KINDS_FOREACH (info)
         if (string_equal(info->plural, resource) && string_equal(info->group, group))
             return info->namespaced;
-    }
     return false;
 }
 
@@ -272,11 +270,9 @@ static bool fits_rbac_limit(struct api_request *request, const struct model_obje
 {
     const struct model_key *key = &object->key;
     const struct model_kind_info *kind = model_kind_info(key->kind);
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
     if (!kind->namespaced && access_is_owner(&request->user))
         return true;
-    const struct store_object *stored =
-        core_get(request->api->host.core, model_key_format(key, text));
+    const struct store_object *stored = core_get(request->api->host.core, MODEL_KEY_TEXT(key));
     const struct rbac_usage max = rbac_usage_max(kind);
     const struct rbac_usage used = rbac_index_usage(request->api, kind, key->namespace_name);
     const struct rbac_usage before =
@@ -353,7 +349,6 @@ static bool role_has_power(struct api *api, const char *name, enum rules_power p
 static bool bindings_allow_role(struct api_request *request, const struct model_object *object,
                                 json_t *json)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     json_auto_t *widened = json_object();
     json_auto_t *rules = clusterroles_rules(request->api, json);
     json_auto_t *roles = clusterroles_including(request->api, json);
@@ -364,7 +359,7 @@ static bool bindings_allow_role(struct api_request *request, const struct model_
     if (json_object_size(widened) == 0)
         return true;
     CORE_OBJECTS_FOREACH (stored, request->api->host.core,
-                          model_key_prefix(&model_kind_clusterrolebinding, "", prefix)) {
+                          MODEL_KEY_PREFIX(&model_kind_clusterrolebinding, "")) {
         if (json_object_get(widened, KUBE_OF(cluster_role_binding, stored)->role_ref->name) == NULL)
             continue;
         json_auto_t *binding = model_body_parse(stored->body);

@@ -24,7 +24,7 @@ static const char *account_of(const json_t *secret)
 {
     const json_t *annotations = field_at(secret, "metadata.annotations");
     const char *name = json_string_value(json_object_get(annotations, ANNOTATION));
-    return name != NULL ? name : "";
+    return string_or_empty(name);
 }
 
 static void put(json_t *data, const char *key, const char *text)

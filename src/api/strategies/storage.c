@@ -54,7 +54,7 @@ static bool has_pods(const struct core *core, const struct kube_persistent_volum
 
 static bool note_handle(struct handle_search *search, const struct store_object *pv)
 {
-    const char *name = strrchr(pv->key, '/') + 1;
+    const char *name = model_key_name(pv->key);
     if (!model_volume_sources_match(KUBE_OF(persistent_volume, pv)->spec->csi, search->source))
         return true;
     const struct kube_persistent_volume *volume = KUBE_OF(persistent_volume, pv);
@@ -72,14 +72,13 @@ bool volume_admit(struct api_request *request, const struct model_object *object
     const struct core *core = request->api->host.core;
     KUBE_LOCAL(persistent_volume, volume, model_object_body(object));
     struct handle_search search = {core, object->key.name, .source = volume->spec->csi};
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     const struct kube_persistent_volume *stored =
         KUBE_OF(persistent_volume, lookup_get(core, &model_kind_persistentvolume, "", search.name));
     const bool is_exclusive = model_volume_is_exclusive(volume);
     if (!model_volume_is_external(volume) ||
         (stored->is_set && model_volume_is_exclusive(stored) == is_exclusive))
         return true;
-    CORE_OBJECTS_FOREACH (pv, core, model_key_prefix(&model_kind_persistentvolume, NULL, prefix))
+    CORE_OBJECTS_FOREACH (pv, core, MODEL_KEY_PREFIX(&model_kind_persistentvolume, NULL))
         if (!note_handle(&search, pv))
             break;
     if (is_exclusive && search.exclusive == NULL && search.used != NULL) {

@@ -4,8 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/json/dump.h"
+#include "base/json/parse.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
@@ -117,7 +119,7 @@ static void on_input_sent(void *user)
 static void resize(struct exec_session *session)
 {
     const struct api_host *host = host_of(session);
-    json_auto_t *size = json_loadb(buf_text(&session->size), session->size.size_bytes, 0, NULL);
+    json_auto_t *size = json_parse_buf(&session->size);
     json_int_t columns = json_integer_value(json_object_get(size, "Width"));
     json_int_t rows = json_integer_value(json_object_get(size, "Height"));
     if (rows > 0 && rows <= UINT16_MAX && columns > 0 && columns <= UINT16_MAX)
@@ -137,7 +139,7 @@ void exec_receive(struct exec_session *session, enum exec_channel channel, struc
         if (operations_of(session)->queued_bytes(host->context, session->exec) >= WRITE_AHEAD_BYTES)
             request_pause_input(session->request, true);
     } else if (channel == EXEC_SIZE) {
-        buf_append(&session->size, data.data, data.size_bytes);
+        buf_append_bytes(&session->size, data);
         if (last)
             resize(session);
     }
@@ -221,7 +223,7 @@ void exec_serve(struct api_request *request, const struct wire_assignment *assig
     session->request = request;
     session->protocol = protocol;
     session->kind = kind;
-    memcpy(session->pod_uid, assignment->pod_uid, sizeof(session->pod_uid));
+    ARRAY_COPY(session->pod_uid, assignment->pod_uid);
     buf_init(&session->size, SIZE_BYTES_MAX);
     upgrade_accept(request, protocol);
     if (upgrade_kind(request) == UPGRADE_SPDY)
@@ -237,7 +239,7 @@ static void serve_exec(struct api_request *request, const struct wire_assignment
     const char *copy = request_query(request, "copy");
     if (copy == NULL)
         exec_serve(request, assignment, API_EXEC_RUN);
-    else if (string_equal(copy, "out") || string_equal(copy, "in") || string_equal(copy, "update"))
+    else if (STRING_IS_ONE_OF(copy, "out", "in", "update"))
         exec_serve(request, assignment, copy[0] == 'o' ? API_EXEC_COPY_OUT : API_EXEC_COPY_IN);
     else
         respond_failure(request, 400, "BadRequest", NULL,

@@ -6,6 +6,7 @@
 
 #include "api/host/logs.h"
 #include "base/array.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/validation/name.h"
 #include "src/api/lookup/lookup.h"
@@ -164,7 +165,7 @@ static void list_all(struct api_request *request, const char *namespace_name)
 void logs_history_handle(struct api_request *request)
 {
     const char *namespace_name = request_query(request, "namespace");
-    namespace_name = namespace_name != NULL ? namespace_name : "";
+    namespace_name = string_or_empty(namespace_name);
     if (request_query(request, "node") == NULL)
         list_all(request, namespace_name);
     else if (!logs_relay_to_node(request, namespace_name))

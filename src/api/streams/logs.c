@@ -118,8 +118,7 @@ static void explain_none(const struct wire_assignment *assignment, const char *c
     const struct wire_container_status *status = find_container(assignment, container);
     struct bytes pod = assignment->pod_name;
     if (assignment->containers_count == 0) {
-        buf_printf(why, "pod %.*s has not started, so it has no logs yet", (int)pod.size_bytes,
-                   (const char *)pod.data);
+        buf_printf(why, "pod %.*s has not started, so it has no logs yet", BYTES_ARGS(pod));
         append_reason(why, assignment->reason, assignment->message);
         return;
     }
@@ -131,8 +130,7 @@ static void explain_none(const struct wire_assignment *assignment, const char *c
         status->state == WIRE_CONTAINER_STATE_WAITING && status->last_reason.size_bytes == 0;
     if (!failed && !waits)
         return;
-    buf_printf(why, "container %.*s of pod %.*s %s", (int)status->name.size_bytes,
-               (const char *)status->name.data, (int)pod.size_bytes, (const char *)pod.data,
+    buf_printf(why, "container %.*s of pod %.*s %s", BYTES_ARGS(status->name), BYTES_ARGS(pod),
                failed ? "could not start, so it has no logs"
                       : "has not started, so it has no logs yet");
     append_reason(why, status->reason, status->message);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "api/host/exec.h"
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -208,7 +209,7 @@ static void serve_local(struct api_request *request, const struct wire_assignmen
         request, sizeof(*forwarding),
         (struct pending){.release = cancel, .pause = pause_pods, .input = on_input});
     forwarding->request = request;
-    memcpy(forwarding->pod_uid, assignment->pod_uid, sizeof(forwarding->pod_uid));
+    ARRAY_COPY(forwarding->pod_uid, assignment->pod_uid);
     LIST_INIT(&forwarding->all);
     spdy_link_init(&forwarding->spdy, request);
     upgrade_accept(request, protocol);

@@ -24,7 +24,7 @@ void pods_reject_unscheduled(struct api_request *request, const struct resource_
                             ? "is not scheduled yet"
                             : "is no longer on a reachable node",
                         consequence, why != NULL && why[0] != '\0' ? ": " : "",
-                        why != NULL ? why : "");
+                        string_or_empty(why));
 }
 
 void target_serve(struct api_request *request, const struct wire_assignment *assignment,

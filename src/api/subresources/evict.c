@@ -1,5 +1,6 @@
 /* The policy/v1 Eviction subresource, used by `kubectl drain`: a deletion that a
  * PodDisruptionBudget can defer. The core decides (shoal/evictions.h). */
+#include "base/array.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
@@ -56,7 +57,7 @@ static bool check_budget(struct api_request *request, const json_t *pod, const s
                         "subresource does not support.");
         return false;
     }
-    memcpy(eviction.budget_uid, match->uid, sizeof(eviction.budget_uid));
+    ARRAY_COPY(eviction.budget_uid, match->uid);
     (void)model_uid_parse(field_text(pod, "metadata.uid"), eviction.pod_uid);
     const enum eviction_verdict verdict =
         core_eviction_verdict(api->host.core, api_now(api).boot_ms, &eviction, dry_run);

@@ -10,6 +10,7 @@
 
 #include "api/adopt.h"
 #include "api/host/volumes.h"
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "effect/volume_request.h"
@@ -123,7 +124,7 @@ static void on_adoption_checked(void *user, enum error_code code, const char *me
         return;
     }
     if (adoption->wanted.verb == VOLUME_ADOPT && model_binding_parse(reply, &adoption->binding))
-        memcpy(assignment->name, adoption->binding.volume, sizeof(assignment->name));
+        ARRAY_COPY(assignment->name, adoption->binding.volume);
     else
         model_binding_volume_name(assignment->pvc_uid, assignment->name);
     assignment->is_bound_here = adoption->binding.node == relay_self(adoption->api);

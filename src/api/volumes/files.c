@@ -79,7 +79,7 @@ void volumes_files(struct api_request *request)
     const char *name = request_query(request, "name");
     char pvc[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    if (!may_create_pods(request, namespace_name != NULL ? namespace_name : ""))
+    if (!may_create_pods(request, string_or_empty(namespace_name)))
         return;
     if (namespace_name == NULL || name == NULL ||
         !model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, namespace_name, name)) {

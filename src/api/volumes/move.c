@@ -137,7 +137,7 @@ static const struct store_object *find_pvc(struct api_request *request)
                      : lookup_get(request->api->host.core, &model_kind_persistentvolumeclaim,
                                   namespace_name != NULL ? namespace_name : "default", name);
     if (pvc == NULL)
-        respond_not_found(request, &model_kind_persistentvolumeclaim, name != NULL ? name : "");
+        respond_not_found(request, &model_kind_persistentvolumeclaim, string_or_empty(name));
     return pvc;
 }
 
@@ -145,7 +145,7 @@ static const struct store_object *find_pvc(struct api_request *request)
 static uint64_t find_target(struct api_request *request)
 {
     const char *node_name = request_query(request, "node");
-    const char *name = node_name != NULL ? node_name : "";
+    const char *name = string_or_empty(node_name);
     uint64_t node;
     if (nodes_count_named(request->api, name, true, &node) > 0)
         return node;

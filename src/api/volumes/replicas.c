@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
@@ -172,7 +173,7 @@ static void sample_volume(struct samples *samples, const struct store_object *ob
         model_owners_of(object->body, owners) == 0 || !model_key_parse(owners[0].key, &key))
         return;
     const struct store_object *pvc = core_get(samples->api->host.core, owners[0].key);
-    if (pvc == NULL || memcmp(pvc->uid, owners[0].uid, sizeof(pvc->uid)) != 0)
+    if (pvc == NULL || !ARRAY_EQUAL(pvc->uid, owners[0].uid))
         return;
     put_name(&samples->wanted, "replicas_wanted", &key);
     buf_printf(&samples->wanted, "} %u\n", plan.replicas);
@@ -194,10 +195,9 @@ static void put_gauge(struct buf *out, const char *name, const char *help, struc
 
 void replicas_put_metrics(struct api *api, struct buf *out)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct samples samples = {.api = api};
     CORE_OBJECTS_FOREACH (object, api->host.core,
-                          model_key_prefix(&model_kind_volumereplication, NULL, prefix))
+                          MODEL_KEY_PREFIX(&model_kind_volumereplication, NULL))
         sample_volume(&samples, object);
     put_gauge(out, "replicas_wanted", "Replicas that a volume on this node should have.",
               &samples.wanted);
@@ -224,7 +224,7 @@ static bool find_claim(struct api_request *request, char ret_key[static MODEL_KE
                       namespace_name != NULL ? namespace_name : "default", name) &&
         core_get(request->api->host.core, model_key_format(&key, ret_key)) != NULL)
         return true;
-    respond_not_found(request, &model_kind_persistentvolumeclaim, name != NULL ? name : "");
+    respond_not_found(request, &model_kind_persistentvolumeclaim, string_or_empty(name));
     return false;
 }
 

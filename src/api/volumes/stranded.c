@@ -65,8 +65,7 @@ static void note_volume(struct search *search, const json_t *volume)
 {
     const char *name = field_text(volume, "name"), *state = field_text(volume, "state");
     struct model_key key;
-    if (json_object_get(search->found, name) != NULL || string_equal(state, "Moved") ||
-        string_equal(state, "Deleted"))
+    if (json_object_get(search->found, name) != NULL || STRING_IS_ONE_OF(state, "Moved", "Deleted"))
         return;
     json_object_set_new(search->found, name,
                         model_key_parse(field_text(volume, "claim"), &key)
@@ -100,12 +99,11 @@ static void explain(const struct search *search, const json_t *volumes, struct b
 
 json_t *stranded_find(struct api *api, const json_t *disk, struct buf *why)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct search search = {.api = api, .node = relay_self(api), .found = json_object()};
     const json_t *present = field_at(disk, "volumes");
     json_t *volumes = json_array();
     CORE_OBJECTS_FOREACH (object, api->host.core,
-                          model_key_prefix(&model_kind_persistentvolumeclaim, NULL, prefix))
+                          MODEL_KEY_PREFIX(&model_kind_persistentvolumeclaim, NULL))
         note_pvc(&search, object);
     JSON_ARRAY_FOREACH (item, present)
         note_volume(&search, item);
@@ -208,7 +206,7 @@ static void note_pinned(struct removal_search *search, const struct store_object
                      json_sprintf("node %s may still have persistentvolume %s mounted; the removal "
                                   "lets another node "
                                   "mount it, which corrupts it unless %s is powered off",
-                                  name, strrchr(pv->key, '/') + 1, name)));
+                                  name, model_key_name(pv->key), name)));
 }
 
 json_t *stranded_by_removal(struct api *api, uint64_t node, const char *name)

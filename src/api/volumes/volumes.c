@@ -207,10 +207,10 @@ static void warn_of_class(struct api_request *request,
 bool pvc_admit(struct api_request *request, const struct model_object *object)
 {
     const struct bytes body = {(const uint8_t *)object->canonical, object->size_bytes};
-    char key[MODEL_KEY_TEXT_BYTES_MAX], volume[MODEL_NAME_CHARS_MAX + 1];
+    char volume[MODEL_NAME_CHARS_MAX + 1];
     KUBE_LOCAL(persistent_volume_claim, wanted, body);
     const struct store_object *pvc =
-        core_get(request->api->host.core, model_key_format(&object->key, key));
+        core_get(request->api->host.core, MODEL_KEY_TEXT(&object->key));
     warn_of_class(request, wanted);
     if (pvc == NULL || !find_volume_name(request->api, pvc, volume) ||
         requested_bytes(wanted) <= requested_bytes(KUBE_OF(persistent_volume_claim, pvc)) ||
@@ -303,9 +303,7 @@ static bool is_lapsed_reservation(struct api *api, const struct store_object *ob
 static const struct store_object *find_holder(struct api *api,
                                               const struct kube_persistent_volume *volume)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    CORE_OBJECTS_FOREACH (object, api->host.core,
-                          model_key_prefix(&model_kind_volumebinding, NULL, prefix))
+    CORE_OBJECTS_FOREACH (object, api->host.core, MODEL_KEY_PREFIX(&model_kind_volumebinding, NULL))
         if (string_equal(KUBE_OF(volume_binding, object)->spec->volume, volume->metadata->name) &&
             !is_lapsed_reservation(api, object))
             return object;
@@ -347,10 +345,8 @@ const struct store_object *volume_find_pvc(const struct core *core,
     const struct store_object *pvc =
         lookup_get(core, &model_kind_persistentvolumeclaim, claim->namespace_name, claim->name);
     uint8_t uid[16];
-    return pvc != NULL && model_uid_parse(claim->uid, uid) &&
-                   memcmp(pvc->uid, uid, sizeof(uid)) == 0
-               ? pvc
-               : NULL;
+    return pvc != NULL && model_uid_parse(claim->uid, uid) && ARRAY_EQUAL(uid, pvc->uid) ? pvc
+                                                                                         : NULL;
 }
 
 /* Only the agents change a pin. A manifest that is applied again must not drop it, or bring back an

@@ -26,9 +26,9 @@ static void send_event(struct watch *watch, const char *type, struct bytes text,
     if (json != NULL)
         model_json_write(json, &line);
     else
-        buf_append(&line, text.data, text.size_bytes);
+        buf_append_bytes(&line, text);
     buf_append_text(&line, "}\n");
-    respond_chunk(watch->request, (struct bytes){line.data, line.size_bytes});
+    respond_chunk(watch->request, bytes_of_buf(&line));
     json_decref(json);
     /* Only a bookmark tells another node where the client has been, so one follows the events. */
     if (watch->has_peers)

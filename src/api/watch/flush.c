@@ -146,8 +146,7 @@ void changes_watch_closed(struct api *api, const struct model_kind_info *kind)
 uint64_t changes_client(const struct api_request *request)
 {
     const struct buf *program = &request->user_agent;
-    return hash64(request->user.name, strlen(request->user.name),
-                  hash64(buf_text(program), program->size_bytes, 0));
+    return hash64_string(request->user.name, hash64(buf_text(program), program->size_bytes, 0));
 }
 
 void changes_shown(struct api *api, const struct model_kind_info *kind, const char *key,

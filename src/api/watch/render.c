@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "model/encoding/json_field.h"
@@ -83,7 +84,7 @@ static json_t *last_object(struct api *api, const struct resource_path *path, st
                                 .generation = object.generation,
                                 .created_wall_ms = object.created_wall_ms,
                                 .body = object.body};
-    memcpy(view.uid, object.uid, sizeof(view.uid));
+    ARRAY_COPY(view.uid, object.uid);
     return path->kind->standalone ? pods_present_object(api, &view)
                                   : present_object(api, &view, path->kind);
 }
@@ -151,8 +152,7 @@ static uint64_t revision_for(const struct rendering *rendering, enum change_type
 static void seal(const struct rendering *rendering, struct buf *text)
 {
     struct buf sealed = BUF_INIT;
-    seal_text(rendering->api->change_log_key, rendering->report->key,
-              (struct bytes){text->data, text->size_bytes}, &sealed);
+    seal_text(rendering->api->change_log_key, rendering->report->key, bytes_of_buf(text), &sealed);
     buf_fini(text);
     *text = sealed;
 }
@@ -214,7 +214,7 @@ static void append(const struct rendering *rendering, enum change_type type, jso
     if (differs) {
         if (report->kind->sealed)
             seal(rendering, &text);
-        state.text = (struct bytes){text.data, text.size_bytes};
+        state.text = bytes_of_buf(&text);
         if (type != CHANGE_ADDED)
             write_previous(rendering, &previous);
         state.previous_text = bytes_of_buf(&previous);

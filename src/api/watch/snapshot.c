@@ -222,7 +222,7 @@ static bool fits_log(const struct slice *slice, const struct logged_object *obje
 
 static uint64_t dispute_tag(const char *prefix)
 {
-    return hash64(prefix, strlen(prefix), 0);
+    return hash64_string(prefix, 0);
 }
 
 /* Logs the object's current state, so that the next list fits, and refuses watches from this one.

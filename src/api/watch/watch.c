@@ -175,7 +175,7 @@ static struct watch *watch_new(struct api_request *request, const struct resourc
     if (path->name != NULL)
         watch->path.name = watch->name = mem_strdup(path->name);
     path_key_prefix(path, watch->prefix);
-    watch->tag = hash64(watch->prefix, strlen(watch->prefix), changes_client(request));
+    watch->tag = hash64_string(watch->prefix, changes_client(request));
     TAILQ_INSERT_TAIL(&api->watches, watch, link);
     api->watches_count++;
     changes_watch_opened(api, path->kind);

@@ -154,13 +154,10 @@ bool namespace_admit(struct api_request *request, const struct model_object *nam
         security.requires_user_namespace && !before.requires_user_namespace;
     if (security.level <= before.level && !adds_requirement)
         return true;
-    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
-        const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
-        char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    MODEL_KINDS_FOREACH (info) {
         if (info->pod_keys == NULL)
             continue;
-        CORE_OBJECTS_FOREACH (object, api->host.core,
-                              model_key_prefix(info, namespace->key.name, prefix)) {
+        CORE_OBJECTS_FOREACH (object, api->host.core, MODEL_KEY_PREFIX(info, namespace->key.name)) {
             named_count += warn_of_existing(request, &security, object);
             if (++checked_count >= EXISTING_CHECKED_MAX || named_count >= EXISTING_NAMED_MAX)
                 break;

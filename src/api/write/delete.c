@@ -32,8 +32,8 @@ static bool parse_propagation(struct api_request *request, const struct model_ki
         policy = request_query(request, "propagationPolicy");
     options->orphans = string_equal(policy, "Orphan") || field_true(json, "orphanDependents");
     options->foreground = string_equal(policy, "Foreground");
-    if (!options->orphans && policy[0] != '\0' && !string_equal(policy, "Background") &&
-        !string_equal(policy, "Foreground")) {
+    if (!options->orphans && policy[0] != '\0' &&
+        !STRING_IS_ONE_OF(policy, "Background", "Foreground")) {
         respond_bad_option(request, "propagationPolicy", "FieldValueNotSupported",
                            "must be Background, Foreground or Orphan");
         return false;

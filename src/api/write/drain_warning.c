@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/bytes.h"
 #include "model/encoding/json_field.h"
 #include "model/object/harm.h"
 #include "model/object/owner.h"
@@ -37,8 +38,8 @@ static void warn_of_pod(struct drain_check *check, const uint8_t uid[static 16])
         respond_harm(
             check->request,
             "%sif pod %s/%.*s is evicted, it stays down until %s is uncordoned, because %s",
-            drain_codes[by_volume], key.namespace_name, (int)pod->pod_name.size_bytes,
-            (const char *)pod->pod_name.data, check->node, buf_text(&why));
+            drain_codes[by_volume], key.namespace_name, BYTES_ARGS(pod->pod_name), check->node,
+            buf_text(&why));
     }
 }
 

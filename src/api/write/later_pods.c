@@ -70,7 +70,6 @@ static bool may_be_restored(const struct store_object *revision, const char *key
 static bool rollbacks_are_allowed(struct api_request *request, const char *key,
                                   const struct model_object *object, bool changes_pods)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     const struct core *core = request->api->host.core;
     const struct store_object *newest = NULL; /* Of the complete revisions. */
     const struct model_kind_info *revisions = model_kind_info(object->key.kind)->revisions;
@@ -80,8 +79,7 @@ static bool rollbacks_are_allowed(struct api_request *request, const char *key,
         (!changes_pods &&
          is_annotated(KUBE_METADATA(core_get(core, key)), MODEL_ANNOTATION_UNDO, "true")))
         return true;
-    CORE_OBJECTS_FOREACH (revision, core,
-                          model_key_prefix(revisions, object->key.namespace_name, prefix)) {
+    CORE_OBJECTS_FOREACH (revision, core, MODEL_KEY_PREFIX(revisions, object->key.namespace_name)) {
         if (!may_be_restored(revision, key))
             continue;
         if (is_annotated(KUBE_METADATA(revision), MODEL_ANNOTATION_ROLLOUT, "complete") &&

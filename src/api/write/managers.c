@@ -36,7 +36,7 @@ void author_init(struct api_request *request, const struct resource_path *path,
     json_auto_t *valid = present_text(bytes_of_string(author->manager));
     TEXT_COPY(author->manager, json_text(valid));
     json_auto_t *time = present_time(api_now(request->api).wall_ms);
-    const char *subresource = path->subresource != NULL ? path->subresource : "";
+    const char *subresource = string_or_empty(path->subresource);
     const struct model_legacy_version *old_version = view_old_version(request, path->kind);
     /* Kubernetes records no time for the scale subresource. */
     TEXT_COPY(author->time, !string_equal(subresource, "scale") ? json_text(time) : "");

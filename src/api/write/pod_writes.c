@@ -49,12 +49,9 @@ static bool begin_storing(struct api_request *request, const struct model_object
 /* Returns the workload that could release the pod, or an empty body. */
 static struct bytes workload_of(struct api *api, const struct pod_target *target)
 {
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
     const struct store_object *object =
-        target->is_active ? core_get(api->host.core, model_key_format(&target->workload, text))
-                          : NULL;
-    if (object != NULL &&
-        memcmp(object->uid, target->mirror.workload_uid, sizeof(object->uid)) == 0)
+        target->is_active ? core_get(api->host.core, MODEL_KEY_TEXT(&target->workload)) : NULL;
+    if (object != NULL && ARRAY_EQUAL(object->uid, target->mirror.workload_uid))
         return object->body;
     return (struct bytes){.data = NULL};
 }

@@ -9,12 +9,12 @@
 /* Returns true if the object at `path` may have a stored status. Does not present the object. */
 static bool may_have_status(struct api *api, const struct resource_path *path)
 {
-    char text[MODEL_KEY_TEXT_BYTES_MAX], uid[MODEL_UID_TEXT_BYTES];
+    char uid[MODEL_UID_TEXT_BYTES];
     struct model_key key;
     if (!status_may_be_stored(path->kind) || path->name == NULL ||
         !model_key_of(&key, path->kind, path->namespace_name, path->name))
         return false;
-    const struct store_object *object = core_get(api->host.core, model_key_format(&key, text));
+    const struct store_object *object = core_get(api->host.core, MODEL_KEY_TEXT(&key));
     return object == NULL ||
            status_is_stored(api, key.namespace_name, model_uid_format(object->uid, uid));
 }

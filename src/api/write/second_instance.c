@@ -63,8 +63,7 @@ static bool is_default_program(const char *word, const char *image)
     if (strncmp(program, (const char *)name.data, name.size_bytes) != 0)
         return strstr(program, "entrypoint") != NULL;
     const char *suffix = program + name.size_bytes;
-    return !is_interpreter(word) &&
-           (suffix[0] == '\0' || string_equal(suffix, "d") || string_equal(suffix, "-server"));
+    return !is_interpreter(word) && (suffix[0] == '\0' || STRING_IS_ONE_OF(suffix, "d", "-server"));
 }
 
 static size_t skip_default_program(const struct kube_container *container)

@@ -143,7 +143,6 @@ static bool may_share_volumes(struct bytes body)
 static bool writer_load(struct api *api, struct bytes body, struct writer *writer)
 {
     struct error ignored = ERROR_INIT;
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     if (body.size_bytes == 0 || !may_share_volumes(body) ||
         model_workload_decode(body, &writer->spec, &ignored) < 0 ||
         writer->spec.restart_policy != MODEL_RESTART_ALWAYS ||
@@ -154,9 +153,9 @@ static bool writer_load(struct api *api, struct bytes body, struct writer *write
     const bool scales = model_kind_info(writer->spec.kind)->scalable;
     writer->pods_max = scales ? writer->spec.replicas : 1;
     if (scales)
-        CORE_OBJECTS_FOREACH (object, api->host.core,
-                              model_key_prefix(&model_kind_horizontalpodautoscaler,
-                                               writer->spec.namespace_name, prefix))
+        CORE_OBJECTS_FOREACH (
+            object, api->host.core,
+            MODEL_KEY_PREFIX(&model_kind_horizontalpodautoscaler, writer->spec.namespace_name))
             add_autoscaler(writer, KUBE_OF(horizontal_pod_autoscaler, object)->spec);
     return true;
 }
@@ -175,13 +174,12 @@ static void each_workload(struct writer_check *check, const char *namespace_name
                           bool (*visit)(struct writer_check *check,
                                         const struct store_object *object))
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     for (int i = 0; i < MODEL_KINDS_COUNT && !check->has_warned; i++) {
         const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
         if (!model_kind_is_workload(kind))
             continue;
         CORE_OBJECTS_FOREACH (object, check->request->api->host.core,
-                              model_key_prefix(kind, namespace_name, prefix))
+                              MODEL_KEY_PREFIX(kind, namespace_name))
             if (!visit(check, object))
                 break;
     }

@@ -16,13 +16,11 @@ json_t *write_stored(struct write *write)
 json_t *write_shown(struct write *write)
 {
     const struct model_kind_info *kind = write->path.kind;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
     if (write->shown != NULL || write->path.name == NULL)
         return write->shown;
     const struct store_object *object =
-        write_path_key(write, &key) ? core_get(write->api->host.core, model_key_format(&key, text))
-                                    : NULL;
+        write_path_key(write, &key) ? core_get(write->api->host.core, MODEL_KEY_TEXT(&key)) : NULL;
     write->shown =
         object != NULL && api_kind(kind)->find == NULL
             ? present_parsed(write->api, object, kind, model_json_copy(write_stored(write)))

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "api/vault.h"
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/text.h"
@@ -118,7 +119,7 @@ static void respond_stored(const struct write *write)
             .created_wall_ms = object.created_wall_ms,
             .body = object.body,
         };
-        memcpy(view.uid, object.uid, sizeof(view.uid));
+        ARRAY_COPY(view.uid, object.uid);
         if (write->core_request.verb != CORE_DELETE && !quarantine_shows_raw(write->api, &view))
             record_user_write(write->api, write->path.kind, &view, write->replicas_before);
         respond_object(write, &view, object.version.hlc == write->core_request.base_hlc);
@@ -137,7 +138,7 @@ static void respond_dry_run(const struct write *write)
     const bool is_same = exists && bytes_equal(view.body, body);
     view.key = write->key;
     if (!exists)
-        memcpy(view.uid, write->core_request.new_uid, sizeof(view.uid));
+        ARRAY_COPY(view.uid, write->core_request.new_uid);
     if (write->core_request.verb != CORE_DELETE) {
         view.generation += !exists || model_changed(view.body, body);
         view.body = body;
@@ -297,7 +298,7 @@ static bool conclude_write(struct write *write)
     const bool is_done = respond_committed(write);
     if (write->path.kind->defines_namespace && write->core_request.verb == CORE_DELETE &&
         !write->core_request.dry_run)
-        credentials_delete_namespace(write->api, strrchr(write->key, '/') + 1);
+        credentials_delete_namespace(write->api, model_key_name(write->key));
     return is_done;
 }
 

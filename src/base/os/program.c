@@ -66,13 +66,13 @@ static int run_program(const char *command, enum program_output output, int inpu
                        int timeout_ms, struct error *error)
 {
     char text[COMMAND_BYTES_MAX];
-    char *words[COMMAND_BYTES_MAX / 2 + 1] = {NULL}, *rest = NULL;
+    char *words[COMMAND_BYTES_MAX / 2 + 1] = {NULL};
     size_t count = 0;
     pid_t child = 0;
     int status = 0;
     ASSERT(strlen(command) < sizeof(text));
     TEXT_COPY(text, command);
-    for (char *word = strtok_r(text, " ", &rest); word != NULL; word = strtok_r(NULL, " ", &rest))
+    TOKENS_FOREACH (word, text, " ")
         words[count++] = word;
     ASSERT(count > 0);
     int errnum = spawn_program(words, output, input_fd, output_fd, &child);

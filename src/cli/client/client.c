@@ -8,6 +8,7 @@
 #include "base/array.h"
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "base/json/parse.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "http1/request.h"
@@ -116,7 +117,7 @@ static void on_body(void *context, struct bytes data)
     struct client *client = context;
     const struct client_request *request = client->request;
     if (request->on_body == NULL || !is_success(client->http.status))
-        buf_append(&client->body, data.data, data.size_bytes);
+        buf_append_bytes(&client->body, data);
     else if (!client->hung_up && !request->on_body(request->context, data))
         client->hung_up = true;
 }
@@ -174,7 +175,7 @@ static void on_closed(void *context, const struct error *cause)
 
 static void write_text(struct client *client, const struct buf *text)
 {
-    client->transport.write(client->stream, (struct bytes){text->data, text->size_bytes});
+    client->transport.write(client->stream, bytes_of_buf(text));
 }
 
 /* Begins a request with the headers that it needs to be accepted. `protocol` may be NULL. */
@@ -352,7 +353,7 @@ static void take_response(struct client *client, struct client_response *respons
     const struct http1_response *http = &client->http;
     const char *result = http1_response_header(http, "Shoal-Result", 0);
     *response = (struct client_response){.status = http->status};
-    TEXT_COPY(response->result, result != NULL ? result : "");
+    TEXT_COPY(response->result, string_or_empty(result));
     response->body = client->body;
     client->body = (struct buf){.limit_bytes = RESPONSE_BODY_BYTES_MAX};
     response->warnings = MEM_NEW_ARRAY(char *, HTTP1_HEADERS_MAX);
@@ -504,10 +505,10 @@ int client_response_check(const struct client_response *response, struct error *
 {
     if (is_success(response->status))
         return 0;
-    json_auto_t *json = json_loadb(buf_text(&response->body), response->body.size_bytes, 0, NULL);
+    json_auto_t *json = json_parse_buf(&response->body);
     const char *message = json_string_value(json_object_get(json, "message"));
     const char *reason = json_string_value(json_object_get(json, "reason"));
-    enum error_code code = code_of(response->status, reason != NULL ? reason : "");
+    enum error_code code = code_of(response->status, string_or_empty(reason));
     if (response->status == 401 &&
         (message == NULL || strchr(message, ':') == NULL)) /* No reason. */
         error_set(error, code,

@@ -62,12 +62,10 @@ static char *copy(struct resources *resources, const char *text)
 static const char *kinds_of_category(const char *category, char text[static MODEL_KINDS_COUNT * 32])
 {
     size_t used = 0;
-    for (int i = 0; i < MODEL_KINDS_COUNT; i++) {
-        const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
+    MODEL_KINDS_FOREACH (kind)
         if (kind->category != NULL && string_equal(kind->category, category))
             used += (size_t)snprintf(text + used, MODEL_KINDS_COUNT * 32 - used, "%s%s",
                                      used > 0 ? "," : "", kind->plural);
-    }
     return text;
 }
 
@@ -94,12 +92,11 @@ static int parse_kinds(const struct cli_arguments *arguments, struct resources *
 {
     const struct model_kind_info *kinds[MODEL_KINDS_COUNT];
     size_t count = 0;
-    char *rest = NULL;
     const char *typed = cli_operand(arguments, 0);
     char all[MODEL_KINDS_COUNT * 32] = "";
     char *list =
         copy(resources, string_equal(typed, "all") ? kinds_of_category(typed, all) : typed);
-    for (char *word = strtok_r(list, ",", &rest); word != NULL; word = strtok_r(NULL, ",", &rest)) {
+    TOKENS_FOREACH (word, list, ",") {
         if (count == MODEL_KINDS_COUNT)
             return error_set(error, ERROR_INVALID, "too many kinds in '%.100s'", typed);
         if (resource_resolve_kind(resources->cli, arguments, word, &kinds[count++], error) < 0)

@@ -2,6 +2,7 @@
 #include "src/cli/cluster/access.h"
 
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
 #include "src/cli/client/resource.h"
@@ -28,9 +29,9 @@ static int create(struct cli *cli, const struct cli_arguments *arguments, json_t
     const char *ttl = cli_value(arguments, "ttl");
     if (ttl != NULL && duration_parse(ttl, &ttl_ms, error) < 0)
         return error_prefix(error, "--ttl");
-    json_auto_t *body = json_pack("{s:s, s:s, s:s}", "name", cli_operand(arguments, 0), "role",
-                                  cli_value(arguments, "role"), "namespace",
-                                  namespace_name != NULL ? namespace_name : "");
+    json_auto_t *body =
+        json_pack("{s:s, s:s, s:s}", "name", cli_operand(arguments, 0), "role",
+                  cli_value(arguments, "role"), "namespace", string_or_empty(namespace_name));
     if (ttl != NULL)
         json_object_set_new(body, "ttlSeconds", json_integer((json_int_t)(ttl_ms / 1000)));
     const struct client_request request = {

@@ -27,7 +27,7 @@ static int put_grant(struct cli *cli, struct client *client, const char *namespa
 {
     buf_auto_t name = BUF_INIT, message = BUF_INIT;
     buf_printf(&name, "shoal:grant:%s:%s:%016llx", namespace_name, resource,
-               (unsigned long long)hash64(value, strlen(value), 0));
+               (unsigned long long)hash64_string(value, 0));
     json_auto_t *subject = json_pack("{s:s, s:s+}", "kind", "Group", "name",
                                      "system:serviceaccounts:", namespace_name);
     json_auto_t *owner = NULL, *metadata = json_pack("{s:s}", "name", buf_text(&name));

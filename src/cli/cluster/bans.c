@@ -1,5 +1,6 @@
 /* shoal node ban and unban: exclude a node from the cluster by its key. */
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
 #include "src/cli/client/client.h"
@@ -64,7 +65,7 @@ static int run_ban(struct cli *cli, const struct cli_arguments *arguments)
         return cli_usage_error(cli, arguments, "specify one node");
     if (cli_operands_count(arguments) == 1) {
         const char *reason = cli_value(arguments, "reason");
-        if (change(cli, arguments, "PUT", reason != NULL ? reason : "", &error) < 0)
+        if (change(cli, arguments, "PUT", string_or_empty(reason), &error) < 0)
             return cli_fail(cli, &error);
         cli_print(cli, "banned; the node still has the cluster key and can decrypt traffic: run "
                        "`shoal key rotate`");

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/json/dump.h"
+#include "base/json/parse.h"
 #include "base/text.h"
 #include "model/decode/disruption_budget.h"
 #include "model/encoding/json_field.h"
@@ -75,7 +76,7 @@ static bool is_evictable(const json_t *pod)
 {
     const char *phase = field_text(pod, "status.phase");
     return field_find(field_at(pod, "metadata.ownerReferences"), "kind", "DaemonSet") == NULL &&
-           !string_equal(phase, "Succeeded") && !string_equal(phase, "Failed");
+           !STRING_IS_ONE_OF(phase, "Succeeded", "Failed");
 }
 
 /* Returns true if the pod has no controller to recreate it. */
@@ -130,7 +131,7 @@ static void print_progress(struct draining *draining, const json_t *pod, const c
 static void report_blocked(struct draining *draining, const json_t *pod,
                            const struct client_response *response, const struct error *error)
 {
-    json_auto_t *json = json_loadb(buf_text(&response->body), response->body.size_bytes, 0, NULL);
+    json_auto_t *json = json_parse_buf(&response->body);
     const char *cause = field_text(json_array_get(field_at(json, "details.causes"), 0), "message");
     buf_clear(&draining->wait);
     buf_printf(&draining->wait, "pod/%s is waiting: %s", field_text(pod, "metadata.name"),

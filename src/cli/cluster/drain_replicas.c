@@ -16,7 +16,7 @@ static bool claim_stays_mounted(const json_t *pods, const json_t *claim)
 {
     JSON_ARRAY_FOREACH (pod, pods) {
         const char *phase = field_text(pod, "status.phase");
-        if (!string_equal(phase, "Succeeded") && !string_equal(phase, "Failed") &&
+        if (!STRING_IS_ONE_OF(phase, "Succeeded", "Failed") &&
             string_equal(field_text(pod, "metadata.namespace"),
                          field_text(claim, "metadata.namespace")) &&
             field_find(field_at(pod, "spec.volumes"), "persistentVolumeClaim.claimName",

@@ -69,7 +69,7 @@ void describe_pairs(const struct describe *describe, const char *name, json_t *p
         const char *text = json_string_value(value);
         if (without != NULL && string_has_prefix(key, without))
             continue;
-        describe_format(describe, first ? name : "", "%s=%s", key, text != NULL ? text : "");
+        describe_format(describe, first ? name : "", "%s=%s", key, string_or_empty(text));
         first = false;
     }
     if (first)
@@ -100,7 +100,7 @@ static void list_of_texts(const struct describe *describe, const char *name, con
     buf_auto_t text = BUF_INIT;
     for (size_t i = 0; i < json_array_size(list); i++) {
         const char *item = json_string_value(json_array_get(list, i));
-        buf_printf(&text, "%s%s", i > 0 ? " " : "", item != NULL ? item : "");
+        buf_printf(&text, "%s%s", i > 0 ? " " : "", string_or_empty(item));
     }
     describe_line(describe, name, buf_text(&text));
 }

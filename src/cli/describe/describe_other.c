@@ -3,6 +3,7 @@
 #include "base/base64.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/units/display.h"
 #include "src/cli/describe/describe.h"
@@ -194,7 +195,7 @@ static void capacity(const struct describe *describe, json_t *allocatable, const
         uint64_t percent = 0;
         const char *whole = json_string_value(value);
         const char *taken = json_string_value(json_object_get(allocated, name));
-        (void)model_amount_used(name, taken != NULL ? taken : "", whole != NULL ? whole : "", text,
+        (void)model_amount_used(name, string_or_empty(taken), string_or_empty(whole), text,
                                 &percent);
         table_cell(&table, TONE_NONE, "%s", name);
         table_cell(&table, TONE_NONE, "%s", text);

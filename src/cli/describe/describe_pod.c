@@ -112,7 +112,7 @@ static void owner(const struct describe *describe, const json_t *pod)
         describe_format(describe, "Controlled by", "%s/%s%s%s",
                         field_text(json_array_get(list, 0), "kind"),
                         field_text(json_array_get(list, 0), "name"),
-                        slot != NULL ? ", replica " : "", slot != NULL ? slot : "");
+                        slot != NULL ? ", replica " : "", string_or_empty(slot));
     if (adopted != NULL && string_equal(adopted, "true"))
         describe_line(describe, "Adopted", "yes: it was already running when its agent restarted");
 }

@@ -48,7 +48,7 @@ static void add_endpoint(const json_t *endpoint, struct table *table)
     const char *address =
         json_string_value(json_array_get(json_object_get(endpoint, "addresses"), 0));
     table_cell(table, TONE_NONE, "%s", field_text(endpoint, "targetRef.name"));
-    table_cell(table, TONE_NONE, "%s", address != NULL ? address : "");
+    table_cell(table, TONE_NONE, "%s", string_or_empty(address));
     table_cell(table, TONE_NONE, "%s", field_text(endpoint, "nodeName"));
     table_cell(table, ready ? TONE_GOOD : TONE_BAD, "%s",
                ready                                   ? "Ready"

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/json/list.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
@@ -147,7 +148,7 @@ static bool on_watch(void *context, struct bytes data)
 {
     struct events *events = context;
     const uint8_t *end = NULL;
-    buf_append(&events->line, data.data, data.size_bytes);
+    buf_append_bytes(&events->line, data);
     while (events->line.size_bytes > 0 &&
            (end = memchr(events->line.data, '\n', events->line.size_bytes)) != NULL) {
         size_t size_bytes = (size_t)(end - events->line.data);
@@ -188,7 +189,7 @@ static int run(struct events *events, const struct cli_arguments *arguments)
     else if (count == 0)
         fprintf(events->cli->io.err, "No events found%s%s%s.\n",
                 events->namespace_name != NULL ? " in " : "",
-                events->namespace_name != NULL ? events->namespace_name : "",
+                string_or_empty(events->namespace_name),
                 events->namespace_name != NULL ? " namespace" : "");
     json_decref(found);
     return result < 0 ? cli_fail(events->cli, &error) : CLI_OK;

@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include "base/json/dump.h"
+#include "base/json/parse.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
@@ -88,7 +89,7 @@ void images_note_local_name(const struct images_scope *scope, const char *name)
 static void print_loaded(struct upload *upload, const struct images_scope *scope,
                          const struct client_response *response)
 {
-    json_auto_t *json = json_loadb(buf_text(&response->body), response->body.size_bytes, 0, NULL);
+    json_auto_t *json = json_parse_buf(&response->body);
     const json_t *references = field_at(json, "references");
     buf_auto_t text = BUF_INIT;
     for (size_t i = 0; i < json_array_size(references); i++) {

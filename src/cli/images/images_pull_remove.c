@@ -1,6 +1,7 @@
 /* shoal image pull, rm and prune. */
 #include <stdlib.h>
 
+#include "base/json/parse.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
@@ -24,7 +25,7 @@ static void take_line(struct pull *pull)
 {
     char done[MODEL_AMOUNT_TEXT_BYTES_MAX];
     char total[MODEL_AMOUNT_TEXT_BYTES_MAX];
-    json_auto_t *state = json_loadb(buf_text(&pull->line), pull->line.size_bytes, 0, NULL);
+    json_auto_t *state = json_parse_buf(&pull->line);
     const char *failure = json_string_value(json_object_get(state, "error"));
     int64_t total_bytes = field_number(state, "totalBytes", 0);
     int64_t done_bytes = field_number(state, "doneBytes", 0);
@@ -115,7 +116,7 @@ static int remove_images(const struct images_scope *scope, const char *image, st
     const struct client_request request = {.method = "DELETE", .path = buf_text(&path)};
     if (client_fetch(scope->client, &request, &response, error) < 0)
         return -1;
-    json_auto_t *json = json_loadb(buf_text(&response.body), response.body.size_bytes, 0, NULL);
+    json_auto_t *json = json_parse_buf(&response.body);
     const json_t *names = field_at(json, "references");
     int64_t freed_bytes = field_number(json, "freedBytes", 0);
     JSON_ARRAY_FOREACH (name, names)

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/json/parse.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "src/cli/client/resource.h"
@@ -107,7 +108,7 @@ int images_get_config(const struct images_scope *scope, const char *image, bool 
     }
     if (result < 0)
         return -1;
-    json_auto_t *manifest = json_loadb(buf_text(&text), text.size_bytes, 0, NULL);
+    json_auto_t *manifest = json_parse_buf(&text);
     images_blob_path(scope, image, field_text(manifest, "config.digest"),
                      (uint64_t)field_number(manifest, "config.size", 0), &path);
     return client_get(scope->client, buf_text(&path), ret_config, error);

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/big_endian.h"
 #include "base/hash.h"
 #include "base/memory.h"
@@ -39,7 +40,7 @@ struct stored_chunks stored_chunks_read(const json_t *layers, struct bytes listi
             offset += chunk_size(&ids[chunks.count]);
         }
     }
-    qsort(chunks.items, chunks.count, sizeof(*chunks.items), compare_chunk_ids);
+    ARRAY_SORT(chunks.items, chunks.count, compare_chunk_ids);
     return chunks;
 }
 

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
@@ -35,7 +36,7 @@ static int add_upload_entry(struct upload_files *files, const char *path, const 
         (struct upload_entry){.path = mem_strdup(path),
                               .mode = info->st_mode,
                               .size_bytes = S_ISREG(info->st_mode) ? (uint64_t)info->st_size : 0,
-                              .layer = hash64(path, strlen(path), 0) % SHARED_LAYERS_COUNT};
+                              .layer = hash64_string(path, 0) % SHARED_LAYERS_COUNT};
     return 0;
 }
 
@@ -118,14 +119,14 @@ int upload_files_list(struct upload_files *files, struct error *error)
         files->has_layer[0] = true; /* An image needs a layer. */
         return 0;
     }
-    qsort(files->entries, files->count, sizeof(*files->entries), compare_largest_first);
+    ARRAY_SORT(files->entries, files->count, compare_largest_first);
     for (size_t i = 0; i < files->count; i++) {
         struct upload_entry *entry = &files->entries[i];
         if (SHARED_LAYERS_COUNT + i < UPLOAD_LAYERS_MAX && entry->size_bytes >= OWN_LAYER_BYTES_MIN)
             entry->layer = SHARED_LAYERS_COUNT + i;
         files->has_layer[entry->layer] = true;
     }
-    qsort(files->entries, files->count, sizeof(*files->entries), compare_entry_paths);
+    ARRAY_SORT(files->entries, files->count, compare_entry_paths);
     return 0;
 }
 

@@ -1,5 +1,6 @@
 /* shoal api-resources: lists the supported resource types. */
 #include "base/array.h"
+#include "base/text.h"
 #include "model/kind.h"
 #include "src/cli/cli_internal.h"
 #include "src/cli/output/table.h"
@@ -18,7 +19,7 @@ static int run_api_resources(struct cli *cli, const struct cli_arguments *argume
     for (int i = 0; i < MODEL_NAMED_KINDS_COUNT; i++) {
         const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
         table_cell(&table, TONE_NONE, "%s", kind->plural);
-        table_cell(&table, TONE_NONE, "%s", kind->short_name != NULL ? kind->short_name : "");
+        table_cell(&table, TONE_NONE, "%s", string_or_empty(kind->short_name));
         table_cell(&table, TONE_NONE, "%s", kind->api_version);
         table_cell(&table, TONE_NONE, "%s", kind->namespaced ? "true" : "false");
         table_cell(&table, TONE_NONE, "%s", kind->name);

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/json/parse.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
@@ -112,7 +113,7 @@ static json_t *object_after(const struct manifest_object *item,
 {
     if (response->status == 404)
         return json_loadb(item->object.canonical, item->object.size_bytes, 0, NULL);
-    return json_loadb(buf_text(&response->body), response->body.size_bytes, 0, NULL);
+    return json_parse_buf(&response->body);
 }
 
 int apply_dry_run(struct client *client, const struct manifest_object *item, json_t **ret_object,

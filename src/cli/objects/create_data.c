@@ -57,7 +57,7 @@ static int put_given(const struct cli_arguments *arguments, json_t *object, bool
                                             : mem_strdup(slash != NULL ? slash + 1 : path);
         int result = file_read(AT_FDCWD, path, 0, FILE_BYTES_MAX, &text, error);
         if (result == 0)
-            put_entry(object, secret, key, (struct bytes){text.data, text.size_bytes});
+            put_entry(object, secret, key, bytes_of_buf(&text));
         if (result < 0)
             return -1;
     }
@@ -79,7 +79,7 @@ static int put_file(const struct cli_arguments *arguments, const char *option, c
         return error_set(error, ERROR_INVALID, "--cert FILE and --key FILE are required");
     int result = file_read(AT_FDCWD, path, 0, FILE_BYTES_MAX, &text, error);
     if (result == 0)
-        put_entry(object, true, key, (struct bytes){text.data, text.size_bytes});
+        put_entry(object, true, key, bytes_of_buf(&text));
     return result;
 }
 
@@ -102,7 +102,7 @@ static int put_login(const struct cli_arguments *arguments, json_t *object, stru
         return error_set(error, ERROR_INVALID,
                          "--docker-username NAME and --docker-password TEXT are required");
     buf_printf(&pair, "%s:%s", name, password);
-    base64_encode((struct bytes){pair.data, pair.size_bytes}, &encoded);
+    base64_encode(bytes_of_buf(&pair), &encoded);
     json_auto_t *config =
         json_pack("{s:{s:{s:s, s:s, s:s}}}", "auths", server != NULL ? server : DOCKER_HUB,
                   "username", name, "password", password, "auth", buf_text(&encoded));

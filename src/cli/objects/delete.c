@@ -1,6 +1,7 @@
 /* shoal delete: deletes objects and waits for their pods to terminate. */
 #include <string.h>
 
+#include "base/json/parse.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -78,7 +79,7 @@ static void note_response(struct deletion *deletion, const struct model_kind_inf
                           const char *namespace_name, const char *name,
                           const struct client_response *response)
 {
-    json_auto_t *json = json_loadb(buf_text(&response->body), response->body.size_bytes, 0, NULL);
+    json_auto_t *json = json_parse_buf(&response->body);
     bool remains = field_at(json, "metadata.deletionTimestamp") != NULL;
     /* The response is a Status, or the object if it waits for finalizers. */
     bool is_status = string_equal(field_text(json, "kind"), "Status");

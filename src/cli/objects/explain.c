@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/kind.h"
 #include "src/cli/client/resource.h"
 #include "src/cli/objects/explain_custom.h"
@@ -39,9 +40,8 @@ static int find_field(const struct model_kind_info *kind, char *path,
                       const struct model_schema_field **ret_field, struct error *error)
 {
     const struct model_schema_object *object = kind->schema;
-    char *rest = NULL;
     *ret_field = NULL;
-    for (char *name = strtok_r(path, ".", &rest); name != NULL; name = strtok_r(NULL, ".", &rest)) {
+    TOKENS_FOREACH (name, path, ".") {
         const struct model_schema_field *field =
             object != NULL ? model_schema_find(object, name) : NULL;
         if (field == NULL)

@@ -4,6 +4,7 @@
 
 #include "base/json/list.h"
 #include "base/json_foreach.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "src/cli/output/output.h"
 
@@ -84,7 +85,7 @@ static int print_field(const struct cli *cli, const struct model_kind_info *kind
     }
     return schema != NULL ? 0
                           : error_set(error, ERROR_NOT_FOUND, "%s has no field '%.100s'",
-                                      kind->name, last != NULL ? last : "");
+                                      kind->name, string_or_empty(last));
 }
 
 int explain_custom(struct cli *cli, const struct model_kind_info *kind, char *path, bool recursive,

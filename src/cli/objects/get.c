@@ -1,6 +1,7 @@
 /* shoal get: lists and watches objects. */
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
@@ -260,7 +261,7 @@ static bool on_watch(void *context, struct bytes data)
 {
     const struct watching *watching = context;
     struct get *get = watching->get;
-    buf_append(&get->line, data.data, data.size_bytes);
+    buf_append_bytes(&get->line, data);
     const uint8_t *end = NULL;
     while (get->line.size_bytes > 0 &&
            (end = memchr(get->line.data, '\n', get->line.size_bytes)) != NULL) {
@@ -386,7 +387,7 @@ static int run_get(struct cli *cli, const struct cli_arguments *arguments)
     const char *output = cli_value(arguments, "output");
     struct get get = {
         .cli = cli,
-        .output = output != NULL ? output : "",
+        .output = string_or_empty(output),
         .all_namespaces = cli_flag(arguments, "all-namespaces", false),
         .headers = !cli_flag(arguments, "no-headers", false),
         .managed_fields = cli_flag(arguments, "show-managed-fields", false),

@@ -77,7 +77,7 @@ static int run_patch(struct cli *cli, const struct cli_arguments *arguments)
     struct patch_changes changes;
     json_error_t where;
     const char *text = cli_value(arguments, "patch"), *type = cli_value(arguments, "type");
-    json_auto_t *patch = json_loads(text != NULL ? text : "", 0, &where);
+    json_auto_t *patch = json_loads(string_or_empty(text), 0, &where);
     const char *content_type = PATCH_STRATEGIC;
     if (type != NULL && !string_equal(type, "strategic"))
         content_type = string_equal(type, "merge") ? PATCH_MERGE : PATCH_JSON;

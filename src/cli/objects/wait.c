@@ -43,7 +43,7 @@ struct waiting {
 static int take_wanted(const char *text, struct waiting *waiting, struct error *error)
 {
     static const char condition[] = "condition=", path[] = "jsonpath=";
-    if (string_equal(text, "delete") || string_equal(text, "create")) {
+    if (STRING_IS_ONE_OF(text, "delete", "create")) {
         waiting->wanted = text[0] == 'd' ? WANTED_DELETED : WANTED_CREATED;
         return 0;
     }

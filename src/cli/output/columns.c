@@ -5,6 +5,7 @@
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/jsonpath.h"
 #include "model/table/column.h"
@@ -39,7 +40,7 @@ static void add_labels(const struct columns *columns, const json_t *object, stru
     for (const char *keys = next_key(columns->label_columns, key); keys != NULL;
          keys = next_key(keys, key)) {
         const char *value = json_string_value(json_object_get(labels, key));
-        table_cell(table, TONE_NONE, "%s", value != NULL ? value : "");
+        table_cell(table, TONE_NONE, "%s", string_or_empty(value));
     }
     if (!columns->labels)
         return;

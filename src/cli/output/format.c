@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
@@ -155,7 +156,7 @@ void format_sort(const struct format *format, json_t *objects)
                                    .key = json_incref(json_array_get(found, 0)),
                                    .position = i};
     }
-    qsort(order, count, sizeof(*order), compare);
+    ARRAY_SORT(order, count, compare);
     json_array_clear(objects);
     for (size_t i = 0; i < count; i++) {
         json_array_append_new(objects, order[i].object);

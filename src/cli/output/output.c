@@ -22,7 +22,7 @@ const char *output_tone(const struct cli *cli, enum tone tone)
 
 void output_plain(struct buf *buf, const char *text)
 {
-    const unsigned char *c = (const unsigned char *)(text != NULL ? text : "");
+    const unsigned char *c = (const unsigned char *)(string_or_empty(text));
     for (; *c != '\0'; c++) {
         if (*c == '\n' || *c == '\t' || *c == '\r')
             buf_append_byte(buf, ' ');

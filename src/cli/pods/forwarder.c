@@ -7,6 +7,7 @@
 #include <sys/random.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "http1/response.h"
 #include "src/cli/client/resource.h"
@@ -107,7 +108,7 @@ static void send_channel(struct relay *relay, uint8_t channel, struct bytes data
     uint8_t mask[4];
     ASSERT(getentropy(mask, sizeof(mask)) == 0);
     websocket_write(&frame, WEBSOCKET_BINARY, (struct bytes){&channel, 1}, data, mask);
-    relay->transport->write(relay->stream, (struct bytes){frame.data, frame.size_bytes});
+    relay->transport->write(relay->stream, bytes_of_buf(&frame));
 }
 
 static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_buffer)
@@ -170,8 +171,7 @@ static void take_message(struct relay *relay, const struct websocket_part *part)
     else if (relay->channel == CHANNEL_DATA && data.size_bytes > 0)
         forward(relay, data);
     else if (relay->channel == CHANNEL_ERROR)
-        fprintf(relay->port->forwarder->cli->io.err, "shoal: %.*s\n", (int)data.size_bytes,
-                (const char *)data.data);
+        fprintf(relay->port->forwarder->cli->io.err, "shoal: %.*s\n", BYTES_ARGS(data));
 }
 
 static void on_frames(void *context, struct bytes data)

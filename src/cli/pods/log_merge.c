@@ -4,7 +4,10 @@
 
 #include <bsd/sys/queue.h>
 
+#include "base/array.h"
 #include "base/assert.h"
+#include "base/bytes.h"
+#include "base/json/parse.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "http1/response.h"
@@ -226,7 +229,7 @@ static void print_error(struct source *source, const char *why)
 static void on_text(void *context, struct bytes data)
 {
     struct source *source = context;
-    buf_append(&source->text, data.data, data.size_bytes);
+    buf_append_bytes(&source->text, data);
     if (source->text.size_bytes - source->at >= QUEUED_BYTES_MAX)
         set_paused(source, true);
 }
@@ -234,7 +237,7 @@ static void on_text(void *context, struct bytes data)
 /* Reports an error response, whose body is a Status. */
 static void report_status(struct source *source)
 {
-    json_auto_t *status = json_loadb(buf_text(&source->text), source->text.size_bytes, 0, NULL);
+    json_auto_t *status = json_parse_buf(&source->text);
     const char *message = field_text(status, "message");
     print_error(source, message[0] != '\0' ? message : "the agent has no log for it");
     buf_clear(&source->text);
@@ -341,7 +344,7 @@ void log_merge_add(struct log_merge *merge, const struct logs_item *item)
     } else if (!source->is_broken || source->stream != NULL) {
         return;
     }
-    memcpy(source->skip, source->last, sizeof(source->skip));
+    ARRAY_COPY(source->skip, source->last);
     open_source(source);
 }
 

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
@@ -177,6 +178,6 @@ int logs_select_history(struct client *client, struct logs_selection *selection,
         *error = absence;
         return -1;
     }
-    qsort(selection->items, selection->count, sizeof(*selection->items), compare_starts);
+    ARRAY_SORT(selection->items, selection->count, compare_starts);
     return logs_selection_check_count(selection, error);
 }

@@ -77,7 +77,7 @@ static void take_pod(struct logs_selection *selection, const json_t *pod)
     take_containers(selection, pod, "containers");
     if (all)
         take_containers(selection, pod, "ephemeralContainers");
-    if (!string_equal(phase, "Succeeded") && !string_equal(phase, "Failed"))
+    if (!STRING_IS_ONE_OF(phase, "Succeeded", "Failed"))
         selection->is_finished = false;
 }
 

@@ -11,6 +11,8 @@
 #include <sys/stat.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
+#include "base/json/parse.h"
 #include "base/percent.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
@@ -54,7 +56,7 @@ static void send_channel(struct session *session, uint8_t channel, struct bytes 
     uint8_t mask[4];
     ASSERT(getentropy(mask, sizeof(mask)) == 0);
     websocket_write(&frame, WEBSOCKET_BINARY, (struct bytes){&channel, 1}, data, mask);
-    client_send(session->client, (struct bytes){frame.data, frame.size_bytes});
+    client_send(session->client, bytes_of_buf(&frame));
 }
 
 static void send_size(struct session *session)
@@ -64,7 +66,7 @@ static void send_size(struct session *session)
     if (!session->terminal || ioctl(session->input_fd, TIOCGWINSZ, &size) < 0)
         return;
     buf_printf(&text, "{\"Width\":%u,\"Height\":%u}", size.ws_col, size.ws_row);
-    send_channel(session, CHANNEL_SIZE, (struct bytes){text.data, text.size_bytes});
+    send_channel(session, CHANNEL_SIZE, bytes_of_buf(&text));
 }
 
 static void on_resized(uv_signal_t *signal, int number)
@@ -123,8 +125,7 @@ static void on_readable(uv_poll_t *poll, int status, int events)
 
 static void take_status(struct session *session)
 {
-    json_auto_t *status =
-        json_loadb(buf_text(&session->status), session->status.size_bytes, 0, NULL);
+    json_auto_t *status = json_parse_buf(&session->status);
     const json_t *cause = json_array_get(field_at(status, "details.causes"), 0);
     if (string_equal(field_text(status, "status"), "Success"))
         session->code = CLI_OK;
@@ -144,7 +145,7 @@ static void take_message(struct session *session, const struct websocket_part *p
         data.size_bytes--;
     }
     if (session->channel == CHANNEL_STATUS) {
-        buf_append(&session->status, data.data, data.size_bytes);
+        buf_append_bytes(&session->status, data);
         if (part->last)
             take_status(session);
         return;

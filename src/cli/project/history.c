@@ -68,7 +68,7 @@ static json_t *newest_of(const json_t *revisions)
 bool project_history_has_succeeded(const json_t *revision)
 {
     const char *result = project_annotation(revision, HISTORY_ANNOTATION_RESULT);
-    return string_equal(result, HISTORY_COMPLETE) || string_equal(result, HISTORY_UNVERIFIED);
+    return STRING_IS_ONE_OF(result, HISTORY_COMPLETE, HISTORY_UNVERIFIED);
 }
 
 /* Returns the newest successful revision whose snapshot is not `excluded`, which may be NULL. */

@@ -39,9 +39,8 @@ static void print_revisions(struct cli *cli, const json_t *revisions)
                    timestamp_format_age(field_text(revision, "metadata.creationTimestamp"),
                                         cli->io.now_wall_ms(), age));
         table_cell(&table,
-                   string_equal(result, HISTORY_FAILED) || string_equal(result, HISTORY_REVERTED)
-                       ? TONE_BAD
-                       : TONE_NONE,
+                   STRING_IS_ONE_OF(result, HISTORY_FAILED, HISTORY_REVERTED) ? TONE_BAD
+                                                                              : TONE_NONE,
                    "%s", result);
         table_cell(&table, TONE_NONE, "%s", project_annotation(revision, MODEL_ANNOTATION_CAUSE));
     }
@@ -63,7 +62,7 @@ static const json_t *find_target(const struct project *project, const json_t *re
                   "%s --list",
                   project->compose->label,
                   number != NULL ? "revision " : "earlier revision that succeeded",
-                  number != NULL ? number : "", project->compose->label, project->namespace_name);
+                  string_or_empty(number), project->compose->label, project->namespace_name);
     return target;
 }
 

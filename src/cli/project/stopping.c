@@ -22,8 +22,7 @@ bool stopping_is_stopped(const json_t *object)
 bool stopping_is_idle(const json_t *object)
 {
     const char *phase = field_text(object, "status.phase");
-    return stopping_is_stopped(object) || string_equal(phase, "Succeeded") ||
-           string_equal(phase, "Failed") ||
+    return stopping_is_stopped(object) || STRING_IS_ONE_OF(phase, "Succeeded", "Failed") ||
            string_equal(field_condition(object, "Complete"), "True") ||
            string_equal(field_condition(object, "Failed"), "True");
 }

@@ -117,7 +117,7 @@ int up_init(struct up *up, struct cli *cli)
     const char *pull = cli_value(arguments, "pull");
     if (cli_flag(arguments, "build", false) && cli_flag(arguments, "no-build", false))
         return cli_usage_error(cli, arguments, "--build and --no-build exclude each other");
-    if (pull != NULL && !string_equal(pull, "always") && !string_equal(pull, "missing"))
+    if (pull != NULL && !STRING_IS_ONE_OF(pull, "always", "missing"))
         return cli_usage_error(cli, arguments,
                                "--pull must be always or missing; to keep the nodes from pulling, "
                                "set `pull_policy: never`");

@@ -1,6 +1,7 @@
 /* Validates and applies the objects of a project. */
 #include <string.h>
 
+#include "base/json/parse.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
 #include "compose/groups.h"
@@ -65,8 +66,7 @@ static int apply(const struct up *up, json_t *manifest, bool is_dry_run,
         print_warnings(up, &response);
     int result = client_response_check(&response, error);
     if (result == 0)
-        ret_applied->object =
-            json_loadb(buf_text(&response.body), response.body.size_bytes, 0, NULL);
+        ret_applied->object = json_parse_buf(&response.body);
     snprintf(ret_applied->result, RESULT_BYTES, "%s",
              response.result[0] != '\0' ? response.result : "configured");
     client_response_fini(&response);

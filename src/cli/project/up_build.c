@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "base/base64.h"
+#include "base/bytes.h"
 #include "base/json/dump.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
@@ -132,8 +133,7 @@ bool up_needs_administrator(const json_t *workload)
 {
     buf_auto_t reason = BUF_INIT;
     MEM_AUTO char *text = json_dump_text(workload, JSON_COMPACT);
-    return text != NULL &&
-           model_needs_administrator((struct bytes){(const uint8_t *)text, strlen(text)}, &reason);
+    return text != NULL && model_needs_administrator(bytes_of_string(text), &reason);
 }
 
 /* Returns a selected service that runs the image of `builder` in pods that only a cluster

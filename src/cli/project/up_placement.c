@@ -63,7 +63,7 @@ static void add_to_probe(const struct up_service *service, bool has_resources, j
     JSON_ARRAY_FOREACH (item, up_node_requirements(service))
         json_array_append(requirements, item);
     JSON_OBJECT_FOREACH (key, value, field_at(own, "nodeSelector"))
-        if (!string_equal(key, UP_LABEL_HOSTNAME) && !string_equal(key, MODEL_LABEL_FIRST_NAME))
+        if (!STRING_IS_ONE_OF(key, UP_LABEL_HOSTNAME, MODEL_LABEL_FIRST_NAME))
             json_array_append_new(requirements, json_pack("{s:s, s:s, s:[O]}", "key", key,
                                                           "operator", "In", "values", value));
     if (has_resources && resources != NULL)

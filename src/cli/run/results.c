@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
@@ -203,12 +204,12 @@ void results_plan(struct results *results, const json_t *listing)
         !json_is_false(json_object_get(listing, "incomplete"));
     JSON_ARRAY_FOREACH (item, items) {
         const char *path = field_text(item, "path"), *type = field_text(item, "type");
-        if ((string_equal(type, "file") || string_equal(type, "link")) &&
+        if (STRING_IS_ONE_OF(type, "file", "link") &&
             !string_has_prefix(path, MODEL_WORKSPACE_STATE "/"))
             files[count++] = (struct listed){
                 path, min_u64((uint64_t)field_number(item, "sizeBytes", 0), INT64_MAX)};
     }
-    qsort(files, count, sizeof(*files), compare_smallest_first);
+    ARRAY_SORT(files, count, compare_smallest_first);
     for (size_t i = 0; i < count; i++)
         plan_result(results, files[i].path, files[i].size_bytes);
 }

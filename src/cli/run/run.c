@@ -135,7 +135,7 @@ static int read_restart(struct run *run, struct error *error)
     if (policy == NULL || string_equal(policy, "no"))
         return 0;
     run->retries_count = INT32_MAX;
-    if (string_equal(policy, "always") || string_equal(policy, "unless-stopped")) {
+    if (STRING_IS_ONE_OF(policy, "always", "unless-stopped")) {
         output_warning(run->cli, "a run is not restarted after it exits with 0; for that, use "
                                  "`shoal create deployment` or a Compose service");
         return 0;
@@ -197,7 +197,7 @@ static int choose_name(struct run *run, struct error *error)
 {
     const char *given = cli_value(run->arguments, "name");
     ASSERT(sodium_init() >= 0);
-    buf_append_text(&run->name, given != NULL ? given : "");
+    buf_append_text(&run->name, string_or_empty(given));
     if (run->name.size_bytes == 0) {
         if (run->is_service)
             buf_append_text(&run->name, field_text(run->pod, "metadata.generateName"));

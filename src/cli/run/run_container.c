@@ -188,7 +188,7 @@ static int add_port(struct run *run, const char *text, struct error *error)
     const long host = strtol(has_address ? text + first + 1 : text, &end, 10);
     const long port = *end == ':' ? strtol(end + 1, &end, 10) : 0;
     if (host < 1 || host > UINT16_MAX || port < 1 || port > UINT16_MAX ||
-        (*end != '\0' && !string_equal(end, "/tcp") && !string_equal(end, "/udp")))
+        (*end != '\0' && !STRING_IS_ONE_OF(end, "/tcp", "/udp")))
         return error_set(error, ERROR_INVALID,
                          "--publish must be [IP:]HOST:PORT, such as 8080:80, not '%.60s'", text);
     MEM_AUTO char *ip = has_address ? mem_strndup(text, first) : NULL;

@@ -1,6 +1,7 @@
 /* Creates the objects of a run. Nothing is sent or created for one that would be rejected. */
 #include <string.h>
 
+#include "base/json/parse.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
@@ -132,7 +133,7 @@ static int post_manifest(const struct run *run, const json_t *manifest, const ch
     for (size_t i = 0; i < response.warnings_count && query[0] == '\0'; i++)
         output_warning(run->cli, response.warnings[i]);
     if (ret_created != NULL)
-        *ret_created = json_loadb(buf_text(&response.body), response.body.size_bytes, 0, NULL);
+        *ret_created = json_parse_buf(&response.body);
     client_response_fini(&response);
     return 0;
 }

@@ -112,7 +112,7 @@ static int watch_rank(struct following *job, const json_t *pod, struct log_merge
     const json_t *status = json_array_get(field_at(pod, "status.containerStatuses"), 0);
     const char *phase = field_text(pod, "status.phase");
     const char *message = field_text(status, "state.waiting.message");
-    job->active_count += !string_equal(phase, "Succeeded") && !string_equal(phase, "Failed");
+    job->active_count += !STRING_IS_ONE_OF(phase, "Succeeded", "Failed");
     if (!job->has_started && !job->is_stopping &&
         strstr(message, buf_text(&job->run->secret_name)) == NULL &&
         own_pod_is_fatal(field_text(status, "state.waiting.reason"))) {

@@ -157,12 +157,12 @@ static int add_long_mount(struct run *run, const char *text, struct error *error
     struct mount mount = {.source = "", .target = ""};
     for (char *rest = copy, *value; (value = strsep(&rest, ",")) != NULL;) {
         const char *key = strsep(&value, "=");
-        if (string_equal(key, "readonly") || string_equal(key, "ro")) {
+        if (STRING_IS_ONE_OF(key, "readonly", "ro")) {
             mount.is_read_only = value == NULL || string_equal(value, "true") || value[0] == '1';
         } else if (value != NULL && string_equal(key, "type") && string_in_list(value, types)) {
             mount.is_local = string_equal(value, "bind");
             mount.is_memory = string_equal(value, "tmpfs");
-        } else if (value != NULL && (string_equal(key, "source") || string_equal(key, "src"))) {
+        } else if (value != NULL && STRING_IS_ONE_OF(key, "source", "src")) {
             mount.source = value;
         } else if (value != NULL && string_in_list(key, targets)) {
             mount.target = value;

@@ -80,8 +80,8 @@ static int await_exit(const struct own_pod *own, int *ret_code, struct error *er
         bool failed = string_equal(field_text(pod, "status.phase"), "Failed");
         const int code = run_exit_code(ended);
         /* The pod was evicted, or its node failed, so the code is not the command's result. */
-        const bool is_interrupted = failed && (code == 0 || string_equal(reason, "NodeLost") ||
-                                               string_equal(reason, "ContainerStatusUnknown"));
+        const bool is_interrupted =
+            failed && (code == 0 || STRING_IS_ONE_OF(reason, "NodeLost", "ContainerStatusUnknown"));
         if (is_interrupted)
             message = field_text(pod, "status.message");
         if (ended != NULL || failed)

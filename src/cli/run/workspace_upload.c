@@ -147,7 +147,7 @@ int workspace_upload(struct cli *cli, const struct cli_arguments *arguments, str
         return error_set_errno(error, errno, "%s", path);
     /* Each directory has its own tag, so that it is compared with its own last upload. */
     const char *base = strrchr(root, '/');
-    buf_printf(&name, FILES_IMAGE "-%08x", (unsigned)hash64(base, strlen(base), 0));
+    buf_printf(&name, FILES_IMAGE "-%08x", (unsigned)hash64_string(base, 0));
     fd_auto_t dir_fd = directory_open_path(root);
     struct selection selection = {.dir_fd = dir_fd, .sent = sent};
     const struct images_scope scope = {cli, client, resource_namespace(arguments)};

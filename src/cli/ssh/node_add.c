@@ -3,6 +3,7 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "base/bytes.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "os/clock.h"
@@ -154,7 +155,7 @@ static int copy_token(struct addition *addition, struct error *error)
         result = ssh_run(&addition->host,
                          "set -e; f=" ADD_TOKEN_FILE "; mkdir -p ${f%/*}; rm -f $f; umask 077; "
                          "cat >$f",
-                         (struct bytes){token.data, token.size_bytes}, &out, error);
+                         bytes_of_buf(&token), &out, error);
     return result;
 }
 

@@ -247,8 +247,7 @@ static int report_rest(const struct upgrade *upgrade, struct error *error)
     }
     JSON_ARRAY_FOREACH (member, members) {
         const char *state = field_text(member, "state");
-        if (!string_equal(state, "left") && !string_equal(state, "banned") &&
-            !string_equal(state, "removed") &&
+        if (!STRING_IS_ONE_OF(state, "left", "banned", "removed") &&
             json_object_get(upgrade->names, field_text(member, "id")) == NULL)
             buf_printf(&text, " %s", field_text(member, "name"));
     }

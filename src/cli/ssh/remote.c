@@ -7,6 +7,7 @@
 #include "base/array.h"
 #include "base/ascii.h"
 #include "base/bytes.h"
+#include "base/json/parse.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
@@ -136,7 +137,7 @@ static int read_binary(const struct ssh *ssh, struct buf *binary, struct error *
         buf_clear(binary);
         if (file_read(AT_FDCWD, path, 0, REMOTE_BINARY_BYTES_MAX, binary, error) < 0)
             return -1;
-        if (remote_binary_fits((struct bytes){binary->data, binary->size_bytes}, ssh->system))
+        if (remote_binary_fits(bytes_of_buf(binary), ssh->system))
             return 0;
     }
     return error_set(error, ERROR_UNSUPPORTED,
@@ -189,8 +190,7 @@ int remote_upload(struct ssh *ssh, const json_t *view, struct error *error)
                    "set -e; f=" REMOTE_UPLOAD "; mkdir -p ${f%%/*}; rm -f $f; cat >$f; "
                    "echo \"%s  $f\" | sha256sum -c >/dev/null; chmod 755 $f",
                    hex);
-        result = ssh_run(ssh, buf_text(&script), (struct bytes){binary.data, binary.size_bytes},
-                         &out, error);
+        result = ssh_run(ssh, buf_text(&script), bytes_of_buf(&binary), &out, error);
         result = result < 0 ? error_prefix(error, "cannot copy the binary to " REMOTE_UPLOAD)
                             : try_upload(ssh, remote_binary_is_dynamic(bytes_of_buf(&binary)), view,
                                          error);
@@ -215,7 +215,7 @@ json_t *remote_query(struct ssh *ssh, const char *script)
     struct error ignored = ERROR_INIT;
     buf_auto_t out = BUF_INIT;
     return ssh_run(ssh, script, (struct bytes){.data = NULL}, &out, &ignored) == 0
-               ? json_loadb(buf_text(&out), out.size_bytes, 0, NULL)
+               ? json_parse_buf(&out)
                : NULL;
 }
 

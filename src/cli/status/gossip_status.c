@@ -31,10 +31,10 @@ static const char *name_of(const json_t *members, const char *id)
 static void add_state(const json_t *member, struct table *table)
 {
     const char *state = field_text(member, "state");
-    enum tone tone = string_equal(state, "alive")                                    ? TONE_GOOD
-                     : string_equal(state, "dead")                                   ? TONE_BAD
-                     : string_equal(state, "left") || string_equal(state, "removed") ? TONE_DIM
-                                                                                     : TONE_WARN;
+    enum tone tone = string_equal(state, "alive")                 ? TONE_GOOD
+                     : string_equal(state, "dead")                ? TONE_BAD
+                     : STRING_IS_ONE_OF(state, "left", "removed") ? TONE_DIM
+                                                                  : TONE_WARN;
     table_cell(table, tone, "%s", state);
 }
 
@@ -239,7 +239,7 @@ static int show_once(struct cli *cli, struct client *client, const char *output,
     int result = 0;
     if (client_get(client, "/shoal/v1/gossip", &gossip, error) < 0)
         return -1;
-    if (string_equal(output, "json") || string_equal(output, "yaml"))
+    if (STRING_IS_ONE_OF(output, "json", "yaml"))
         result = output_document(cli, gossip, output[0] == 'y', error);
     else
         show(cli, gossip, string_equal(output, "wide"));
@@ -249,7 +249,7 @@ static int show_once(struct cli *cli, struct client *client, const char *output,
 /* Separates refreshes, or clears the screen on a terminal. */
 static void show_again(struct cli *cli, bool first, const char *output)
 {
-    bool document = string_equal(output, "json") || string_equal(output, "yaml");
+    bool document = STRING_IS_ONE_OF(output, "json", "yaml");
     if (cli->io.out_terminal && !document)
         fputs("\033[H\033[2J", cli->io.out);
     else if (!first && !document)
@@ -270,9 +270,9 @@ static int run_gossip_status(struct cli *cli, const struct cli_arguments *argume
         if (result == 0 && !first)
             client_sleep(client, WATCH_MS);
         if (result == 0 && watch)
-            show_again(cli, first, output != NULL ? output : "");
+            show_again(cli, first, string_or_empty(output));
         if (result == 0)
-            result = show_once(cli, client, output != NULL ? output : "", &error);
+            result = show_once(cli, client, string_or_empty(output), &error);
         first = false;
     } while (result == 0 && watch && fflush(cli->io.out) == 0);
     return result < 0 ? cli_fail(cli, &error) : CLI_OK;

@@ -2,6 +2,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/bytes.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
@@ -73,7 +74,7 @@ static bool on_events(void *context, struct bytes data)
 {
     struct follow *follow = context;
     size_t used_bytes = 0;
-    buf_append(&follow->rest, data.data, data.size_bytes);
+    buf_append_bytes(&follow->rest, data);
     const char *text = buf_text(&follow->rest);
     for (const char *end; (end = strchr(text + used_bytes, '\n')) != NULL;
          used_bytes = (size_t)(end - text) + 1)
@@ -91,7 +92,7 @@ static int build_path(const struct cli_arguments *arguments, struct buf *path, s
         return error_prefix(error, "--for");
     buf_printf(path,
                "/shoal/v1/gossip/trace?durationMs=%llu&node=", (unsigned long long)duration_ms);
-    percent_escape(path, node != NULL ? node : "");
+    percent_escape(path, string_or_empty(node));
     return 0;
 }
 

@@ -141,7 +141,7 @@ static void describe_placement(const json_t *names, struct buf *text)
     size_t count = 0;
     JSON_ARRAY_FOREACH (name, names)
         nodes[count++] = json_text(name);
-    qsort(nodes, count, sizeof(nodes[0]), compare_string_items);
+    ARRAY_SORT(nodes, count, compare_string_items);
     for (size_t first = 0, i = 1; i <= count; i++)
         if (i == count || !string_equal(nodes[i], nodes[first])) {
             buf_printf(text, "%s%s:%zu", first > 0 ? " " : "", nodes[first], i - first);

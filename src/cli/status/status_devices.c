@@ -37,7 +37,7 @@ void status_show_devices(const struct status *status)
     TABLE_COLUMNS(&table, "NAMESPACE", "POD", "NODE", "DEVICES");
     JSON_ARRAY_FOREACH (pod, status->pods) {
         const char *phase = field_text(pod, "status.phase");
-        if (string_equal(phase, "Succeeded") || string_equal(phase, "Failed"))
+        if (STRING_IS_ONE_OF(phase, "Succeeded", "Failed"))
             continue;
         JSON_ARRAY_FOREACH (container, field_at(pod, "status.initContainerStatuses"))
             if (field_at(container, "state.terminated") == NULL)

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -169,7 +170,7 @@ static void sort_rows(struct top *top)
         row->sort_key =
             string_equal(top->sort_by, "cpu") ? row->used.cpu_milli : row->used.memory_bytes;
     }
-    qsort(top->rows, top->rows_count, sizeof(top->rows[0]), compare);
+    ARRAY_SORT(top->rows, top->rows_count, compare);
 }
 
 /* ---- The table */

@@ -45,7 +45,7 @@ static int volumes_read(struct client *client, const char *namespace_name,
 static bool has_ended(const json_t *pod)
 {
     const char *phase = field_text(pod, "status.phase");
-    return string_equal(phase, "Succeeded") || string_equal(phase, "Failed");
+    return STRING_IS_ONE_OF(phase, "Succeeded", "Failed");
 }
 
 int volume_refuse_external(const json_t *claim, struct error *error)
@@ -140,8 +140,7 @@ static json_t *collect(const json_t *nodes, const char *field, const char *names
 static bool is_unbound(const json_t *volume)
 {
     const char *state = field_text(volume, "state");
-    return string_equal(state, "Orphaned") || string_equal(state, "Released") ||
-           string_equal(state, "Recovering");
+    return STRING_IS_ONE_OF(state, "Orphaned", "Released", "Recovering");
 }
 
 json_t *volume_orphans(const json_t *nodes, const char *namespace_name)

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/json/parse.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
@@ -103,7 +104,7 @@ struct copying {
 static void take_line(struct copying *copying)
 {
     char text[MODEL_AMOUNT_TEXT_BYTES_MAX];
-    json_auto_t *json = json_loadb(buf_text(&copying->line), copying->line.size_bytes, 0, NULL);
+    json_auto_t *json = json_parse_buf(&copying->line);
     int64_t copied_bytes = field_number(json, "copiedBytes", -1);
     if (copied_bytes >= 0) {
         copying->copied_bytes = (uint64_t)copied_bytes;

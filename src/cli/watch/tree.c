@@ -104,7 +104,7 @@ static void scan_entry(struct tree_scan *scan, const char *full, size_t depth)
            json_object_size(scan->entries) <= WATCH_TREE_ENTRIES_MAX) {
         buf_auto_t child = BUF_INIT;
         buf_printf(&child, "%s/%s", full, entry->d_name);
-        if (!string_equal(entry->d_name, ".") && !string_equal(entry->d_name, ".."))
+        if (!STRING_IS_ONE_OF(entry->d_name, ".", ".."))
             scan_entry(scan, buf_text(&child), depth + 1);
     }
     if (directory != NULL)

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "agent/agent.h"
+#include "base/array.h"
 #include "dns/config.h"
 #include "network/local_network.h"
 #include "os/file.h"
@@ -113,7 +114,7 @@ static int connect_name_server(size_t index, int type)
     dns_config_parse((struct bytes){(const uint8_t *)buf_text(&text), text.size_bytes}, &config);
     if (index >= config.servers_count)
         return -1;
-    memcpy(address.ip, config.servers[index].ip, sizeof(address.ip));
+    ARRAY_COPY(address.ip, config.servers[index].ip);
     return local_connect(address, config.servers[index].interface, type);
 }
 

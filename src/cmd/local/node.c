@@ -108,7 +108,7 @@ static int redirect_to_host(const struct local *local, int node, struct error *e
     struct podnet_local_ports ports[2];
     local_loopback_ports(REGISTRY_CONFIG_FILE, "/etc/hosts", &ports[0]);
     podnet_local_listeners(&ports[1]);
-    if (memcmp(ports, written, sizeof(ports)) != 0 &&
+    if (!ARRAY_EQUAL(ports, written) &&
         podnet_local_redirect(local_node_ip(local, 0), pod_network_of(local, node), &ports[0],
                               &ports[1], error) < 0)
         return -1;

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "os/program.h"
 #include "src/cmd/local/local.h"
 
@@ -13,7 +14,7 @@
 static const char *variable(const char *name)
 {
     const char *value = getenv(name);
-    return value != NULL ? value : "";
+    return string_or_empty(value);
 }
 
 /* sudo replaces $HOME, and a static binary cannot ask LDAP or other name services itself. */

@@ -48,8 +48,7 @@ struct control *control_new(const struct control_config *config)
     prng_seed(&control->prng, config->seed);
     place_allocator_init(&control->allocator, &config->capacity);
     control->allocator.forbidden = config->forbidden;
-    TEXT_COPY(control->allocator.userns_problem,
-              config->userns_problem != NULL ? config->userns_problem : "");
+    TEXT_COPY(control->allocator.userns_problem, string_or_empty(config->userns_problem));
     control->config.userns_problem = NULL;
     control->queue = place_queue_new();
     control->queue_due_boot_ms = control->balance.due_boot_ms = BOOT_MS_NEVER;

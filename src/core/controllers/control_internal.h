@@ -45,11 +45,6 @@ static inline const struct store_object *object_named(const struct store *store,
                : NULL;
 }
 
-/* Returns the key prefix of a kind, within a namespace unless that is NULL. The result lasts until
- * the end of the enclosing block or loop. */
-#define KEY_PREFIX(kind, namespace_name)                                                           \
-    model_key_prefix(kind, namespace_name, (char[MODEL_KEY_TEXT_BYTES_MAX]){""})
-
 RB_HEAD(control_workloads, control_workload);
 RB_HEAD(control_names, control_workload);
 RB_HEAD(control_unfinished, control_workload);

@@ -122,7 +122,7 @@ void gateways_members_changed(struct gateways *gateways, boot_ms_t now_boot_ms)
 
 static bool is_first_in_order(const struct gateways *gateways, const struct control_view *view)
 {
-    const uint64_t seed = hash64(MODEL_GATEWAY_CONTROLLER, strlen(MODEL_GATEWAY_CONTROLLER), 0);
+    const uint64_t seed = hash64_string(MODEL_GATEWAY_CONTROLLER, 0);
     for (size_t i = 0; i < view->members_count; i++)
         if (hash64_pair(seed, view->members[i].node) > hash64_pair(seed, gateways->node))
             return false;

@@ -41,8 +41,8 @@ static void put_condition(const struct conditions *conditions, const char *type,
     const char *status = is_true ? "True" : "False";
     const json_t *old = field_find(conditions->old, "type", type);
     buf_auto_t message = BUF_INIT;
-    buf_printf(&message, "%s%s%s", why.subject != NULL ? why.subject : "",
-               why.subject != NULL ? ": " : "", why.message);
+    buf_printf(&message, "%s%s%s", string_or_empty(why.subject), why.subject != NULL ? ": " : "",
+               why.message);
     json_t *condition = json_pack("{s:s, s:s, s:s, s:s, s:I}", "type", type, "status", status,
                                   "reason", why.reason, "message", buf_text(&message),
                                   "observedGeneration", (json_int_t)conditions->input->generation);

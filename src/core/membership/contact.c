@@ -3,6 +3,7 @@
  * has responded to this node, which prevents phantom members (as in Tarantool). */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "src/core/membership/table.h"
 
@@ -47,7 +48,7 @@ static bool is_superseded(struct member_table *table, uint32_t slot)
     const struct wire_member *old = &roster_at(&table->roster, slot)->record->value;
     const struct wire_member *live = &roster_at(&table->roster, other)->record->value;
     return live->generation > old->generation && live->address.port == old->address.port &&
-           memcmp(live->address.ip, old->address.ip, sizeof(old->address.ip)) == 0;
+           ARRAY_EQUAL(old->address.ip, live->address.ip);
 }
 
 /* Returns true if this node should retry dead members in every period. Only a node that has lost at

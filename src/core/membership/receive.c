@@ -51,8 +51,7 @@ static void note_alive(struct member_table *table, uint32_t slot, bool responded
     struct inquiry *inquiry = entry_inquiry(entry);
     if (responded)
         entry->peer->unanswered_count = table->unanswered_count = 0;
-    if ((entry->status == MEMBER_ALIVE || entry->status == MEMBER_SUSPECT) &&
-        is_unresponsive(table, entry->peer))
+    if (member_status_is_live(entry->status) && is_unresponsive(table, entry->peer))
         return;
     switch ((enum member_status)entry->status) {
     case MEMBER_UNKNOWN:

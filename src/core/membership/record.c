@@ -1,7 +1,9 @@
 /* Immutable member records. Each is decoded once, into a single allocation. */
 #include "src/core/membership/record.h"
 
+#include "base/array.h"
 #include "base/assert.h"
+#include "base/bytes.h"
 
 #include <string.h>
 
@@ -53,8 +55,8 @@ const struct record *record_new(struct intern *shared, const struct wire_member 
     buf_auto_t encoded = BUF_INIT;
     bool is_new = false;
     wire_member_encode(value, &encoded);
-    struct record *record = intern_hold(shared, (struct bytes){encoded.data, encoded.size_bytes},
-                                        block_bytes(value), &is_new);
+    struct record *record =
+        intern_hold(shared, bytes_of_buf(&encoded), block_bytes(value), &is_new);
     if (is_new)
         fill(record);
     return record;
@@ -75,8 +77,7 @@ const struct record *record_new_signed(struct intern *shared, const struct wire_
     if (signer->sign != NULL) {
         buf_auto_t statement = BUF_INIT;
         wire_member_encode(&copy, &statement);
-        signer->sign(signer->context, (struct bytes){statement.data, statement.size_bytes},
-                     signature);
+        signer->sign(signer->context, bytes_of_buf(&statement), signature);
         copy.signature = (struct bytes){signature, sizeof(signature)};
     }
     return record_new(shared, &copy);
@@ -89,8 +90,8 @@ bool record_is_authentic(const struct wire_member *value, const struct signer *s
     buf_auto_t statement = BUF_INIT;
     struct wire_member unsigned_value = statement_of(value);
     wire_member_encode(&unsigned_value, &statement);
-    return signer->verify(signer->context, value->node, value->public_key,
-                          (struct bytes){statement.data, statement.size_bytes}, value->signature);
+    return signer->verify(signer->context, value->node, value->public_key, bytes_of_buf(&statement),
+                          value->signature);
 }
 
 void record_free(struct intern *shared, const struct record *record)
@@ -101,14 +102,14 @@ void record_free(struct intern *shared, const struct record *record)
 struct address record_address(const struct record *record)
 {
     struct address address = {.port = record->value.address.port};
-    memcpy(address.ip, record->value.address.ip, sizeof(address.ip));
+    ARRAY_COPY(address.ip, record->value.address.ip);
     return address;
 }
 
 struct wire_address address_to_wire(const struct address *address)
 {
     struct wire_address wire = {.port = address->port};
-    memcpy(wire.ip, address->ip, sizeof(wire.ip));
+    ARRAY_COPY(wire.ip, address->ip);
     return wire;
 }
 
@@ -139,6 +140,6 @@ bool record_is_valid(const struct wire_member *value)
            (value->status == WIRE_MEMBER_STATUS_ALIVE ||
             value->status == WIRE_MEMBER_STATUS_LEFT) &&
            value->name.size_bytes > 0 && value->address.port != 0 &&
-           memcmp(value->address.ip, nowhere, sizeof(nowhere)) != 0 &&
-           memcmp(value->address.ip, nowhere_ipv4, sizeof(nowhere_ipv4)) != 0;
+           !ARRAY_EQUAL(nowhere, value->address.ip) &&
+           !ARRAY_EQUAL(nowhere_ipv4, value->address.ip);
 }

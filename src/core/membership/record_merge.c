@@ -141,7 +141,7 @@ static enum member_verdict take_newer(struct member_table *table, uint32_t slot,
         change_left(table, slot, MEMBER_CHANGE_LEFT, output);
         return MEMBER_OK;
     }
-    if (status_old == MEMBER_ALIVE || status_old == MEMBER_SUSPECT) {
+    if (member_status_is_live(status_old)) {
         renew_live(table, slot, direct, restarted, changed, output);
         return MEMBER_OK;
     }

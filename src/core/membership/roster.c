@@ -113,7 +113,7 @@ static struct slots *set_of(struct roster *roster, uint32_t slot)
     uint8_t status = roster->entries[slot].status;
     if (slot == roster->self)
         return NULL;
-    if (status == MEMBER_ALIVE || status == MEMBER_SUSPECT)
+    if (member_status_is_live(status))
         return &roster->live;
     return status == MEMBER_DEAD ? &roster->lost : NULL;
 }
@@ -138,7 +138,7 @@ uint32_t roster_random_dead(const struct roster *roster, struct prng *prng)
 
 static uint64_t hash_of(const struct entry *entry)
 {
-    if (entry->status != MEMBER_ALIVE && entry->status != MEMBER_SUSPECT)
+    if (!member_status_is_live(entry->status))
         return 0;
     const struct wire_member *value = &entry->record->value;
     return hash64_pair(hash64_pair(value->node, value->generation), value->incarnation);
@@ -293,7 +293,7 @@ uint32_t roster_find_same_name(const struct roster *roster, uint32_t slot)
     for (size_t i = at; i < at + count && i < at + SAME_NAME_MAX; i++) {
         uint32_t other = roster->by_name.items[i];
         uint8_t status = roster->entries[other].status;
-        if (other != slot && (status == MEMBER_ALIVE || status == MEMBER_SUSPECT))
+        if (other != slot && member_status_is_live(status))
             return other;
     }
     return SLOT_NONE;
@@ -372,7 +372,7 @@ void roster_validate(const struct roster *roster)
         used_count++;
         view_hash ^= hash_of(entry);
         ASSERT(entry->status < MEMBER_STATUS_COUNT);
-        bool live = entry->status == MEMBER_ALIVE || entry->status == MEMBER_SUSPECT;
+        bool live = member_status_is_live(entry->status);
         live_count += live && slot != roster->self;
         lost_count += entry->status == MEMBER_DEAD && slot != roster->self;
     }

@@ -1,5 +1,6 @@
 /* Maintains this node's own record: refutation (SWIM 4.2), duplicate node keys, updates and leaving
  * (proto/gossip.md 3.4, 4.7, 4.9, 5.4, 5.7). */
+#include "base/array.h"
 #include "base/assert.h"
 #include "src/core/membership/table.h"
 
@@ -144,7 +145,7 @@ static void probe_duplicate(struct member_table *table, const struct wire_member
                             struct member_output *output)
 {
     struct address address = {.port = theirs->address.port};
-    memcpy(address.ip, theirs->address.ip, sizeof(address.ip));
+    ARRAY_COPY(address.ip, theirs->address.ip);
     table->duplicate_signed = true;
     if (theirs->generation <= table->duplicate_generation &&
         table->duplicate_due_ms != PROTOCOL_MS_NEVER)
@@ -251,7 +252,7 @@ static void send_self_to_peers(struct member_table *table, struct member_output 
     size_t count = member_pick(table, LEAVE_TARGETS, 0, NULL, NULL, targets);
     for (size_t i = 0; i < count; i++) {
         struct address address = {.port = targets[i].record->address.port};
-        memcpy(address.ip, targets[i].record->address.ip, sizeof(address.ip));
+        ARRAY_COPY(address.ip, targets[i].record->address.ip);
         send_self(table, targets[i].node, &address, output);
     }
 }

@@ -1,6 +1,7 @@
 /* Builds outgoing messages in the table's scratch buffer, and adds them to the output. A ping also
  * carries any accusation against its target, so that the target can refute it at once. */
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "effect/effects.h"
 #include "src/core/membership/table.h"
 
@@ -33,7 +34,7 @@ void send_message(struct member_table *table, uint64_t node, const struct addres
         output_add(output, datagram ? MEMBER_SEND_DATAGRAM : MEMBER_SEND_STREAM, node);
     item->address = *address;
     item->may_piggyback = datagram && may_piggyback;
-    output_payload(output, item, (struct bytes){.data = buf->data, .size_bytes = buf->size_bytes});
+    output_payload(output, item, bytes_of_buf(buf));
 }
 
 void send_to(struct member_table *table, uint32_t slot, enum member_via via, const struct buf *buf,
@@ -146,6 +147,6 @@ void spread_record(struct member_table *table, uint32_t slot, struct member_outp
     wire_put_member(buf, &entry->record->value);
     struct member_output_item *item = output_add(output, MEMBER_BROADCAST, entry_node(entry));
     item->key = entry_node(entry);
-    output_payload(output, item, (struct bytes){.data = buf->data, .size_bytes = buf->size_bytes});
+    output_payload(output, item, bytes_of_buf(buf));
     entry->needs_broadcast = false;
 }

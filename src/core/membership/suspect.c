@@ -6,6 +6,7 @@
  * which allows a short timeout. The pings carry the accusation, so the subject can refute it even
  * if it never hears from the accuser. */
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "src/core/membership/table.h"
 
 /* On average, at most this many members keep pinging a suspect. */
@@ -93,7 +94,7 @@ void suspect_spread(struct member_table *table, const struct inquiry *inquiry, u
     struct member_output_item *item = output_add(output, MEMBER_BROADCAST, accuse.accuser);
     item->key = value->node;
     item->variant = accuse.accuser;
-    output_payload(output, item, (struct bytes){.data = buf->data, .size_bytes = buf->size_bytes});
+    output_payload(output, item, bytes_of_buf(buf));
 }
 
 /* Returns true if accusation number `index` can still shorten the suspicion timeout (Lifeguard

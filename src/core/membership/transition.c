@@ -1,5 +1,6 @@
 /* Status transitions. Only this file changes a member's status and reports the change. */
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "src/core/membership/table.h"
 
 static void emit_changed(struct member_table *table, struct entry *entry,
@@ -42,7 +43,7 @@ static void report_same_name(struct member_table *table, uint32_t slot,
                  "them with a different --name",
                  (unsigned long long)entry_node(entry),
                  (unsigned long long)entry_node(roster_at(&table->roster, other)),
-                 (int)name.size_bytes, (const char *)name.data);
+                 BYTES_ARGS(name));
 }
 
 /* When a new member responds from an address, checks whether other members with that address are
@@ -123,7 +124,7 @@ static void spread_death(struct member_table *table, uint32_t slot, struct membe
     ASSERT(written);
     struct member_output_item *item = output_add(output, MEMBER_BROADCAST, member_self(table));
     item->key = entry_node(entry);
-    output_payload(output, item, (struct bytes){.data = buf->data, .size_bytes = buf->size_bytes});
+    output_payload(output, item, bytes_of_buf(buf));
 }
 
 /* Marks a suspect or unknown member dead. It becomes evictable later. */

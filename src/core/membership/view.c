@@ -60,7 +60,7 @@ bool member_name_is_shared(const struct member_table *table, uint64_t node)
 
 static bool entry_is_live(const struct entry *entry)
 {
-    return entry->status == MEMBER_ALIVE || entry->status == MEMBER_SUSPECT;
+    return member_status_is_live(entry->status);
 }
 
 bool member_is_superseded(const struct member_table *table, uint64_t node)
@@ -119,6 +119,14 @@ void member_at(const struct member_table *table, size_t index, struct member_vie
     fill_view(table, table->roster.by_id.items[index], ret_view);
 }
 
+bool member_next(const struct member_table *table, size_t *index, struct member_view *ret_view)
+{
+    if ((*index)++ >= member_count(table))
+        return false;
+    member_at(table, *index - 1, ret_view);
+    return true;
+}
+
 bool member_named(const struct member_table *table, struct bytes name, size_t index,
                   struct member_view *ret_view)
 {
@@ -172,7 +180,7 @@ static enum member_status status_of(const struct member_table *table, uint64_t n
 bool member_is_live(const struct member_table *table, uint64_t node)
 {
     enum member_status status = status_of(table, node);
-    return status == MEMBER_ALIVE || status == MEMBER_SUSPECT;
+    return member_status_is_live(status);
 }
 
 uint64_t member_gaps(const struct member_table *table)

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
@@ -59,8 +60,7 @@ void place_allocator_set_devices(struct place_allocator *allocator,
         allocator->devices[i].capacity = 0;
     for (size_t i = 0; i < capacity->devices_count; i++) {
         char name[PLACE_DEVICE_NAME_MAX];
-        TEXT_FORMAT(name, "%.*s", (int)capacity->devices[i].name.size_bytes,
-                    (const char *)capacity->devices[i].name.data);
+        TEXT_FORMAT(name, "%.*s", BYTES_ARGS(capacity->devices[i].name));
         const size_t at = ensure_device(allocator, name);
         if (at < PLACE_DEVICES_MAX)
             allocator->devices[at].capacity = capacity->devices[i].count;
@@ -81,7 +81,7 @@ static struct place_entry *find(const struct place_allocator *allocator,
 {
     struct place_entry key;
     struct place_entries entries = allocator->entries; /* A copy of the head is not const. */
-    memcpy(key.pod_uid, pod_uid, sizeof(key.pod_uid));
+    ARRAY_COPY(key.pod_uid, pod_uid);
     return RB_FIND(place_entries, &entries, &key);
 }
 
@@ -225,7 +225,7 @@ bool place_allocator_admit(struct place_allocator *allocator, const uint8_t pod_
     if (!place_allocator_fits(allocator, workload, reason) && !force)
         return false;
     struct place_entry *entry = MEM_NEW(struct place_entry);
-    memcpy(entry->pod_uid, pod_uid, sizeof(entry->pod_uid));
+    ARRAY_COPY(entry->pod_uid, pod_uid);
     reserve(allocator, entry, workload);
     /* A pod that requests none of a resource fits even if forced pods have overcommitted it. */
     const struct wire_resources *capacity = &allocator->capacity;

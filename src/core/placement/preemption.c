@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -73,7 +74,7 @@ static int compare_occupants(const void *left, const void *right)
 void place_sort_occupants(struct place_occupant *occupants, size_t count)
 {
     if (count > 1)
-        qsort(occupants, count, sizeof(*occupants), compare_occupants);
+        ARRAY_SORT(occupants, count, compare_occupants);
 }
 
 /* If `amounts` fit in the remaining capacity, adds them to `used` and returns true. */

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/big_endian.h"
 #include "base/hash.h"
@@ -88,7 +89,7 @@ void place_sort_preference_list(const uint8_t workload_uid[static 16], uint32_t 
         candidates[i].score =
             place_score(workload_uid, ordinal, candidates[i].node, candidates[i].weight);
     if (candidates_count > 1)
-        qsort(candidates, candidates_count, sizeof(*candidates), compare_candidates);
+        ARRAY_SORT(candidates, candidates_count, compare_candidates);
 }
 
 size_t place_rank(const uint8_t workload_uid[static 16], uint32_t ordinal,

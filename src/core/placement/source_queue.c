@@ -21,7 +21,7 @@ static const struct model_source_copy *choose_complete(const struct model_source
                                                        const struct model_source_copy *first,
                                                        const struct model_source_copy *own)
 {
-    const uint64_t seed = hash64(own->blob, strlen(own->blob), 0);
+    const uint64_t seed = hash64_string(own->blob, 0);
     const struct model_source_copy *best = first;
     for (const struct model_source_copy *copy = copies; copy < copies + count; copy++)
         if (copy->state == MODEL_COPY_COMPLETE && copy->node != own->node &&

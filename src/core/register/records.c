@@ -1,6 +1,7 @@
 /* An acceptor's registers in memory and on disk, and their limits. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
@@ -196,12 +197,11 @@ static uint64_t put(struct registers *registers, struct bytes name,
     buf_auto_t key = BUF_INIT;
     buf_auto_t payload = BUF_INIT;
     buf_append_byte(&key, 'k');
-    buf_append(&key, name.data, name.size_bytes);
+    buf_append_bytes(&key, name);
     if (wire != NULL)
         wire_register_record_encode(wire, &payload);
-    return registers->output->persist(registers->output->context,
-                                      (struct bytes){key.data, key.size_bytes},
-                                      (struct bytes){payload.data, payload.size_bytes});
+    return registers->output->persist(registers->output->context, bytes_of_buf(&key),
+                                      bytes_of_buf(&payload));
 }
 
 void record_persist(struct registers *registers, struct record *record)
@@ -287,6 +287,6 @@ void records_validate(const struct registers *registers)
         ASSERT(ballot_compare(&record->accepted, &record->promised) <= 0);
         ASSERT((record->value_bytes == 0) == (record->accepted.counter == 0));
     }
-    ASSERT(memcmp(counts, registers->pool_counts, sizeof(counts)) == 0);
+    ASSERT(ARRAY_EQUAL(counts, registers->pool_counts));
     ASSERT(counts[REGISTER_POOL_LEASES] + counts[REGISTER_POOL_SYSTEM] == registers->records_count);
 }

@@ -71,7 +71,7 @@ void send_now(struct registers *registers, uint64_t to, const struct buf *payloa
 {
     struct bytes bytes = {.data = payload->data, .size_bytes = payload->size_bytes};
     if (to == registers->config.node)
-        buf_append(&registers->inbox, bytes.data, bytes.size_bytes);
+        buf_append_bytes(&registers->inbox, bytes);
     else
         registers->output->send(registers->output->context, to, bytes);
 }

@@ -3,6 +3,7 @@
 
 #include "base/array.h"
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "src/core/register/register_internal.h"
 
@@ -73,7 +74,7 @@ static void put_conflict(const struct operation *operation, const struct wire_re
     } else if (operation->verb == REGISTER_ACQUIRE || operation->verb == REGISTER_REPLACE) {
         uint64_t expired_ms = lease_expired_ms(value->lease.duration_ms);
         snprintf(text, TEXT_BYTES, "held by %.*s for at most another %llu ms",
-                 (int)value->lease.holder.size_bytes, (const char *)value->lease.holder.data,
+                 BYTES_ARGS(value->lease.holder),
                  (unsigned long long)(expired_ms > age_ms ? expired_ms - age_ms : 0));
     } else {
         snprintf(text, TEXT_BYTES, "token %llu is not the lease's current token (%llu%s)",

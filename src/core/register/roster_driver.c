@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
@@ -49,9 +50,9 @@ static void persist_roster(struct registers *registers)
     buf_auto_t payload = BUF_INIT;
     struct wire_roster wire = register_roster_to_wire(&registers->roster);
     wire_roster_encode(&wire, &payload);
-    registers->roster_sequence = registers->output->persist(
-        registers->output->context, (struct bytes){(const uint8_t *)"r", 1},
-        (struct bytes){payload.data, payload.size_bytes});
+    registers->roster_sequence =
+        registers->output->persist(registers->output->context,
+                                   (struct bytes){(const uint8_t *)"r", 1}, bytes_of_buf(&payload));
 }
 
 /* Returns true if this node may have missed the freeing of registers, which its records would then
@@ -230,7 +231,7 @@ static void propose(struct registers *registers, const struct register_roster *r
     ASSERT(body.size_bytes <= REGISTER_BODY_BYTES_MAX);
     struct operation *operation =
         operation_new(registers, VERB_DECIDE, (struct bytes){(const uint8_t *)key, (size_t)size},
-                      (struct bytes){body.data, body.size_bytes}, 0);
+                      bytes_of_buf(&body), 0);
     if (operation == NULL)
         return;
     STATE_SET(driver_phases, registers->driver.phase, DRIVER_DECIDING);
@@ -247,7 +248,7 @@ static void propose_voters(struct registers *registers, bool copied)
     if (copied) {
         roster.copied = roster.epoch;
         roster.voters_count = roster.next_count;
-        memcpy(roster.voters, roster.next, sizeof(roster.voters));
+        ARRAY_COPY(roster.voters, roster.next);
     }
     roster.epoch++;
     roster.next_count = 0;

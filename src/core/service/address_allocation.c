@@ -14,7 +14,7 @@
 
 static uint64_t hash_of(const char *namespace_name, const char *name)
 {
-    return hash64(name, strlen(name), hash64(namespace_name, strlen(namespace_name), 0));
+    return hash64_string(name, hash64_string(namespace_name, 0));
 }
 
 /* A search for a free value in the pool [first, first + size). It begins at offset `start` and

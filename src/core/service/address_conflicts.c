@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "src/core/service/services_internal.h"
 
@@ -210,7 +211,7 @@ void services_settle_addresses(struct services *services)
         entry->value.address_taken = entry->value.port_taken = false;
         count += put_requests(services, entry, requests + count);
     }
-    qsort(requests, count, sizeof(requests[0]), compare);
+    ARRAY_SORT(requests, count, compare);
     services->held_count = 0;
     services->has_address_conflict = services->has_port_conflict = false;
     grant_all(services, requests, count);

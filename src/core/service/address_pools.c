@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bisect.h"
 #include "base/hash.h"
 #include "base/integer.h"
@@ -34,9 +35,8 @@ void services_free_pools(struct services *services)
 
 void services_read_pools(struct services *services, const struct store *store)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     clear_pools(services);
-    STORE_OBJECTS_FOREACH (object, store, model_key_prefix(&model_kind_addresspool, NULL, prefix)) {
+    STORE_OBJECTS_FOREACH (object, store, MODEL_KEY_PREFIX(&model_kind_addresspool, NULL)) {
         MEM_GROW(services->pools, services->pools_count, services->pools_capacity);
         store_enter(store, object->key);
         if (model_address_pool_decode(object->body, &services->pools[services->pools_count],
@@ -137,8 +137,7 @@ bool services_floating_is_withheld(const struct services *services, uint32_t ip)
 uint32_t services_choose_floating(const struct services *services, const char *namespace_name,
                                   const char *name, struct number_set reserved)
 {
-    const uint64_t seed =
-        hash64(name, strlen(name), hash64(namespace_name, strlen(namespace_name), 0));
+    const uint64_t seed = hash64_string(name, hash64_string(namespace_name, 0));
     uint64_t best_score = 0;
     uint32_t best = 0;
     for (size_t i = 0; i < services->pools_count; i++) {
@@ -338,7 +337,7 @@ void services_settle_floating(struct services *services)
     for (size_t i = 0; i < services->entries_count; i++)
         if (services->entries[i]->spec.floating_ip != 0)
             entries[count++] = services->entries[i];
-    qsort(entries, count, sizeof(entries[0]), compare_age);
+    ARRAY_SORT(entries, count, compare_age);
     grant_to_gateways(services, entries, count);
     for (size_t i = 0; i < count; i++)
         grant(services, entries[i]);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bisect.h"
 #include "base/bytes.h"
 #include "base/hash.h"
@@ -74,8 +75,7 @@ static const char *text_of(struct gathering *gathering, struct bytes text)
 static const uint8_t *object_uid_of(const struct wire_assignment *assignment)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    TEXT_FORMAT(key, "%.*s", (int)assignment->workload_key.size_bytes,
-                (const char *)assignment->workload_key.data);
+    TEXT_FORMAT(key, "%.*s", BYTES_ARGS(assignment->workload_key));
     const struct model_kind_info *kind = model_key_kind(key);
     if (assignment->separate_uid.size_bytes == sizeof(assignment->pod_uid))
         return assignment->separate_uid.data;
@@ -136,8 +136,8 @@ static bool read_endpoint(struct gathering *gathering, const struct pod_template
         .is_silent = is_silent,
         .serving = is_silent || assignment->ready || assignment->ready_wall_ms != 0,
         .terminating = assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING};
-    memcpy(ret_endpoint->pod_uid, assignment->pod_uid, sizeof(ret_endpoint->pod_uid));
-    memcpy(ret_endpoint->object_uid, object_uid_of(assignment), sizeof(ret_endpoint->object_uid));
+    ARRAY_COPY(ret_endpoint->pod_uid, assignment->pod_uid);
+    ARRAY_COPY(ret_endpoint->object_uid, object_uid_of(assignment));
     ret_endpoint->hostname =
         hostname_of(gathering, pod_template, ret_endpoint->pod_name, assignment->slot.ordinal);
     return true;
@@ -274,10 +274,10 @@ static int compare(const void *a, const void *b)
 static bool is_same(const struct service_endpoint *a, const struct service_endpoint *b,
                     size_t ports_count)
 {
-    return memcmp(a->pod_uid, b->pod_uid, sizeof(a->pod_uid)) == 0 &&
-           memcmp(a->object_uid, b->object_uid, sizeof(a->object_uid)) == 0 && a->node == b->node &&
-           a->ip == b->ip && a->serving == b->serving && a->terminating == b->terminating &&
-           a->ready == b->ready && a->is_silent == b->is_silent && a->is_avoided == b->is_avoided &&
+    return ARRAY_EQUAL(a->pod_uid, b->pod_uid) && ARRAY_EQUAL(a->object_uid, b->object_uid) &&
+           a->node == b->node && a->ip == b->ip && a->serving == b->serving &&
+           a->terminating == b->terminating && a->ready == b->ready &&
+           a->is_silent == b->is_silent && a->is_avoided == b->is_avoided &&
            string_equal(a->pod_name, b->pod_name) && string_equal(a->hostname, b->hostname) &&
            string_equal(a->node_name, b->node_name) &&
            memcmp(a->ports, b->ports, ports_count * sizeof(a->ports[0])) == 0;
@@ -385,7 +385,7 @@ void services_read_endpoints(struct services *services, const struct services_so
     keep_serving(&gathering);
     avoid_indirect(source, &gathering);
     if (gathering.count > 1)
-        qsort(gathering.endpoints, gathering.count, sizeof(gathering.endpoints[0]), compare);
+        ARRAY_SORT(gathering.endpoints, gathering.count, compare);
     drop_repeated(&gathering);
     if (are_same(&entry->value, gathering.endpoints, gathering.count)) {
         for (size_t i = 0; i < gathering.count; i++)

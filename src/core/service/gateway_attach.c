@@ -97,14 +97,12 @@ struct attacher {
 
 static const struct model_pairs *namespace_labels(struct attacher *attacher, const char *name)
 {
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
     if (attacher->has_labels)
         return &attacher->labels;
-    const struct store_object *object =
-        model_key_set(&key, MODEL_KIND_NAMESPACE, NULL, name)
-            ? store_object(attacher->store, model_key_format(&key, text))
-            : NULL;
+    const struct store_object *object = model_key_set(&key, MODEL_KIND_NAMESPACE, NULL, name)
+                                            ? store_object(attacher->store, MODEL_KEY_TEXT(&key))
+                                            : NULL;
     attacher->has_labels = true;
     /* Built-in namespaces are not stored, but every namespace has this label. */
     attacher->name_label = (struct model_pair){"kubernetes.io/metadata.name", name};

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -61,7 +62,7 @@ static void index_grants(struct ingress_table *table)
         }
     }
     if (table->grants_count > 0)
-        qsort(table->grants, table->grants_count, sizeof(table->grants[0]), compare_grants);
+        ARRAY_SORT(table->grants, table->grants_count, compare_grants);
 }
 
 static bool is_granted(const struct ingress_table *table, const struct model_gateway_object *from,
@@ -141,7 +142,6 @@ check_certificate_ref(const struct services *services, const struct store *store
                       const struct model_gateway_listener *listener, uint64_t *hash)
 {
     const struct model_gateway_ref *ref = &listener->certificate;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
     if (!listener->is_https)
         return resolved;
@@ -152,7 +152,7 @@ check_certificate_ref(const struct services *services, const struct store *store
         return not_permitted(ref);
     const struct store_object *secret =
         model_key_set(&key, MODEL_KIND_SECRET, ref->namespace_name, ref->name)
-            ? store_object(store, model_key_format(&key, text))
+            ? store_object(store, MODEL_KEY_TEXT(&key))
             : NULL;
     if (secret == NULL)
         return (struct model_gateway_problem){"InvalidCertificateRef", "the Secret does not exist",
@@ -165,7 +165,7 @@ check_certificate_ref(const struct services *services, const struct store *store
 
 static uint64_t hash_text(uint64_t hash, const char *text)
 {
-    return text != NULL ? hash64(text, strlen(text), hash) : hash64_pair(hash, 0);
+    return text != NULL ? hash64_string(text, hash) : hash64_pair(hash, 0);
 }
 
 static uint64_t hash_outcome(uint64_t hash, struct model_gateway_problem problem)

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bisect.h"
 #include "base/integer.h"
 #include "base/text.h"
@@ -64,7 +65,7 @@ void ingress_table_settle(struct ingress_table *table)
         for (size_t j = 0; j < count_claims(table->records[i]); j++)
             ingress_table_add_claim(table, claim_of(table->records[i], j));
     if (table->owners_count > 0)
-        qsort(table->owners, table->owners_count, sizeof(table->owners[0]), compare_owners);
+        ARRAY_SORT(table->owners, table->owners_count, compare_owners);
     for (size_t i = 0; i < table->owners_count;)
         i = settle_host(table, i);
     (void)ingress_table_admit(table, NULL);

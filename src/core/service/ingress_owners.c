@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bisect.h"
 #include "base/hash.h"
 #include "base/memory.h"
@@ -153,8 +154,7 @@ static struct ingress_record **list_records(const struct ingress_table *table,
                     kind < MODEL_GATEWAY_KINDS_COUNT
                         ? model_gateway_kinds[kind].key_prefix
                         : model_key_prefix(&model_kind_ingress, NULL, ingresses),
-                    namespace_name != NULL ? namespace_name : "",
-                    namespace_name != NULL ? "/" : "");
+                    string_or_empty(namespace_name), namespace_name != NULL ? "/" : "");
         for (size_t i = ingress_table_index(table, prefix);
              i < table->records_count && string_has_prefix(table->records[i]->key, prefix); i++) {
             MEM_GROW(records, *ret_count, capacity);
@@ -171,7 +171,7 @@ bool ingress_table_admit(struct ingress_table *table, const char *namespace_name
     MEM_AUTO struct ingress_record **records = list_records(table, namespace_name, &count);
     struct ingress_usage used = {0}, wanted = {0};
     bool has_changed = false;
-    qsort(records, count, sizeof(records[0]), compare_by_namespace);
+    ARRAY_SORT(records, count, compare_by_namespace);
     for (size_t i = 0; i < count; i++) {
         struct ingress_record *record = records[i];
         if (i > 0 && !string_equal(records[i - 1]->namespace_name, record->namespace_name))
@@ -252,7 +252,7 @@ void services_each_ingress_problem(const struct services *services, const char *
 static void hash_problem(void *context, const char *reason, const char *message)
 {
     uint64_t *hash = context;
-    *hash = hash64(message, strlen(message), *hash);
+    *hash = hash64_string(message, *hash);
 }
 
 void ingress_table_review(struct ingress_table *table, struct ingress_record *record)

@@ -2,6 +2,7 @@
  * them. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/hash.h"
 #include "base/text.h"
 #include "src/core/service/services_internal.h"
@@ -14,7 +15,7 @@ static size_t read_all_ingresses(struct services *services, const struct store *
     uint64_t addresses_hash = 0;
     if (!ingress_table_refresh(table, store, &steps))
         return 0;
-    memcpy(table->ports, services->ingress_ports, sizeof(table->ports));
+    ARRAY_COPY(table->ports, services->ingress_ports);
     gateways_attach(table, store);
     gateways_claim(table);
     ingress_table_settle(table);
@@ -24,7 +25,7 @@ static size_t read_all_ingresses(struct services *services, const struct store *
             (oldest_wall_ms == 0 || record->created_wall_ms < oldest_wall_ms))
             oldest_wall_ms = record->created_wall_ms;
         if (ingress_record_ip(record) != 0)
-            addresses_hash = hash64_pair(hash64(record->key, strlen(record->key), addresses_hash),
+            addresses_hash = hash64_pair(hash64_string(record->key, addresses_hash),
                                          hash64_pair(record->created_wall_ms ^ table->class_wall_ms,
                                                      ingress_record_ip(record)));
     }

@@ -271,24 +271,22 @@ static void merge_object(struct merge *merge, const struct store_object *object)
 
 static bool is_served(const struct store *store, const char *class_name)
 {
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
     if (class_name[0] == '\0' || !model_key_set(&key, MODEL_KIND_INGRESSCLASS, "", class_name))
         return true;
-    const struct store_object *object = store_object(store, model_key_format(&key, text));
+    const struct store_object *object = store_object(store, MODEL_KEY_TEXT(&key));
     return object == NULL ||
            string_equal(KUBE_OF(ingress_class, object)->spec->controller, MODEL_INGRESS_CONTROLLER);
 }
 
 bool ingress_table_refresh(struct ingress_table *table, const struct store *store, size_t *steps)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct merge merge = {.old = table, .steps = *steps, .is_complete = true};
     table->owners_count = table->grants_count = table->gateway_records_count = 0;
     for (size_t i = 0; i < MODEL_GATEWAY_KINDS_COUNT; i++)
         STORE_OBJECTS_FOREACH (object, store, model_gateway_kinds[i].key_prefix)
             merge_object(&merge, object);
-    STORE_OBJECTS_FOREACH (object, store, model_key_prefix(&model_kind_ingress, NULL, prefix))
+    STORE_OBJECTS_FOREACH (object, store, MODEL_KEY_PREFIX(&model_kind_ingress, NULL))
         merge_object(&merge, object);
     while (merge.next < table->records_count)
         ingress_record_free(table->records[merge.next++]);

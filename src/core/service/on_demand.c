@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "model/decode/workload.h"
 #include "model/pod/identity.h"
@@ -53,7 +54,7 @@ void services_each_on_demand(const struct on_demand_search *search, const char *
     if (match.counted == NULL || !model_key_parse(counted_key, &key))
         return;
     const struct service *service = services_find(search->services, key.namespace_name, key.name);
-    if (service != NULL && memcmp(service->uid, match.counted->uid, sizeof(service->uid)) == 0) {
+    if (service != NULL && ARRAY_EQUAL(service->uid, match.counted->uid)) {
         (void)match_on_demand(&match, service);
     } else if (decode_target(search->store, target_key, &pod_template)) {
         match.labels = &pod_template.labels;

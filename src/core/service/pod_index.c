@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bisect.h"
 #include "base/hash.h"
 #include "base/memory.h"
@@ -50,7 +51,7 @@ struct pod_template *services_find_template(const struct workload *workload,
     struct pod_template *shared = NULL;
     for (size_t i = 0; i < workload->templates_count; i++) {
         struct pod_template *each = &workload->templates[i];
-        if (each->is_of_one_pod && memcmp(each->pod_uid, pod_uid, sizeof(each->pod_uid)) == 0)
+        if (each->is_of_one_pod && ARRAY_EQUAL(each->pod_uid, pod_uid))
             return each;
         if (!each->is_of_one_pod && each->template_hash == hash)
             shared = each;
@@ -110,7 +111,7 @@ static uint64_t hash_template(const struct pod_template *pod_template, uint64_t 
     const struct model_pod_template *spec = &pod_template->spec;
     hash = hash64(pod_template->filters, spec->labels.count * sizeof(uint64_t), hash);
     for (size_t i = 0; i < spec->ports_count; i++)
-        hash = hash64_pair(hash64(spec->ports[i].name, strlen(spec->ports[i].name), hash),
+        hash = hash64_pair(hash64_string(spec->ports[i].name, hash),
                            (uint64_t)spec->ports[i].protocol << 16 | spec->ports[i].port);
     return hash64_pair(hash, 2u * (spec->name_label != NULL) + (spec->index_label != NULL));
 }
@@ -177,11 +178,10 @@ void pod_groups_fini(struct pod_groups *groups)
 
 bool pod_namespace_read(struct pod_namespace *space, const struct store *store, const char *name)
 {
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
     struct arena old = space->arena; /* Freed last, because `name` may point into it. */
     const struct store_object *object = model_key_set(&key, MODEL_KIND_NAMESPACE, NULL, name)
-                                            ? store_object(store, model_key_format(&key, text))
+                                            ? store_object(store, MODEL_KEY_TEXT(&key))
                                             : NULL;
     /* Built-in namespaces are not stored, but every namespace has this label. */
     const struct model_pair own = {"kubernetes.io/metadata.name", name};

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bisect.h"
 #include "base/hash.h"
 #include "base/memory.h"
@@ -13,8 +14,7 @@
 
 uint64_t services_filter(const struct model_pair *pair)
 {
-    return hash64_pair(hash64(pair->key, strlen(pair->key), 0),
-                       hash64(pair->value, strlen(pair->value), 0));
+    return hash64_pair(hash64_string(pair->key, 0), hash64_string(pair->value, 0));
 }
 
 static bool is_label(const char *label, const char *key)
@@ -175,7 +175,7 @@ static void add_workload(struct reading *reading, const struct wire_assignment *
     struct services *services = reading->services;
     struct workload *workload = MEM_NEW(struct workload);
     workload->namespace_name = namespace_of(assignment->workload_key);
-    memcpy(workload->uid, assignment->slot.workload_uid, sizeof(workload->uid));
+    ARRAY_COPY(workload->uid, assignment->slot.workload_uid);
     SORTED_INSERT(services->workloads, reading->place, workload);
     pod_index_add(services, reading->source->store, workload);
     reading->workload = workload;
@@ -207,7 +207,7 @@ static bool read_template(const struct reading *reading, const struct wire_assig
     struct bytes body = object != NULL ? object->body : (struct bytes){.data = NULL};
     if (!is_of_one_pod)
         body = reading->source->assignment_body(reading->source->context, assignment);
-    memcpy(pod_template.pod_uid, assignment->pod_uid, sizeof(pod_template.pod_uid));
+    ARRAY_COPY(pod_template.pod_uid, assignment->pod_uid);
     reading->services->work_bytes += body.size_bytes;
     const struct model_pod_origin origin = {assignment->slot.workload_uid,
                                             assignment->template_hash};

@@ -71,7 +71,7 @@ const struct policy *services_unreadable_policy(const struct policy *policies, s
 
 const char *services_policy_name(const struct policy *policy)
 {
-    return strrchr(policy->key, '/') + 1;
+    return model_key_name(policy->key);
 }
 
 uint64_t services_policies_revision(const struct services *services)

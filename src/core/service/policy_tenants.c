@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bisect.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -249,7 +250,7 @@ void policy_tenant_compile(const struct services *services, struct policy_tenant
         .services = services, .arena = arena, .exhausted = POLICY_RESOURCES};
     struct policy_rule *rules =
         arena_alloc(arena, MODEL_POLICY_DIRECTIONS * inputs.targets_count, sizeof(*rules));
-    memcpy(compiler.budget, budget, sizeof(compiler.budget));
+    ARRAY_COPY(compiler.budget, budget);
     for (enum model_policy_direction way = 0; way < MODEL_POLICY_DIRECTIONS; way++)
         compile_direction(&compiler, &inputs, way, rules, &tenant->result);
     if (compiler.exhausted != POLICY_RESOURCES)

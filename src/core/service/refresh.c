@@ -287,8 +287,8 @@ static void note_version(struct newest_object newest[static 2], const struct sto
     if (object == NULL)
         return;
     struct newest_object noted = {.hlc = object->version.hlc};
-    memcpy(noted.uid, object->uid, sizeof(noted.uid));
-    const bool is_other = memcmp(noted.uid, newest[0].uid, sizeof(noted.uid)) != 0;
+    ARRAY_COPY(noted.uid, object->uid);
+    const bool is_other = !ARRAY_EQUAL(noted.uid, newest[0].uid);
     if (noted.hlc > newest[0].hlc) {
         newest[1] = newest[is_other ? 0 : 1];
         newest[0] = noted;
@@ -415,7 +415,7 @@ static size_t read_stale(struct services *services, const struct services_source
 bool services_refresh(struct services *services, const struct services_source *source,
                       size_t steps_max)
 {
-    memcpy(services->ingress_ports, source->ingress_ports, sizeof(services->ingress_ports));
+    ARRAY_COPY(services->ingress_ports, source->ingress_ports);
     services->agent_ports = source->agent_ports;
     if (services->pools_stale)
         services_read_pools(services, source->store);

@@ -1,6 +1,7 @@
 /* The Service table: lookup, iteration and change tracking. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/bisect.h"
 #include "base/memory.h"
@@ -257,7 +258,7 @@ struct entry *services_put(struct services *services, struct model_service *spec
                                     .name = entry->name,
                                     .node_ports = entry->ports,
                                     .balancer_ports = entry->ports + spec->ports_count};
-    memcpy(entry->value.uid, uid, sizeof(entry->value.uid));
+    ARRAY_COPY(entry->value.uid, uid);
     services_touch(services, entry);
     services_mark_entry(services, entry);
     return entry;

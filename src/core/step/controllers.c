@@ -2,6 +2,7 @@
  * which they act (`control_output`). They know nothing else of the core. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
@@ -37,7 +38,7 @@ static struct control_node find_node(void *context, uint64_t node)
     if (!member_find(core->members, node, &view))
         return (struct control_node){.presence = CONTROL_NODE_FORGOTTEN,
                                      .is_declared_off = removals_lists(core, node)};
-    bool is_live = view.status == MEMBER_ALIVE || view.status == MEMBER_SUSPECT;
+    bool is_live = member_status_is_live(view.status);
     bool is_removed = view.status == MEMBER_LEFT || core_is_banned(core, node) ||
                       (view.status == MEMBER_DEAD && swim_has_successor(core, &view, 0));
     return (struct control_node){
@@ -125,7 +126,7 @@ static uint64_t publish_assignment(void *context, struct wire_assignment *assign
     struct core *core = context;
     struct store_change change;
     uint8_t workload_uid[16];
-    memcpy(workload_uid, assignment->slot.workload_uid, sizeof(workload_uid));
+    ARRAY_COPY(workload_uid, assignment->slot.workload_uid);
     pods_assignment_arrives(core, core->node, assignment);
     if (store_write_assignment(core->store, core->now, assignment, &change) == STORE_LIMIT)
         effects_warn(core->effects, "the limit of pod assignments is reached");
@@ -133,7 +134,7 @@ static uint64_t publish_assignment(void *context, struct wire_assignment *assign
         buf_auto_t payload = BUF_INIT;
         store_put_record(core->store, &change, &payload);
         for (size_t i = 0; i < notify_first_count && payload.size_bytes > 0; i++)
-            send_to_node(core, notify_first[i], (struct bytes){payload.data, payload.size_bytes});
+            send_to_node(core, notify_first[i], bytes_of_buf(&payload));
     }
     record_changed(core, &change);
     control_assignments_changed(core->control, workload_uid, core->now.boot_ms);
@@ -160,8 +161,7 @@ static void persist_history(void *context, const struct wire_slot *slot,
     if (history != NULL)
         wire_assignment_encode(history, &payload);
     effects_persist(core->effects, ++core->persist_sequence, EFFECT_TABLE_ASSIGNMENT,
-                    (struct bytes){key.data, key.size_bytes},
-                    (struct bytes){payload.data, payload.size_bytes});
+                    bytes_of_buf(&key), bytes_of_buf(&payload));
 }
 
 static bool write_object(void *context, const struct control_write *write)
@@ -181,7 +181,7 @@ static bool write_object(void *context, const struct control_write *write)
         .reinstated_wall_ms = write->reinstated_wall_ms,
     };
     buf_auto_t body = BUF_INIT;
-    memcpy(request.new_uid, write->uid, sizeof(request.new_uid));
+    ARRAY_COPY(request.new_uid, write->uid);
     pods_choose_uid(&request);
     request.uses_reserve = capacity_grants_reserve(&request);
     deletion_scope_set(core, write, &request);
@@ -198,7 +198,7 @@ static bool write_object(void *context, const struct control_write *write)
     uint8_t uid[16] = {0};
     const struct store_object *written = write->by_name ? change.before : change.object;
     if (written != NULL)
-        memcpy(uid, written->uid, sizeof(uid));
+        ARRAY_COPY(uid, written->uid);
     core->in_controller_write = true;
     record_changed(core, &change);
     if (write->by_name)
@@ -236,10 +236,9 @@ static void send_offers(void *context, uint64_t node, const char *workload_key,
     for (size_t i = 0; i < offers_count; i++)
         wire_put_offer(&payload, &offers[i]);
     if (again && swim_address(core, node, &address))
-        path_send(core, node, &address, MEMBER_VIA_STREAM,
-                  (struct bytes){payload.data, payload.size_bytes});
+        path_send(core, node, &address, MEMBER_VIA_STREAM, bytes_of_buf(&payload));
     else
-        send_to_node(core, node, (struct bytes){payload.data, payload.size_bytes});
+        send_to_node(core, node, bytes_of_buf(&payload));
 }
 
 static void send_usage(void *context, uint64_t node, const struct wire_usage *usage)
@@ -249,14 +248,14 @@ static void send_usage(void *context, uint64_t node, const struct wire_usage *us
            usage->rates_count <= WIRE_USAGE_RATES_COUNT_MAX &&
            usage->metrics_count <= WIRE_USAGE_METRICS_COUNT_MAX);
     wire_put_usage(&payload, usage);
-    send_to_node(context, node, (struct bytes){payload.data, payload.size_bytes});
+    send_to_node(context, node, bytes_of_buf(&payload));
 }
 
 static void fetch_object(void *context, const char *key, const uint8_t uid[static 16],
                          uint64_t node)
 {
     struct store_object wanted = {.key = key};
-    memcpy(wanted.uid, uid, sizeof(wanted.uid));
+    ARRAY_COPY(wanted.uid, uid);
     fetch_from_peers(context, store_key_hash(&wanted), node);
 }
 

@@ -22,11 +22,9 @@ void core_measure_limits(const struct core *core, struct limits *limits)
 
 void core_measure_workload_limits(const struct core *core, struct limits *limits)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key last = {0};
     uint64_t largest_bytes = 0;
-    STORE_OBJECTS_FOREACH (quota, core->store,
-                           model_key_prefix(&model_kind_resourcequota, NULL, prefix)) {
+    STORE_OBJECTS_FOREACH (quota, core->store, MODEL_KEY_PREFIX(&model_kind_resourcequota, NULL)) {
         struct model_key key;
         if (!model_key_parse(quota->key, &key) ||
             string_equal(key.namespace_name, last.namespace_name))

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bisect.h"
 #include "base/bytes.h"
 #include "base/memory.h"
@@ -49,8 +50,8 @@ int local_pods_restore(struct core *core, struct bytes payload, struct error *er
         (struct resumable){.is_history = assignment.state == WIRE_ASSIGNMENT_STATE_RELEASED,
                            .is_finished = assignment.state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
                                           assignment.state == WIRE_ASSIGNMENT_STATE_FAILED};
-    memcpy(resumable->pod_uid, assignment.pod_uid, sizeof(resumable->pod_uid));
-    buf_append(&resumable->encoded, payload.data, payload.size_bytes);
+    ARRAY_COPY(resumable->pod_uid, assignment.pod_uid);
+    buf_append_bytes(&resumable->encoded, payload);
     return 0;
 }
 
@@ -66,8 +67,7 @@ void local_pods_index(struct core *core)
     for (size_t i = 0; i < core->resumables_count; i++)
         if (!core->resumables[i].is_history)
             core->stored_pods[core->stored_pods_count++] = &core->resumables[i];
-    qsort(core->stored_pods, core->stored_pods_count, sizeof(core->stored_pods[0]),
-          compare_resumables);
+    ARRAY_SORT(core->stored_pods, core->stored_pods_count, compare_resumables);
 }
 
 void local_pods_fini(struct core *core)
@@ -106,8 +106,8 @@ static struct wire_assignment assignment_of_pod(const struct core_pod *pod)
         .message = utf8_prefix(pod->message ? pod->message : "", WIRE_ASSIGNMENT_MESSAGE_BYTES_MAX),
         .containers_count = pod->containers_count,
     };
-    memcpy(assignment.pod_uid, pod->pod_uid, sizeof(assignment.pod_uid));
-    if (memcmp(pod->ip, none, sizeof(none)) != 0)
+    ARRAY_COPY(assignment.pod_uid, pod->pod_uid);
+    if (!ARRAY_EQUAL(none, pod->ip))
         assignment.ip = (struct bytes){pod->ip, sizeof(pod->ip)};
     memcpy(&assignment.containers, &pod->containers,
            sizeof(assignment.containers)); /* Casts away const; encoders only read. */

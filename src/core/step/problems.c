@@ -19,7 +19,7 @@ struct core_problem core_problem_of(const char *reason, enum problem_level level
                                     const char *message)
 {
     struct core_problem problem = {.reason = reason, .level = level};
-    struct bytes text = utf8_prefix(message != NULL ? message : "", WIRE_PROBLEM_MESSAGE_BYTES_MAX);
+    struct bytes text = utf8_prefix(string_or_empty(message), WIRE_PROBLEM_MESSAGE_BYTES_MAX);
     ASSERT(reason[0] != '\0' && strlen(reason) <= WIRE_PROBLEM_REASON_BYTES_MAX);
     if (text.size_bytes > 0)
         memcpy(problem.message, text.data, text.size_bytes);

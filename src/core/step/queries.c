@@ -2,6 +2,7 @@
  * only forward to a module, so that the drivers need not know how the core is composed. */
 #include <string.h>
 
+#include "base/array.h"
 #include "controllers/finished.h"
 #include "controllers/gangs.h"
 #include "controllers/pod_use.h"
@@ -128,7 +129,7 @@ bool core_each_takeover(struct core *core, struct core_slot_cursor *cursor,
         core->config.safe_mode || control_each_takeover(core->control, &view, &takeovers);
     *cursor = (struct core_slot_cursor){.ordinal = is_done ? 0 : takeovers.ordinal};
     if (!is_done)
-        memcpy(cursor->workload_uid, takeovers.workload_uid, sizeof(cursor->workload_uid));
+        ARRAY_COPY(cursor->workload_uid, takeovers.workload_uid);
     return is_done;
 }
 
@@ -368,7 +369,7 @@ static struct core_member member_of_view(const struct core *core, const struct m
         .rtt_us = view->rtt_us,
         .accusers_count = view->accusers_count,
     };
-    memcpy(member.accusers, view->accusers, sizeof(member.accusers));
+    ARRAY_COPY(member.accusers, view->accusers);
     return member;
 }
 

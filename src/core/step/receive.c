@@ -1,6 +1,7 @@
 /* Decodes a payload from a peer, and passes each of its messages to the module that handles it.
  * Recently seen messages are skipped without decoding them. */
 #include "src/core/step/receive.h"
+#include "base/bytes.h"
 #include "controllers/pod_objects.h"
 #include "src/core/step/cluster/cluster.h"
 #include "src/core/step/controllers.h"
@@ -55,18 +56,16 @@ static void send_hinted(struct core *core, uint64_t node, const struct address *
         store_put_newest(core->store, want->key_hashes[i], &record);
         struct bytes bytes = {record.data, record.size_bytes};
         if (packet.size_bytes > 0 && packet.size_bytes + bytes.size_bytes > DATAGRAM_BYTES_MAX) {
-            path_send(core, node, address, MEMBER_VIA_DATAGRAM,
-                      (struct bytes){packet.data, packet.size_bytes});
+            path_send(core, node, address, MEMBER_VIA_DATAGRAM, bytes_of_buf(&packet));
             buf_clear(&packet);
         }
         if (bytes.size_bytes > DATAGRAM_BYTES_MAX)
             path_send(core, node, address, MEMBER_VIA_STREAM, bytes);
         else
-            buf_append(&packet, bytes.data, bytes.size_bytes);
+            buf_append_bytes(&packet, bytes);
     }
     if (packet.size_bytes > 0)
-        path_send(core, node, address, MEMBER_VIA_DATAGRAM,
-                  (struct bytes){packet.data, packet.size_bytes});
+        path_send(core, node, address, MEMBER_VIA_DATAGRAM, bytes_of_buf(&packet));
 }
 
 /* Applies a node's record, unless its generation or seq is implausible. Returns the record's key
@@ -381,8 +380,7 @@ static void take_payload(struct core *core, const struct event *event)
         payload.size_bytes -= consumed_bytes;
     }
     if (response.size_bytes > 0)
-        path_send(core, node, address, MEMBER_VIA_STREAM,
-                  (struct bytes){response.data, response.size_bytes});
+        path_send(core, node, address, MEMBER_VIA_STREAM, bytes_of_buf(&response));
 }
 
 static bool admits_sender(struct core *core, const struct event *event)

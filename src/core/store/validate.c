@@ -61,9 +61,7 @@ static void check_entries(const struct store *store, struct recount *recount)
 {
     const struct version *last = NULL;
     size_t live = 0;
-    struct index_at at = index_first();
-    for (uint32_t id; (id = index_get(&store->entries_by_key, at)) != INDEX_NONE;
-         at = index_next(&store->entries_by_key, at)) {
+    INDEX_FOREACH (id, &store->entries_by_key) {
         const struct entry *entry = entry_at(store, id);
         const struct version *head = entry->head;
         bool first_of_key = last == NULL || !string_equal(last->view.key, head->view.key);
@@ -152,9 +150,7 @@ static void check_more(const struct store *store, const struct node *node, struc
 static void check_nodes(const struct store *store, struct recount *recount)
 {
     uint64_t records = 0;
-    struct index_at at = index_first();
-    for (uint32_t id; (id = index_get(&store->nodes_by_hash, at)) != INDEX_NONE;
-         at = index_next(&store->nodes_by_hash, at)) {
+    INDEX_FOREACH (id, &store->nodes_by_hash) {
         const struct node *node = record_node_at(store, id);
         ASSERT(node->status != NULL || node->more != NULL);
         struct node_probe probe = record_node_probe(node_id(node));
@@ -171,9 +167,7 @@ static void check_nodes(const struct store *store, struct recount *recount)
 static void check_workloads(const struct store *store, struct recount *recount)
 {
     uint64_t users = 0;
-    struct index_at at = index_first();
-    for (uint32_t id; (id = index_get(&store->workloads_by_uid, at)) != INDEX_NONE;
-         at = index_next(&store->workloads_by_uid, at)) {
+    INDEX_FOREACH (id, &store->workloads_by_uid) {
         const struct workload *workload = workload_at(store, id);
         ASSERT(workload->users_count > 0);
         users += workload->users_count;
@@ -236,18 +230,16 @@ void store_validate(const struct store *store)
 {
     struct recount recount = {.versions = 0};
     check_entries(store, &recount);
-    struct index_at at = index_first();
-    for (uint32_t id; (id = index_get(&store->records_by_node, at)) != INDEX_NONE;
-         at = index_next(&store->records_by_node, at))
+    INDEX_FOREACH (id, &store->records_by_node)
         check_record(store, id, &recount);
     check_nodes(store, &recount);
     check_workloads(store, &recount);
     check_indexes(store, &recount);
-    ASSERT(memcmp(recount.buckets, store->buckets, sizeof(store->buckets)) == 0);
-    ASSERT(memcmp(recount.leaves, store->leaves, sizeof(store->leaves)) == 0);
+    ASSERT(ARRAY_EQUAL(store->buckets, recount.buckets));
+    ASSERT(ARRAY_EQUAL(store->leaves, recount.leaves));
     ASSERT(recount.versions == store->versions_count &&
            recount.versions_bytes == store->versions_bytes);
-    ASSERT(memcmp(recount.schema_counts, store->schema_counts, sizeof(store->schema_counts)) == 0);
+    ASSERT(ARRAY_EQUAL(store->schema_counts, recount.schema_counts));
     budgets_validate(store);
     brief_cache_validate(store);
     ASSERT(recount.records_bytes == store->records_bytes);

@@ -75,7 +75,7 @@ static void parse_line(struct bytes line, struct dns_config *config)
     if (string_equal(word, "nameserver")) {
         if (take_word(&line, word))
             add_server(config, word);
-    } else if (string_equal(word, "search") || string_equal(word, "domain")) {
+    } else if (STRING_IS_ONE_OF(word, "search", "domain")) {
         struct dns_search_list *list = &config->search;
         list->domains_count = 0; /* The last "search" or "domain" line wins. */
         while (list->domains_count < DNS_SEARCHES_MAX && take_word(&line, word))

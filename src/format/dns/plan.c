@@ -1,4 +1,5 @@
 /* Follows a plan of upstream queries, and builds the reply from their answers. */
+#include "base/bytes.h"
 #include "src/format/dns/resolve_internal.h"
 
 /* Maximum length of an upstream chain of aliases. */
@@ -43,8 +44,7 @@ static void add_records(struct dns_reply *reply, struct dns_reader answer,
         if (!dns_type_matches(reply->query->type, record.type) ||
             !dns_name_equal(&record.name, name) || !dns_reader_data(&answer, &record, &data))
             continue;
-        dns_reply_add(reply, DNS_ANSWER, name, record.type, record.ttl_s,
-                      (struct bytes){data.data, data.size_bytes});
+        dns_reply_add(reply, DNS_ANSWER, name, record.type, record.ttl_s, bytes_of_buf(&data));
     }
 }
 

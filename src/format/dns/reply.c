@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "base/big_endian.h"
+#include "base/bytes.h"
 #include "src/format/dns/wire.h"
 
 #define POINTER_FLAGS 0xc000u
@@ -99,7 +100,7 @@ static void put_record(struct dns_reply *reply, const struct dns_name *name, uin
     if (is_name(type))
         put_name(reply, data);
     else
-        buf_append(reply->out, data.data, data.size_bytes);
+        buf_append_bytes(reply->out, data);
     /* The target of an SRV record is not compressed (RFC 2782), but others can refer to it. */
     if (type == DNS_TYPE_SRV && data.size_bytes > SRV_NUMBERS_BYTES)
         note_suffixes(

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/big_endian.h"
+#include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
 
@@ -180,7 +181,7 @@ void dns_record_put(struct buf *records, enum dns_type type, struct bytes data)
     ASSERT(data.size_bytes <= UINT16_MAX);
     buf_append_be(records, type, 2);
     buf_append_be(records, data.size_bytes, 2);
-    buf_append(records, data.data, data.size_bytes);
+    buf_append_bytes(records, data);
 }
 
 bool dns_record_take(struct bytes *records, uint16_t *ret_type, struct bytes *ret_data)

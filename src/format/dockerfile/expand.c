@@ -3,6 +3,7 @@
 #include <stdbool.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "dockerfile/ignore.h"
 
 #define WORD_BYTES_MAX ((size_t)1 << 20)
@@ -136,9 +137,9 @@ static int apply_operator(struct expansion *expansion, const char *name, size_t 
                           const char *value, struct buf *out, struct error *error)
 {
     if (*expansion->at == '#' || *expansion->at == '%')
-        return apply_strip(expansion, value != NULL ? value : "", out, error);
+        return apply_strip(expansion, string_or_empty(value), out, error);
     if (*expansion->at == '/')
-        return apply_replace(expansion, value != NULL ? value : "", out, error);
+        return apply_replace(expansion, string_or_empty(value), out, error);
     bool colon = *expansion->at == ':';
     char action = expansion->at[colon];
     if (action == '\0' || strchr("-+?", action) == NULL)
@@ -173,7 +174,7 @@ static int expand_braces(struct expansion *expansion, struct buf *out, struct er
     if (*expansion->at != '}')
         return apply_operator(expansion, name, length, value, out, error);
     expansion->at++;
-    buf_append_text(out, value != NULL ? value : "");
+    buf_append_text(out, string_or_empty(value));
     return 0;
 }
 
@@ -191,7 +192,7 @@ static int expand_variable(struct expansion *expansion, struct buf *out, struct 
     if (lookup_variable(expansion, expansion->at + 1, length, &value, error) < 0)
         return -1;
     expansion->at += 1 + length;
-    buf_append_text(out, value != NULL ? value : "");
+    buf_append_text(out, string_or_empty(value));
     return 0;
 }
 

@@ -205,8 +205,7 @@ static const char *copy_hash(struct bytes hash, char ret_hash[static HTPASSWD_HA
                    memchr(hash.data, 0, hash.size_bytes) == NULL;
     ret_hash[0] = '\0';
     if (is_text)
-        snprintf(ret_hash, HTPASSWD_HASH_BYTES_MAX, "%.*s", (int)hash.size_bytes,
-                 (const char *)hash.data);
+        snprintf(ret_hash, HTPASSWD_HASH_BYTES_MAX, "%.*s", BYTES_ARGS(hash));
     return hash_problem(ret_hash);
 }
 

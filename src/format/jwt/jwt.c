@@ -105,8 +105,8 @@ enum jwt_verdict jwt_verify(const struct jwt_keys *keys, const char *token, json
     const char *algorithm = json_text(json_object_get(header, "alg"));
     const json_t *id = json_object_get(header, "kid");
     /* `crit` lists extensions that a verifier must understand (RFC 7515 4.1.11). */
-    if ((!string_equal(algorithm, "ES256") && !string_equal(algorithm, "RS256")) ||
-        json_object_get(header, "crit") != NULL || !decode(dot + 1, strlen(dot + 1), &signature))
+    if (!STRING_IS_ONE_OF(algorithm, "ES256", "RS256") || json_object_get(header, "crit") != NULL ||
+        !decode(dot + 1, strlen(dot + 1), &signature))
         return JWT_MALFORMED;
     const struct bytes signed_part = {(const uint8_t *)token, (size_t)(dot - token)};
     enum jwt_verdict verdict = JWT_UNKNOWN_KEY;

@@ -3,6 +3,7 @@
 #include <sodium.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/big_endian.h"
 
@@ -18,7 +19,7 @@ void seal_cluster_init(struct seal_cluster *cluster, const uint8_t id[static SEA
                        const struct seal_key *primary)
 {
     *cluster = (struct seal_cluster){.keys = {*primary}, .keys_count = 1, .primary = 0};
-    memcpy(cluster->id, id, sizeof(cluster->id));
+    ARRAY_COPY(cluster->id, id);
 }
 
 void seal_cluster_fini(struct seal_cluster *cluster)

@@ -4,6 +4,7 @@
 #include <sodium.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/big_endian.h"
 
@@ -139,7 +140,7 @@ size_t seal_datagram_seal(const struct seal_cluster *cluster, struct seal_sender
         sign_to_anyone(seal_pairs_own(pairs), (struct bytes){aad, aad_bytes}, plain,
                        payload.size_bytes);
         payload = (struct bytes){plain, payload.size_bytes + SEAL_SIGNATURE_BYTES};
-        memcpy(key, primary->bytes, sizeof(key));
+        ARRAY_COPY(key, primary->bytes);
     } else {
         pair_key(primary, secret, key);
     }

@@ -6,6 +6,7 @@
 #include <sodium.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/big_endian.h"
 
@@ -69,7 +70,7 @@ void seal_handshake_init_initiator(struct seal_handshake *handshake,
     if (key == NULL)
         key = seal_cluster_primary(config->cluster);
     handshake->peer.key_id = key->id;
-    memcpy(handshake->key, key->bytes, sizeof(handshake->key));
+    ARRAY_COPY(handshake->key, key->bytes);
     ret_hello[0] = SEAL_HANDSHAKE_VERSION;
     ret_hello[1] = key->id;
     ret_hello[2] = 0;
@@ -203,7 +204,7 @@ static enum seal_verdict find_key(struct seal_handshake *handshake, const uint8_
     if (handshake->peer.by_token)
         seal_token_secret(handshake->cluster->id, key, expires_wall_s, handshake->key);
     else
-        memcpy(handshake->key, key->bytes, sizeof(handshake->key));
+        ARRAY_COPY(handshake->key, key->bytes);
     return SEAL_OK;
 }
 

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/queue.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/tree.h"
@@ -120,7 +121,7 @@ void seal_pairs_add(struct seal_pairs *pairs, uint64_t node,
         drop(pairs, TAILQ_FIRST(&pairs->oldest_first));
     struct pair *pair = MEM_NEW(struct pair);
     pair->node = node;
-    memcpy(pair->secret, secret, sizeof(pair->secret));
+    ARRAY_COPY(pair->secret, secret);
     RB_INSERT(pair_tree, &pairs->pairs, pair);
     TAILQ_INSERT_TAIL(&pairs->oldest_first, pair, by_use);
     pairs->count++;

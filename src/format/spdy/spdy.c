@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/big_endian.h"
+#include "base/bytes.h"
 #include "base/integer.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -237,7 +238,7 @@ int spdy_read(struct spdy *spdy, struct bytes *data, struct spdy_event *ret_even
         struct bytes taken = take_bytes(spdy, data, DATA_PIECE_MAX);
         spdy->in_frame = spdy->left_bytes > 0;
         if (control) {
-            buf_append(&spdy->control, taken.data, taken.size_bytes);
+            buf_append_bytes(&spdy->control, taken);
             if (spdy->control.overflowed)
                 return -1;
             if (spdy->in_frame && data->size_bytes == 0)
@@ -286,7 +287,7 @@ void spdy_write_data(uint32_t stream, struct bytes data, bool last, struct buf *
     ASSERT(data.size_bytes < 1 << 24);
     buf_append_be(out, stream, 4);
     buf_append_be(out, (uint32_t)(last ? LAST : 0) << 24 | (uint32_t)data.size_bytes, 4);
-    buf_append(out, data.data, data.size_bytes);
+    buf_append_bytes(out, data);
 }
 
 void spdy_write_reset(uint32_t stream, struct buf *out)

@@ -26,7 +26,7 @@ static int open_parent(const struct place *place, const char *path, const char *
         return fcntl(place->parent_fd, F_DUPFD_CLOEXEC, 3);
     }
     *ret_name = name;
-    if (name[0] == '\0' || string_equal(name, ".") || string_equal(name, "..")) {
+    if (name[0] == '\0' || STRING_IS_ONE_OF(name, ".", "..")) {
         errno = EXDEV;
         return -1;
     }

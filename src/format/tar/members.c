@@ -80,5 +80,5 @@ int tar_checksum_file(int fd, const atomic_bool *cancelled, char ret[static TAR_
 
 void tar_checksum_link(const char *to, char ret[static TAR_CHECKSUM_BYTES])
 {
-    snprintf(ret, TAR_CHECKSUM_BYTES, "%016" PRIx64, hash64(to, strlen(to), TAR_LINK));
+    snprintf(ret, TAR_CHECKSUM_BYTES, "%016" PRIx64, hash64_string(to, TAR_LINK));
 }

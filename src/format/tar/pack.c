@@ -153,7 +153,7 @@ static int walk(struct packer *packer, size_t path_length)
             packer->depth--;
             continue;
         }
-        if (string_equal(found->d_name, ".") || string_equal(found->d_name, ".."))
+        if (STRING_IS_ONE_OF(found->d_name, ".", ".."))
             continue;
         int chars = snprintf(path + length, TAR_PATH_BYTES_MAX - length, "/%s", found->d_name);
         if ((size_t)chars >= TAR_PATH_BYTES_MAX - length)

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/big_endian.h"
+#include "base/bytes.h"
 
 #define GUID       "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
 #define SHA1_BYTES 20
@@ -118,7 +119,7 @@ int websocket_read(struct websocket_reader *reader, struct bytes *data,
 static void append(struct buf *out, struct bytes data, const uint8_t *mask, size_t *mask_at)
 {
     if (mask == NULL) {
-        buf_append(out, data.data, data.size_bytes);
+        buf_append_bytes(out, data);
         return;
     }
     for (size_t i = 0; i < data.size_bytes; i++)

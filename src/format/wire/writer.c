@@ -1,6 +1,7 @@
 #include "src/format/wire/writer.h"
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "src/format/wire/reader.h"
 
 static int append(void *data, const char *bytes, size_t size_bytes)
@@ -125,5 +126,5 @@ void wire_put_encoded(struct buf *out, uint32_t id, struct bytes encoded)
     struct wire_writer writer;
     wire_writer_init(&writer, out);
     wire_write_message(&writer, id);
-    buf_append(out, encoded.data, encoded.size_bytes);
+    buf_append_bytes(out, encoded);
 }

@@ -73,7 +73,7 @@ static void send_reply(struct dns_server *dns_server, const struct dns_requester
 {
     const struct buf *reply = &dns_server->reply;
     if (requester->client != NULL)
-        dns_tcp_reply(requester->client, (struct bytes){reply->data, reply->size_bytes});
+        dns_tcp_reply(requester->client, bytes_of_buf(reply));
     else if (requester->fd >= 0) /* If the send buffer is full, the reply is dropped. */
         (void)sendto(requester->fd, reply->data, reply->size_bytes, MSG_DONTWAIT,
                      (const struct sockaddr *)&requester->address, requester->address_bytes);

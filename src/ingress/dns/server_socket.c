@@ -8,6 +8,7 @@
 
 #include <sys/ioctl.h>
 
+#include "base/array.h"
 #include "base/big_endian.h"
 #include "base/bytes.h"
 #include "base/memory.h"
@@ -110,7 +111,7 @@ static int connect_to(const struct dns_server_address *server, int type)
 {
     struct address address = {.port = DNS_PORT};
     union sockaddr_any to;
-    memcpy(address.ip, server->ip, sizeof(address.ip));
+    ARRAY_COPY(address.ip, server->ip);
     int fd = sockaddr_socket(&address, type | SOCK_NONBLOCK, &to);
     if (fd < 0)
         return -1;

@@ -5,6 +5,7 @@
 #include <bsd/sys/queue.h>
 #include <sys/random.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/hash.h"
@@ -74,7 +75,7 @@ struct upstream *upstream_new(uv_loop_t *loop, uint64_t seed)
 
 bool upstream_configure(struct upstream *upstream, const struct dns_config *config)
 {
-    bool changed = memcmp(upstream->config.servers, config->servers, sizeof(config->servers)) != 0;
+    bool changed = !ARRAY_EQUAL(config->servers, upstream->config.servers);
     upstream->config = *config;
     upstream->config_revision++;
     if (changed)

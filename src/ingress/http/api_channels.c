@@ -64,8 +64,7 @@ struct stream *idle_channels_take(struct idle_channels *channels, const struct c
         struct idle_channel *entry = &channels->entries[i];
         struct stream *stream = entry->stream;
         if (stream != NULL && entry->user.connection == user->connection &&
-            memcmp(entry->user.credentials_digest, user->credentials_digest,
-                   sizeof(user->credentials_digest)) == 0) {
+            ARRAY_EQUAL(user->credentials_digest, entry->user.credentials_digest)) {
             entry->stream = NULL;
             return stream;
         }

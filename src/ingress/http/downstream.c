@@ -72,7 +72,7 @@ static void send_response(struct downstream *client, unsigned status, struct buf
 {
     client->closes = must_close(client);
     client->status = status;
-    stream_write(client->stream, (struct bytes){response->data, response->size_bytes});
+    stream_write(client->stream, bytes_of_buf(response));
     buf_fini(response);
     exchange_end(client, false);
     downstream_next(client);
@@ -119,7 +119,7 @@ static void reject(struct downstream *client, unsigned status)
     buf_auto_t response = BUF_INIT;
     http1_write_response(status, status == 431 ? "The request headers are too large." : "", true,
                          true, &response);
-    stream_write(client->stream, (struct bytes){response.data, response.size_bytes});
+    stream_write(client->stream, bytes_of_buf(&response));
     finish(client);
 }
 
@@ -174,9 +174,7 @@ static void note_request(struct downstream *client, const struct http1_head *hea
     client->sent_is_complete = true;
     if (options != NULL && options->replacement != NULL)
         routes_rewrite(route, options->replacement, options->replaces_all, normal, &target);
-    http1_forward_request(head, &from,
-                          target.size_bytes > 0 ? (struct bytes){target.data, target.size_bytes}
-                                                : head->target,
+    http1_forward_request(head, &from, target.size_bytes > 0 ? bytes_of_buf(&target) : head->target,
                           &client->sent);
 }
 
@@ -445,7 +443,7 @@ void downstream_next(struct downstream *client)
 /* Buffers the data. Returns false if the buffer overflowed and the client was freed. */
 static bool buffer_input(struct downstream *client, struct bytes data)
 {
-    buf_append(&client->input, data.data, data.size_bytes);
+    buf_append_bytes(&client->input, data);
     if (client->input.overflowed) {
         downstream_free(client);
         return false;

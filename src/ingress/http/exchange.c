@@ -134,7 +134,7 @@ static void send_input(struct downstream *client)
 {
     buf_auto_t input = client->input;
     buf_init(&client->input, CLIENT_INPUT_BYTES_MAX);
-    exchange_send(client, (struct bytes){input.data, input.size_bytes});
+    exchange_send(client, bytes_of_buf(&input));
 }
 
 /* Frees the copy of the request once it can be neither retried nor mirrored. */
@@ -273,7 +273,7 @@ static void remember(struct downstream *client, struct bytes data)
     client->sent_is_complete =
         client->sent_is_complete && client->sent.size_bytes + data.size_bytes <= SENT_BYTES_MAX;
     if (client->sent_is_complete)
-        buf_append(&client->sent, data.data, data.size_bytes);
+        buf_append_bytes(&client->sent, data);
     else
         buf_fini(&client->sent);
 }
@@ -436,7 +436,7 @@ static void take_response(struct downstream *client)
     http1_framing_init(&client->response_body, &head);
     struct stream *connection = client->connection; /* `pass_body` may free the client. */
     stream_cork(connection);
-    stream_write(client->stream, (struct bytes){out.data, out.size_bytes});
+    stream_write(client->stream, bytes_of_buf(&out));
     buf_fini(&out);
     response = client->response;
     client->response = BUF_INIT;
@@ -488,7 +488,7 @@ static void on_received(void *user, struct bytes data)
     } else if (client->responded) {
         pass_body(client, data);
     } else {
-        buf_append(&client->response, data.data, data.size_bytes);
+        buf_append_bytes(&client->response, data);
         if (client->unverified)
             take_verdict(client);
         else

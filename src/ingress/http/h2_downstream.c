@@ -3,6 +3,7 @@
 
 #include "base/array.h"
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "src/ingress/http/h2_internal.h"
 
@@ -246,7 +247,7 @@ void h2_open(struct downstream *client)
     h2->stream = client->stream;
     h2->secure = client->secure;
     h2->port = client->port;
-    memcpy(h2->address, client->address, sizeof(h2->address));
+    ARRAY_COPY(h2->address, client->address);
     h2->idle_since_ms = h2_now_ms(h2);
     h2->session = session_new(h2);
     stream_note_traffic(SESSION_BYTES);
@@ -260,7 +261,7 @@ void h2_open(struct downstream *client)
     downstream_free(client);
     stream_set_events(h2->stream, &events);
     stream_resume(h2->stream);
-    on_received(h2, (struct bytes){input.data, input.size_bytes});
+    on_received(h2, bytes_of_buf(&input));
 }
 
 static void stop(struct h2 *h2)

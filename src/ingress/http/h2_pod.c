@@ -7,6 +7,7 @@
 #include <nghttp2/nghttp2.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "http1/framing.h"
@@ -190,7 +191,7 @@ static void on_write(void *user, struct bytes data)
     if (call->id != 0) {
         put_body(call, data);
     } else {
-        buf_append(&call->head, data.data, data.size_bytes);
+        buf_append_bytes(&call->head, data);
         const enum http1_verdict verdict = http1_read_request(
             (struct bytes){call->head.data, call->head.size_bytes}, &head, &status);
         if (verdict == HTTP1_REJECTED) { /* The route has rewritten the request. */
@@ -283,7 +284,7 @@ static void deliver(struct call *call)
         (void)nghttp2_session_consume_stream(call->pod->session, call->id, call->unconsumed_bytes);
     call->unconsumed_bytes = 0;
     if (waiting.size_bytes > 0)
-        stream_part_received(call->stream, (struct bytes){waiting.data, waiting.size_bytes});
+        stream_part_received(call->stream, bytes_of_buf(&waiting));
     buf_fini(&waiting);
 }
 

@@ -92,9 +92,9 @@ static void deliver(struct h2_request *request, struct bytes data)
     buf_auto_t chunk = BUF_INIT;
     int size_bytes = snprintf(size, sizeof(size), "%zx\r\n", data.size_bytes);
     buf_append(&chunk, size, (size_t)size_bytes);
-    buf_append(&chunk, data.data, data.size_bytes);
+    buf_append_bytes(&chunk, data);
     buf_append_text(&chunk, "\r\n");
-    stream_part_received(request->stream, (struct bytes){chunk.data, chunk.size_bytes});
+    stream_part_received(request->stream, bytes_of_buf(&chunk));
 }
 
 void h2_request_add_body(struct h2_request *request, struct bytes data)
@@ -239,5 +239,5 @@ void h2_request_begin(struct h2_request *request, bool has_body)
     buf_fini(&request->host);
     buf_fini(&request->cookies);
     buf_fini(&request->fields);
-    stream_part_received(request->stream, (struct bytes){head.data, head.size_bytes});
+    stream_part_received(request->stream, bytes_of_buf(&head));
 }

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/text.h"
 #include "src/ingress/http/h2_internal.h"
 
@@ -85,8 +86,7 @@ static bool take_head(struct h2_request *request)
     struct buf *response = &request->response;
     struct bytes method = {request->method.data, request->method.size_bytes};
     do {
-        if (http1_read_response((struct bytes){response->data, response->size_bytes}, method,
-                                &head) != HTTP1_COMPLETE)
+        if (http1_read_response(bytes_of_buf(response), method, &head) != HTTP1_COMPLETE)
             return false; /* Incomplete; the proxy's own output is never malformed. */
         if (head.status >= 200)
             submit(request, &head);
@@ -115,7 +115,7 @@ void h2_response_write(void *user, struct bytes data)
     if (request->responded) {
         put_body(request, data);
     } else {
-        buf_append(&request->response, data.data, data.size_bytes);
+        buf_append_bytes(&request->response, data);
         if (!take_head(request)) {
             h2_flush(request->h2); /* Send any interim (1xx) response. */
             return;

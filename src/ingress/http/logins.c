@@ -5,6 +5,7 @@
 #include <openssl/sha.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/share.h"
@@ -66,7 +67,7 @@ static struct fingerprint fingerprint_of(const struct logins *logins,
 
 static bool fingerprints_equal(const struct fingerprint *a, const struct fingerprint *b)
 {
-    return memcmp(a->bytes, b->bytes, sizeof(a->bytes)) == 0;
+    return ARRAY_EQUAL(a->bytes, b->bytes);
 }
 
 /* Moves the fingerprint to the front of its set. Returns false if it is absent and `adds` is not
@@ -153,7 +154,7 @@ struct login *logins_add(struct logins *logins, const struct password_attempt *a
 {
     struct in6_addr address;
     memcpy(&address, ip, sizeof(address));
-    uint64_t hash = hash64(namespace_name, strlen(namespace_name), logins->seed);
+    uint64_t hash = hash64_string(namespace_name, logins->seed);
     struct login_group *of_namespace = &logins->namespaces[hash % GROUPS_COUNT];
     /* An IPv6 /64 counts as one address. */
     hash = hash64(ip, IN6_IS_ADDR_V4MAPPED(&address) ? 16 : 8, hash);

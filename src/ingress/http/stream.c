@@ -8,6 +8,7 @@
 #include <openssl/ssl.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "src/ingress/http/stream_internal.h"
 #include "src/ingress/http/tls_memory.h"
@@ -188,7 +189,7 @@ void stream_write(struct stream *stream, struct bytes data)
 {
     /* The limit keeps the result of `stream_is_full` about right. */
     if (stream->is_corked && stream->corked.size_bytes + data.size_bytes <= FULL_BYTES) {
-        buf_append(&stream->corked, data.data, data.size_bytes);
+        buf_append_bytes(&stream->corked, data);
         return;
     }
     stream_uncork(stream);

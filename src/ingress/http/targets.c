@@ -83,8 +83,7 @@ static void put_counts(const struct http *http, struct target *target, struct bu
     ingress_put_u32(&value, (uint32_t)target->open_count);
     ingress_put_u32(&value, target->held.waiting_count);
     ingress_put_u32(&value, target->queued_count);
-    ingress_put_frame(frames, INGRESS_COUNTS, bytes_of_string(target->key),
-                      (struct bytes){value.data, value.size_bytes});
+    ingress_put_frame(frames, INGRESS_COUNTS, bytes_of_string(target->key), bytes_of_buf(&value));
 }
 
 void http_on_report(struct http *http, http_report_fn *report, void *context)
@@ -283,7 +282,7 @@ static const struct access_policy *take_access(const struct http *http, struct r
     limits->burst_multiplier = (uint32_t)ingress_take_number(reader, 4);
     limits->open_requests = (uint32_t)ingress_take_number(reader, 4);
     /* A new rate gets a new zone, so that no client keeps waiting under the old one. */
-    limits->zone = hash64_pair(hash64(set->key, strlen(set->key), http->seed),
+    limits->zone = hash64_pair(hash64_string(set->key, http->seed),
                                (uint64_t)limits->per_second << 32 | limits->per_minute);
     access->unlimited = take_ranges(reader);
     return access_restricts(access) || rate_limits_exist(limits) ? access : NULL;
@@ -316,7 +315,7 @@ static void take_set(struct http *http, struct route_set *set)
     options.body_bytes_max = ingress_take_number(&reader, 8);
     options.timeout_ms = ingress_take_number(&reader, 8);
     const char *owner = ingress_take_string(&reader);
-    options.owner_hash = hash64(owner, strlen(owner), http->seed);
+    options.owner_hash = hash64_string(owner, http->seed);
     set->canary.weight_total = (uint32_t)ingress_take_number(&reader, 4);
     set->canary.weight = (uint32_t)ingress_take_number(&reader, 4);
     set->canary.mirrors = ingress_take_number(&reader, 1) != 0;

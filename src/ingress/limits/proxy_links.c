@@ -7,12 +7,14 @@
 
 #include <openssl/crypto.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/big_endian.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/integer.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "base/tree.h"
 #include "ingress/feed.h"
 #include "src/ingress/http/stream.h"
@@ -121,7 +123,7 @@ static void link_send(struct proxy_link *link, enum link_message kind,
     ingress_put_u64(&out, request->id);
     ingress_put_u32(&out, request->limit);
     ingress_put_u32(&out, request->age_ms);
-    ingress_put_string(&out, request->service != NULL ? request->service : "");
+    ingress_put_string(&out, string_or_empty(request->service));
     ingress_put_bytes(&out, request->pods);
     link_write(link, bytes_of_buf(&out));
 }
@@ -277,7 +279,7 @@ bool proxy_links_accept(struct proxy_links *links, int fd, struct bytes message)
         (void)setsockopt(own_fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
         links->accepted_count++;
         struct proxy_link *link = link_open(links, NULL, own_fd);
-        memcpy(link->greeting, message.data, sizeof(link->greeting));
+        ARRAY_COPY(link->greeting, message.data);
         send_ping(link);
     }
     return true;
@@ -291,7 +293,7 @@ void proxy_links_choose(struct proxy_links *links, const char *service, struct l
     uint64_t best_score = 0;
     if (choice->revision == links->revision)
         return;
-    const uint64_t key = hash64(service, strlen(service), 0);
+    const uint64_t key = hash64_string(service, 0);
     RB_FOREACH (peer, proxy_peers, &links->peers)
         if (!peer->is_down && hash64_pair(key, peer->address) >= best_score) {
             best = peer;

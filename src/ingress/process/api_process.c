@@ -14,6 +14,7 @@
 #include <sys/stat.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/text.h"
 #include "src/ingress/http/api_dispatch.h"
 #include "src/ingress/http/tls_memory.h"
@@ -54,9 +55,9 @@ static void set_certificate(struct api_proxy *proxy, struct bytes texts)
     ingress_put_u64(&value, 0);
     /* An empty owner makes this the default certificate for every name. */
     ingress_put_string(&value, "");
-    buf_append(&value, texts.data, texts.size_bytes);
+    buf_append_bytes(&value, texts);
     certificates_set(proxy->http->certificates, (struct bytes){(const uint8_t *)"api", 3},
-                     (struct bytes){value.data, value.size_bytes});
+                     bytes_of_buf(&value));
     certificates_reindex(proxy->http->certificates);
     http_start(proxy->http);
 }

@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/text.h"
 #include "src/ingress/dns/dns_server.h"
 #include "src/ingress/http/http.h"
@@ -104,7 +105,7 @@ static void report_counts(struct ingress *ingress, bool all)
 {
     buf_auto_t frames = BUF_INIT;
     http_counts(ingress->http, all, &frames);
-    table_send(ingress->table, (struct bytes){frames.data, frames.size_bytes});
+    table_send(ingress->table, bytes_of_buf(&frames));
 }
 
 static void on_full_table(void *context)

@@ -115,7 +115,7 @@ void access_find_client(const struct http1_head *head, struct access_ranges trus
 static void decode_credentials(struct bytes value, struct buf *decoded)
 {
     buf_auto_t field = BUF_INIT;
-    buf_append(&field, value.data, value.size_bytes);
+    buf_append_bytes(&field, value);
     const struct bytes scheme = {value.data, strcspn(buf_text(&field), " ")};
     const char *text = buf_text(&field) + scheme.size_bytes;
     text += strspn(text, " ");

@@ -32,7 +32,7 @@ void anon_pool_add(struct anon_pool *pool, struct anon_pool_member *member, cons
     uint8_t ip[16];
     uint64_t hash = inet_pton(AF_INET6, address, ip) == 1
                         ? hash64(ip, IPV6_PREFIX_BYTES, pool->seed)
-                        : hash64(address, strlen(address), pool->seed);
+                        : hash64_string(address, pool->seed);
     *member = (struct anon_pool_member){.since_ms = now_ms,
                                         .bucket = (uint16_t)(hash % ANON_POOL_BUCKETS_COUNT)};
     TAILQ_INSERT_TAIL(&pool->members, member, entry);

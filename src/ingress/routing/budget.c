@@ -2,6 +2,8 @@
 
 #include <stdlib.h>
 
+#include "base/array.h"
+
 /* Memory usage is summed per address hash. A collision only makes both addresses look heavier. */
 #define BUCKETS_COUNT 1024
 /* Added to each connection's stall time, so that connections that are not stalled are ranked by
@@ -30,7 +32,7 @@ static size_t choose_for_total(enum budget_kind kind, size_t bytes_max, struct b
         usages[i].score = (double)usages[i].bytes[kind] *
                           (double)(usages[i].stalled_ms + GRACE_MS) *
                           (double)by_address[usages[i].address_hash % BUCKETS_COUNT];
-    qsort(usages, count, sizeof(usages[0]), compare);
+    ARRAY_SORT(usages, count, compare);
     while (total_bytes > bytes_max / 8 * 7)
         total_bytes -= usages[chosen_count++].bytes[kind];
     return chosen_count;

@@ -118,7 +118,6 @@ void forward_auth_copy_fields(const struct http1_head *head, const char *names, 
     for (size_t i = 0; i < head->fields_count; i++) {
         const struct http1_field *field = &head->fields[i];
         if (http1_list_has(bytes_of_string(names), field->name))
-            buf_printf(out, "%.*s: %.*s\r\n", (int)field->name.size_bytes, field->name.data,
-                       (int)field->value.size_bytes, field->value.data);
+            buf_printf(out, "%.*s: %.*s\r\n", BYTES_ARGS(field->name), BYTES_ARGS(field->value));
     }
 }

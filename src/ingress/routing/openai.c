@@ -232,8 +232,7 @@ static void begin_form(struct openai_request *request, const char *content_type)
     const struct bytes boundary = find_parameter(content_type, "boundary");
     const bool is_valid =
         boundary.size_bytes > 0 && boundary.size_bytes <= OPENAI_BOUNDARY_CHARS_MAX;
-    TEXT_FORMAT(request->delimiter, "\r\n--%.*s", (int)boundary.size_bytes,
-                (const char *)boundary.data);
+    TEXT_FORMAT(request->delimiter, "\r\n--%.*s", BYTES_ARGS(boundary));
     request->matched_count = 2; /* The first delimiter needs no line break before it. */
     request->state = is_valid ? FORM_CONTENT : SCAN_MALFORMED;
 }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bisect.h"
 #include "base/bytes.h"
 #include "base/integer.h"
@@ -65,7 +66,7 @@ static void merge_added(struct route *routes, size_t sorted_count, size_t added_
         added[i].position = i;
         added[i].conditions.rank = route_conditions_rank(&added[i].conditions);
     }
-    qsort(added, added_count, sizeof(added[0]), compare);
+    ARRAY_SORT(added, added_count, compare);
     for (size_t at; added_count > 0; sorted_count = at) {
         BISECT(at, sorted_count, compare(&routes[at], &added[added_count - 1]) < 0);
         memmove(&routes[at + added_count], &routes[at], (sorted_count - at) * sizeof(routes[0]));
@@ -329,7 +330,7 @@ struct bytes routes_normalize(struct bytes target, struct buf *space)
         begin = end + 1;
     }
     buf_append(space, target.data + path.size_bytes, target.size_bytes - path.size_bytes);
-    return (struct bytes){space->data, space->size_bytes};
+    return bytes_of_buf(space);
 }
 
 /* ---- Paths that servers read differently */

@@ -31,7 +31,7 @@ uint64_t affinity_read(const struct target *target, const struct http1_head *hea
     struct bytes value;
     if (target->cookie_name == NULL || !fields_find_cookie(head, target->cookie_name, &value))
         return 0;
-    TEXT_FORMAT(text, "%.*s", (int)value.size_bytes, (const char *)value.data);
+    TEXT_FORMAT(text, "%.*s", BYTES_ARGS(value));
     return strtoull(text, NULL, 16);
 }
 

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/share.h"
@@ -144,7 +145,7 @@ static void write_list(const struct route *first, size_t count, struct buf *json
     for (size_t i = 0; i < count; i++)
         if (first[i].model != NULL)
             sorted[models_count++] = &first[i];
-    qsort(sorted, models_count, sizeof(sorted[0]), compare_models);
+    ARRAY_SORT(sorted, models_count, compare_models);
     buf_append_text(json, "{\"object\":\"list\",\"data\":[");
     for (size_t i = 0; i < models_count; i++) {
         if ((i > 0 && string_equal(sorted[i]->model, sorted[i - 1]->model)) ||

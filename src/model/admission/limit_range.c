@@ -35,7 +35,7 @@ static void note(struct buf *notes, const char *resource, const char *what, cons
 {
     const char *name = model_json_text(container, "name");
     buf_printf(notes, "%s%s %s for container %s", notes->size_bytes > 0 ? "; " : "", resource, what,
-               name != NULL ? name : "");
+               string_or_empty(name));
 }
 
 /* Adds the missing `defaults` to `list`. Skips resources for which the user set a limit (`given`),

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/json/list.h"
 #include "base/json_text.h"
 #include "base/memory.h"
@@ -79,9 +80,9 @@ static json_t *message_of(struct run *run, const json_t *validation, size_t inde
     if (message.size_bytes == 0 && text.size_bytes == 0) {
         buf_append_text(&message, "failed expression: ");
         text = cel_trim(field_text(validation, "expression"));
-        buf_append(&message, text.data, text.size_bytes);
+        buf_append_bytes(&message, text);
     } else if (message.size_bytes == 0) {
-        buf_append(&message, text.data, text.size_bytes);
+        buf_append_bytes(&message, text);
     }
     return json_string(buf_text(&message));
 }

@@ -209,7 +209,7 @@ uint64_t model_quota_amount(const struct kube_resource_quota *quota, const char 
 {
     const char *list = NULL;
     const char *amount = container_resource(resource, &list);
-    bool pods = string_equal(resource, "pods") || string_equal(resource, "count/pods");
+    bool pods = STRING_IS_ONE_OF(resource, "pods", "count/pods");
     if (amount == NULL && !pods) {
         if (names_kind(resource, object->info))
             return 1000;

@@ -143,8 +143,8 @@ static bool requirement_holds(const json_t *requirement, const json_t *labels)
 {
     const char *relation = field_text(requirement, "operator");
     const json_t *value = json_object_get(labels, field_text(requirement, "key"));
-    const bool negated = string_equal(relation, "NotIn") || string_equal(relation, "DoesNotExist");
-    const bool compares = string_equal(relation, "In") || string_equal(relation, "NotIn");
+    const bool negated = STRING_IS_ONE_OF(relation, "NotIn", "DoesNotExist");
+    const bool compares = STRING_IS_ONE_OF(relation, "In", "NotIn");
     const bool found =
         value != NULL && (!compares || has_item(json_object_get(requirement, "values"),
                                                 bytes_of_string(json_text(value))));

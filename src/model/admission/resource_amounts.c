@@ -42,8 +42,7 @@ bool model_container_amount(const json_t *container, const char *list, const cha
     *ret_milli = model_quota_milli(amount);
     /* A node enforces no limit of 0, except for devices and huge pages. */
     const bool is_unlimited = *ret_milli == 0 && string_equal(list, "limits") &&
-                              (string_equal(resource, "cpu") || string_equal(resource, "memory") ||
-                               string_equal(resource, "ephemeral-storage"));
+                              STRING_IS_ONE_OF(resource, "cpu", "memory", "ephemeral-storage");
     return amount != NULL && !is_unlimited;
 }
 
@@ -93,7 +92,7 @@ bool model_pod_level_amount(const json_t *pod_spec, const char *list, const char
     const bool is_default = string_equal(list, "requests") &&
                             json_object_get(resources, "limits") != NULL &&
                             json_object_get(json_object_get(resources, list), resource) == NULL &&
-                            (string_equal(resource, "cpu") || string_equal(resource, "memory"));
+                            STRING_IS_ONE_OF(resource, "cpu", "memory");
     if (!is_default || !is_requested_by_container(pod_spec, resource))
         return model_container_amount(pod_spec, list, resource, ret_milli);
     *ret_milli = model_containers_amount(pod_spec, list, resource, &unset);

@@ -83,7 +83,7 @@ bool cel_list_is_unordered(const struct cel_value *list)
 {
     const char *type =
         json_text(json_object_get(list->collection.schema, "x-kubernetes-list-type"));
-    return string_equal(type, "set") || string_equal(type, "map");
+    return STRING_IS_ONE_OF(type, "set", "map");
 }
 
 /* As in Kubernetes, the left operand decides whether the order matters. */

@@ -1,4 +1,5 @@
 /* Evaluates a checked tree. An error is a value, which && and || can discard. */
+#include "base/bytes.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -362,7 +363,7 @@ int cel_evaluate_message(struct cel_evaluation *evaluation, const struct cel_pro
         return -1;
     const struct bytes text = cel_trim(json_text(result));
     if (text.size_bytes <= MESSAGE_BYTES_MAX && memchr(text.data, '\n', text.size_bytes) == NULL)
-        buf_append(message, text.data, text.size_bytes);
+        buf_append_bytes(message, text);
     json_decref(result);
     return 0;
 }

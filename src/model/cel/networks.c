@@ -155,8 +155,8 @@ static struct cel_value is_of_class(const struct cel_call *call)
     const bool is_multicast = is_ipv4 ? ip[0] >> 4 == 0xe : ip[0] == 0xff;
     const bool is_broadcast = is_ipv4 && (ip[0] & ip[1] & ip[2] & ip[3]) == 0xff;
     bool classes[GLOBAL_UNICAST + 1] = {
-        [UNSPECIFIED] = memcmp(ip, zeros, sizeof(zeros)) == 0,
-        [LOOPBACK] = is_ipv4 ? ip[0] == 127 : memcmp(ip, loopback, sizeof(loopback)) == 0,
+        [UNSPECIFIED] = ARRAY_EQUAL(zeros, ip),
+        [LOOPBACK] = is_ipv4 ? ip[0] == 127 : ARRAY_EQUAL(loopback, ip),
         [LINK_MULTICAST] =
             is_ipv4 ? ip[0] == 224 && ip[1] == 0 && ip[2] == 0 : is_multicast && (ip[1] & 0xf) == 2,
         [LINK_UNICAST] = is_ipv4 ? ip[0] == 169 && ip[1] == 254 : ip[0] == 0xfe && ip[1] >> 6 == 2,

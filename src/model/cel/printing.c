@@ -67,7 +67,7 @@ static bool append_collection(struct cel_meter *meter, const struct cel_value *v
         cel_append(&entries, cel_take_text(meter, CEL_STRING, &entry));
     }
     if (is_map && entries.count > 0 && cel_spend(meter, 32 * entries.count))
-        qsort(entries.items, entries.count, sizeof(*entries.items), compare_entries);
+        ARRAY_SORT(entries.items, entries.count, compare_entries);
     buf_append_byte(out, is_map ? '{' : '[');
     for (size_t i = 0; i < entries.count && meter->halt == NULL; i++) {
         buf_append_text(out, i > 0 ? ", " : "");

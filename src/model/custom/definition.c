@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/ascii.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
@@ -26,7 +27,7 @@ static json_t *parse_spec(struct bytes body)
         rest.data = schema.data + schema.size_bytes;
     }
     buf_append(&text, rest.data, rest.size_bytes);
-    return slice_parse((struct bytes){text.data, text.size_bytes});
+    return slice_parse(bytes_of_buf(&text));
 }
 
 static void list_selectable(struct model_custom_version *version)

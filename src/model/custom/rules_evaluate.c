@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
 #include "src/model/cel/value.h"
@@ -131,10 +132,9 @@ static void report_error(struct walk *walk, const struct subject *subject, const
                    ? "no further validation rules will be run due to call cost exceeds limit"
                    : "call arguments did not match a supported operator, function or macro "
                      "signature",
-               (int)name.size_bytes, (const char *)name.data);
+               BYTES_ARGS(name));
     else
-        report(walk, subject, "%s evaluating rule: %.*s", error->message, (int)name.size_bytes,
-               (const char *)name.data);
+        report(walk, subject, "%s evaluating rule: %.*s", error->message, BYTES_ARGS(name));
 }
 
 /* Appends what Kubernetes puts before the message, and returns the rule's reason. */
@@ -176,9 +176,9 @@ static void report_violation(struct walk *walk, const struct subject *subject,
         return;
     }
     if (message.size_bytes == 0)
-        buf_printf(&message, "%s%.*s",
-                   schema_text(rule->spec, "message")[0] != '\0' ? "" : "failed rule: ",
-                   (int)name.size_bytes, (const char *)name.data);
+        buf_printf(
+            &message, "%s%.*s",
+            schema_text(rule->spec, "message")[0] != '\0' ? "" : "failed rule: ", BYTES_ARGS(name));
     const enum model_reason reason = append_reason(subject, rule, &text);
     if (reason != MODEL_REASON_DUPLICATE)
         buf_printf(&text, ": %s", buf_text(&message));

@@ -67,12 +67,12 @@ static bool is_basic(const char *text)
 
 static bool is_secret_type(const char *text)
 {
-    return string_equal(text, "auth-file") || string_equal(text, "auth-map");
+    return STRING_IS_ONE_OF(text, "auth-file", "auth-map");
 }
 
 static bool is_satisfy(const char *text)
 {
-    return string_equal(text, "all") || string_equal(text, "any");
+    return STRING_IS_ONE_OF(text, "all", "any");
 }
 
 /* Returns the name in "NAME" or "NAMESPACE/NAME". */

@@ -33,8 +33,7 @@ static void find_auth_service(struct auth_url *url)
 {
     const char *first = strchr(url->host, '.');
     const char *second = first != NULL ? strchr(first + 1, '.') : NULL;
-    if (second == NULL ||
-        (!string_equal(second, ".svc") && !string_equal(second, ".svc.cluster.local")))
+    if (second == NULL || !STRING_IS_ONE_OF(second, ".svc", ".svc.cluster.local"))
         return;
     TEXT_FORMAT(url->service, "%.*s", (int)(first - url->host), url->host);
     TEXT_FORMAT(url->namespace_name, "%.*s", (int)(second - first - 1), first + 1);

@@ -196,7 +196,7 @@ static void put_header_edit(const struct rule_decoder *state, const char *name, 
                             const char *value, struct buf *edits)
 {
     const bool is_set = removes && value != NULL;
-    if (!rule_is_header(name, value != NULL ? value : ""))
+    if (!rule_is_header(name, string_or_empty(value)))
         (void)rule_rejects(state, "a header modifier with an invalid name or value");
     else if (rule_is_framing_header(name) || (strcasecmp(name, "host") == 0 && !is_set))
         (void)rule_rejects(state, "a modifier of a header that belongs to the connection");

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/big_endian.h"
 #include "base/cidr.h"
 #include "base/integer.h"
@@ -35,7 +36,7 @@ int model_service_range_parse(const char *text, struct number_range *ret_range, 
     struct address address = {.port = 0};
     struct error ignored = ERROR_INIT;
     if (cidr_parse(text, &cidr, &ignored) == 0)
-        memcpy(address.ip, cidr.ip, sizeof(address.ip));
+        ARRAY_COPY(address.ip, cidr.ip);
     const uint32_t network = load_be32(address.ip + 12);
     if (!address_is_ipv4(&address) || !is_service_range(network, cidr.bits - RANGE_MAPPED_BITS))
         return error_set(error, ERROR_INVALID,

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/hash.h"
 #include "base/minmax.h"
 #include "base/text.h"
@@ -231,11 +232,11 @@ static void derive_volumes(struct derivation *decoder, const struct kube_pod_spe
     KUBE_FOREACH (name, slot_claims)
         claims[workload->claims_count++] =
             (struct model_claim_use){derive_text(decoder, name), .per_slot = true};
-    qsort(claims, workload->claims_count, sizeof(*claims), compare_claims);
+    ARRAY_SORT(claims, workload->claims_count, compare_claims);
     workload->claims = claims;
     workload->sources = sources;
     workload->has_data |= slot_claims.count > 0;
-    qsort(persistent, count, sizeof(*persistent), compare_volume_names);
+    ARRAY_SORT(persistent, count, compare_volume_names);
     workload->persists_data = workload->claims_count > 0 ||
                               mounts_writable(spec->init_containers, persistent, count) ||
                               mounts_writable(spec->containers, persistent, count);
@@ -304,7 +305,7 @@ static bool is_left_to_node(const struct kube_pod_spec *spec, const char *invali
 
 static uint64_t hash_name(uint64_t hash, const char *name)
 {
-    return name != NULL ? hash64(name, strlen(name), hash) : hash;
+    return name != NULL ? hash64_string(name, hash) : hash;
 }
 
 /* Hashes the inputs that decide which files a node must download for the pod. */

@@ -49,7 +49,7 @@ bool model_selector_matches(const struct kube_label_selector *selector,
 
 static bool any_address(const char *ip)
 {
-    return ip[0] == '\0' || string_equal(ip, "0.0.0.0") || string_equal(ip, "::");
+    return ip[0] == '\0' || STRING_IS_ONE_OF(ip, "0.0.0.0", "::");
 }
 
 bool model_host_port_conflicts(const struct model_host_port *a, const struct model_host_port *b)

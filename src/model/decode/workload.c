@@ -97,7 +97,7 @@ static uint64_t template_hash(const struct model_kind_info *info, struct bytes c
     for (size_t i = 0; i < 2 && !info->standalone; i++) {
         const struct bytes map = slice_member(slice_from_member(template, "metadata"), keys[i]);
         if (map.size_bytes > 0)
-            buf_printf(&text, "\"%s\":%.*s,", keys[i], (int)map.size_bytes, map.data);
+            buf_printf(&text, "\"%s\":%.*s,", keys[i], BYTES_ARGS(map));
     }
     buf_append_text(&text, "\"spec\":");
     buf_append_bytes(&text, slice_member(template, "spec"));

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/address.h"
+#include "base/array.h"
 #include "base/json/list.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
@@ -88,7 +89,7 @@ void model_cell_pairs(json_t *pairs, struct model_cell *cell)
     JSON_OBJECT_FOREACH (key, value, pairs) {
         const char *text = json_string_value(value);
         buf_printf(&cell->text, "%s%s=%s", cell->text.size_bytes > 0 ? "," : "", key,
-                   text != NULL ? text : "");
+                   string_or_empty(text));
     }
 }
 
@@ -168,7 +169,7 @@ static bool is_host_local(const struct address *address)
     static const uint8_t zeros[15];
     const uint8_t *ip = address->ip;
     if (!address_is_ipv4(address))
-        return (memcmp(ip, zeros, sizeof(zeros)) == 0 && ip[15] <= 1) || ip[0] == 0xff ||
+        return (ARRAY_EQUAL(zeros, ip) && ip[15] <= 1) || ip[0] == 0xff ||
                (ip[0] == 0xfe && (ip[1] & 0xc0) == 0x80);
     return ip[12] == 0 || ip[12] == 127 || ip[12] >= 224 || (ip[12] == 169 && ip[13] == 254);
 }

@@ -256,8 +256,7 @@ const char *model_key_prefix(const struct model_kind_info *info, const char *nam
     const char *group = info->key_type != NULL ? "" : info->group;
     snprintf(text, MODEL_KEY_TEXT_BYTES_MAX, "%s%s%s/%s%s",
              info->key_type != NULL ? info->key_type : info->plural, group[0] != '\0' ? "." : "",
-             group, namespace_name != NULL ? namespace_name : "",
-             namespace_name != NULL ? "/" : "");
+             group, string_or_empty(namespace_name), namespace_name != NULL ? "/" : "");
     return text;
 }
 

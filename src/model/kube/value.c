@@ -109,7 +109,7 @@ const void *kube_find(const void *items, size_t count, size_t offset, const char
 const char *model_pairs_text(const struct model_pairs *pairs, const char *key)
 {
     const char *value = model_pairs_get(pairs, key);
-    return value != NULL ? value : "";
+    return string_or_empty(value);
 }
 
 json_t *model_pairs_json(const struct model_pairs *pairs)

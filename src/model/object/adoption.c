@@ -54,7 +54,7 @@ bool model_workload_selects(const struct model_kind_info *kind, struct bytes wor
     if (given.size_bytes <= 2)
         return false;
     buf_printf(&text, rules[kind->kind].has_plain_selector ? "{\"matchLabels\":%.*s}" : "%.*s",
-               (int)given.size_bytes, given.data);
+               BYTES_ARGS(given));
     KUBE_LOCAL(label_selector, selector, bytes_of_buf(&text));
     KUBE_LOCAL(object_meta, metadata, slice_member(object, "metadata"));
     return kube_check(selector, &ERROR_INIT) == 0 &&

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/json/list.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
@@ -46,7 +47,7 @@ size_t model_namespace_find_contents(const json_t *finalizers)
 
 bool model_namespace_pin_finalizers(struct buf *body)
 {
-    json_t *object = model_body_parse((struct bytes){body->data, body->size_bytes});
+    json_t *object = model_body_parse(bytes_of_buf(body));
     json_t *finalizers = model_namespace_finalizers(object);
     bool has_any = json_array_size(finalizers) > 0;
     model_namespace_set_finalizers(object, finalizers);

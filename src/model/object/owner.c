@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/hash.h"
 #include "model/encoding/json_parser.h"
@@ -132,7 +133,7 @@ bool model_is_owned_by(struct bytes canonical, const uint8_t uid[static 16])
     struct model_owner owners[MODEL_OWNERS_MAX];
     size_t count = model_owners_of(canonical, owners);
     for (size_t i = 0; i < count; i++)
-        if (memcmp(owners[i].uid, uid, sizeof(owners[i].uid)) == 0)
+        if (ARRAY_EQUAL(owners[i].uid, uid))
             return true;
     return false;
 }

@@ -21,7 +21,7 @@ const char *model_revision_hash(const struct model_kind_info *workload, uint64_t
     /* Mix in the kind, because a DaemonSet and a StatefulSet may have the same name and
      * template. */
     if (workload->revisions != NULL && workload->revisions->shares_revisions)
-        template_hash = hash64(workload->name, strlen(workload->name), template_hash);
+        template_hash = hash64_string(workload->name, template_hash);
     for (int i = 0; i < MODEL_REVISION_HASH_BYTES - 1; i++, template_hash /= sizeof(alphabet) - 1)
         text[i] = alphabet[template_hash % (sizeof(alphabet) - 1)];
     text[MODEL_REVISION_HASH_BYTES - 1] = '\0';

@@ -19,8 +19,7 @@ bool model_decision_name(const struct model_key *target,
     /* The key of a custom object is too long for a name. */
     if (model_kind_info(target->kind)->is_custom) {
         model_key_format(target, key);
-        snprintf(ret_name, MODEL_NAME_CHARS_MAX + 1, "custom.%016" PRIx64,
-                 hash64(key, strlen(key), 0));
+        snprintf(ret_name, MODEL_NAME_CHARS_MAX + 1, "custom.%016" PRIx64, hash64_string(key, 0));
         return true;
     }
     int length = snprintf(ret_name, MODEL_NAME_CHARS_MAX + 1, "%s.%s",
@@ -46,8 +45,7 @@ bool model_decision_target(const char *key, char ret_target[static MODEL_KEY_TEX
     struct model_key decision, target;
     if (model_key_kind(key) != &model_kind_scaledecision || !model_key_parse(key, &decision))
         return false;
-    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
-        const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
+    MODEL_KINDS_FOREACH (info) {
         size_t length = strlen(info->singular);
         if (!info->scalable || strncmp(decision.name, info->singular, length) != 0 ||
             decision.name[length] != '.')
@@ -151,14 +149,14 @@ bool model_metric_needs_adapter(const struct kube_metric_spec *metric)
     const struct model_kind_info *info =
         model_kind_find_api(version[0] != '\0' ? version : "v1", object->described_object->kind);
     const char *name = object->metric->name;
-    const bool counts_requests = (info == &model_kind_ingress || info == &model_kind_service) &&
-                                 (string_equal(name, MODEL_METRIC_REQUESTS) ||
-                                  string_equal(name, MODEL_METRIC_CONCURRENCY)) &&
-                                 !object->metric->selector->is_set;
+    const bool counts_requests =
+        (info == &model_kind_ingress || info == &model_kind_service) &&
+        STRING_IS_ONE_OF(name, MODEL_METRIC_REQUESTS, MODEL_METRIC_CONCURRENCY) &&
+        !object->metric->selector->is_set;
     return !metric->resource->is_set && !metric->container_resource->is_set && !counts_requests;
 }
 
 uint64_t model_container_metric_hash(const char *container, const char *resource)
 {
-    return hash64(container, strlen(container), hash64(resource, strlen(resource), 0));
+    return hash64_string(container, hash64_string(resource, 0));
 }

@@ -225,9 +225,9 @@ int model_query_parse(const struct model_kind_info *kind, const char *label_sele
                       struct error *error)
 {
     *ret_query = (struct model_query){.is_custom = kind != NULL && kind->is_custom};
-    if (take_terms(label_selector != NULL ? label_selector : "", ret_query->labels,
-                   &ret_query->labels_count, error) == 0 &&
-        take_fields(kind, field_selector != NULL ? field_selector : "", ret_query, error) == 0 &&
+    if (take_terms(string_or_empty(label_selector), ret_query->labels, &ret_query->labels_count,
+                   error) == 0 &&
+        take_fields(kind, string_or_empty(field_selector), ret_query, error) == 0 &&
         check_labels(ret_query, error) == 0)
         return 0;
     model_query_fini(ret_query);
@@ -277,8 +277,7 @@ bool model_query_matches(const struct model_query *query, const json_t *object)
 
 static bool is_identity(const struct model_query_term *term)
 {
-    return string_equal(term->key, "metadata.name") ||
-           string_equal(term->key, "metadata.namespace");
+    return STRING_IS_ONE_OF(term->key, "metadata.name", "metadata.namespace");
 }
 
 bool model_query_can_change(const struct model_query *query)

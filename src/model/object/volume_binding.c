@@ -160,7 +160,7 @@ bool model_binding_parse(struct bytes text, struct model_binding *ret_binding)
 
 bool model_binding_is_current(const struct model_binding *stored, const struct model_binding *known)
 {
-    if (memcmp(stored->claim_uid, known->claim_uid, sizeof(known->claim_uid)) != 0)
+    if (!ARRAY_EQUAL(known->claim_uid, stored->claim_uid))
         return false;
     if (stored->revision != known->revision)
         return stored->revision > known->revision;

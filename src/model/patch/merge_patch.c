@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
@@ -124,7 +125,7 @@ static int sort_list(struct merging *merging, json_t *list, const json_t *order,
         ranks[i] = (struct rank){is_listed, is_listed ? place : position, position, i, item};
         listed_count += is_listed;
     }
-    qsort(ranks, count, sizeof(*ranks), compare_ranks);
+    ARRAY_SORT(ranks, count, compare_ranks);
     for (size_t i = 0, listed = 0, other = listed_count; i < count; i++) {
         bool takes_other = listed == listed_count ||
                            (other < count && ranks[other].position < ranks[listed].position &&
@@ -256,12 +257,11 @@ static int merge_object(struct merging *merging, json_t *object, json_t *patch,
                         const struct model_schema_object *schema)
 {
     const char *directive = merging->strategic ? field_text(patch, DIRECTIVE) : "";
-    if (directive[0] != '\0' && !string_equal(directive, "replace") &&
-        !string_equal(directive, "delete") && !string_equal(directive, "merge"))
+    if (directive[0] != '\0' && !STRING_IS_ONE_OF(directive, "replace", "delete", "merge"))
         return error_set(merging->error, ERROR_INVALID,
                          "unknown $patch directive \"%.40s\": must be replace, delete or merge",
                          directive);
-    if (string_equal(directive, "replace") || string_equal(directive, "delete"))
+    if (STRING_IS_ONE_OF(directive, "replace", "delete"))
         json_object_clear(object);
     if (string_equal(directive, "delete"))
         return 0;

@@ -6,6 +6,7 @@
 
 #include "base/array.h"
 #include "base/hash.h"
+#include "base/json_foreach.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -69,8 +70,7 @@ static bool redirects_claim(const json_t *before, const json_t *after)
         model_json_text(field_at(after, "metadata.annotations"), "shoal.dev/volume-per-index");
     if (wanted != NULL && (per_index == NULL || !string_equal(per_index, wanted)))
         return true; /* The pod would be placed by a PVC that it does not mount. */
-    for (size_t i = 0; i < json_array_size(volumes); i++) {
-        const json_t *volume = json_array_get(volumes, i);
+    JSON_ARRAY_FOREACH (volume, volumes) {
         const char *name = field_text(volume, "name");
         const char *claim = field_text(volume, "persistentVolumeClaim.claimName");
         const bool is_own = string_has_prefix(claim, name) && claim[strlen(name)] == '-' &&

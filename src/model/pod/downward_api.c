@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/pod/config_refs.h"
@@ -121,7 +122,7 @@ static bool append_field(struct buf *text, const char *path, const struct model_
     };
     for (size_t i = 0; i < ARRAY_LENGTH(fields); i++)
         if (string_equal(fields[i].key, path)) {
-            buf_append_text(text, fields[i].value != NULL ? fields[i].value : "");
+            buf_append_text(text, string_or_empty(fields[i].value));
             return true;
         }
     return append_map(text, path, "metadata.labels", &pod->labels) ||
@@ -202,7 +203,7 @@ bool model_value_append(const struct model_value *value, const struct model_pod 
     if (value->amount != NULL)
         append_amount(text, value->amount, pod, own, facts);
     else if (model_config_key(facts->configs, value->object, value->key, own == NULL, &bytes))
-        buf_append(text, bytes.data, bytes.size_bytes);
+        buf_append_bytes(text, bytes);
     else
         return false;
     return true;

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/json_text.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
@@ -16,7 +17,7 @@
 bool model_workload_key(struct bytes text, struct model_key *ret_key)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    TEXT_FORMAT(key, "%.*s", (int)text.size_bytes, (const char *)text.data);
+    TEXT_FORMAT(key, "%.*s", BYTES_ARGS(text));
     return text.size_bytes < sizeof(key) && model_key_parse(key, ret_key);
 }
 
@@ -26,7 +27,7 @@ const char *model_pod_key(struct bytes workload_key, struct bytes name,
     struct model_key key = {.namespace_name = ""};
     (void)model_workload_key(workload_key, &key);
     key.kind = MODEL_KIND_POD;
-    TEXT_FORMAT(key.name, "%.*s", (int)name.size_bytes, (const char *)name.data);
+    TEXT_FORMAT(key.name, "%.*s", BYTES_ARGS(name));
     return model_key_format(&key, text);
 }
 
@@ -57,8 +58,7 @@ const char *model_pod_shared_label(const struct model_kind_info *kind, const cha
             model_revision_name(kind, workload_name, origin->template_hash, text);
         break;
     case BY_UID:
-        if (string_equal(key, MODEL_LABEL_CONTROLLER_UID) ||
-            string_equal(key, MODEL_LABEL_CONTROLLER_UID_LEGACY))
+        if (STRING_IS_ONE_OF(key, MODEL_LABEL_CONTROLLER_UID, MODEL_LABEL_CONTROLLER_UID_LEGACY))
             buf_append_text(text, model_uid_format(origin->workload_uid, uid));
         break;
     }

@@ -303,7 +303,7 @@ enum model_mirror_update model_pod_mirror_update(struct bytes before, struct byt
     after = bytes_of_buf(&marked);
     bool had_controller = model_controller_of(before, &old);
     bool has_controller = model_controller_of(after, &next);
-    bool is_taken = has_controller && memcmp(old.uid, next.uid, sizeof(old.uid)) != 0;
+    bool is_taken = has_controller && !ARRAY_EQUAL(old.uid, next.uid);
     bool releases = is_live && (is_taken || !is_selected(before, after, kind, workload));
     if (releases && has_new_images) /* A released pod is not restarted. */
         return MODEL_MIRROR_SPEC_CHANGED;
@@ -314,7 +314,7 @@ enum model_mirror_update model_pod_mirror_update(struct bytes before, struct byt
         model_remove_owner(after, old.uid, &disowned);
         model_add_owner(bytes_of_buf(&disowned), &owner, old.uid, ret_body);
     } else {
-        buf_append(ret_body, after.data, after.size_bytes);
+        buf_append_bytes(ret_body, after);
     }
     return releases ? MODEL_MIRROR_RELEASED : MODEL_MIRROR_KEPT;
 }

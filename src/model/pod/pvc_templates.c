@@ -33,7 +33,7 @@ json_t *model_claim_templates_of_job(const json_t *object)
 static const char *name_of(const json_t *template)
 {
     const char *name = model_json_text(json_object_get(template, "metadata"), "name");
-    return name != NULL ? name : "";
+    return string_or_empty(name);
 }
 
 bool model_claim_templates_have(const json_t *templates, const char *name)

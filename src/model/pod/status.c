@@ -160,7 +160,7 @@ void pod_state_of(const json_t *pod, wall_ms_t now_wall_ms, struct pod_state *re
     bool deleting = field_text(pod, "metadata.deletionTimestamp")[0] != '\0';
     *ret_state = (struct pod_state){
         .containers_count = json_array_size(field_at(pod, "spec.containers")),
-        .done = string_equal(phase, "Succeeded") || string_equal(phase, "Failed"),
+        .done = STRING_IS_ONE_OF(phase, "Succeeded", "Failed"),
     };
     set_status(ret_state, "%s", reason[0] != '\0' ? reason : phase[0] != '\0' ? phase : "Unknown");
     /* A pod whose workload was deleted has no spec, only container statuses. */

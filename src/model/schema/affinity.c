@@ -26,7 +26,7 @@ void model_check_node_selector_requirement(struct model_checker *checker, json_t
     if (operator== NULL || !model_check_has_no_errors(checker))
         return;
     bool compares = operator[0] == 'G' || operator[0] == 'L';
-    bool exists = string_equal(operator, "Exists") || string_equal(operator, "DoesNotExist");
+    bool exists = STRING_IS_ONE_OF(operator, "Exists", "DoesNotExist");
     if (exists && json_array_size(values) > 0)
         model_check_report(checker, MODEL_PATH_KEY(path, "values"), MODEL_REASON_FORBIDDEN,
                            "must be empty when operator is Exists or DoesNotExist");

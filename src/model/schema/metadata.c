@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "model/object/owner.h"
 
@@ -37,7 +38,7 @@ static int compare_fields(const void *a, const void *b)
 void model_schema_sort(struct model_schema_field *fields, size_t count)
 {
     if (count > UNSORTED_FIELDS_MAX)
-        qsort(fields, count, sizeof(*fields), compare_fields);
+        ARRAY_SORT(fields, count, compare_fields);
 }
 
 const struct model_schema_field *model_schema_find(const struct model_schema_object *object,

@@ -63,7 +63,7 @@ const char *model_amount_used(const char *resource, const char *used, const char
     uint64_t used_value = 0;
     uint64_t whole_value = 0;
     bool cpu = string_equal(resource, "cpu");
-    bool memory = string_equal(resource, "memory") || string_equal(resource, "ephemeral-storage");
+    bool memory = STRING_IS_ONE_OF(resource, "memory", "ephemeral-storage");
     enum model_quantity_result (*parse)(const char *text, uint64_t *ret_value) =
         cpu ? model_quantity_parse_milli : model_quantity_parse_whole;
     bool used_known = used[0] != '\0' && parse(used, &used_value) == MODEL_QUANTITY_OK;

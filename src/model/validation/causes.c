@@ -47,7 +47,7 @@ static bool is_tolerated(const struct model_cause *causes)
 static void report_cause(struct model_checker *checker, const struct model_cause *cause,
                          const struct model_path *path, const char *message)
 {
-    const char *field = cause->field != NULL ? cause->field : "";
+    const char *field = string_or_empty(cause->field);
     if (cause->field != NULL)
         path = checker->frame->path;
     for (; string_has_prefix(field, "../") && path->parent != NULL; field += strlen("../"))

@@ -62,7 +62,7 @@ static void check_huge_pages(struct model_checker *checker, json_t *resources,
         JSON_OBJECT_FOREACH (name, amount, json_object_get(resources, lists[i])) {
             const uint64_t page_bytes = model_huge_page_bytes(name);
             has_pages = has_pages || page_bytes != 0;
-            has_compute = has_compute || string_equal(name, "cpu") || string_equal(name, "memory");
+            has_compute = has_compute || STRING_IS_ONE_OF(name, "cpu", "memory");
             if (page_bytes != 0 && amount_of(name, amount) % page_bytes != 0)
                 model_check_report(
                     checker, MODEL_PATH_MAP_KEY(MODEL_PATH_KEY(path, lists[i]), name),
@@ -223,7 +223,7 @@ static void check_port(struct model_checker *checker, const json_t *port, size_t
     char number[32];
     TEXT_FORMAT(number, "%" JSON_INTEGER_FORMAT "/%.4s",
                 json_integer_value(json_object_get(port, "containerPort")),
-                protocol != NULL ? protocol : "");
+                string_or_empty(protocol));
     size_t same_name = name != NULL ? first_with(names, name, index) : index;
     bool numbered = json_object_get(port, "containerPort") != NULL;
     size_t same_number = numbered ? first_with(numbers, number, index) : index;
@@ -255,8 +255,7 @@ static bool is_privileged(const json_t *container)
  * exempt, because they can use device nodes on volumes. */
 static bool hides_devices(const json_t *container, const char *path)
 {
-    return !is_privileged(container) &&
-           (string_equal(path, "/dev") || string_equal(path, "/dev/null"));
+    return !is_privileged(container) && STRING_IS_ONE_OF(path, "/dev", "/dev/null");
 }
 
 void model_check_drop_default(const struct model_checker *checker, json_t *object, const char *name,

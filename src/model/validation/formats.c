@@ -226,8 +226,7 @@ enum model_resource_kind model_resource_kind(const char *name)
     if (string_equal(name, "cpu") && slash == NULL)
         return MODEL_RESOURCE_CPU;
     if (string_equal(name, "storage") || (slash == NULL && model_huge_page_bytes(name) != 0) ||
-        (slash == NULL &&
-         (string_equal(name, "memory") || string_equal(name, "ephemeral-storage"))))
+        (slash == NULL && STRING_IS_ONE_OF(name, "memory", "ephemeral-storage")))
         return MODEL_RESOURCE_BYTES;
     return MODEL_RESOURCE_COUNT;
 }
@@ -273,8 +272,7 @@ static bool is_path_segment(const char *text)
     for (size_t i = 0; i < length; i++)
         if ((unsigned char)text[i] < ' ' || text[i] == 0x7f)
             return false; /* The API rejects control characters in URLs. */
-    return length > 0 && !string_equal(text, ".") && !string_equal(text, "..") &&
-           strpbrk(text, "/%") == NULL;
+    return length > 0 && !STRING_IS_ONE_OF(text, ".", "..") && strpbrk(text, "/%") == NULL;
 }
 
 static bool is_dns_name(const char *text)

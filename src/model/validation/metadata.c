@@ -45,9 +45,9 @@ static void check_finalizers(struct model_checker *checker, const json_t *metada
                                   MODEL_REASON_INVALID, "invalid value '%.*s': must be %s",
                                   MODEL_SHOWN_CHARS_MAX, name,
                                   model_format_expected(MODEL_FORMAT_QUALIFIED));
-        if (!allows_plain && strchr(name, '/') == NULL && !string_equal(name, "kubernetes") &&
-            !string_equal(name, MODEL_FINALIZER_ORPHAN) &&
-            !string_equal(name, MODEL_FINALIZER_FOREGROUND))
+        if (!allows_plain && strchr(name, '/') == NULL &&
+            !STRING_IS_ONE_OF(name, "kubernetes", MODEL_FINALIZER_ORPHAN,
+                              MODEL_FINALIZER_FOREGROUND))
             model_check_ratcheted(checker, at, MODEL_REASON_INVALID,
                                   "must have a domain prefix, such as example.com/cleanup");
     }
@@ -102,7 +102,7 @@ void model_check_selector_expression(struct model_checker *checker, json_t *obje
     size_t values_count = json_array_size(json_object_get(object, "values"));
     if (operator== NULL)
         return;
-    bool wants_values = string_equal(operator, "In") || string_equal(operator, "NotIn");
+    bool wants_values = STRING_IS_ONE_OF(operator, "In", "NotIn");
     if (wants_values && values_count == 0 && model_check_has_no_errors(checker))
         model_check_report(checker, MODEL_PATH_KEY(path, "values"), MODEL_REASON_REQUIRED,
                            "is required when operator is In or NotIn");

@@ -173,7 +173,7 @@ static void check_host_port(struct model_checker *checker, const json_t *port, b
     struct buf key;
     buf_init(&key, 1024);
     buf_printf(&key, "%" JSON_INTEGER_FORMAT "/%s/%s", json_integer_value(host_port),
-               protocol != NULL ? protocol : "", ip != NULL ? ip : "");
+               string_or_empty(protocol), string_or_empty(ip));
     if (json_object_get(taken, buf_text(&key)) != NULL)
         model_check_report(checker, at, MODEL_REASON_DUPLICATE,
                            "host port %" JSON_INTEGER_FORMAT " is already used by this pod",

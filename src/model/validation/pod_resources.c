@@ -24,7 +24,7 @@ static void check_pod_level_names(struct model_checker *checker, const json_t *r
 {
     for (size_t i = 0; i < ARRAY_LENGTH(amount_lists); i++)
         JSON_OBJECT_FOREACH (name, amount, json_object_get(resources, amount_lists[i]))
-            if (!string_equal(name, "cpu") && !string_equal(name, "memory"))
+            if (!STRING_IS_ONE_OF(name, "cpu", "memory"))
                 model_check_report(
                     checker, MODEL_PATH_MAP_KEY(MODEL_PATH_KEY(path, amount_lists[i]), name),
                     MODEL_REASON_NOT_SUPPORTED,

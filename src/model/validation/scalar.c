@@ -197,7 +197,7 @@ static json_t *check_boolean(struct model_checker *checker, json_t *json,
     if (json_is_boolean(json))
         return json_incref(json);
     const char *text = json_string_value(json);
-    if (text != NULL && (string_equal(text, "true") || string_equal(text, "false")))
+    if (text != NULL && STRING_IS_ONE_OF(text, "true", "false"))
         model_check_report(checker, path, MODEL_REASON_TYPE_INVALID,
                            "must be true or false, not a string; write %s without quotes", text);
     else if (text != NULL)

@@ -62,7 +62,7 @@ static void on_registration_response(void *user, struct bytes message)
 {
     struct csi_plugin *plugin = user;
     buf_clear(&plugin->response);
-    buf_append(&plugin->response, message.data, message.size_bytes);
+    buf_append_bytes(&plugin->response, message);
 }
 
 static void call_plugin(struct csi_plugin *plugin);

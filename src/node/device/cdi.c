@@ -185,7 +185,7 @@ static int is_spec(const struct dirent *entry)
 {
     const char *end = strrchr(entry->d_name, '.');
     return entry->d_name[0] != '.' && end != NULL &&
-           (string_equal(end, ".json") || string_equal(end, ".yaml") || string_equal(end, ".yml"));
+           STRING_IS_ONE_OF(end, ".json", ".yaml", ".yml");
 }
 
 void device_find_cdi(struct device_table *table, const char *root)

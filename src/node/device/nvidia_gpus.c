@@ -77,7 +77,7 @@ static void add_gpu(struct device_table *table, const char *bus, struct device_g
 /* Adds a GPU that the driver lists, unless the administrator has excluded it. */
 static void add_managed(struct device_table *table, const char *root, const char *bus)
 {
-    char text[TEXT_BYTES_MAX], excluded[4] = "", *rest = NULL;
+    char text[TEXT_BYTES_MAX], excluded[4] = "";
     struct device_gpu gpu = {
         .node = {.major = nvidia_major_of(root, "nvidia-frontend"), .mode = DEVICE_PERMISSIONS}};
     if (gpu.node.major == 0)
@@ -85,8 +85,7 @@ static void add_managed(struct device_table *table, const char *root, const char
     if (gpu.node.major == 0)
         gpu.node.major = MAJOR_DEFAULT;
     read_host_file(root, "/proc/driver/nvidia/gpus", bus, "/information", text);
-    for (char *line = strtok_r(text, "\n", &rest); line != NULL;
-         line = strtok_r(NULL, "\n", &rest)) {
+    TOKENS_FOREACH (line, text, "\n") {
         (void)sscanf(line, "Model: %95[ -~]", gpu.model);
         (void)sscanf(line, "GPU UUID: %63[!-~]", gpu.uuid);
         (void)sscanf(line, "GPU Excluded: %3s", excluded);
@@ -170,14 +169,13 @@ static void query_gpus(struct device_table *table, const char *root)
     struct error error = ERROR_INIT;
     buf_auto_t command = BUF_INIT;
     buf_auto_t output = {.limit_bytes = SMI_BYTES_MAX};
-    char *rest = NULL;
     buf_printf(&command,
                "%s/usr/bin/nvidia-smi --format=csv,noheader,nounits --query-gpu=pci.bus_id,"
                "utilization.gpu,memory.used,memory.total,mig.mode.current",
                root);
     (void)program_read_within(buf_text(&command), SMI_MS_MAX, &output, &error);
     MEM_AUTO char *text = mem_strdup(buf_text(&output));
-    for (char *line = strtok_r(text, "\n", &rest); line != NULL; line = strtok_r(NULL, "\n", &rest))
+    TOKENS_FOREACH (line, text, "\n")
         for (size_t i = 0; i < table->gpus_count; i++)
             if (table->gpus[i].is_present && strcasestr(line, table->gpus[i].bus) != NULL)
                 parse_smi_line(line, &table->gpus[i]);
@@ -226,7 +224,7 @@ void nvidia_list_gpus(struct device_table *table, const char *root,
     }
     read_version(table, root);
     if (table->gpus_count > 0)
-        qsort(table->gpus, table->gpus_count, sizeof(table->gpus[0]), compare_gpus);
+        ARRAY_SORT(table->gpus, table->gpus_count, compare_gpus);
     for (size_t i = 0; previous != NULL && i < previous->gpus_count; i++)
         remember_gpu(table, &previous->gpus[i]);
     if (previous != NULL && has_managed)

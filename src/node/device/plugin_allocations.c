@@ -42,7 +42,7 @@ static void on_allocation_response(void *user, struct bytes message)
 {
     struct plugin_allocation *allocation = user;
     if (allocation->response.size_bytes == 0)
-        buf_append(&allocation->response, message.data, message.size_bytes);
+        buf_append_bytes(&allocation->response, message);
 }
 
 static void on_allocation_call_done(void *user, const struct error *error);

@@ -164,9 +164,8 @@ static int add_cdi_device(const struct allocation_reader *reader, const char *na
 
 static int add_cdi_devices(const struct allocation_reader *reader, const char *list)
 {
-    char *rest = NULL;
     MEM_AUTO char *names = mem_strdup(list);
-    for (char *name = strtok_r(names, ",", &rest); name != NULL; name = strtok_r(NULL, ",", &rest))
+    TOKENS_FOREACH (name, names, ",")
         if (add_cdi_device(reader, name) < 0)
             return -1;
     return 0;

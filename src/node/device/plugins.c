@@ -67,13 +67,12 @@ static struct plugin *plugin_for(struct device_plugins *plugins, const char *res
 
 static void load_resources(struct device_plugins *plugins)
 {
-    char lines[DEVICE_KINDS_MAX * (DEVICE_KIND_CHARS_MAX + 1) + 1], *rest = NULL;
+    char lines[DEVICE_KINDS_MAX * (DEVICE_KIND_CHARS_MAX + 1) + 1];
     buf_auto_t path = BUF_INIT;
     if (file_read_string(AT_FDCWD, path_in(plugins->dir, RESOURCES_FILE, &path), lines,
                          sizeof(lines)) <= 0)
         return;
-    for (char *name = strtok_r(lines, "\n", &rest); name != NULL;
-         name = strtok_r(NULL, "\n", &rest))
+    TOKENS_FOREACH (name, lines, "\n")
         if (plugin_is_resource_name(name))
             (void)plugin_for(plugins, name);
 }

@@ -34,7 +34,7 @@ struct summing {
 static uint64_t sum_path(const struct summing *summing, const char *name)
 {
     const size_t depth = summing->depth < SUM_DEPTH_MAX ? summing->depth : SUM_DEPTH_MAX;
-    return hash64(name, strlen(name), summing->parents[depth]);
+    return hash64_string(name, summing->parents[depth]);
 }
 
 static void sum_enter(void *context, const char *name)

@@ -10,7 +10,7 @@
 
 static uint64_t name_key(uint32_t parent, const char *name)
 {
-    return hash64(name, strlen(name), parent);
+    return hash64_string(name, parent);
 }
 
 static int find_namesakes(struct match *match, int scratch_fd, struct error *error)

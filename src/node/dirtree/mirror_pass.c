@@ -227,7 +227,7 @@ static int prune(struct refresh *refresh, int from_fd, const char *name)
     }
     for (const struct dirent *child; result == 0 && (errno = 0, child = readdir(dir)) != NULL;) {
         struct stat source;
-        if (string_equal(child->d_name, ".") || string_equal(child->d_name, ".."))
+        if (STRING_IS_ONE_OF(child->d_name, ".", ".."))
             continue;
         result = update_check_time(refresh->pass);
         if (result == 0 && (fstatat(from_fd, child->d_name, &source, AT_SYMLINK_NOFOLLOW) < 0 ||

@@ -95,7 +95,7 @@ int record_malformed(struct error *error)
 bool record_is_name(const char *name)
 {
     return name[0] != '\0' && strlen(name) <= NAME_MAX && strchr(name, '/') == NULL &&
-           !string_equal(name, ".") && !string_equal(name, "..");
+           !STRING_IS_ONE_OF(name, ".", "..");
 }
 
 static int get(struct record_reader *reader, void *data, size_t size_bytes)

@@ -125,7 +125,7 @@ static int each_entry(struct removal *removal, int fd, remove_entry_fn *remove_e
     const struct dirent *entry = NULL;
     int result = 0;
     while (result == 0 && (entry = readdir(dir)) != NULL) {
-        if (string_equal(entry->d_name, ".") || string_equal(entry->d_name, ".."))
+        if (STRING_IS_ONE_OF(entry->d_name, ".", ".."))
             continue;
         if (is_time_up(removal))
             result = 1;

@@ -162,7 +162,7 @@ static int send_entry(struct sender *sender, int dir_fd, const char *name,
 
 static uint64_t path_hash(const struct sender *sender, const char *name)
 {
-    return hash64(name, strlen(name), sender->paths[sender->depth - 1]);
+    return hash64_string(name, sender->paths[sender->depth - 1]);
 }
 
 /* For a further name of a file, adds the file's hash a second time, so that a hard link changes the

@@ -112,7 +112,7 @@ static bool go_up(struct walk *walk)
 static bool visit_entry(struct walk *walk, const char *name)
 {
     struct stat status;
-    if (string_equal(name, ".") || string_equal(name, ".."))
+    if (STRING_IS_ONE_OF(name, ".", ".."))
         return true;
     if (fstatat(dirfd(walk->dir), name, &status, AT_SYMLINK_NOFOLLOW) < 0) {
         note_failure(walk);

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
@@ -83,8 +84,8 @@ static void append(struct disk_batch *batch, enum disk_table table, bool is_dele
                             .table = (uint8_t)table,
                             .is_delete = is_delete};
     buf_append(&batch->changes, &header, sizeof(header));
-    buf_append(&batch->changes, key.data, key.size_bytes);
-    buf_append(&batch->changes, value.data, value.size_bytes);
+    buf_append_bytes(&batch->changes, key);
+    buf_append_bytes(&batch->changes, value);
     ASSERT(!batch->changes.overflowed);
     batch->count++;
 }
@@ -170,7 +171,7 @@ void disk_batch_compact(struct disk_batch *batch, struct disk *disk)
     MEM_AUTO struct change *changes = MEM_NEW_ARRAY(struct change, old.count);
     for (size_t i = 0, offset = 0; i < old.count; i++)
         (void)batch_next(&old, &offset, &changes[i]);
-    qsort(changes, old.count, sizeof(changes[0]), compare_changes);
+    ARRAY_SORT(changes, old.count, compare_changes);
     *batch = (struct disk_batch){.count = 0};
     buf_init(&batch->changes, DISK_BATCH_BYTES_MAX);
     for (size_t i = 0; i < old.count; i++) {

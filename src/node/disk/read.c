@@ -35,7 +35,7 @@ int disk_get(struct disk *disk, enum disk_table table, struct bytes key, struct 
         result = record_corrupt(disk->path, "a record has a bad checksum", error);
     } else {
         buf_clear(ret_value);
-        buf_append(ret_value, value.data, value.size_bytes);
+        buf_append_bytes(ret_value, value);
         if (ret_value->overflowed)
             result = error_set(error, ERROR_LIMIT, "a record in table %s exceeds the size limit",
                                disk_table_name(table));

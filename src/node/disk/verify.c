@@ -87,7 +87,7 @@ static void check_order(struct walk *walk, struct bytes key, bool is_branch)
     if (order < 0 || (order == 0 && !walk->follows_branch))
         (void)fault(walk, "its records are out of order");
     buf_clear(last);
-    buf_append(last, key.data, key.size_bytes);
+    buf_append_bytes(last, key);
     walk->follows_branch = is_branch;
 }
 

@@ -52,7 +52,7 @@ static void put_message(struct stream *stream, struct bytes message)
 {
     buf_append_byte(&stream->unsent, 0);
     buf_append_be(&stream->unsent, message.size_bytes, 4);
-    buf_append(&stream->unsent, message.data, message.size_bytes);
+    buf_append_bytes(&stream->unsent, message);
 }
 
 /* Reads the message at `offset_bytes`. Returns 1, or 0 if it is incomplete, or -1 if it is

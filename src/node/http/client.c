@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "http1/request.h"
 #include "http1/response.h"
 #include "os/clock.h"
@@ -33,8 +34,7 @@ static int send_request(struct http_exchange *exchange, const struct http_reques
                         request->url->target);
     buf_printf(&text, "User-Agent: shoal/" SHOAL_VERSION "\r\nAccept-Encoding: identity\r\n%s%s%s",
                request->keeps_alive ? "" : "Connection: close\r\n",
-               exchange->conn.proxy_authorization,
-               request->headers != NULL ? request->headers : "");
+               exchange->conn.proxy_authorization, string_or_empty(request->headers));
     if (request->form != NULL) {
         (void)http1_request_field(&text, "Content-Type",
                                   request->form_type != NULL ? request->form_type
@@ -164,7 +164,7 @@ int http_read_all(struct http_exchange *exchange, size_t size_bytes_max, struct 
         if (piece.size_bytes > size_bytes_max - body->size_bytes)
             return error_set(error, ERROR_LIMIT, "the HTTP response is longer than %zu bytes",
                              size_bytes_max);
-        buf_append(body, piece.data, piece.size_bytes);
+        buf_append_bytes(body, piece);
     } while (piece.size_bytes > 0);
     return 0;
 }

@@ -7,6 +7,7 @@
 
 #include "base/address_scope.h"
 #include "base/base64.h"
+#include "base/bytes.h"
 #include "base/cidr.h"
 #include "base/percent.h"
 #include "base/text.h"
@@ -19,7 +20,7 @@ static const char *variable(const char *(*environment)(const char *name), const 
     const char *value = environment(upper);
     if (value == NULL || value[0] == '\0')
         value = environment(lower);
-    return value != NULL ? value : "";
+    return string_or_empty(value);
 }
 
 /* ---- NO_PROXY */
@@ -87,7 +88,7 @@ static int set_authorization(struct proxy *proxy, const char *user, const char *
                            false);
     if (memchr(user, ':', (size_t)(end - user)) == NULL)
         buf_append_byte(&plain, ':');
-    base64_encode((struct bytes){plain.data, plain.size_bytes}, &encoded);
+    base64_encode(bytes_of_buf(&plain), &encoded);
     int size = snprintf(proxy->authorization, sizeof(proxy->authorization),
                         "Proxy-Authorization: Basic %s\r\n", buf_text(&encoded));
     return (size_t)size < sizeof(proxy->authorization)

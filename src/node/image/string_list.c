@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/compare.h"
 #include "base/memory.h"
@@ -37,7 +38,7 @@ bool image_strings_contain(const struct image_strings *strings, const char *text
 void image_strings_sort(struct image_strings *strings)
 {
     if (strings->count > 1)
-        qsort(strings->items, strings->count, sizeof(*strings->items), compare_string_items);
+        ARRAY_SORT(strings->items, strings->count, compare_string_items);
 }
 
 bool image_strings_drop(struct image_strings *strings, const char *text)

@@ -6,6 +6,7 @@
 
 #include "base/array.h"
 #include "base/buf.h"
+#include "base/json/parse.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -109,7 +110,7 @@ static int read_docker(const char *path, json_t **ret_root, struct error *error)
     buf_auto_t text = {.limit_bytes = FILE_BYTES_MAX};
     int result = path == NULL ? 0 : file_read_optional(path, FILE_BYTES_MAX, &text, error);
     if (result == 0 && text.size_bytes > 0) {
-        *ret_root = json_loadb(buf_text(&text), text.size_bytes, 0, NULL);
+        *ret_root = json_parse_buf(&text);
         if (*ret_root == NULL)
             result = error_set(error, ERROR_INVALID, "%s is not valid JSON", path);
     }
@@ -197,7 +198,7 @@ int config_endpoints(const struct config *config, const char *host,
         json_object_get(mirror != NULL ? mirror : json_object_get(mirrors, "*"), "endpoint");
     JSON_ARRAY_FOREACH (item, list) {
         const char *address = json_string_value(item);
-        if (add_endpoint(address != NULL ? address : "", endpoints, &count, error) < 0)
+        if (add_endpoint(string_or_empty(address), endpoints, &count, error) < 0)
             return error_prefix(error, "registries.yaml: mirrors.%s.endpoint", host);
     }
     bool listed =

@@ -8,6 +8,7 @@
 
 #include "base/array.h"
 #include "base/assert.h"
+#include "base/json/parse.h"
 #include "base/memory.h"
 #include "base/text.h"
 
@@ -57,7 +58,7 @@ static void read_reason(struct http_exchange *exchange, char reason[static 256])
     struct error ignored = ERROR_INIT;
     size_t size_bytes = 0;
     (void)http_read_all(exchange, REASON_BYTES_MAX, &body, &ignored);
-    json_auto_t *root = json_loadb(buf_text(&body), body.size_bytes, 0, NULL);
+    json_auto_t *root = json_parse_buf(&body);
     const json_t *first = json_array_get(json_object_get(root, "errors"), 0);
     const char *text = json_string_value(json_object_get(first, "message"));
     if (text == NULL)

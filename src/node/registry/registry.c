@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -85,7 +86,7 @@ static int manifest(void *context, const struct image_reference *reference, stru
                            image_store_has(registry->store, reference, &known) && known.is_pulled &&
                            read_cached(registry->store, image_shared_digest(&known), text);
     if (is_cached)
-        memcpy(query.cached, image_shared_digest(&known), sizeof(query.cached));
+        ARRAY_COPY(query.cached, image_shared_digest(&known));
     else
         buf_clear(text);
     TEXT_FORMAT(query.path, "manifests/%s", is_tag ? reference->tag : reference->digest);

@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "base/base64.h"
+#include "base/bytes.h"
+#include "base/json/parse.h"
 #include "base/memory.h"
 #include "base/percent.h"
 #include "base/text.h"
@@ -17,10 +19,9 @@ static char *basic_header(const struct credentials *credentials)
     buf_auto_t pair = BUF_INIT;
     struct buf header = BUF_INIT;
     size_t size_bytes = 0;
-    buf_printf(&pair, "%s:%s", credentials->user,
-               credentials->password != NULL ? credentials->password : "");
+    buf_printf(&pair, "%s:%s", credentials->user, string_or_empty(credentials->password));
     buf_append_text(&header, "Authorization: Basic ");
-    base64_encode((struct bytes){pair.data, pair.size_bytes}, &header);
+    base64_encode(bytes_of_buf(&pair), &header);
     buf_append_text(&header, "\r\n");
     return (char *)buf_take(&header, &size_bytes);
 }
@@ -44,7 +45,7 @@ static void append_parameters(const struct endpoint *endpoint, const struct chal
 
 static int parse_token(const struct buf *body, char **ret_authorization, struct error *error)
 {
-    json_auto_t *root = json_loadb(buf_text(body), body->size_bytes, 0, NULL);
+    json_auto_t *root = json_parse_buf(body);
     const char *token = json_string_value(json_object_get(root, "token"));
     if (token == NULL || token[0] == '\0')
         token = json_string_value(json_object_get(root, "access_token"));

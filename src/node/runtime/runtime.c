@@ -281,7 +281,7 @@ static int set_config(struct runtime *runtime, const struct runtime_config *conf
         strlen(config->run_dir) >= sizeof(runtime->run_dir))
         return error_set(error, ERROR_INVALID,
                          "the data and run directories must be absolute paths");
-    const char *log_dir = config->log_dir != NULL ? config->log_dir : "";
+    const char *log_dir = string_or_empty(config->log_dir);
     if (config->log_dir != NULL &&
         (log_dir[0] != '/' || strlen(log_dir) >= sizeof(runtime->log_dir)))
         return error_set(error, ERROR_INVALID, "the log directory must be an absolute path");

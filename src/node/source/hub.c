@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/json/parse.h"
 #include "base/json_foreach.h"
 #include "base/percent.h"
 #include "base/text.h"
@@ -35,7 +36,7 @@ static int resolve_revision(struct source *source, const char *api, const char *
     buf_append_text(&url, "?expand=sha");
     if (!is_commit(revision) && source_read_page(source, buf_text(&url), &page, NULL, error) < 0)
         return error_prefix(error, "revision %.100s", revision);
-    json_auto_t *info = json_loadb(buf_text(&page), page.size_bytes, 0, NULL);
+    json_auto_t *info = json_parse_buf(&page);
     const char *commit = is_commit(revision) ? revision : field_text(info, "sha");
     if (!is_commit(commit))
         return error_set(error, ERROR_CORRUPT, "the server names no commit for the revision");
@@ -46,7 +47,7 @@ static int resolve_revision(struct source *source, const char *api, const char *
 /* For a file in Git LFS, "oid" is the ID of the pointer to it. */
 static int add_entries(struct source *source, const struct buf *page, struct error *error)
 {
-    json_auto_t *entries = json_loadb(buf_text(page), page->size_bytes, 0, NULL);
+    json_auto_t *entries = json_parse_buf(page);
     if (!json_is_array(entries))
         return error_set(error, ERROR_CORRUPT, "the response is not a list of files");
     JSON_ARRAY_FOREACH (entry, entries) {

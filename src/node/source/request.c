@@ -29,7 +29,7 @@
 const char *source_header(const struct http_exchange *exchange, const char *name)
 {
     const char *value = http_header(exchange, name, 0);
-    return value != NULL ? value : "";
+    return string_or_empty(value);
 }
 
 /* ---- Rate limits */
@@ -91,7 +91,7 @@ static int fail_with_response(const struct http_exchange *exchange, const struct
     char text[200];
     const int status = http_status(exchange);
     const char *header = http_header(exchange, "x-error-message", 0);
-    TEXT_COPY(text, header != NULL ? header : "");
+    TEXT_COPY(text, string_or_empty(header));
     if (header == NULL)
         s3_element_text(bytes_of_buf(body), "Message", text, sizeof(text));
     const bool is_transient = status >= 500 || status == 408 || status == 429;

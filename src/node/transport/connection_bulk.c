@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "pool/pool.h"
 #include "src/node/transport/connection_internal.h"
@@ -83,7 +84,7 @@ static void on_sealed(void *context)
 
 void connection_seal_in_pool(struct connection *connection, struct bytes data)
 {
-    buf_append(&connection->unsealed, data.data, data.size_bytes);
+    buf_append_bytes(&connection->unsealed, data);
     ASSERT(!connection->unsealed.overflowed); /* NET_TUNNEL_QUEUE_BYTES_MAX is lower. */
     connection->queued_bytes += data.size_bytes;
     if (!connection->is_sealing)

@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "src/node/transport/connection_internal.h"
 #include "src/node/transport/net_internal.h"
 
@@ -189,7 +190,7 @@ static void on_read(uv_stream_t *stream, ssize_t size_bytes, const uv_buf_t *buf
     connection->last_active_ms = uv_now(connection->net->loop);
     connection->carried_bytes += fresh.size_bytes;
     if (connection_is_bulk(connection, connection->in.size_bytes + fresh.size_bytes)) {
-        buf_append(&connection->in, fresh.data, fresh.size_bytes);
+        buf_append_bytes(&connection->in, fresh);
         connection_open_in_pool(connection);
         return;
     }
@@ -197,7 +198,7 @@ static void on_read(uv_stream_t *stream, ssize_t size_bytes, const uv_buf_t *buf
         size_t done_bytes = process(connection, fresh);
         buf_append(&connection->in, fresh.data + done_bytes, fresh.size_bytes - done_bytes);
     } else {
-        buf_append(&connection->in, fresh.data, fresh.size_bytes);
+        buf_append_bytes(&connection->in, fresh);
         size_t done_bytes =
             process(connection, (struct bytes){connection->in.data, connection->in.size_bytes});
         buf_consume(&connection->in, done_bytes);

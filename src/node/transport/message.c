@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "os/sockaddr.h"
 #include "src/node/transport/net_internal.h"
@@ -119,7 +120,7 @@ static bool assemble(struct connection *connection, struct bytes plain)
     struct messages *messages = connection->user_data;
     struct net *net = connection->net;
     size_t before_bytes = messages->assembling.size_bytes;
-    buf_append(&messages->assembling, plain.data, plain.size_bytes);
+    buf_append_bytes(&messages->assembling, plain);
     net->assembling_bytes += messages->assembling.size_bytes - before_bytes;
     if (!messages->assembling.overflowed && net->assembling_bytes <= ASSEMBLING_BYTES_MAX)
         return true;
@@ -140,7 +141,7 @@ static void end_of_message(struct connection *connection, struct bytes plain)
     buf_auto_t whole = messages->assembling;
     buf_init(&messages->assembling, NET_MESSAGE_BYTES_MAX);
     connection->net->assembling_bytes -= whole.size_bytes;
-    deliver(connection, (struct bytes){whole.data, whole.size_bytes});
+    deliver(connection, bytes_of_buf(&whole));
 }
 
 static void on_chunk(struct connection *connection, enum seal_chunk chunk, struct bytes plain)

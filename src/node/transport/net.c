@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "os/sockaddr.h"
@@ -220,7 +221,7 @@ void net_leave_address(struct net *net, const struct address *address)
             uv_tcp_getsockname(&connection->tcp, &own.sa, &own_bytes) != 0)
             continue;
         struct address here = sockaddr_to_address(&own.sa);
-        if (memcmp(here.ip, address->ip, sizeof(here.ip)) == 0)
+        if (ARRAY_EQUAL(here.ip, address->ip))
             connection_fail_soon(connection, ENETRESET,
                                  "a local address change closed the connection to");
     }

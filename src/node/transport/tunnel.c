@@ -4,6 +4,7 @@
 #include <errno.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "src/node/transport/net_internal.h"
 
@@ -174,7 +175,7 @@ int net_tunnel_write(struct net_tunnel *tunnel, struct bytes data, struct error 
     if (is_open(tunnel))
         connection_write(tunnel->connection, data, SEAL_CHUNK_PART);
     else
-        buf_append(&tunnel->early, data.data, data.size_bytes);
+        buf_append_bytes(&tunnel->early, data);
     tunnel->was_full = tunnel->was_full || !net_tunnel_is_writable(tunnel);
     return 0;
 }

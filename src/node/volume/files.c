@@ -191,7 +191,7 @@ static int output_children(struct files_output *output, int path_fd, size_t dept
             result = errno != 0 ? fail_entry(output) : 0;
             break;
         }
-        if (!string_equal(entry->d_name, ".") && !string_equal(entry->d_name, ".."))
+        if (!STRING_IS_ONE_OF(entry->d_name, ".", ".."))
             result = output_child(output, directory, entry->d_name, depth);
     }
     closedir(directory);

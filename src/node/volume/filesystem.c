@@ -249,8 +249,7 @@ int volume_create_data(int volumes_fd, int dir_fd, uint64_t dedicated_bytes)
 static bool remove_temporary(void *context, int root_fd, const char *name)
 {
     int *errnum = context;
-    if (!string_equal(name, DATA) && !string_equal(name, FS_SNAPSHOTS) &&
-        !string_equal(name, ORIGIN) && dirtree_remove(root_fd, name) < 0)
+    if (!STRING_IS_ONE_OF(name, DATA, FS_SNAPSHOTS, ORIGIN) && dirtree_remove(root_fd, name) < 0)
         *errnum = errno;
     return true;
 }

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "dirtree/stream.h"
 #include "os/clock.h"
@@ -182,8 +183,8 @@ int replica_demote(const char *data_dir, const struct replica *replica, wall_ms_
                                              .instant_wall_ms = replica->instant_wall_ms,
                                              .digest = replica->digest,
                                              .metadata_digest = replica->metadata_digest}};
-    memcpy(record.last.pvc, replica->pvc, sizeof(record.last.pvc));
-    memcpy(record.last.uid, replica->uid, sizeof(record.last.uid));
+    ARRAY_COPY(record.last.pvc, replica->pvc);
+    ARRAY_COPY(record.last.uid, replica->uid);
     int result = replica_lock(&locked, true, error);
     if (result == 0 && locked.data_fd < 0)
         result = take_volume(&locked, record, error);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "os/file.h"
 #include "src/node/volume/replica_internal.h"
@@ -106,8 +107,8 @@ struct replica replica_record_describe(const struct replica_record *record, cons
                               .metadata_digest = record->last.metadata_digest,
                               .is_damaged = record->state == REPLICA_DAMAGED};
     TEXT_COPY(replica.volume, name);
-    memcpy(replica.pvc, record->last.pvc, sizeof(replica.pvc));
-    memcpy(replica.uid, record->last.uid, sizeof(replica.uid));
+    ARRAY_COPY(replica.pvc, record->last.pvc);
+    ARRAY_COPY(replica.uid, record->last.uid);
     return replica;
 }
 

@@ -41,8 +41,7 @@ void volume_each_entry(int dir_fd, const char *path,
         return;
     }
     for (const struct dirent *entry; (entry = readdir(dir)) != NULL;)
-        if (!string_equal(entry->d_name, ".") && !string_equal(entry->d_name, "..") &&
-            !visit(context, fd, entry->d_name))
+        if (!STRING_IS_ONE_OF(entry->d_name, ".", "..") && !visit(context, fd, entry->d_name))
             break;
     closedir(dir);
 }

@@ -14,7 +14,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/json/dump.h"
+#include "base/json/parse.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "builder/builder.h"
@@ -84,10 +86,9 @@ void fetch_pod_delete(struct agent *agent, const struct model_source_copy *copy)
  */
 static json_t *fetch_pod_resources(const struct fetch_pod *pod)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     json_auto_t *items = json_array();
     CORE_OBJECTS_FOREACH (range, pod->agent->core,
-                          model_key_prefix(&model_kind_limitrange, pod->namespace_name, prefix))
+                          MODEL_KEY_PREFIX(&model_kind_limitrange, pod->namespace_name))
         KUBE_FOREACH (item, KUBE_OF(limit_range, range)->spec->limits)
             json_array_append_new(items, slice_parse(item->json));
     return model_limitrange_least(items, LIMIT_CPU_MILLI, LIMIT_MEMORY_BYTES);
@@ -95,11 +96,10 @@ static json_t *fetch_pod_resources(const struct fetch_pod *pod)
 
 static bool needs_user_namespace(const struct fetch_pod *pod)
 {
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
     const struct store_object *namespace =
         model_key_set(&key, MODEL_KIND_NAMESPACE, "", pod->namespace_name)
-            ? core_get(pod->agent->core, model_key_format(&key, text))
+            ? core_get(pod->agent->core, MODEL_KEY_TEXT(&key))
             : NULL;
     return namespace != NULL &&
            model_pod_security_of(namespace->body, "enforce").requires_user_namespace;
@@ -186,7 +186,7 @@ static int create_pod(struct fetch_pod *pod, struct error *error)
     int result = http_begin(&request, &exchange, error);
     if (result == 0)
         result = http_read_all(exchange, RESPONSE_BYTES_MAX, &response, error);
-    json_auto_t *status = json_loadb(buf_text(&response), response.size_bytes, 0, NULL);
+    json_auto_t *status = json_parse_buf(&response);
     if (result == 0 && http_status(exchange) != 201)
         result = error_set(error, ERROR_DENIED, "%s", field_text(status, "message"));
     if (result == 0)
@@ -219,8 +219,7 @@ static int start_fetcher(struct fetch_pod *pod, const struct runtime_join *join,
 static bool is_instance(const struct fetch_pod *pod, const struct agent_pod *local)
 {
     const struct wire_assignment *assignment = core_assignment_of_pod(pod->agent->core, local->uid);
-    return assignment != NULL &&
-           memcmp(assignment->slot.workload_uid, pod->uid, sizeof(pod->uid)) == 0;
+    return assignment != NULL && ARRAY_EQUAL(pod->uid, assignment->slot.workload_uid);
 }
 
 /* Starts the builder if the pod is running. Runs on the event loop. */

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/json/parse.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
@@ -95,7 +96,7 @@ static json_t *read_header(struct fetch *fetch, struct error *error)
             break;
     }
     fetch->piece = piece;
-    return json_loadb(buf_text(&line), line.size_bytes, 0, NULL);
+    return json_parse_buf(&line);
 }
 
 static int check_header(struct fetch *fetch, const json_t *json, struct error *error)

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -107,7 +108,7 @@ static void check_binding(void *owner, void *context)
     if (volume_send_check(owner, sending->header.pvc, to, sending->wanted.revision, &now,
                           &sending->failure) == 0 &&
         (now.epoch != sending->binding.epoch ||
-         memcmp(now.claim_uid, sending->binding.claim_uid, sizeof(now.claim_uid)) != 0 ||
+         !ARRAY_EQUAL(now.claim_uid, sending->binding.claim_uid) ||
          (to != 0 && now.revision != sending->binding.revision)))
         error_set(&sending->failure, ERROR_CONFLICT, "the PVC's binding has changed");
     else if (sending->capture != NULL)

@@ -124,14 +124,12 @@ int volume_send_archive(void *context, const char *volume, void (*on_more)(void 
 
 bool volume_send_has_moved(const struct agent *agent, const char *volume)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct volume_receipt receipt;
     struct model_binding binding, proof = {.node = 0};
     size_t count = 0; /* Of the bindings that name the volume. */
     if (!volume_receipt_read(agent->options->data_dir, volume, &receipt))
         return false;
-    CORE_OBJECTS_FOREACH (object, agent->core,
-                          model_key_prefix(&model_kind_volumebinding, NULL, prefix))
+    CORE_OBJECTS_FOREACH (object, agent->core, MODEL_KEY_PREFIX(&model_kind_volumebinding, NULL))
         if (MODEL_BINDING_OF(object, &binding) && string_equal(binding.volume, volume)) {
             proof = binding;
             count++;

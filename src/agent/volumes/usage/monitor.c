@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
@@ -63,7 +64,7 @@ static bool survey_volume(void *context, const char *name, struct bytes about)
         volume->dedicated_free_bytes = dedicated.free_bytes;
     }
     TEXT_COPY(volume->name, name);
-    memcpy(volume->claim_key, manifest.pvc, sizeof(volume->claim_key));
+    ARRAY_COPY(volume->claim_key, manifest.pvc);
     (void)model_quantity_parse_whole(manifest.size, &volume->size_bytes);
     return !atomic_load(jobs_closing(agent->jobs));
 }

@@ -6,6 +6,9 @@
 
 #include "base/buf.h"
 
+/* Expands to the two arguments that "%.*s" takes. */
+#define BYTES_ARGS(bytes) (int)(bytes).size_bytes, (const char *)(bytes).data
+
 /* Returns the bytes of `string`, excluding the NUL, without copying them. */
 static inline struct bytes bytes_of_string(const char *string)
 {

@@ -8,6 +8,8 @@
 #include <stdint.h>
 
 uint64_t hash64(const void *data, size_t size_bytes, uint64_t seed);
+/* Hashes a string without its NUL. */
+uint64_t hash64_string(const char *string, uint64_t seed);
 /* Hashes two words. The order matters. */
 uint64_t hash64_pair(uint64_t a, uint64_t b);
 

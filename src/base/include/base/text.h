@@ -33,4 +33,19 @@ static inline bool string_in_list(const char *string, const char *const *list)
     return false;
 }
 
+/* Is true if `string` equals one of the other arguments. */
+#define STRING_IS_ONE_OF(string, ...)                                                              \
+    string_in_list(string, (const char *const[]){__VA_ARGS__, NULL})
+
+static inline const char *string_or_empty(const char *string)
+{
+    return string != NULL ? string : "";
+}
+
+/* Declares `char *token` for each part of `string` between any of the characters in `separators`.
+ * Like strtok_r(3), it modifies `string` and skips empty parts. */
+#define TOKENS_FOREACH(token, string, separators)                                                  \
+    for (char *token##_rest = NULL, *token = strtok_r(string, separators, &token##_rest);          \
+         token != NULL; token = strtok_r(NULL, separators, &token##_rest))
+
 #endif

@@ -40,10 +40,9 @@ void container_pull_policy(struct service *service, json_t *value, const struct 
 {
     const char *policy = json_text(value);
     put(service->container, "imagePullPolicy",
-        json_string(string_equal(policy, "never") ? "Never"
-                    : string_equal(policy, "missing") || string_equal(policy, "build")
-                        ? "IfNotPresent"
-                        : "Always"));
+        json_string(string_equal(policy, "never")                  ? "Never"
+                    : STRING_IS_ONE_OF(policy, "missing", "build") ? "IfNotPresent"
+                                                                   : "Always"));
 }
 
 void container_logging(struct service *service, json_t *value, const struct model_path *path)

@@ -142,7 +142,7 @@ static void add_constraint(struct service *service, const char *text, const stru
 {
     char field[128], verb[3], value[128];
     if (sscanf(text, " %127[^ =!] %2[=!] %127s", field, verb, value) != 3 ||
-        (!string_equal(verb, "==") && !string_equal(verb, "!=")))
+        !STRING_IS_ONE_OF(verb, "==", "!="))
         source_error(service->source, path, "must be node.labels.NAME == VALUE or != VALUE");
     else if (label_of(field) == NULL)
         source_note(service->source, path, "ignored: nodes have no %s", field);

@@ -34,10 +34,8 @@ void serving_mount_source(struct service *service, const json_t *settings, struc
 
 void serving_sources(struct service *service, json_t *value, const struct model_path *path)
 {
-    for (size_t i = 0; i < json_array_size(value); i++) {
-        const json_t *item = json_array_get(value, i);
+    JSON_ARRAY_FOREACH (item, value)
         serving_mount_source(service, item, (struct mount){.target = field_text(item, "target")});
-    }
 }
 
 /* ---- Routes */

@@ -260,7 +260,7 @@ static void mount_entry(struct service *service, const char *owner, json_t *entr
     const char *type = field_text(entry, "type"), *from = field_text(entry, "source");
     struct mount mount = {.target = field_text(entry, "target"),
                           .read_only = read_only || has_key(entry, "read_only")};
-    if (string_equal(type, "volume") || string_equal(type, "bind"))
+    if (STRING_IS_ONE_OF(type, "volume", "bind"))
         put(map_at(service->conversion->mounts, service->result->name), mount.target,
             json_pack("{s:s, s:O, s:b}", "owner", owner, "entry", entry, "read_only", read_only));
     if (string_equal(type, "volume")) {

@@ -85,11 +85,11 @@ static void add_volume_option(struct compose_source *source, json_t *mount, cons
     static const char *const propagations[] = {"private", "rprivate", "shared", "rshared",
                                                "slave",   "rslave",   NULL};
     static const char *const without_effect[] = {"", "cached", "delegated", "consistent", NULL};
-    if (string_equal(option, "ro") || string_equal(option, "rw"))
+    if (STRING_IS_ONE_OF(option, "ro", "rw"))
         put(mount, "read_only", json_boolean(option[1] == 'o'));
     else if (string_equal(option, "nocopy"))
         put(map_at(mount, "volume"), "nocopy", json_true());
-    else if (string_equal(option, "z") || string_equal(option, "Z"))
+    else if (STRING_IS_ONE_OF(option, "z", "Z"))
         put(map_at(mount, "bind"), "selinux", json_string(option));
     else if (string_in_list(option, propagations))
         put(map_at(mount, "bind"), "propagation", json_string(option));

@@ -1,5 +1,6 @@
 #include "src/core/controllers/admission/reviews.h"
 
+#include "base/array.h"
 #include "base/backoff.h"
 #include "base/bytes.h"
 #include "base/hash.h"
@@ -66,7 +67,7 @@ struct review *reviews_add(const struct reconcile_context *ctx, const char *key,
         return NULL;
     struct review *review = MEM_NEW(struct review);
     TEXT_COPY(review->key, key);
-    memcpy(review->owner_uid, owner_uid, sizeof(review->owner_uid));
+    ARRAY_COPY(review->owner_uid, owner_uid);
     MEM_GROW(reviews->items, reviews->count, reviews->capacity);
     return reviews->items[reviews->count++] = review;
 }

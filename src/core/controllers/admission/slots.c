@@ -1,4 +1,5 @@
 /* Decides which slots may get a pod, from replicated state alone. */
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -52,7 +53,7 @@ bool admission_is_matched(const struct reconcile_context *ctx,
         return false;
     struct admission_record draft = {.name.template_hash = version->spec->template_hash,
                                      .workload = version->body};
-    memcpy(draft.pod_uid, workload->uid, sizeof(draft.pod_uid));
+    ARRAY_COPY(draft.pod_uid, workload->uid);
     json_auto_t *pod = records_pod_request(ctx, workload, &draft, 0);
     json_auto_t *sibling = records_pod_request(ctx, workload, &draft, 1);
     KUBE_LOCAL_TREE(partial_object, first, pod);

@@ -2,6 +2,7 @@
  * nodes step in, one after another, if nothing happens. A node admits its own pod of a DaemonSet.
  */
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "model/pod/admitted.h"
@@ -120,7 +121,7 @@ static size_t count_requests(const struct reconcile_context *ctx,
     for (size_t i = 0; i < ctx->control->reviews.count; i++) {
         const struct review *review = ctx->control->reviews.items[i];
         if (review->pod == NULL || review->expires_boot_ms <= ctx->view->now.boot_ms ||
-            memcmp(review->owner_uid, workload->uid, sizeof(workload->uid)) != 0)
+            !ARRAY_EQUAL(workload->uid, review->owner_uid))
             continue;
         *ret_is_requested |= review->ordinal == ordinal && review->template_hash == template_hash;
         count++;
@@ -292,9 +293,9 @@ static void accept_pod(const struct reconcile_context *ctx, struct control_workl
     }
     record.workload = bytes_of_buf(&body);
     if (pod.size_bytes == 0)
-        memcpy(record.digest, review->digest, sizeof(record.digest));
+        ARRAY_COPY(record.digest, review->digest);
     record.has_pod = model_pod_hold_of(pod) != MODEL_HOLD_NONE;
-    memcpy(record.pod_uid, review->pod_uid, sizeof(record.pod_uid));
+    ARRAY_COPY(record.pod_uid, review->pod_uid);
     if (!admitter_write(ctx, workload, review->ordinal, &record)) {
         fail(ctx, workload, review, "the admitted pod cannot be stored; see the agent's log");
     } else if (review->template_hash == workload->template_hash) {

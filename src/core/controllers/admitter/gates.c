@@ -1,6 +1,7 @@
 /* A pod with schedulingGates, or for another scheduler, is a Pending pod (pods/pending.h) from the
  * start, so that a controller can remove the gates or bind it. It is then copied into a new record.
  */
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "model/object/finalizers.h"
@@ -40,8 +41,7 @@ static void free_name(const struct reconcile_context *ctx, const struct control_
     MEM_AUTO struct pod_info *pods = slot_pods(ctx->view->store, workload_slot(workload, ordinal));
     struct model_mirror mirror;
     if (!pods[0].present && !ctx->view->is_minority && model_pod_mirror_read(earlier, &mirror) &&
-        memcmp(mirror.workload_uid, workload->uid, sizeof(workload->uid)) == 0 &&
-        !model_deletion_of(earlier).marked)
+        ARRAY_EQUAL(workload->uid, mirror.workload_uid) && !model_deletion_of(earlier).marked)
         (void)ctx->output->write_object(ctx->output->context, &(struct control_write){.key = key});
 }
 
@@ -73,7 +73,7 @@ void gates_reconcile(const struct reconcile_context *ctx, struct control_workloa
         return;
     const struct store_object *pod =
         store_raw_object(ctx->view->store, records_pod_key(workload, record, ordinal, key));
-    const bool is_own = pod != NULL && memcmp(pod->uid, record->pod_uid, sizeof(pod->uid)) == 0;
+    const bool is_own = pod != NULL && ARRAY_EQUAL(pod->uid, record->pod_uid);
     if (is_own && !record->is_gated)
         delete_if_stranded(ctx, workload, record, key, pod);
     if (!record->is_gated || (is_own && !has_advanced(pod->body, record)))

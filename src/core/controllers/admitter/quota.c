@@ -75,7 +75,7 @@ bool admission_fits_quotas(const struct reconcile_context *ctx,
         buf_append_text(message, "the namespace is too large to check its quotas");
     else
         STORE_OBJECTS_FOREACH (quota, store,
-                               KEY_PREFIX(&model_kind_resourcequota, namespace_name)) {
+                               MODEL_KEY_PREFIX(&model_kind_resourcequota, namespace_name)) {
             if (!check_quota(&check, KUBE_OF(resource_quota, quota)))
                 break;
         }

@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/scale_decision.h"
 #include "model/units/quantity.h"
@@ -92,7 +93,7 @@ static bool report_rates(const struct reporter *reporter, uint64_t node,
             autoscaler_counted(reporter->ctx->view->store, autoscaler, metrics.items[i]);
         for (size_t j = 0; j < reporter->usage->rates_count && object != NULL; j++) {
             const struct wire_request_rate *rate = &reporter->usage->rates[j];
-            if (memcmp(rate->object_uid, object->uid, sizeof(object->uid)) != 0)
+            if (!ARRAY_EQUAL(object->uid, rate->object_uid))
                 continue;
             part[usage.rates_count++] = *rate;
             is_active = is_active || rate->concurrent_milli > 0;
@@ -136,7 +137,7 @@ void control_report_usage(struct control *control, const struct control_view *vi
         autoscalers_expire(&control->autoscalers, view->now.boot_ms);
     }
     STORE_OBJECTS_FOREACH (autoscaler, view->store,
-                           KEY_PREFIX(&model_kind_horizontalpodautoscaler, namespace_name))
+                           MODEL_KEY_PREFIX(&model_kind_horizontalpodautoscaler, namespace_name))
         report_autoscaler(&reporter, autoscaler);
     scale_cache_fini(&cache);
 }

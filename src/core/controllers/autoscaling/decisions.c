@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -27,8 +28,7 @@ static bool has_other_autoscaler(const struct object_writer *writer,
     const struct store *store = writer->ctx->view->store;
     struct model_owner owners[MODEL_OWNERS_MAX];
     struct scale_target theirs;
-    if (model_owners_of(before, owners) == 0 ||
-        memcmp(owners[0].uid, writer->uid, sizeof(writer->uid)) == 0)
+    if (model_owners_of(before, owners) == 0 || ARRAY_EQUAL(writer->uid, owners[0].uid))
         return false;
     const struct store_object *other = store_object_by_uid(store, owners[0].uid);
     if (other == NULL || !scale_target_init(&theirs, store, other))
@@ -135,7 +135,7 @@ void decision_write(const struct object_writer *writer, const struct store_objec
     const struct kube_scale_decision_spec *before = KUBE_OF(scale_decision, stored)->spec;
     json_auto_t *after = json_pack(
         "{s:s, s:s, s:{s:s, s:s, s:o}, s:o}", "apiVersion", "shoal.dev/v1", "kind", "ScaleDecision",
-        "metadata", "name", strrchr(key, '/') + 1, "namespace", target_key.namespace_name,
+        "metadata", "name", model_key_name(key), "namespace", target_key.namespace_name,
         "ownerReferences", decision_owners(writer, &target_key, target->uid, decision), "spec",
         decision_spec(decision, target->body, before, view->now.wall_ms));
     if (after != NULL)
@@ -150,7 +150,7 @@ void decision_override(const struct reconcile_context *ctx, const struct store_o
         .ctx = ctx, .outcome = &outcome, .hidden_count = store_hidden_count(ctx->view->store)};
     decision.metrics =
         slice_parse(workload_decision(ctx->view->store, target->key)->spec->current_metrics);
-    memcpy(writer.uid, autoscaler->uid, sizeof(writer.uid));
+    ARRAY_COPY(writer.uid, autoscaler->uid);
     if (model_key_parse(autoscaler->key, &writer.key))
         decision_write(&writer, autoscaler, target, &decision, UINT32_MAX);
     json_decref(decision.metrics);

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/backoff.h"
 #include "base/hash.h"
 #include "base/text.h"
@@ -44,7 +45,7 @@ static bool wakes_workload(const struct store *store, const struct store_object 
     const struct store_object *target = autoscaler_on_demand_target(store, autoscaler);
     KUBE_FOREACH (metric, spec->metrics)
         if (metric->object->is_set && !model_metric_needs_adapter(metric))
-            return target != NULL && memcmp(target->uid, workload->uid, sizeof(target->uid)) == 0;
+            return target != NULL && ARRAY_EQUAL(target->uid, workload->uid);
     return false;
 }
 
@@ -66,7 +67,7 @@ static const struct store_object *autoscaler_of_model(const struct store *store,
         return wakes_workload(store, owner, workload) ? owner : NULL;
     STORE_OBJECTS_FOREACH (
         autoscaler, store,
-        KEY_PREFIX(&model_kind_horizontalpodautoscaler, workload->spec->namespace_name))
+        MODEL_KEY_PREFIX(&model_kind_horizontalpodautoscaler, workload->spec->namespace_name))
         if (wakes_workload(store, autoscaler, workload))
             return autoscaler;
     return NULL;
@@ -77,13 +78,11 @@ void autoscaler_changed(struct control *control, const char *key, boot_ms_t now_
     struct model_key parsed;
     if (!model_key_parse(key, &parsed))
         return;
-    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
-        const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
+    MODEL_KINDS_FOREACH (info)
         if (info->scalable)
-            WORKLOADS_FOREACH (workload, control, KEY_PREFIX(info, parsed.namespace_name))
+            WORKLOADS_FOREACH (workload, control, MODEL_KEY_PREFIX(info, parsed.namespace_name))
                 if (workload->has_devices)
                     workload_schedule(control, workload, now_boot_ms);
-    }
 }
 
 /* ---- Their pods */

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -90,12 +91,10 @@ static void find_candidates(struct scale_cache *cache, const struct store *store
         return;
     clear_candidates(cache);
     TEXT_COPY(cache->namespace_name, namespace_name);
-    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
-        const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
+    MODEL_KINDS_FOREACH (info)
         if (model_kind_is_workload(info))
-            STORE_OBJECTS_FOREACH (workload, store, KEY_PREFIX(info, namespace_name))
+            STORE_OBJECTS_FOREACH (workload, store, MODEL_KEY_PREFIX(info, namespace_name))
                 add_candidate(cache, store, workload);
-    }
 }
 
 void scale_cache_fini(struct scale_cache *cache)
@@ -156,12 +155,11 @@ static bool init_custom(struct scale_target *target, struct scale_cache *cache,
                         const struct store *store, const struct store_object *autoscaler,
                         const struct kube_cross_version_object_reference *reference)
 {
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key own, key;
     if (model_key_parse(autoscaler->key, &own) &&
         model_key_of_custom(&key, reference->api_version, reference->kind, own.namespace_name,
                             reference->name))
-        target->object = store_object(store, model_key_format(&key, text));
+        target->object = store_object(store, MODEL_KEY_TEXT(&key));
     const struct kube_custom_resource_subresource_scale *paths =
         target->object != NULL ? read_paths(store, target->object) : NULL;
     if (paths == NULL || !paths->is_set)
@@ -206,7 +204,7 @@ void scale_target_fini(struct scale_target *target)
 bool scale_target_has_workload(const struct scale_target *target, const uint8_t uid[static 16])
 {
     for (size_t i = 0; i < target->workloads_count; i++)
-        if (memcmp(target->workloads[i]->uid, uid, sizeof(target->workloads[i]->uid)) == 0)
+        if (ARRAY_EQUAL(target->workloads[i]->uid, uid))
             return true;
     return false;
 }

@@ -71,7 +71,7 @@ void control_each_scrape(const struct control *control, const struct store *stor
     struct scale_cache cache = {.node = control->config.node};
     struct search search = {control, visit, .context = context};
     STORE_OBJECTS_FOREACH (autoscaler, store,
-                           KEY_PREFIX(&model_kind_horizontalpodautoscaler, NULL)) {
+                           MODEL_KEY_PREFIX(&model_kind_horizontalpodautoscaler, NULL)) {
         struct scale_target target = {.object = NULL};
         KUBE_FOREACH (metric, autoscaler_spec(autoscaler)->metrics) {
             const struct kube_metric_identifier *identifier = metric->pods->metric;

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/integer.h"
 #include "base/memory.h"
 #include "base/minmax.h"
@@ -80,7 +81,7 @@ static struct load_reading reading_key(enum reading_kind kind, const uint8_t uid
                                        uint64_t source)
 {
     struct load_reading key = {.kind = kind, .source = source};
-    memcpy(key.uid, uid, sizeof(key.uid));
+    ARRAY_COPY(key.uid, uid);
     return key;
 }
 
@@ -194,11 +195,11 @@ static struct autoscaler_entry *use_entry(struct autoscalers *autoscalers,
                                           const uint8_t uid[static 16], boot_ms_t now_boot_ms)
 {
     struct autoscaler_entry probe = {.used_boot_ms = 0};
-    memcpy(probe.uid, uid, sizeof(probe.uid));
+    ARRAY_COPY(probe.uid, uid);
     struct autoscaler_entry *entry = RB_FIND(autoscalers_by_uid, &autoscalers->entries, &probe);
     if (entry == NULL) {
         entry = MEM_NEW(struct autoscaler_entry);
-        memcpy(entry->uid, uid, sizeof(entry->uid));
+        ARRAY_COPY(entry->uid, uid);
         RB_INSERT(autoscalers_by_uid, &autoscalers->entries, entry);
     }
     entry->used_boot_ms = now_boot_ms;

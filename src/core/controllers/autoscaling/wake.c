@@ -72,7 +72,7 @@ void control_each_on_demand(const struct store *store, const char *namespace_nam
                             void *context)
 {
     STORE_OBJECTS_FOREACH (autoscaler, store,
-                           KEY_PREFIX(&model_kind_horizontalpodautoscaler, namespace_name)) {
+                           MODEL_KEY_PREFIX(&model_kind_horizontalpodautoscaler, namespace_name)) {
         const struct store_object *target = autoscaler_on_demand_target(store, autoscaler);
         if (target == NULL)
             continue;
@@ -82,7 +82,8 @@ void control_each_on_demand(const struct store *store, const char *namespace_nam
                 visit(context, counted->key, target->key);
         }
     }
-    STORE_OBJECTS_FOREACH (deployment, store, KEY_PREFIX(&model_kind_deployment, namespace_name))
+    STORE_OBJECTS_FOREACH (deployment, store,
+                           MODEL_KEY_PREFIX(&model_kind_deployment, namespace_name))
         if (recreates_with_devices(KUBE_OF(workload_outline, deployment)->spec))
             visit(context, deployment->key, deployment->key);
 }

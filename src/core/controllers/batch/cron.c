@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
@@ -79,10 +80,9 @@ static void note_run(struct scheduled *scheduled, const char *text)
     struct model_key key;
     const struct store_object *object = store_object(scheduled->store, text);
     if (object == NULL || !model_key_parse(text, &key) || key.kind != scheduled->kind->run_kind ||
-        model_owners_of(object->body, owners) == 0 ||
-        memcmp(owners[0].uid, scheduled->uid, sizeof(scheduled->uid)) != 0)
+        model_owners_of(object->body, owners) == 0 || !ARRAY_EQUAL(scheduled->uid, owners[0].uid))
         return;
-    memcpy(run.uid, object->uid, sizeof(run.uid));
+    ARRAY_COPY(run.uid, object->uid);
     scheduled->kind->read_end(scheduled->store, &key, run.uid, &run.end);
     /* A run that a user started counts for the problem of the schedule, and for nothing else. */
     if (run.end.state != SCHEDULE_ACTIVE)
@@ -118,7 +118,7 @@ static void find_runs(struct scheduled *scheduled, const struct object_writer *w
         note_run(scheduled, owned->child);
     if (scheduled->runs_count == 0)
         return;
-    qsort(scheduled->runs, scheduled->runs_count, sizeof(scheduled->runs[0]), compare_runs);
+    ARRAY_SORT(scheduled->runs, scheduled->runs_count, compare_runs);
     if (scheduled->runs[0].minute > scheduled->last_minute)
         scheduled->last_minute = scheduled->runs[0].minute;
     for (size_t i = 0; i < scheduled->runs_count; i++) {
@@ -287,7 +287,7 @@ boot_ms_t schedule_reconcile(const struct schedule_kind *kind, const struct obje
         model_schedule_set_zone(&schedule, spec->time_zone, &error) < 0) {
         object_report(writer, error.message); /* For example, an unknown time zone. */
     } else {
-        memcpy(scheduled.uid, view->object->uid, sizeof(scheduled.uid));
+        ARRAY_COPY(scheduled.uid, view->object->uid);
         read_progress(&scheduled);
         run_outcomes_read(view, &scheduled.outcomes);
         find_runs(&scheduled, writer);

@@ -53,7 +53,7 @@ const struct object_controller object_controller_cronjob = {.kind = &model_kind_
 
 const char *control_leased_cronjob(const struct store *store)
 {
-    STORE_OBJECTS_FOREACH (object, store, KEY_PREFIX(&model_kind_cronjob, NULL)) {
+    STORE_OBJECTS_FOREACH (object, store, MODEL_KEY_PREFIX(&model_kind_cronjob, NULL)) {
         const struct kube_cron_job_spec *spec = KUBE_OF(cron_job, object)->spec;
         if (schedule_needs_majority(spec) && !spec->suspend)
             return object->key;

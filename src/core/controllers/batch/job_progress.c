@@ -54,10 +54,9 @@ static json_t *document_of(const struct workload_view *workload, const struct jo
     return json_pack("{s:s, s:s, s:{s:s, s:s}, s:I, s:I, s:s, s:o, s:o, s:o*, s:o*}", "apiVersion",
                      "shoal.dev/v1", "kind", "JobProgress", "metadata", "name", name, "namespace",
                      workload->spec->namespace_name, "started", (json_int_t)started, "ended",
-                     (json_int_t)ended, "result", run->result != NULL ? run->result : "",
-                     "succeeded", job_completed_indexes(workload), "failures",
-                     failures_of(workload), "met", met_of(workload, run), "gang",
-                     attempts_record(&progress->gang));
+                     (json_int_t)ended, "result", string_or_empty(run->result), "succeeded",
+                     job_completed_indexes(workload), "failures", failures_of(workload), "met",
+                     met_of(workload, run), "gang", attempts_record(&progress->gang));
 }
 
 /* Builds the headless Service through which the pods of a gang-scheduled Job reach its first pod.

@@ -55,7 +55,7 @@ void run_outcomes_note(struct run_outcomes *outcomes, const struct store_object 
     if (has_succeeded)
         outcomes->duration_ms = ended_wall_ms - min_u64(run->created_wall_ms, ended_wall_ms);
     else
-        TEXT_COPY(outcomes->failed_run, strrchr(run->key, '/') + 1);
+        TEXT_COPY(outcomes->failed_run, model_key_name(run->key));
 }
 
 /* Returns the first scheduled time that no success has followed, or 0. The times before an edit do

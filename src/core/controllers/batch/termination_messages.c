@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "src/core/controllers/objects/object_controller.h"
@@ -80,7 +81,7 @@ void termination_write_last(const struct store *store, const uint8_t workload_ui
             if (brief->state == state &&
                 (last.node == 0 || brief->created_wall_ms > last.created_wall_ms)) {
                 last = *brief;
-                memcpy(pod_uid, brief->pod_uid, sizeof(pod_uid));
+                ARRAY_COPY(pod_uid, brief->pod_uid);
             }
     const struct wire_assignment *assignment =
         last.node != 0 ? store_assignment(store, last.node, pod_uid) : NULL;

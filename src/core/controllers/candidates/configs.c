@@ -14,7 +14,6 @@ bool configs_are_missing(const struct store *store, const struct control_workloa
                          const struct model_workload *spec,
                          char ret_reason[static PLACE_REASON_BYTES])
 {
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
     if (!awaits_configs(workload))
         return false;
@@ -23,7 +22,7 @@ bool configs_are_missing(const struct store *store, const struct control_workloa
             string_has_prefix(config, "secrets/") ? &model_kind_secret : &model_kind_configmap;
         const char *name = strchr(config, '/') + 1;
         if (model_key_set(&key, kind->kind, spec->namespace_name, name) &&
-            store_object(store, model_key_format(&key, text)) != NULL)
+            store_object(store, MODEL_KEY_TEXT(&key)) != NULL)
             continue;
         snprintf(ret_reason, PLACE_REASON_BYTES, "%s \"%.100s\" not found", kind->singular, name);
         return true;
@@ -36,7 +35,7 @@ void configs_changed(struct control *control, const char *key, boot_ms_t now_boo
     struct model_key parsed;
     if (!model_key_parse(key, &parsed) || !model_kind_info(parsed.kind)->holds_data)
         return;
-    UNFINISHED_FOREACH (workload, control, KEY_PREFIX(&model_kind_job, parsed.namespace_name))
+    UNFINISHED_FOREACH (workload, control, MODEL_KEY_PREFIX(&model_kind_job, parsed.namespace_name))
         if (awaits_configs(workload) && workload->vacancies_count > 0 &&
             workload->vacancies[0].entry == 0)
             workload_schedule(control, workload, now_boot_ms);

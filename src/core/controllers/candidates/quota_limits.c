@@ -20,7 +20,7 @@ static void apply_limit(struct quota_limits *limits, const char *resource, uint6
     struct model_requests *requests = &limits->requests;
     if (string_has_prefix(resource, REQUESTS_PREFIX))
         resource += strlen(REQUESTS_PREFIX);
-    if (string_equal(resource, "pods") || string_equal(resource, "count/pods"))
+    if (STRING_IS_ONE_OF(resource, "pods", "count/pods"))
         lower_to(&limits->pods_count, milli / 1000);
     else if (string_equal(resource, "cpu"))
         lower_to(&requests->cpu_milli, milli);
@@ -54,7 +54,7 @@ bool quota_limits_find(const struct store *store, const struct model_workload *s
         ret_limits->extended[i] =
             (struct model_resource){.name = spec->requests.extended[i].name, .count = UINT64_MAX};
     STORE_OBJECTS_FOREACH (object, store,
-                           KEY_PREFIX(&model_kind_resourcequota, spec->namespace_name)) {
+                           MODEL_KEY_PREFIX(&model_kind_resourcequota, spec->namespace_name)) {
         const struct kube_resource_quota_spec *quota = KUBE_OF(resource_quota, object)->spec;
         if (quota->scopes.count > 0 || quota->scope_selector->is_set)
             continue;
@@ -70,7 +70,7 @@ void quota_limits_changed(struct control *control, const char *key, boot_ms_t no
     struct model_key parsed;
     if (!model_key_parse(key, &parsed) || parsed.kind != MODEL_KIND_RESOURCEQUOTA)
         return;
-    UNFINISHED_FOREACH (workload, control, KEY_PREFIX(&model_kind_job, parsed.namespace_name))
+    UNFINISHED_FOREACH (workload, control, MODEL_KEY_PREFIX(&model_kind_job, parsed.namespace_name))
         if (workload->vacancies_count > 0)
             workload_schedule(control, workload, now_boot_ms);
 }

@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "controllers/priority.h"
 #include "src/core/controllers/candidates/candidates.h"
 #include "src/core/controllers/state/tenants.h"
@@ -34,7 +35,7 @@ static struct place_node read_node(void *context, size_t index)
         place_allocator_report(&reader->control->allocator, &reader->own, &space);
         space.reserved_for =
             (struct bytes){reader->control->reserved_for, reader->control->is_reserved ? 16 : 0};
-        space.pressure = bytes_of_string(view->pressure != NULL ? view->pressure : "");
+        space.pressure = bytes_of_string(string_or_empty(view->pressure));
     } else if ((status = store_node_status_transient(view->store, member->node, &space)) == NULL) {
         status = &space;
     }
@@ -92,7 +93,7 @@ struct pod_size room_size(const struct model_workload *spec)
     for (size_t i = 0; i < spec->requests.extended_count; i++) {
         const struct model_resource *resource = &spec->requests.extended[i];
         size.extended_count += resource->count;
-        size.extended_hash = hash64(resource->name, strlen(resource->name), size.extended_hash);
+        size.extended_hash = hash64_string(resource->name, size.extended_hash);
     }
     return size;
 }
@@ -361,8 +362,7 @@ void room_describe_obstacle(const struct control *control, const struct control_
     buf_append_text(text,
                     obstacle->time == YIELD_NEVER ? "the devices belong to " : "waiting for ");
     if (keys_share_namespace(other->key, workload->key))
-        buf_printf(text, "%s/%s", model_key_kind(other->key)->singular,
-                   strrchr(other->key, '/') + 1);
+        buf_printf(text, "%s/%s", model_key_kind(other->key)->singular, model_key_name(other->key));
     else
         buf_append_text(text, "a workload of another namespace");
     buf_append_text(text, obstacle->time == YIELD_AFTER_TURN ? " to finish its turn"

@@ -14,8 +14,8 @@ const char *control_default_class(const struct store *store)
 {
     const char *best = NULL;
     wall_ms_t best_wall_ms = 0;
-    STORE_OBJECTS_FOREACH (class, store, KEY_PREFIX(&model_kind_storageclass, NULL)) {
-        const char *name = strrchr(class->key, '/') + 1;
+    STORE_OBJECTS_FOREACH (class, store, MODEL_KEY_PREFIX(&model_kind_storageclass, NULL)) {
+        const char *name = model_key_name(class->key);
         const wall_ms_t created_wall_ms =
             !string_equal(name, MODEL_CLASS_BUILTIN) ? class->created_wall_ms : 0;
         if (model_class_is_default(KUBE_OF(storage_class, class)) &&

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/text.h"
 #include "controllers/storage_classes.h"
 #include "controllers/volume_replicas.h"
@@ -28,9 +29,8 @@ const struct store_object *volumes_pvc(const struct control_view *view,
                                        uint32_t ordinal)
 {
     struct model_key key;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
     return model_claim_of_slot(spec, &spec->claims[index], ordinal, &key)
-               ? store_object(view->store, model_key_format(&key, text))
+               ? store_object(view->store, MODEL_KEY_TEXT(&key))
                : NULL;
 }
 
@@ -105,7 +105,7 @@ static void note_external(const struct control_view *view, const struct store_ob
     char driver[MODEL_DRIVER_CHARS_MAX + 1];
     if (driver_of(class, driver) && model_class_decode(KUBE_OF(storage_class, class)).is_immediate)
         forbid(place, "claim \"%.60s\" waits for CSI driver %s to provision its volume",
-               strrchr(pvc->key, '/') + 1, driver);
+               model_key_name(pvc->key), driver);
     note_topology(class, place);
     /* Once a node is selected, the capacity may have dropped because of this very volume. */
     note_driver(class, siblings_selected_node(view, pvc) == NULL ? size_bytes : 0, place);
@@ -191,8 +191,8 @@ static bool note_selected(const struct control_view *view, const struct store_ob
         return false;
     place->node = member->node;
     place->pvc = pvc;
-    TEXT_FORMAT(place->reason, "claim \"%.60s\" has selected node %.*s", strrchr(pvc->key, '/') + 1,
-                (int)member->record->name.size_bytes, (const char *)member->record->name.data);
+    TEXT_FORMAT(place->reason, "claim \"%.60s\" has selected node %.*s", model_key_name(pvc->key),
+                BYTES_ARGS(member->record->name));
     return true;
 }
 
@@ -206,11 +206,11 @@ static void note_leader(const struct control_view *view, const struct siblings *
         struct model_binding binding;
         if (sibling->pvc == NULL) {
             forbid(place, "persistentvolumeclaim \"%.*s\" of the volume group not found",
-                   (int)sibling->name.size_bytes, (const char *)sibling->name.data);
+                   BYTES_ARGS(sibling->name));
         } else if (sibling->is_mutual && !model_deletion_of(sibling->pvc->body).marked &&
                    !volumes_binding(view, sibling->pvc, &binding)) {
             place->leader = sibling->pvc;
-            note_free(view, sibling->pvc, strrchr(sibling->pvc->key, '/') + 1, place);
+            note_free(view, sibling->pvc, model_key_name(sibling->pvc->key), place);
         }
     }
 }
@@ -304,7 +304,7 @@ bool volumes_allow(const struct volume_constraints *place, const struct wire_mem
         if (pv_is_on_node(place->topologies[i], member))
             continue;
         snprintf(reason, PLACE_REASON_BYTES, "the node cannot access %s %.60s",
-                 model_key_kind(key)->name, strrchr(key, '/') + 1);
+                 model_key_kind(key)->name, model_key_name(key));
         return false;
     }
     for (size_t i = 0; i < place->drivers_count; i++)

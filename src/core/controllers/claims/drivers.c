@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/text.h"
 #include "model/object/status_register.h"
 #include "model/object/storage_class.h"
@@ -47,7 +48,7 @@ int64_t driver_volumes_max(const struct store *store, const char *driver,
                            const struct wire_member *member)
 {
     char name[MODEL_NAME_CHARS_MAX + 1];
-    TEXT_FORMAT(name, "%.*s", (int)member->name.size_bytes, (const char *)member->name.data);
+    TEXT_FORMAT(name, "%.*s", BYTES_ARGS(member->name));
     const struct kube_csi_node *node =
         KUBE_OF(csi_node, cluster_object(store, MODEL_KIND_CSINODE, name));
     const struct kube_csi_node_driver *entry = KUBE_FIND(node->spec->drivers, name, driver);
@@ -64,7 +65,7 @@ static bool offers_capacity(const struct kube_csi_storage_capacity *offer,
         offer->has_maximum_volume_size ? offer->maximum_volume_size : offer->capacity;
     uint64_t size_bytes = 0;
     if (offer->invalid_field != NULL || !topology->is_set ||
-        !string_equal(offer->storage_class_name, strrchr(need->class->key, '/') + 1) ||
+        !string_equal(offer->storage_class_name, model_key_name(need->class->key)) ||
         model_quantity_parse_whole(size, &size_bytes) != MODEL_QUANTITY_OK ||
         size_bytes < need->size_bytes)
         return false;
@@ -85,7 +86,7 @@ bool driver_allows(const struct store *store, const struct driver_need *need,
     }
     if (need->class == NULL || !driver_spec(store, need->driver)->storage_capacity)
         return true;
-    STORE_OBJECTS_FOREACH (offer, store, KEY_PREFIX(&model_kind_csistoragecapacity, NULL))
+    STORE_OBJECTS_FOREACH (offer, store, MODEL_KEY_PREFIX(&model_kind_csistoragecapacity, NULL))
         if (offers_capacity(KUBE_OF(csi_storage_capacity, offer), need, member))
             return true;
     snprintf(reason, PLACE_REASON_BYTES,

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
@@ -89,6 +90,6 @@ bool duplicates_reinstate(const struct store *store, const struct store_object *
         .reinstated_wall_ms =
             bound != NULL ? bound->created_wall_ms : binding->claim_created_wall_ms,
     };
-    memcpy(ret_write->uid, binding->claim_uid, sizeof(ret_write->uid));
+    ARRAY_COPY(ret_write->uid, binding->claim_uid);
     return !model_deletion_of(pvc->body).marked;
 }

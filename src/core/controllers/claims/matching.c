@@ -94,7 +94,7 @@ static bool is_held(struct search *search, const char *volume)
 {
     struct model_binding binding;
     STORE_OBJECTS_FOREACH (object, search->view->store,
-                           KEY_PREFIX(&model_kind_volumebinding, NULL)) {
+                           MODEL_KEY_PREFIX(&model_kind_volumebinding, NULL)) {
         search->read_bytes += object->body.size_bytes;
         if (string_equal(KUBE_OF(volume_binding, object)->spec->volume, volume) &&
             (MODEL_BINDING_OF(object, &binding) || is_in_effect(search->view->store, object)))
@@ -151,7 +151,8 @@ static void note_pv(struct search *search, const struct store_object *object)
 static void choose_free(struct search *search, struct pv_choice *choice)
 {
     const struct model_claim *claim = &search->pvc;
-    STORE_OBJECTS_FOREACH (pv, search->view->store, KEY_PREFIX(&model_kind_persistentvolume, NULL))
+    STORE_OBJECTS_FOREACH (pv, search->view->store,
+                           MODEL_KEY_PREFIX(&model_kind_persistentvolume, NULL))
         note_pv(search, pv);
     choice->read_bytes += search->read_bytes;
     if (search->best_key != NULL) {

@@ -119,7 +119,7 @@ static void plan_pods(const struct planning *planning, const struct workload_vie
 static void take_uid(const struct control_view *view, const char *key, uint8_t ret_uid[static 16])
 {
     const struct store_object *object = store_object(view->store, key);
-    const uint64_t halves[2] = {hash64(key, strlen(key), 5), hash64(key, strlen(key), 6)};
+    const uint64_t halves[2] = {hash64_string(key, 5), hash64_string(key, 6)};
     memcpy(ret_uid, halves, 16);
     if (object != NULL)
         memcpy(ret_uid, object->uid, 16);

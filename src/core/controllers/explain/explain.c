@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "src/core/controllers/candidates/room.h"
@@ -103,8 +104,7 @@ static void compute_verdicts(struct explanation *explanation)
         compute_verdict(explanation, &candidates, &preferences, verdict);
     }
     affinity_restore(&candidates.affinity);
-    qsort(explanation->verdicts, explanation->count, sizeof(explanation->verdicts[0]),
-          compare_verdicts);
+    ARRAY_SORT(explanation->verdicts, explanation->count, compare_verdicts);
 }
 
 /* ---- The next step */
@@ -293,7 +293,7 @@ static json_t *show_pending(const struct reconcile_context *ctx,
     const uint32_t ordinal = workload->controller->per_node ? 0 : (uint32_t)mirror->slot;
     json_t *slot = show_idle(
         ordinal, control_why(ctx->control, ctx->view, mirror->pod_uid, 0, why, sizeof(why)));
-    json_object_set_new(slot, "pod", json_string(strrchr(pending->key, '/') + 1));
+    json_object_set_new(slot, "pod", json_string(model_key_name(pending->key)));
     if (has_nodes && !workload->controller->per_node)
         explain_slot(ctx, workload, &(struct pod_info){.template_hash = mirror->template_hash},
                      ordinal, slot);
@@ -367,7 +367,7 @@ json_t *control_explain(struct control *control, const struct control_view *view
             .state = pod->state,
             .template_hash = pod->template_hash,
             .node = pod->node};
-        memcpy(pod_info.pod_uid, pod->pod_uid, sizeof(pod_info.pod_uid));
+        ARRAY_COPY(pod_info.pod_uid, pod->pod_uid);
         json_t *slot = show_slot(&ctx, workload, &pod_info, ordinal);
         explain_slot(&ctx, workload, &pod_info, ordinal, slot);
         slots = json_pack("[o]", slot);

@@ -43,7 +43,7 @@ static json_t *show_entry(struct queue_report *report, const struct place_listin
         return json_pack("{s:I}", "position", report->position);
     return json_pack("{s:I, s:s, s:s, s:s, s:I, s:i}", "position", report->position, "kind",
                      model_key_kind(workload->key)->name, "namespace", listing->namespace_name,
-                     "name", strrchr(workload->key, '/') + 1, "pods", (json_int_t)listing->count,
+                     "name", model_key_name(workload->key), "pods", (json_int_t)listing->count,
                      "priority", listing->priority);
 }
 

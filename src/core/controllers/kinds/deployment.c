@@ -2,6 +2,7 @@
  * many replicas each template gets. Here, every node reads the resulting plan. */
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/compare.h"
 #include "base/memory.h"
 #include "model/encoding/json_field.h"
@@ -74,7 +75,7 @@ static wall_ms_t available_wall_ms(const struct workload_view *workload, uint32_
     for (uint32_t i = 0; i < workload->slots_count; i++)
         if (workload->slots[i].best.available)
             times[++found] = workload->slots[i].best.ready_wall_ms + min_ready_ms;
-    qsort(times, found + 1, sizeof(times[0]), compare_u64_items);
+    ARRAY_SORT(times, found + 1, compare_u64_items);
     return times[count < found ? count : found];
 }
 

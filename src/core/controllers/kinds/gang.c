@@ -14,7 +14,7 @@
 
 static uint64_t round_length_ms(const struct model_workload *spec)
 {
-    return GANG_HOLD_MS + GANG_PAUSE_MS + hash64(spec->name, strlen(spec->name), 0) % GANG_PAUSE_MS;
+    return GANG_HOLD_MS + GANG_PAUSE_MS + hash64_string(spec->name, 0) % GANG_PAUSE_MS;
 }
 
 void gang_note_round(struct gang_attempts *gang, const struct model_workload *spec,

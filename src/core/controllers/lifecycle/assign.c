@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
@@ -150,7 +151,7 @@ static void choose_uid(const struct reconcile_context *ctx, const struct control
             uid = pod->mirror.pod_uid;
     pod_generate_uid(ctx->control, assignment->pod_uid);
     if (uid != NULL)
-        memcpy(assignment->pod_uid, uid, sizeof(assignment->pod_uid));
+        ARRAY_COPY(assignment->pod_uid, uid);
 }
 
 /* Returns false if the slot must stay Pending instead. A StatefulSet's failed pod is released at

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/backoff.h"
 #include "base/bytes.h"
@@ -49,7 +50,7 @@ static struct control_lease *lease_new(const struct reconcile_context *ctx,
     lease->pod = pod;
     lease->shared = shared;
     lease->name = name_of(workload, assignment, shared);
-    memcpy(lease->pod_uid, shared ? workload->uid : assignment->pod_uid, sizeof(lease->pod_uid));
+    ARRAY_COPY(lease->pod_uid, shared ? workload->uid : assignment->pod_uid);
     TAILQ_INSERT_TAIL(&ctx->control->leases, lease, link);
     return lease;
 }
@@ -152,8 +153,7 @@ static void note_outcome(struct control_lease *lease, const struct control_lease
                          boot_ms_t now_boot_ms)
 {
     lease->outcome = response->outcome;
-    TEXT_FORMAT(lease->holder, "%.*s", (int)response->holder.size_bytes,
-                (const char *)response->holder.data);
+    TEXT_FORMAT(lease->holder, "%.*s", BYTES_ARGS(response->holder));
     if (response->outcome == CONTROL_LEASE_GRANTED) {
         note_grant(lease, response, now_boot_ms);
     } else {
@@ -184,7 +184,7 @@ void control_on_lease_response(struct control *control,
 
 static bool is_same_holder(const struct control_lease *a, const struct control_lease *b)
 {
-    return memcmp(a->pod_uid, b->pod_uid, sizeof(a->pod_uid)) == 0;
+    return ARRAY_EQUAL(a->pod_uid, b->pod_uid);
 }
 
 /* Returns true if another lease of this node has the name, and the voters cannot settle that. A

@@ -1,5 +1,6 @@
 #include "src/core/controllers/lifecycle/phase.h"
 
+#include "base/array.h"
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/memory.h"
@@ -77,7 +78,7 @@ static void delete_unbound_mirror(const struct reconcile_context *ctx, const cha
 {
     const struct store_object *object = store_object(ctx->view->store, key);
     struct model_mirror mirror;
-    if (object != NULL && memcmp(object->uid, pod_uid, sizeof(object->uid)) == 0 &&
+    if (object != NULL && ARRAY_EQUAL(object->uid, pod_uid) &&
         model_pod_mirror_read(object->body, &mirror) && mirror.node == 0 &&
         store_assignment_of_pod(ctx->view->store, pod_uid) == NULL)
         (void)ctx->output->write_object(ctx->output->context, &(struct control_write){.key = key});
@@ -89,8 +90,8 @@ void phase_release(const struct reconcile_context *ctx, const struct control_wor
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     uint8_t uid[16], pod_uid[16];
     const bool is_standalone = workload->controller->standalone;
-    memcpy(pod_uid, assignment->pod_uid, sizeof(pod_uid));
-    memcpy(uid, is_standalone ? workload->uid : pod_uid, sizeof(uid));
+    ARRAY_COPY(pod_uid, assignment->pod_uid);
+    ARRAY_COPY(uid, is_standalone ? workload->uid : pod_uid);
     may_have_run = may_have_run || assignment->phase != WIRE_POD_PHASE_PENDING;
     const bool is_deleted = mirrors_is_deleted(
         ctx->view->store, model_pod_key(bytes_of_string(workload->key), assignment->pod_name, key),
@@ -154,7 +155,7 @@ static bool is_outdated(const struct store *store, const struct wire_assignment 
 {
     if (own->phase != recorded->phase)
         return !phase_is_final(recorded->phase) && own->phase > recorded->phase;
-    const bool is_own = memcmp(recorded->pod_uid, own->pod_uid, sizeof(own->pod_uid)) == 0;
+    const bool is_own = ARRAY_EQUAL(own->pod_uid, recorded->pod_uid);
     if (phase_is_final(own->phase))
         return is_own && own->state == WIRE_ASSIGNMENT_STATE_RELEASED &&
                recorded->state != WIRE_ASSIGNMENT_STATE_RELEASED;

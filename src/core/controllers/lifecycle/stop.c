@@ -1,6 +1,7 @@
 /* Stops local pods, and releases their slots and resources. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/minmax.h"
@@ -113,7 +114,7 @@ void pod_expel(const struct reconcile_context *ctx, struct control_pod *pod, con
 {
     const struct control_workload *workload = pod->workload;
     const struct store_object *object = store_object(ctx->view->store, workload->key);
-    bool deletes = object != NULL && memcmp(object->uid, workload->uid, sizeof(object->uid)) == 0 &&
+    bool deletes = object != NULL && ARRAY_EQUAL(object->uid, workload->uid) &&
                    model_key_kind(workload->key)->standalone && !workload->runs_once;
     /* If the deletion cannot be written, the Pod is scheduled again. */
     if (deletes)

@@ -6,6 +6,7 @@
  * a slot is removed by reconcile/surplus.c). workload/adopted.c counts the others. */
 #include "model/object/adoption.h"
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/encoding/json_slice.h"
@@ -83,7 +84,8 @@ static void consider_all(struct pass *pass, const struct model_kind_info *kind, 
 {
     char own[MODEL_KEY_TEXT_BYTES_MAX];
     model_key_format(&pass->key, own);
-    UNFINISHED_FOREACH (other, pass->view->control, KEY_PREFIX(kind, pass->key.namespace_name)) {
+    UNFINISHED_FOREACH (other, pass->view->control,
+                        MODEL_KEY_PREFIX(kind, pass->key.namespace_name)) {
         if (object_writer_is_over_budget(pass->writer))
             return;
         consider(pass, are_parents ? other->key : own, are_parents ? own : other->key);
@@ -180,7 +182,7 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
         return BOOT_MS_NEVER;
     const struct model_kind_info *kind = model_kind_info(pass.key.kind);
     const struct model_kind_info *adopted = model_adopted_kind(kind);
-    memcpy(pass.uid, view->object->uid, sizeof(pass.uid));
+    ARRAY_COPY(pass.uid, view->object->uid);
     if (adopted != NULL) {
         remove_surplus(&pass, adopted);
         adopt_history(&pass, kind);
@@ -251,7 +253,7 @@ bool adoption_orphan_dependents(const struct object_view *view, const struct obj
     struct keys owned = {.items = NULL};
     uint8_t uid[16];
     bool done = true;
-    memcpy(uid, view->object->uid, sizeof(uid));
+    ARRAY_COPY(uid, view->object->uid);
     if (!model_key_kind(view->object->key)->standalone)
         STORE_BRIEFS_FOREACH (assignment, view->store, .workload_uid = uid)
             if (member_of(view->cluster, assignment->node) != NULL)

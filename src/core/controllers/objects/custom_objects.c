@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/text.h"
@@ -70,7 +71,7 @@ size_t custom_objects_owners_of(const struct store *store, struct bytes body,
 
 static bool has_uid(const struct store_object *object, const uint8_t uid[static 16])
 {
-    return object != NULL && memcmp(object->uid, uid, sizeof(object->uid)) == 0;
+    return object != NULL && ARRAY_EQUAL(object->uid, uid);
 }
 
 /* Returns the current definition with the origin's name, unless it now defines another kind. */

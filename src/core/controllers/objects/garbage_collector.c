@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -68,7 +69,7 @@ static bool is_retained_by(const struct store *store, const char *key,
     if (!model_is_named_after_set(key, owner->key))
         return false;
     const struct store_object *set = store_object(store, owner->key);
-    if (set != NULL && memcmp(set->uid, owner->uid, sizeof(owner->uid)) == 0)
+    if (set != NULL && ARRAY_EQUAL(owner->uid, set->uid))
         return model_retains_pvcs(set->key, set->body);
     return store_retains_pvcs(store, owner->key, owner->uid);
 }
@@ -128,7 +129,7 @@ static enum owners owners_of(const struct object_view *view)
            deleted_count = 0;
     for (size_t i = 0; i < count; i++) {
         const struct store_object *owner = store_object(view->store, owners[i].key);
-        if (owner != NULL && memcmp(owner->uid, owners[i].uid, sizeof(owner->uid)) == 0)
+        if (owner != NULL && ARRAY_EQUAL(owner->uid, owners[i].uid))
             return OWNERS_LIVE;
         if (is_orphaned_by(view, &owners[i]) || outlives_pod(view, &owners[i]) ||
             is_retained_by(view->store, view->object->key, &owners[i]))
@@ -255,7 +256,7 @@ static bool has_lasting_owner(const struct store *store, const struct store_obje
     size_t count = object != NULL ? custom_objects_owners_of(store, object->body, owners) : 0;
     for (size_t i = 0; i < count; i++) {
         const struct store_object *owner = store_object(store, owners[i].key);
-        if (owner != NULL && memcmp(owner->uid, owners[i].uid, sizeof(owner->uid)) == 0 &&
+        if (owner != NULL && ARRAY_EQUAL(owner->uid, owners[i].uid) &&
             !is_deleting_in_foreground(owner))
             return true;
     }
@@ -266,7 +267,7 @@ static bool has_lasting_owner(const struct store *store, const struct store_obje
 static bool is_ending(const struct store *store, const struct model_owner *owner)
 {
     const struct store_object *object = store_object(store, owner->key);
-    if (object != NULL && memcmp(object->uid, owner->uid, sizeof(owner->uid)) == 0)
+    if (object != NULL && ARRAY_EQUAL(owner->uid, object->uid))
         return is_deleting_in_foreground(object);
     return store_is_deleted(store, owner->key, owner->uid) &&
            !store_is_orphaning(store, owner->key, owner->uid);
@@ -295,7 +296,7 @@ static boot_ms_t end_dependents(const struct object_view *view, const struct obj
     bool has_pods = unfinished_pod_node(view->store, view->object->uid) != 0;
     size_t waits_count = 0;
     uint8_t uid[16];
-    memcpy(uid, view->object->uid, sizeof(uid));
+    ARRAY_COPY(uid, view->object->uid);
     dependents->store = view->store;
     find_all_waiting(dependents, view->object->key);
     OWNED_FOREACH (owned, &view->control->tasks, view->object->key)

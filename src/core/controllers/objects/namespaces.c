@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "model/object/finalizers.h"
 #include "model/object/namespace.h"
@@ -23,7 +24,7 @@ static bool is_in_other_namespace(const struct store *store, const char *namespa
 {
     const uint8_t *uid = store_namespace_uid(store, object->key);
     return uid != NULL && !store_has_tombstone(store, namespace_key, uid) &&
-           (terminating == NULL || memcmp(uid, terminating->uid, sizeof(terminating->uid)) != 0);
+           (terminating == NULL || !ARRAY_EQUAL(terminating->uid, uid));
 }
 
 /* Returns true if a terminating Namespace deletes the object now. A newer object is left to the
@@ -113,10 +114,9 @@ static bool find_pod(void *context, const struct wire_assignment *assignment)
 static enum namespace_pods find_pods(const struct object_view *view, const char *name)
 {
     struct pod_search search = {.view = view, .pods = NAMESPACE_PODS_NONE};
-    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
-        const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
+    MODEL_KINDS_FOREACH (info) {
         if (runs_pods(info))
-            STORE_OBJECTS_FOREACH (object, view->store, KEY_PREFIX(info, name))
+            STORE_OBJECTS_FOREACH (object, view->store, MODEL_KEY_PREFIX(info, name))
                 /* A workload that has yet to be deleted, or a Pod that its finalizers keep. */
                 if (model_deletion_of(object->body).marked
                         ? info->standalone

@@ -46,11 +46,10 @@ static struct wire_version newest_config(const struct object_view *view)
         return newest;
     json_auto_t *names = model_config_names(&pod);
     for (void *at = json_object_iter(names); at != NULL; at = json_object_iter_next(names, at)) {
-        char text[MODEL_KEY_TEXT_BYTES_MAX];
         struct model_key key;
         if (!model_config_object(&pod, json_object_iter_key(at), &key))
             continue;
-        const struct store_object *config = store_object(view->store, model_key_format(&key, text));
+        const struct store_object *config = store_object(view->store, MODEL_KEY_TEXT(&key));
         if (config != NULL && last_change_of(config).hlc > newest.hlc)
             newest = last_change_of(config);
     }

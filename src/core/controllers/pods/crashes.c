@@ -62,8 +62,8 @@ struct crash crashes_find(const struct wire_assignment *before, const struct wir
             continue;
         struct crash crash = {
             .reason = reason, .exit_code = now->last_exit_code, .is_long = run_ms >= LONG_RUN_MS};
-        TEXT_FORMAT(crash.pod, "%.*s", (int)after->pod_name.size_bytes, after->pod_name.data);
-        TEXT_FORMAT(crash.container, "%.*s", (int)now->name.size_bytes, now->name.data);
+        TEXT_FORMAT(crash.pod, "%.*s", BYTES_ARGS(after->pod_name));
+        TEXT_FORMAT(crash.container, "%.*s", BYTES_ARGS(now->name));
         TEXT_FORMAT(crash.template, "%016" PRIx64, after->template_hash);
         return crash;
     }

@@ -1,5 +1,6 @@
 #include "src/core/controllers/pods/mirrors.h"
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/minmax.h"
@@ -253,7 +254,7 @@ static void follow(const struct reconcile_context *ctx, struct control_pod *pod)
         return;
     const struct store_object *object =
         store_object(store, model_pod_key(assignment->workload_key, assignment->pod_name, key));
-    if (object != NULL && memcmp(object->uid, pod->uid, sizeof(pod->uid)) == 0)
+    if (object != NULL && ARRAY_EQUAL(pod->uid, object->uid))
         follow_object(ctx, pod, key, object);
     else if (store_is_deleted(store, key, pod->uid))
         pod_disrupt(ctx, pod, "the pod was deleted");

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
@@ -107,7 +108,7 @@ static json_t *amounts_of(struct usage *usage, const struct wire_assignment *ass
     char key[3 * 16 + 1];
     uint64_t uid[2];
     const bool is_resized = rollout == NULL && assignment->has_resize;
-    memcpy(uid, is_resized ? assignment->pod_uid : assignment->slot.workload_uid, sizeof(uid));
+    ARRAY_COPY(uid, is_resized ? assignment->pod_uid : assignment->slot.workload_uid);
     TEXT_FORMAT(key, "%016" PRIx64 "%016" PRIx64 "%016" PRIx64, uid[0], uid[1],
                 rollout != NULL ? rollout->template_hash
                                 : assignment->template_hash ^ assignment->mutation);
@@ -148,7 +149,7 @@ static uint64_t request_of(const struct wire_resources *requests, const char *na
     for (size_t i = 0; i < requests->devices_count; i++)
         if (bytes_equal_string(requests->devices[i].name, name))
             return model_extended_amount(name, requests->devices[i].count) * 1000;
-    return string_equal(name, "pods") || string_equal(name, "count/pods") ? 1000 : 0;
+    return STRING_IS_ONE_OF(name, "pods", "count/pods") ? 1000 : 0;
 }
 
 /* Estimates the usage of a pod whose template is gone. Its assignment records only its requests, so
@@ -193,7 +194,7 @@ static bool note_outranked(struct usage *usage, const struct wire_assignment *ot
     if (usage->victim_key[0] == '\0' || owner->priority <= usage->victim_priority) {
         usage->victim_priority = owner->priority;
         TEXT_FORMAT(usage->victim_key, "pods/%s/%.*s", usage->check->namespace_name,
-                    (int)other->pod_name.size_bytes, (const char *)other->pod_name.data);
+                    BYTES_ARGS(other->pod_name));
     }
     return true;
 }
@@ -216,7 +217,7 @@ static bool add_pod(void *context, const struct wire_assignment *assignment)
             json_object_size(amounts) > 0
                 ? amount_of(amounts, resource)
                 : estimate(&assignment->requests, resource, (uint64_t)json_integer_value(wanted));
-        if (memcmp(assignment->pod_uid, usage->check->pod->uid, sizeof(assignment->pod_uid)) != 0)
+        if (!ARRAY_EQUAL(assignment->pod_uid, usage->check->pod->uid))
             add_amount(usage->used, resource, amount);
         if (assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING)
             add_amount(usage->uncounted, resource, amount);
@@ -233,11 +234,11 @@ static bool add_pod(void *context, const struct wire_assignment *assignment)
 static void each_counted_pod(const struct start_check *check, store_assignment_visit visit,
                              void *context)
 {
-    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
-        const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
+    MODEL_KINDS_FOREACH (info) {
         if (!model_kind_is_workload(info))
             continue;
-        UNFINISHED_FOREACH (workload, check->ctx->control, KEY_PREFIX(info, check->namespace_name))
+        UNFINISHED_FOREACH (workload, check->ctx->control,
+                            MODEL_KEY_PREFIX(info, check->namespace_name))
             STORE_ASSIGNMENTS_FOREACH (assignment, check->ctx->view->store,
                                        .workload_uid = workload->uid)
                 if (!visit(context, assignment))
@@ -315,7 +316,7 @@ static void note_newest_started(struct slot_search *search,
         assignment->created_wall_ms >= search->created_wall_ms) {
         search->node = assignment->node;
         search->created_wall_ms = assignment->created_wall_ms;
-        memcpy(search->pod_uid, assignment->pod_uid, sizeof(search->pod_uid));
+        ARRAY_COPY(search->pod_uid, assignment->pod_uid);
     }
 }
 
@@ -371,7 +372,7 @@ static boot_ms_t check_quotas(struct start_check *check)
     each_counted_pod(check, note_uncounted, check);
     if (check->has_uncounted || check->has_queued)
         STORE_OBJECTS_FOREACH (quota, store,
-                               KEY_PREFIX(&model_kind_resourcequota, check->namespace_name))
+                               MODEL_KEY_PREFIX(&model_kind_resourcequota, check->namespace_name))
             if (check->message.size_bytes == 0)
                 check_quota(check, quota);
     if (check->message.size_bytes == 0)

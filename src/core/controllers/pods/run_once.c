@@ -1,5 +1,6 @@
 #include "src/core/controllers/pods/run_once.h"
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "src/core/controllers/lifecycle/lifecycle.h"
@@ -72,7 +73,7 @@ static void use_permit(const struct reconcile_context *ctx, struct control_pod *
                        struct permit *permit)
 {
     permit->is_used = true;
-    memcpy(permit->pod_uid, pod->uid, sizeof(permit->pod_uid));
+    ARRAY_COPY(permit->pod_uid, pod->uid);
     if (!permit_write(ctx, pod->workload, permit))
         return;
     struct wire_assignment assignment = *pod_assignment(ctx, pod);
@@ -227,7 +228,7 @@ static void adopt(const struct reconcile_context *ctx, struct control_workload *
     permit->holder = started->node;
     permit->next = 0;
     permit->is_used = true;
-    memcpy(permit->pod_uid, started->pod_uid, sizeof(permit->pod_uid));
+    ARRAY_COPY(permit->pod_uid, started->pod_uid);
     if (!permit_write(ctx, workload, permit))
         requeue_after(ctx, workload, RETRY_MS);
 }
@@ -308,7 +309,7 @@ static void stop_others(const struct reconcile_context *ctx,
 {
     WORKLOAD_PODS_FOREACH (pod, workload) {
         if (pod->ordinal == ordinal && !pod_is_finished(pod) &&
-            (kept_uid == NULL || memcmp(kept_uid, pod->uid, sizeof(pod->uid)) != 0))
+            (kept_uid == NULL || !ARRAY_EQUAL(pod->uid, kept_uid)))
             pod_stop(ctx, pod, "the Pod has already run or failed and will not run again");
     }
 }

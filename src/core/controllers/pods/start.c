@@ -74,8 +74,7 @@ void pod_start(const struct reconcile_context *ctx, struct control_workload *wor
     admission_note_start(workload, &assignment);
     buf_auto_t tag = BUF_INIT;
     buf_auto_t key = BUF_INIT;
-    buf_printf(&key, "%s/%.*s", version.spec->namespace_name, (int)assignment.pod_name.size_bytes,
-               (const char *)assignment.pod_name.data);
+    buf_printf(&key, "%s/%.*s", version.spec->namespace_name, BYTES_ARGS(assignment.pod_name));
     wire_assignment_encode(&assignment, &tag);
     buf_auto_t name = BUF_INIT, own = BUF_INIT;
     buf_append(&name, assignment.pod_name.data, assignment.pod_name.size_bytes);

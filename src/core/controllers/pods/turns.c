@@ -112,13 +112,11 @@ void turn_describe_failure(const struct wire_assignment *assignment, struct buf 
         if (container->last_reason.size_bytes == 0)
             continue;
         buf_printf(text, "it crashes with exit code %" PRId64 " (%.*s)",
-                   (int64_t)container->last_exit_code, (int)container->last_reason.size_bytes,
-                   (const char *)container->last_reason.data);
+                   (int64_t)container->last_exit_code, BYTES_ARGS(container->last_reason));
         return;
     }
     if (turn_cannot_start(assignment) || assignment->files == WIRE_FILES_MISSING)
-        buf_printf(text, "it cannot start (%.*s)", (int)assignment->reason.size_bytes,
-                   (const char *)assignment->reason.data);
+        buf_printf(text, "it cannot start (%.*s)", BYTES_ARGS(assignment->reason));
     else
         buf_append_text(text, "it was not ready within its progressDeadlineSeconds");
 }

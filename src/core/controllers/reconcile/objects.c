@@ -95,12 +95,10 @@ static void mark_related(void *context, const char *child)
 static void mark_contents(struct marking *marking, const char *namespace_name)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
-        const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
+    MODEL_KINDS_FOREACH (info)
         if (info->namespaced)
-            STORE_OBJECTS_FOREACH (object, marking->store, KEY_PREFIX(info, namespace_name))
+            STORE_OBJECTS_FOREACH (object, marking->store, MODEL_KEY_PREFIX(info, namespace_name))
                 mark(marking, object);
-    }
     prefix[0] = '\0';
     while (custom_objects_next_prefix(marking->store, namespace_name, prefix))
         STORE_OBJECTS_FOREACH (object, marking->store, prefix)
@@ -125,14 +123,13 @@ static void mark_config_users(struct marking *marking, const char *config_key)
     struct model_key key;
     if (!model_key_parse(config_key, &key))
         return;
-    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
-        const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
+    MODEL_KINDS_FOREACH (info)
         if (info->has_rollouts)
-            STORE_OBJECTS_FOREACH (object, marking->store, KEY_PREFIX(info, key.namespace_name))
+            STORE_OBJECTS_FOREACH (object, marking->store,
+                                   MODEL_KEY_PREFIX(info, key.namespace_name))
                 if (object_controller_reloader.concerns(&(struct object_view){.object = object}))
                     task_due(&marking->control->tasks, object->key,
                              marking->now.boot_ms + RELOAD_DELAY_MS, true);
-    }
 }
 
 static bool mentions(struct bytes text, const char *name)
@@ -147,8 +144,8 @@ static bool mentions(struct bytes text, const char *name)
 /* Queues the PersistentVolumes that may name a deleted PVC. */
 static void mark_volumes_of(const struct marking *marking, const char *claim_key)
 {
-    const char *name = strrchr(claim_key, '/') + 1;
-    STORE_OBJECTS_FOREACH (pv, marking->store, KEY_PREFIX(&model_kind_persistentvolume, NULL))
+    const char *name = model_key_name(claim_key);
+    STORE_OBJECTS_FOREACH (pv, marking->store, MODEL_KEY_PREFIX(&model_kind_persistentvolume, NULL))
         if (mentions(pv->body, name))
             mark(marking, pv);
 }
@@ -214,7 +211,8 @@ void control_object_written(struct control *control, const struct store *store, 
     if (kind == &model_kind_persistentvolume)
         control->attachments.revision++;
     if (object != NULL && pv_may_satisfy_claims(object))
-        STORE_OBJECTS_FOREACH (pvc, store, KEY_PREFIX(&model_kind_persistentvolumeclaim, NULL))
+        STORE_OBJECTS_FOREACH (pvc, store,
+                               MODEL_KEY_PREFIX(&model_kind_persistentvolumeclaim, NULL))
             if (pv_binding_or_reservation(store, pvc) == NULL)
                 task_due(&control->tasks, pvc->key, now.boot_ms, false);
     if (here && object != NULL && kind != NULL && kind->holds_data)

@@ -1,4 +1,5 @@
 /* Stops the local pods that their slots do not want: duplicates, and pods of other templates. */
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "src/core/controllers/lifecycle/lifecycle.h"
@@ -47,7 +48,7 @@ static bool is_duplicate_pod(const struct surplus_check *check, const struct pod
                                  other->state != WIRE_ASSIGNMENT_STATE_INTENT && !other->awaited;
         /* `mirrors_reconcile` decides between two started pods with one UID. */
         const bool takes_over = (other->ready || state_is_finished(other->state) || are_unready) &&
-                                memcmp(own->pod_uid, other->pod_uid, sizeof(own->pod_uid)) != 0 &&
+                                !ARRAY_EQUAL(own->pod_uid, other->pod_uid) &&
                                 pod_info_is_confirmed(check->ctx->view, other);
         if ((!is_started || takes_over) &&
             !unreachable_was_deleted(check->ctx->view->store, check->workload, check->ordinal,

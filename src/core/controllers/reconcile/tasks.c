@@ -1,4 +1,5 @@
 /* Runs the object controllers that are due. */
+#include "base/array.h"
 #include "model/object/finalizers.h"
 #include "model/object/status_register.h"
 #include "src/core/controllers/objects/namespaces.h"
@@ -64,7 +65,7 @@ static boot_ms_t reconcile(const struct reconcile_context *ctx, const char *key,
             (!controller->finalizes && model_deletion_of(view.object->body).marked))
             continue;
         ctx->control->run_bytes += parse_cost_bytes(view.object->body);
-        memcpy(writer.uid, view.object->uid, sizeof(writer.uid));
+        ARRAY_COPY(writer.uid, view.object->uid);
         struct workload_view workload = {.slots = NULL};
         view.workload = view_workload(ctx, view.object, &workload);
         writer.run_bytes_before = ctx->control->run_bytes;

@@ -12,6 +12,7 @@
 
 #include "base/assert.h"
 #include "base/bisect.h"
+#include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -80,8 +81,7 @@ static void survey_pod(struct survey *survey, const struct wire_assignment *assi
         const struct kube_canary_pod *seen = before.items[at].value;
         const char *failure = failure_of(assignment, seen);
         if (failure != NULL)
-            TEXT_FORMAT(survey->failure, "pod %.*s %s", (int)assignment->pod_name.size_bytes,
-                        (const char *)assignment->pod_name.data, failure);
+            TEXT_FORMAT(survey->failure, "pod %.*s %s", BYTES_ARGS(assignment->pod_name), failure);
         json_object_set_new(survey->watched, id, model_body_parse(seen->json));
     } else if (assignment->ready && survey->pods_count <= WATCHED_PODS_MAX) {
         survey->new_count++;
@@ -236,13 +236,12 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
 {
     struct canary canary = {.view = view, .writer = writer};
     struct error ignored = ERROR_INIT;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
     if (model_ingress_decode(view->object->body, &canary.ingress, &ignored) < 0)
         return BOOT_MS_NEVER;
     canary.progress_key =
         model_canary_progress_key(canary.ingress.namespace_name, view->object->uid);
-    canary.progress = KUBE_OF(
-        canary_progress, store_object(view->store, model_key_format(&canary.progress_key, text)));
+    canary.progress =
+        KUBE_OF(canary_progress, store_object(view->store, MODEL_KEY_TEXT(&canary.progress_key)));
     bool runs = canary.ingress.canary.steps.count > 0 && canary.ingress.canary.stopped[0] == '\0';
     if (runs)
         follow(&canary);

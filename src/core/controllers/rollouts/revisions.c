@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/encoding/json_parser.h"
@@ -84,9 +85,8 @@ static void note_images(struct images_search *search, const struct wire_assignme
     buf_clear(&search->text);
     for (size_t i = 0; i < assignment->containers_count; i++) {
         const struct wire_container_status *container = &assignment->containers[i];
-        buf_printf(&search->text, "%s%.*s=%.*s", i > 0 ? " " : "", (int)container->name.size_bytes,
-                   (const char *)container->name.data, (int)container->image_id.size_bytes,
-                   (const char *)container->image_id.data);
+        buf_printf(&search->text, "%s%.*s=%.*s", i > 0 ? " " : "", BYTES_ARGS(container->name),
+                   BYTES_ARGS(container->image_id));
     }
     search->created_wall_ms = assignment->created_wall_ms;
 }
@@ -260,7 +260,7 @@ static uint32_t replicas_to_keep(const struct revisions *revisions,
 {
     for (size_t i = 0; i < revisions->count; i++) {
         const struct revision *revision = &revisions->items[i];
-        if (revision->replicas > 0 && string_equal(strrchr(revision->key, '/') + 1, name) &&
+        if (revision->replicas > 0 && string_equal(model_key_name(revision->key), name) &&
             slice_equal(pod_spec_of(store_object(revisions->store, revision->key)),
                         pod_spec_of(workload)))
             return revision->replicas;
@@ -340,7 +340,7 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
         return BOOT_MS_NEVER;
     MEM_AUTO struct revisions *revisions = MEM_NEW(struct revisions);
     /* Copy the UID, because the object is valid only until the first write. */
-    memcpy(uid, view->object->uid, sizeof(uid));
+    ARRAY_COPY(uid, view->object->uid);
     revisions->control = view->control;
     revisions->store = view->store;
     revisions->workload = model_kind_info(spec->kind);

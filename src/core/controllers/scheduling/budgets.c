@@ -58,7 +58,7 @@ bool budgets_take(const struct reconcile_context *ctx, struct budgets *budgets,
         return true;
     STORE_OBJECTS_FOREACH (
         object, ctx->view->store,
-        KEY_PREFIX(model_kind_info(MODEL_KIND_PODDISRUPTIONBUDGET), key.namespace_name)) {
+        MODEL_KEY_PREFIX(model_kind_info(MODEL_KIND_PODDISRUPTIONBUDGET), key.namespace_name)) {
         while (at < budgets->count && budgets->items[at].key != object->key)
             at++;
         if (at == BUDGETS_MAX)

@@ -6,6 +6,7 @@
  * rescheduled like any lost pod. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
@@ -194,7 +195,7 @@ static void add_occupant(struct preemptor *preemptor, const struct wire_assignme
     occupant->conflicts =
         other != NULL && place_conflicting_port(own->host_ports, own->host_ports_count,
                                                 other->host_ports, other->host_ports_count) != NULL;
-    memcpy(occupant->pod_uid, assignment->pod_uid, sizeof(occupant->pod_uid));
+    ARRAY_COPY(occupant->pod_uid, assignment->pod_uid);
     place_amounts_of(&preemptor->need, &assignment->requests, occupant->amounts);
     if ((is_stopping || is_idle) && occupant->priority < preemptor->need.priority)
         occupant->priority = INT32_MIN;

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/compare.h"
 #include "base/integer.h"
@@ -167,7 +168,7 @@ static uint32_t add_demand(struct queue_pass *pass, struct candidates *candidate
     for (size_t i = 0; i < list.count; i++)
         nodes[i] = list.nodes[i].node;
     if (list.preferred_count < list.count)
-        qsort(nodes, list.count, sizeof(*nodes), compare_u64_items);
+        ARRAY_SORT(nodes, list.count, compare_u64_items);
     struct place_demand demand = room_demand(ctx->view, workload, own.spec, ordinal);
     demand.nodes = nodes;
     demand.nodes_count = list.count;
@@ -391,11 +392,11 @@ static void publish_reservation(struct control *control)
 {
     const uint8_t *uid = place_queue_reserved_for(control->queue, control->config.node);
     if (control->is_reserved != (uid != NULL) ||
-        (uid != NULL && memcmp(control->reserved_for, uid, sizeof(control->reserved_for)) != 0))
+        (uid != NULL && !ARRAY_EQUAL(control->reserved_for, uid)))
         control->allocator_changed = true;
     control->is_reserved = uid != NULL;
     if (uid != NULL)
-        memcpy(control->reserved_for, uid, sizeof(control->reserved_for));
+        ARRAY_COPY(control->reserved_for, uid);
 }
 
 void queue_run(struct reconcile_context ctx)

@@ -8,6 +8,7 @@
  * of replicas. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/backoff.h"
 #include "base/bytes.h"
 #include "base/memory.h"
@@ -318,7 +319,7 @@ void balance_run(const struct reconcile_context *ctx)
             pod = pods_first(control);
         if (pod == NULL)
             return;
-        memcpy(balance->last_uid, pod->uid, sizeof(balance->last_uid));
+        ARRAY_COPY(balance->last_uid, pod->uid);
         if (offer_pod(ctx, pod, &loads))
             return;
     }

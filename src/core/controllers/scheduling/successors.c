@@ -2,6 +2,7 @@
  * have after the failure of the pod's node, without side effects. */
 #include "controllers/successors.h"
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "model/object/replication.h"
@@ -56,7 +57,7 @@ static void note_holder(struct search *search, const struct store_assignment_bri
         search->ctx->view->now.wall_ms < assignment->created_wall_ms + POD_AGE_MS_MIN)
         return;
     holder->node = assignment->node;
-    memcpy(holder->pod_uid, assignment->pod_uid, sizeof(holder->pod_uid));
+    ARRAY_COPY(holder->pod_uid, assignment->pod_uid);
     search->holders_count++;
 }
 
@@ -189,7 +190,7 @@ bool control_each_takeover(struct control *control, const struct control_view *v
     const struct control_workload *workload = placed_from(control, takeovers->workload_uid);
     size_t run_bytes = control->run_bytes;
     for (; workload != NULL; workload = placed_after(workload)) {
-        if (memcmp(takeovers->workload_uid, workload->uid, sizeof(workload->uid)) != 0)
+        if (!ARRAY_EQUAL(workload->uid, takeovers->workload_uid))
             takeovers->ordinal = 0;
         memcpy(takeovers->workload_uid, workload->uid, sizeof(workload->uid));
         if (control->run_bytes - run_bytes >= CALL_BYTES_MAX ||

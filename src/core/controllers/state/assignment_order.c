@@ -3,6 +3,7 @@
  * stops its pod without any negotiation. */
 #include <string.h>
 
+#include "base/array.h"
 #include "src/core/controllers/state/assignment_order.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/workloads.h"
@@ -25,7 +26,7 @@ struct pod_info pod_info_of(const struct store_assignment_brief *assignment)
         .rank = assignment->rank,
         .attempt = assignment->attempt,
     };
-    memcpy(pod_info.pod_uid, assignment->pod_uid, sizeof(pod_info.pod_uid));
+    ARRAY_COPY(pod_info.pod_uid, assignment->pod_uid);
     return pod_info;
 }
 

@@ -52,7 +52,7 @@ void attachment_each_alias(const struct store *store, const struct store_object 
 {
     const struct kube_csi_persistent_volume_source *source =
         KUBE_OF(persistent_volume, pv)->spec->csi;
-    STORE_OBJECTS_FOREACH (alias, store, KEY_PREFIX(&model_kind_persistentvolume, NULL))
+    STORE_OBJECTS_FOREACH (alias, store, MODEL_KEY_PREFIX(&model_kind_persistentvolume, NULL))
         if (model_volume_sources_match(KUBE_OF(persistent_volume, alias)->spec->csi, source))
             visit(context, alias);
 }
@@ -61,7 +61,7 @@ static void note_alias(void *context, const struct store_object *alias)
 {
     struct attachment *attachment = context;
     const struct kube_persistent_volume *volume = KUBE_OF(persistent_volume, alias);
-    attachment->has_aliases |= !string_equal(strrchr(alias->key, '/') + 1, attachment->volume);
+    attachment->has_aliases |= !string_equal(model_key_name(alias->key), attachment->volume);
     attachment->needs_lease |= model_volume_is_exclusive(volume);
 }
 
@@ -98,7 +98,7 @@ struct attachment *attachment_ensure(struct control *control, const struct contr
         TAILQ_INSERT_TAIL(&control->attachments.list, attachment, link);
         attachment_schedule(control, attachment, 0);
     }
-    TEXT_COPY(attachment->volume, strrchr(pv->key, '/') + 1);
+    TEXT_COPY(attachment->volume, model_key_name(pv->key));
     if (model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM,
                       volume->spec->claim_ref->namespace_name, volume->spec->claim_ref->name))
         model_key_format(&key, attachment->claim_key);

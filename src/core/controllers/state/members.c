@@ -2,7 +2,9 @@
  * the order of a hash of its UID and their IDs. Unlike a slot's, it ignores where pods fit. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bisect.h"
+#include "base/bytes.h"
 #include "base/hash.h"
 #include "model/object/owner.h"
 #include "src/core/controllers/state/members.h"
@@ -35,7 +37,7 @@ void why_name_node(const struct control_view *view, uint64_t node, struct buf *t
 {
     const struct bytes name = node_find(view, node).name;
     if (name.size_bytes > 0)
-        buf_append(text, name.data, name.size_bytes);
+        buf_append_bytes(text, name);
     else
         buf_printf(text, "node %016llx", (unsigned long long)node);
 }
@@ -64,7 +66,7 @@ static uint64_t preference_list_seed(const struct store *store, const struct sto
     for (int depth = 0; depth < OWNERS_DEPTH_MAX && model_owners_of(object->body, owners) > 0;
          depth++) {
         const struct store_object *owner = store_object(store, owners[0].key);
-        if (owner == NULL || memcmp(owner->uid, owners[0].uid, sizeof(owner->uid)) != 0)
+        if (owner == NULL || !ARRAY_EQUAL(owner->uid, owners[0].uid))
             break;
         object = owner;
     }

@@ -115,7 +115,7 @@ void owned_free(struct object_tasks *tasks)
 void object_derive_uid(const uint8_t owner_uid[static 16], const char *key, uint64_t follows_hlc,
                        uint8_t ret_uid[static 16])
 {
-    uint64_t seed = hash64(key, strlen(key), follows_hlc);
+    uint64_t seed = hash64_string(key, follows_hlc);
     for (uint64_t half = 0; half < 2; half++) {
         uint64_t hash = hash64(owner_uid, 16, hash64_pair(seed, half));
         for (int i = 0; i < 8; i++)

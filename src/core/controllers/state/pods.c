@@ -1,6 +1,7 @@
 /* The table of this node's pods. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/minmax.h"
@@ -39,7 +40,7 @@ struct control_pod *pod_find(const struct control *control, const uint8_t uid[st
 {
     struct control_pod key;
     struct control_pods pods = control->pods; /* Copy the head to drop const; RB_FIND only reads. */
-    memcpy(key.uid, uid, sizeof(key.uid));
+    ARRAY_COPY(key.uid, uid);
     struct control_pod *found = RB_FIND(control_pods, &pods, &key);
     pods = control->retired_pods;
     return found != NULL ? found : RB_FIND(control_pods, &pods, &key);
@@ -126,7 +127,7 @@ struct control_pod *pod_new(struct control *control, struct control_workload *wo
                             const struct wire_assignment *assignment)
 {
     struct control_pod *pod = MEM_NEW(struct control_pod);
-    memcpy(pod->uid, assignment->pod_uid, sizeof(pod->uid));
+    ARRAY_COPY(pod->uid, assignment->pod_uid);
     pod->workload = workload;
     pod->ordinal = assignment->slot.ordinal;
     pod->drained_boot_ms = BOOT_MS_NEVER;

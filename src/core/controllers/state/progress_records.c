@@ -27,18 +27,15 @@ const struct store_object *progress_of_object(const struct store *store, enum mo
                                               const struct model_key *owner,
                                               const uint8_t uid[static 16])
 {
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key = *owner;
     model_progress_key(&key, kind, uid);
-    return store_object(store, model_key_format(&key, text));
+    return store_object(store, MODEL_KEY_TEXT(&key));
 }
 
 const struct store_object *progress_read(const struct store *store,
                                          const struct control_workload *workload,
                                          struct progress_name name)
 {
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    return progress_key_of(workload, name, &key) ? store_object(store, model_key_format(&key, text))
-                                                 : NULL;
+    return progress_key_of(workload, name, &key) ? store_object(store, MODEL_KEY_TEXT(&key)) : NULL;
 }

@@ -4,6 +4,7 @@
  * of a slot that ran on this node stays on disk (docs/adr/0027). */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "src/core/controllers/state/slot_history.h"
@@ -133,7 +134,7 @@ void history_persist(const struct reconcile_context *ctx, struct control_workloa
         .pod_name = assignment->pod_name,
         .state = WIRE_ASSIGNMENT_STATE_RELEASED,
     };
-    memcpy(history.pod_uid, assignment->pod_uid, sizeof(history.pod_uid));
+    ARRAY_COPY(history.pod_uid, assignment->pod_uid);
     workload->slots[ordinal].history_persisted = true;
     ctx->output->persist_history(ctx->output->context, &history.slot, &history);
 }

@@ -1,6 +1,7 @@
 /* Indexes the workloads of this node's controllers, and keeps track of when each is due. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/json_skip.h"
 #include "base/memory.h"
@@ -49,14 +50,14 @@ struct control_workload *workload_find(const struct control *control, const uint
     struct control_workload key;
     struct control_workloads workloads =
         control->workloads; /* Copy the head to drop const; RB_FIND only reads. */
-    memcpy(key.uid, uid, sizeof(key.uid));
+    ARRAY_COPY(key.uid, uid);
     return RB_FIND(control_workloads, &workloads, &key);
 }
 
 struct wire_slot workload_slot(const struct control_workload *workload, uint32_t ordinal)
 {
     struct wire_slot slot = {.ordinal = ordinal};
-    memcpy(slot.workload_uid, workload->uid, sizeof(slot.workload_uid));
+    ARRAY_COPY(slot.workload_uid, workload->uid);
     return slot;
 }
 
@@ -101,7 +102,7 @@ void workload_unschedule(struct control *control, struct control_workload *workl
 void workload_insert(struct control *control, struct control_workload *workload,
                      const uint8_t uid[static 16], const char *key)
 {
-    memcpy(workload->uid, uid, sizeof(workload->uid));
+    ARRAY_COPY(workload->uid, uid);
     workload->key = mem_strdup(key);
     workload->due_boot_ms = BOOT_MS_NEVER;
     RB_INIT(&workload->pods);
@@ -183,7 +184,7 @@ bool namespace_has_workloads(const struct control *control, const struct model_k
 {
     struct model_key parsed;
     if (model_key_parse(key, &parsed))
-        WORKLOADS_FOREACH (workload, control, KEY_PREFIX(kind, parsed.namespace_name))
+        WORKLOADS_FOREACH (workload, control, MODEL_KEY_PREFIX(kind, parsed.namespace_name))
             return true;
     return false;
 }
@@ -214,7 +215,7 @@ struct control_workload *placed_from(const struct control *control, const uint8_
 {
     struct control_workload key;
     struct control_placed placed = control->placed;
-    memcpy(key.uid, uid, sizeof(key.uid));
+    ARRAY_COPY(key.uid, uid);
     return RB_NFIND(control_placed, &placed, &key);
 }
 

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
@@ -82,8 +83,7 @@ bool why_not(const struct control *control, const struct control_view *view,
         return true;
     const struct wire_slot key = vacancy_decline_key(workload, slot->ordinal, spec->template_hash);
     struct bytes reason = why_declined(view, workload, &key, member->node);
-    snprintf(ret_reason, PLACE_REASON_BYTES, "%.*s", (int)reason.size_bytes,
-             (const char *)reason.data);
+    snprintf(ret_reason, PLACE_REASON_BYTES, "%.*s", BYTES_ARGS(reason));
     return reason.size_bytes > 0 ||
            room_explain(control, view, workload, spec, slot->ordinal, member, ret_reason);
 }
@@ -185,8 +185,7 @@ static void describe_assignment(const struct control_view *view, const struct po
                    : wire_assignment_state_name(pod_info->state));
     why_name_node(view, pod_info->node, why);
     if (assignment != NULL && assignment->message.size_bytes > 0)
-        buf_printf(why, ": %.*s", (int)assignment->message.size_bytes,
-                   (const char *)assignment->message.data);
+        buf_printf(why, ": %.*s", BYTES_ARGS(assignment->message));
 }
 
 static void describe_vacancy(const struct control *control, const struct control_view *view,
@@ -292,7 +291,7 @@ const char *control_why(const struct control *control, const struct control_view
     if (pending != NULL && workload != NULL && workload->controller->per_node)
         return why_node(control, view, workload, &(struct pod_info){.present = false},
                         pending->mirror.slot, text, text_bytes_max);
-    memcpy(slot.workload_uid, workload_uid, sizeof(slot.workload_uid));
+    ARRAY_COPY(slot.workload_uid, workload_uid);
     if (workload != NULL && workload->frozen) {
         buf_append_text(&why, "the workload is quarantined; see shoal admin quarantine list");
     } else if (workload == NULL || !workload->spec_valid) {

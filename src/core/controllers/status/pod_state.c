@@ -1,4 +1,5 @@
 /* Chooses the state that clients see of a stored Pod (docs/adr/0182). */
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "controllers/pod_objects.h"
@@ -17,7 +18,7 @@ static void take_hidden(const struct control_view *view, const struct control_wo
     const bool is_mirror = object != NULL && model_pod_mirror_read(object->body, &mirror);
     if (is_mirror) {
         state->node = mirror.node;
-        memcpy(state->pod_uid, uid, sizeof(state->pod_uid));
+        ARRAY_COPY(state->pod_uid, uid);
     }
     const struct wire_assignment *last =
         store_last_assignment(view->store, state->node, state->pod_uid);

@@ -93,11 +93,10 @@ const struct store_object *revision_find(const struct store *store,
                                          uint64_t template_hash)
 {
     struct model_key key, revision;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
     if (!model_key_parse(workload->key, &key) ||
         !model_revision_key(&key, template_hash, &revision))
         return NULL;
-    const struct store_object *object = store_object(store, model_key_format(&revision, text));
+    const struct store_object *object = store_object(store, MODEL_KEY_TEXT(&revision));
     return object != NULL && revision_is_of(workload->uid, object) ? object : NULL;
 }
 

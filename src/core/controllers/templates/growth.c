@@ -42,7 +42,7 @@ static bool is_unrestricted(const struct store *store, const struct version *ver
     const size_t violations = model_pod_security_check(version->body, &enforced, false, &issues);
     model_issues_fini(&issues);
     return violations == 0 && !model_needs_administrator(version->body, &reason) &&
-           store_count_objects(store, KEY_PREFIX(&model_kind_resourcequota, name), 1) == 0;
+           store_count_objects(store, MODEL_KEY_PREFIX(&model_kind_resourcequota, name), 1) == 0;
 }
 
 bool template_may_grow(const struct reconcile_context *ctx, const struct control_workload *workload,

@@ -1,6 +1,7 @@
 /* Builds a workload's pod as clients see it: its owner, its key and its Pod object. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "controllers/pod_objects.h"
 #include "model/object/finalizers.h"
@@ -79,7 +80,7 @@ const char *records_pod_key(const struct control_workload *workload,
 {
     buf_auto_t name = BUF_INIT;
     const struct model_workload spec = {.kind = workload->controller->kind,
-                                        .name = strrchr(workload->key, '/') + 1,
+                                        .name = model_key_name(workload->key),
                                         .template_hash = record->name.template_hash,
                                         .run.indexed =
                                             workload->spec != NULL && workload->spec->run.indexed};
@@ -100,7 +101,7 @@ bool records_pod_mirror(const struct reconcile_context *ctx,
         .workload_key = bytes_of_string(workload->key),
         .template_hash = record->name.template_hash,
         .mutation = record->mutation};
-    memcpy(pod.pod_uid, record->pod_uid, sizeof(pod.pod_uid));
+    ARRAY_COPY(pod.pod_uid, record->pod_uid);
     return build_mirror(ctx->view->store, &pod,
                         records_slot(workload, ordinal, ctx->control->config.node),
                         record->workload, NULL, ret_body);

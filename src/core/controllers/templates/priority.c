@@ -17,7 +17,7 @@ struct model_priority control_priority(const struct store *store, const char *cl
     if (object != NULL)
         return model_priority_of(KUBE_OF(priority_class, object));
     /* Of several default classes, the lowest applies, as in Kubernetes. */
-    STORE_OBJECTS_FOREACH (other, store, KEY_PREFIX(&model_kind_priorityclass, NULL)) {
+    STORE_OBJECTS_FOREACH (other, store, MODEL_KEY_PREFIX(&model_kind_priorityclass, NULL)) {
         const struct kube_priority_class *class = KUBE_OF(priority_class, other);
         if (class->global_default && (!found || class->value < lowest.value))
             lowest = model_priority_of(class);

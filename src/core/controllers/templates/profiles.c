@@ -190,7 +190,7 @@ static struct pod_profile *profile_add(struct control_workload *workload,
                              .toleration_s = silence_toleration_s(spec),
                              .labels = model_pod_labels_of(spec, workload->uid, MODEL_ORDINAL_ANY)};
     profile->labels.pairs = copy_pairs(&spec->template_labels);
-    profile->labels.workload_name = strrchr(workload->key, '/') + 1;
+    profile->labels.workload_name = model_key_name(workload->key);
     memcpy(profile->priority_class, spec->priority_class, class_bytes);
     if ((spec_has_required_rule(spec) || spec->host_ports_count > 0) &&
         version_decode(version->body, 0, &copy)) {

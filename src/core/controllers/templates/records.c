@@ -82,7 +82,7 @@ bool records_workload_of(const char *key, uint8_t ret_uid[static 16])
     char uid[MODEL_UID_TEXT_BYTES];
     if (!string_has_prefix(key, PREFIX))
         return false;
-    TEXT_FORMAT(uid, "%.36s", strrchr(key, '/') + 1);
+    TEXT_FORMAT(uid, "%.36s", model_key_name(key));
     return model_uid_parse(uid, ret_uid);
 }
 

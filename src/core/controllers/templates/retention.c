@@ -1,5 +1,6 @@
 #include "src/core/controllers/templates/retention.h"
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
@@ -119,7 +120,7 @@ void control_queue_displaced(struct control *control, const struct store *store,
     struct old_template *old = MEM_NEW(struct old_template);
     *old =
         (struct old_template){.next = control->displaced, .template_hash = version.template_hash};
-    memcpy(old->workload_uid, workload->uid, sizeof(old->workload_uid));
+    ARRAY_COPY(old->workload_uid, workload->uid);
     (void)keep_copy(control, old, version);
     control->displaced = old;
 }
@@ -166,8 +167,7 @@ static bool skip_other_template(void *context, const struct store_object *object
 {
     struct template_search *search = context;
     if (object->version.hlc < search->generation ||
-        memcmp(object->uid, search->workload->uid, sizeof(object->uid)) != 0 ||
-        MODEL_WORKLOAD_OF(object) == NULL)
+        !ARRAY_EQUAL(object->uid, search->workload->uid) || MODEL_WORKLOAD_OF(object) == NULL)
         return true;
     search->cost_bytes += object->body.size_bytes;
     if (MODEL_WORKLOAD_OF(object)->template_hash == search->template_hash)
@@ -260,7 +260,7 @@ static uint64_t save_delay_ms(const struct reconcile_context *ctx,
     if (workload->writer == ctx->control->config.node &&
         store_last_deletion(ctx->view->store, key) < workload->hlc)
         return 0;
-    memcpy(identity.uid, workload->uid, sizeof(identity.uid));
+    ARRAY_COPY(identity.uid, workload->uid);
     return (workload->deleted ? SAVE_DELETED_MS : 0) +
            stretched_ms(ctx->view, (uint64_t)SAVE_TURN_MS * (1 + object_rank(ctx, &identity)));
 }

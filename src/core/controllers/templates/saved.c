@@ -43,7 +43,7 @@ bool control_template_owner(const char *key, uint8_t ret_uid[static 16])
     char uid[MODEL_UID_TEXT_BYTES];
     if (!string_has_prefix(key, SAVED_PREFIX))
         return records_workload_of(key, ret_uid);
-    const char *name = strrchr(key, '/') + 1;
+    const char *name = model_key_name(key);
     TEXT_FORMAT(uid, "%.36s", name);
     const char *suffix = name + strlen(uid);
     return string_has_prefix(suffix, SAVED_TEMPLATE) &&
@@ -111,7 +111,7 @@ bool saved_write(const struct reconcile_context *ctx, const struct control_workl
     if (saved != NULL) {
         json_auto_t *json = json_pack(
             "{s:s, s:s, s:{s:s, s:s, s:[o]}, s:{s:o, s:o}, s:o*}", "apiVersion", "shoal.dev/v1",
-            "kind", "JobProgress", "metadata", "name", strrchr(key, '/') + 1, "namespace",
+            "kind", "JobProgress", "metadata", "name", model_key_name(key), "namespace",
             owner.namespace_name, "ownerReferences", model_owner_reference(&owner, workload->uid),
             "spec", "generation", json_sprintf("%016" PRIx64, saved->generation), "templateHash",
             json_sprintf("%016" PRIx64, saved->template_hash), "version",

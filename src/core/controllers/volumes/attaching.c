@@ -8,6 +8,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "base/array.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/object/finalizers.h"
@@ -74,11 +76,11 @@ static bool create_attachment(const struct attaching *work, const struct attachm
     json_auto_t *json = json_pack(
         "{s:s, s:s, s:{s:{s:s}, s:s}, s:{s:s, s:s, s:{s:s}}}", "apiVersion", kind->api_version,
         "kind", kind->name, "metadata", "annotations", MODEL_ANNOTATION_ATTACHED_NODE, node, "name",
-        strrchr(key, '/') + 1, "spec", "attacher", work->driver, "nodeName", record->node_name,
+        model_key_name(key), "spec", "attacher", work->driver, "nodeName", record->node_name,
         "source", "persistentVolumeName", work->attachment->volume);
     MEM_AUTO char *body = model_dump_generated(json, &size_bytes);
     struct control_write write = {.key = key, .body = {(const uint8_t *)body, size_bytes}};
-    memcpy(write.uid, record->uid, sizeof(write.uid));
+    ARRAY_COPY(write.uid, record->uid);
     return output->write_object(output->context, &write);
 }
 
@@ -112,7 +114,7 @@ static struct attachment_record own_record(const struct attaching *work)
     const uint64_t self = work->ctx->control->config.node;
     struct attachment_record record = {
         .holder = self, .node = self, .is_pinned = work->attachment->lease.record.is_pinned};
-    memcpy(record.node_name, work->node_name, sizeof(record.node_name));
+    ARRAY_COPY(record.node_name, work->node_name);
     return record;
 }
 
@@ -133,7 +135,7 @@ static bool reconcile_shared(const struct attaching *work, bool has_pods)
         (void)create_attachment(work, &record);
     } else if (attachment->has_started_pods) {
         memcpy(attachment->shared_uid, object->uid, sizeof(object->uid));
-    } else if (memcmp(attachment->shared_uid, object->uid, sizeof(object->uid)) != 0) {
+    } else if (!ARRAY_EQUAL(object->uid, attachment->shared_uid)) {
         /* The attacher may have acted on a deletion that a power failure has undone. */
         return attachment_is_in_use(work->ctx->control, attachment)
                    ? hold_back(work, "the volume is still mounted from before the agent started")
@@ -156,7 +158,7 @@ static void record_new(const struct attaching *work, struct attachment_record re
     if (is_unset(attachment->new_uid))
         generate_attachment_uid(work->ctx->control, attachment->new_uid);
     memcpy(attachment->replaced_uid, record.uid, sizeof(record.uid));
-    memcpy(record.uid, attachment->new_uid, sizeof(record.uid));
+    ARRAY_COPY(record.uid, attachment->new_uid);
     attachment_lease_write(work->ctx, attachment, &record);
 }
 
@@ -170,11 +172,11 @@ static void create_recorded(const struct attaching *work, const char *key)
     const struct control_output *output = work->ctx->output;
     struct attachment *attachment = work->attachment;
     struct attachment_record record = attachment->lease.record, replaced = record;
-    if (memcmp(record.uid, attachment->new_uid, sizeof(record.uid)) != 0) {
+    if (!ARRAY_EQUAL(record.uid, attachment->new_uid)) {
         record_new(work, record);
         return;
     }
-    memcpy(replaced.uid, attachment->replaced_uid, sizeof(replaced.uid));
+    ARRAY_COPY(replaced.uid, attachment->replaced_uid);
     if (!is_unset(replaced.uid) &&
         !store_has_tombstone(work->ctx->view->store, key, replaced.uid) &&
         !(create_attachment(work, &replaced) &&
@@ -206,7 +208,7 @@ static const struct store_object *find_other_attachment(const struct attaching *
 static bool detach_durably(const struct attaching *work, const struct store_object *object)
 {
     struct attachment_record record = work->attachment->lease.record;
-    if (record.is_detaching || memcmp(object->uid, record.uid, sizeof(record.uid)) != 0)
+    if (record.is_detaching || !ARRAY_EQUAL(record.uid, object->uid))
         return detach(work, object);
     record.is_detaching = true;
     attachment_lease_write(work->ctx, work->attachment, &record);
@@ -285,11 +287,11 @@ static bool attach_exclusively(const struct attaching *work)
         record_new(work, record);
     } else if (object == NULL) {
         create_recorded(work, key);
-    } else if (memcmp(object->uid, recorded->uid, sizeof(object->uid)) != 0) {
+    } else if (!ARRAY_EQUAL(object->uid, recorded->uid)) {
         /* Another holder has deleted it, unless the register was lost in a reset of the voters. */
         if (!work->attachment->is_mounted)
             return detach(work, object);
-        memcpy(record.uid, object->uid, sizeof(record.uid));
+        ARRAY_COPY(record.uid, object->uid);
         attachment_lease_write(work->ctx, work->attachment, &record);
         return false;
     } else if (recorded->is_detaching) {
@@ -402,7 +404,7 @@ bool attaching_advance(const struct reconcile_context *ctx, struct attachment *a
                    ? hold_back(&work, "persistentvolume \"%.100s\" not found", attachment->volume)
                    : release_deleted(&work);
     work.needs_attacher = driver_requires_attachment(ctx->view->store, work.driver);
-    TEXT_FORMAT(work.node_name, "%.*s", (int)name.size_bytes, (const char *)name.data);
+    TEXT_FORMAT(work.node_name, "%.*s", BYTES_ARGS(name));
     (void)model_attachment_key(volume, work.node_name, work.key);
     const bool is_reviewed = review_pins(&work, has_pods);
     const bool is_done = attachment->is_exclusive ? reconcile_exclusive(&work, has_pods)

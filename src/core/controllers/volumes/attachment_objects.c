@@ -38,7 +38,7 @@ const struct store_object *attachment_object_find(const struct store *store,
                                                   bool is_any, const char *kept_key)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    STORE_OBJECTS_FOREACH (object, store, KEY_PREFIX(&model_kind_volumeattachment, NULL)) {
+    STORE_OBJECTS_FOREACH (object, store, MODEL_KEY_PREFIX(&model_kind_volumeattachment, NULL)) {
         const struct kube_volume_attachment_spec *spec = KUBE_OF(volume_attachment, object)->spec;
         const bool matches =
             is_any ? string_equal(spec->attacher, volume->spec->csi->driver)

@@ -2,6 +2,7 @@
  * volume are stopped before its lease expires. */
 #include <stdio.h>
 
+#include "base/bytes.h"
 #include "base/minmax.h"
 #include "base/text.h"
 #include "controllers/csi.h"
@@ -157,11 +158,11 @@ json_t *control_csi_volume(const struct control *control, const struct store *st
                       : "the volume is not attached to this node");
         return NULL;
     }
-    TEXT_FORMAT(name, "%.*s", (int)node_name.size_bytes, (const char *)node_name.data);
+    TEXT_FORMAT(name, "%.*s", BYTES_ARGS(node_name));
     const struct store_object *object =
         store_object(store, model_attachment_key(volume, name, key));
     const uint64_t size_bytes = driver_pending_expansion(store, pvc);
-    return json_pack("{s:s, s:o, s:o*, s:o*}", "name", strrchr(pv->key, '/') + 1, "spec",
+    return json_pack("{s:s, s:o, s:o*, s:o*}", "name", model_key_name(pv->key), "spec",
                      slice_parse(volume->spec->json), "publishContext",
                      slice_parse(driver_read_status(store, object)->attachment_metadata),
                      "expandToBytes",

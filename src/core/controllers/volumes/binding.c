@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -61,7 +62,7 @@ static struct control_query *query_of(const struct control *control,
 {
     struct control_query *query = NULL;
     TAILQ_FOREACH (query, &control->queries, link)
-        if (memcmp(query->subject_uid, subject_uid, sizeof(query->subject_uid)) == 0)
+        if (ARRAY_EQUAL(query->subject_uid, subject_uid))
             return query;
     return NULL;
 }
@@ -96,8 +97,8 @@ static void send_query(const struct reconcile_context *ctx, const uint8_t waiter
         drop(control, first);
     if (control->queries_count < QUERIES_MAX) {
         struct control_query *query = MEM_NEW(struct control_query);
-        memcpy(query->subject_uid, subject->uid, sizeof(query->subject_uid));
-        memcpy(query->waiter_uid, waiter_uid, sizeof(query->waiter_uid));
+        ARRAY_COPY(query->subject_uid, subject->uid);
+        ARRAY_COPY(query->waiter_uid, waiter_uid);
         query->number = ++control->queries_sent_count;
         TAILQ_INSERT_TAIL(&control->queries, query, link);
         control->queries_count++;
@@ -234,7 +235,7 @@ static bool has_released(const struct control_view *view, const json_t *value, c
         return true;
     const struct store_object *pvc = store_object(view->store, text);
     enum pvc_state state = duplicates_pvc_state(view->store, text, uid, (wall_ms_t)holder->created);
-    bool is_current = pvc != NULL && memcmp(pvc->uid, uid, sizeof(uid)) == 0;
+    bool is_current = pvc != NULL && ARRAY_EQUAL(uid, pvc->uid);
     if (pvc == NULL || (!is_current && state != PVC_LIVE))
         return state == PVC_DELETED;
     if (is_current && has_lost_reservation(view->store, pvc, volume))
@@ -274,7 +275,7 @@ const struct store_object *volumes_take(const struct reconcile_context *ctx,
     const struct control_query *query = NULL;
     /* Changing to a better volume would leave the first one taken, and of use to nobody. */
     TAILQ_FOREACH (query, &ctx->control->queries, link)
-        if (memcmp(query->waiter_uid, pvc->uid, sizeof(pvc->uid)) == 0 &&
+        if (ARRAY_EQUAL(pvc->uid, query->waiter_uid) &&
             (begun = store_object_by_uid(ctx->view->store, query->subject_uid)) != NULL)
             pv = begun;
     const bool holds = reserve_pv(&binder, pv, pvc);
@@ -304,8 +305,7 @@ void tracked_publish(const struct reconcile_context *ctx, const struct group_vol
     const struct store_object *pvc = store_object(ctx->view->store, claim->key);
     const struct store_object *object = store_object(ctx->view->store, key);
     json_auto_t *stored = slice_parse(KUBE_OF(volume_record, object)->spec);
-    if (pvc != NULL && memcmp(pvc->uid, claim->binding.claim_uid, sizeof(pvc->uid)) == 0 &&
-        !json_equal(stored, spec))
+    if (pvc != NULL && ARRAY_EQUAL(pvc->uid, claim->binding.claim_uid) && !json_equal(stored, spec))
         volumes_write_owned(ctx, pvc, key, json_incref(spec));
     json_decref(spec);
 }
@@ -327,16 +327,15 @@ static json_t *wanted_binding(const struct reconcile_context *ctx, const struct 
     struct model_key key;
     char driver[MODEL_DRIVER_CHARS_MAX + 1];
     binding.is_external = driver_of(pv, driver);
-    memcpy(binding.claim_uid, pvc->uid, sizeof(binding.claim_uid));
+    ARRAY_COPY(binding.claim_uid, pvc->uid);
     if (pv != NULL)
         pv_set_sharing(pv, pvc, &binding);
     if (pv != NULL && model_key_parse(pv->key, &key))
-        memcpy(binding.volume, key.name, sizeof(binding.volume));
+        ARRAY_COPY(binding.volume, key.name);
     else
         model_binding_volume_name(pvc->uid, binding.volume);
     if (self != NULL)
-        TEXT_FORMAT(binding.node_name, "%.*s", (int)self->record->name.size_bytes,
-                    (const char *)self->record->name.data);
+        TEXT_FORMAT(binding.node_name, "%.*s", BYTES_ARGS(self->record->name));
     return model_binding_encode(&binding);
 }
 
@@ -426,7 +425,7 @@ static bool bind_pvc(struct binder *binder, const struct store_object *pvc)
     json_decref(value);
     if (value == NULL)
         return false;
-    if (valid && memcmp(binding.claim_uid, pvc->uid, sizeof(pvc->uid)) == 0) {
+    if (valid && ARRAY_EQUAL(pvc->uid, binding.claim_uid)) {
         if (!publish_response(binder, pvc, &binding))
             return false;
         if (choice.object != NULL)

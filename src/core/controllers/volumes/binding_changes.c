@@ -2,6 +2,7 @@
  * first, such as a failover or a renewal of the lease, it decides again on the new value. */
 #include "src/core/controllers/volumes/binding_changes.h"
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/state_table.h"
 #include "base/text.h"
@@ -57,8 +58,7 @@ static const struct store_object *find_pvc(const struct change_run *run)
 {
     const struct group_volume *claim = &run->change->claim;
     const struct store_object *pvc = store_object(run->ctx->view->store, claim->key);
-    return pvc != NULL && memcmp(pvc->uid, claim->binding.claim_uid, sizeof(pvc->uid)) == 0 ? pvc
-                                                                                            : NULL;
+    return pvc != NULL && ARRAY_EQUAL(pvc->uid, claim->binding.claim_uid) ? pvc : NULL;
 }
 
 /* Reads the VolumeBinding. An unbound PVC gets the binding of a new volume, without a node. */
@@ -69,7 +69,7 @@ static struct model_binding read_published(const struct change_run *run,
     if (volumes_binding(run->ctx->view, pvc, &binding))
         return binding;
     binding = (struct model_binding){.claim_created_wall_ms = pvc->created_wall_ms};
-    memcpy(binding.claim_uid, pvc->uid, sizeof(binding.claim_uid));
+    ARRAY_COPY(binding.claim_uid, pvc->uid);
     model_binding_volume_name(pvc->uid, binding.volume);
     return binding;
 }
@@ -185,9 +185,9 @@ static void take_value(const struct change_run *run, const struct model_binding 
     const struct binding_request *response = &change->request;
     const bool is_unbound = published->node == 0;
     const bool is_current =
-        response->has_value && (is_unbound ? memcmp(response->value.claim_uid, published->claim_uid,
-                                                    sizeof(published->claim_uid)) == 0
-                                           : model_binding_is_current(&response->value, published));
+        response->has_value &&
+        (is_unbound ? ARRAY_EQUAL(published->claim_uid, response->value.claim_uid)
+                    : model_binding_is_current(&response->value, published));
     change->claim.binding = is_current ? response->value : *published;
     if (binding_request_is_superseded(run->ctx->view->store, &change->claim, response) ||
         (is_unbound && change->wanted.verb != VOLUME_BIND &&
@@ -355,7 +355,7 @@ bool control_request_volume(struct control *control, uint64_t request, const cha
     change->client_request = request;
     change->has_uid = claim_uid != NULL;
     if (change->has_uid)
-        memcpy(change->claim.binding.claim_uid, claim_uid, sizeof(change->claim.binding.claim_uid));
+        ARRAY_COPY(change->claim.binding.claim_uid, claim_uid);
     return true;
 }
 

@@ -1,6 +1,7 @@
 /* Reads, edits and rewrites the binding in the register of a PVC. */
 #include <stdio.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/encoding/json_parser.h"
@@ -110,8 +111,7 @@ bool binding_request_is_superseded(const struct store *store, const struct group
                                    const struct binding_request *response)
 {
     const struct model_binding *known = &claim->binding, *stored = &response->value;
-    return response->has_value &&
-           memcmp(stored->claim_uid, known->claim_uid, sizeof(known->claim_uid)) != 0 &&
+    return response->has_value && !ARRAY_EQUAL(known->claim_uid, stored->claim_uid) &&
            stored->claim_created_wall_ms > known->claim_created_wall_ms &&
            !store_is_deleted(store, claim->key, stored->claim_uid);
 }

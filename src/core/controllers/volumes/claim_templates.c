@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "controllers/storage_classes.h"
@@ -370,7 +371,7 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
     } else if (model_has_claim_templates(&claim_sync.spec)) {
         workload_apply_autoscaling(view->store, view->object->key, &claim_sync.spec);
         memcpy(claim_sync.key, view->object->key, strlen(view->object->key) + 1);
-        memcpy(claim_sync.uid, view->object->uid, sizeof(claim_sync.uid));
+        ARRAY_COPY(claim_sync.uid, view->object->uid);
         KUBE_LOCAL(stateful_set, set, view->object->body);
         claim_sync.set = set->spec;
         claim_sync.deletes_when_deleted =

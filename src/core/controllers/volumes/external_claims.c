@@ -1,4 +1,5 @@
 /* The PVCs of CSI drivers, from the request for a volume to the start of a pod. */
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "controllers/storage_classes.h"
@@ -39,7 +40,7 @@ bool external_claims_provision(const struct reconcile_context *ctx, const struct
     json_auto_t *json = model_body_parse(pvc->body);
     if (selects) {
         /* A provisioner removes the selected node if it cannot create the volume there. */
-        if (is_requested && memcmp(pod->selected_uid, pvc->uid, sizeof(pvc->uid)) == 0 &&
+        if (is_requested && ARRAY_EQUAL(pvc->uid, pod->selected_uid) &&
             pod->selected_hlc != pvc->version.hlc)
             return false;
         memcpy(pod->selected_uid, pvc->uid, sizeof(pvc->uid));

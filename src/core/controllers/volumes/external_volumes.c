@@ -1,6 +1,7 @@
 /* The PersistentVolumes of CSI drivers, after they are bound. A provisioner deletes the data of a
  * volume that is Released, so that phase needs the tombstone of the PVC. A missing PVC proves
  * nothing on a node that has not caught up. */
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/minmax.h"
 #include "base/text.h"
@@ -43,7 +44,7 @@ bool control_pv_is_bound(const struct store *store, const struct store_object *o
         model_volume_is_external(volume) && read_claim_ref(volume, key, uid)
             ? store_object(store, key)
             : NULL;
-    return pvc != NULL && memcmp(pvc->uid, uid, sizeof(uid)) == 0;
+    return pvc != NULL && ARRAY_EQUAL(uid, pvc->uid);
 }
 
 static boot_ms_t release_external(const struct object_view *view,
@@ -72,8 +73,8 @@ const struct object_controller object_controller_external_volumes = {
 
 static bool is_resize_condition(const char *type)
 {
-    return string_equal(type, "Resizing") || string_equal(type, "FileSystemResizePending") ||
-           string_equal(type, "ControllerResizeError") || string_equal(type, "NodeResizeError");
+    return STRING_IS_ONE_OF(type, "Resizing", "FileSystemResizePending", "ControllerResizeError",
+                            "NodeResizeError");
 }
 
 void external_volumes_finish_expansion(const struct reconcile_context *ctx,

@@ -88,7 +88,7 @@ static bool must_wait(const struct reconcile_context *ctx, const struct volume_g
                       char ret_reason[static MODEL_REPLICA_TEXT_BYTES])
 {
     const int64_t age_ms = age_at_last_renewal(ctx->view, volume);
-    const char *name = strrchr(volume->claim.key, '/') + 1, *defect = find_defect(volume, age_ms);
+    const char *name = model_key_name(volume->claim.key), *defect = find_defect(volume, age_ms);
     /* A node that gives the volume up has already returned. */
     const boot_ms_t outage_boot_ms = node_health(ctx->view, volume->claim.binding.node).evacuates
                                          ? 0

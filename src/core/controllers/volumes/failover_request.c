@@ -13,7 +13,7 @@
 
 static const char *name_of(const struct group_volume *volume)
 {
-    return strrchr(volume->key, '/') + 1;
+    return model_key_name(volume->key);
 }
 
 static struct volume_group *find_group(struct control *control, const struct control_view *view,

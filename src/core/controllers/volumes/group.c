@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "controllers/storage_classes.h"
@@ -103,7 +104,7 @@ static void add_volume(const struct control_view *view, struct volume_group *gro
         TEXT_FORMAT(group->obstacle,
                     "its pod also mounts claim \"%.100s\", a host directory that cannot be "
                     "replicated",
-                    strrchr(pvc->key, '/') + 1);
+                    model_key_name(pvc->key));
     } else if (group->count == GROUP_VOLUMES_MAX) {
         TEXT_FORMAT(group->obstacle, "its pods mount more than %d claims together",
                     GROUP_VOLUMES_MAX);
@@ -239,7 +240,7 @@ struct volume_group *group_find(struct control *control, const struct control_vi
         group_free(group);
         return NULL;
     }
-    qsort(group->volumes, group->count, sizeof(group->volumes[0]), compare_volumes);
+    ARRAY_SORT(group->volumes, group->count, compare_volumes);
     return group;
 }
 

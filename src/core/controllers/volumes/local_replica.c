@@ -2,8 +2,10 @@
  * The driver does the work, as tasks (effect/replica_task.h). */
 #include <stdio.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/backoff.h"
+#include "base/bytes.h"
 #include "base/minmax.h"
 #include "base/text.h"
 #include "base/utf8.h"
@@ -458,10 +460,9 @@ static void publish(const struct reconcile_context *ctx, const struct tracked_vo
     }
     if (self == NULL)
         return;
-    TEXT_FORMAT(shown.node_name, "%.*s", (int)self->record->name.size_bytes,
-                (const char *)self->record->name.data);
-    memcpy(shown.error, replica->error, sizeof(shown.error));
-    memcpy(shown.withheld, volume->withheld, sizeof(shown.withheld));
+    TEXT_FORMAT(shown.node_name, "%.*s", BYTES_ARGS(self->record->name));
+    ARRAY_COPY(shown.error, replica->error);
+    ARRAY_COPY(shown.withheld, volume->withheld);
     shown.orphan_revision = replica->orphan_revision;
     shown.is_full = is_listed ? replica->is_full : was_full;
     /* Withdraw a replica as soon as its removal begins. */

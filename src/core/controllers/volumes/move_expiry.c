@@ -4,6 +4,7 @@
  * cannot undo a completed move. */
 #include <stdio.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "controllers/volume_moves.h"
 #include "model/object/owner.h"
@@ -34,7 +35,7 @@ static void note_move(struct move_search *search, const struct store_object *obj
     const struct store_object *pvc = model_owners_of(object->body, owners) > 0
                                          ? store_object(search->view->store, owners[0].key)
                                          : NULL;
-    if (pvc == NULL || memcmp(pvc->uid, binding.claim_uid, sizeof(pvc->uid)) != 0 ||
+    if (pvc == NULL || !ARRAY_EQUAL(pvc->uid, binding.claim_uid) ||
         (binding.moving_to != search->self && member_of(search->view, binding.moving_to) != NULL))
         return;
     if (object->version.hlc > search->newest_hlc)
@@ -83,7 +84,8 @@ void move_expiry_run(const struct reconcile_context *ctx)
     if (!ctx->view->is_synced || (expiry->change != NULL && (expiry->change->state != CHANGE_DONE ||
                                                              !report_expiry(ctx, expiry))))
         return;
-    STORE_OBJECTS_FOREACH (object, ctx->view->store, KEY_PREFIX(&model_kind_volumebinding, NULL))
+    STORE_OBJECTS_FOREACH (object, ctx->view->store,
+                           MODEL_KEY_PREFIX(&model_kind_volumebinding, NULL))
         note_move(&search, object);
     if (search.newest_hlc > expiry->newest_hlc || is_finishing_a_move(ctx->control->replication))
         expiry->renewed_boot_ms = now_boot_ms;

@@ -3,6 +3,7 @@
  * unless its reclaim policy is Retain. The data follows the object (src/node/volume). */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "controllers/storage_classes.h"
 #include "model/encoding/json_parser.h"
@@ -227,9 +228,8 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
     const struct store_object *pvc = model_owners_of(view->object->body, owners) > 0
                                          ? store_object(view->store, owners[0].key)
                                          : NULL;
-    return pvc != NULL && memcmp(pvc->uid, owners[0].uid, sizeof(pvc->uid)) == 0
-               ? provide_volume(view, writer, pvc)
-               : BOOT_MS_NEVER;
+    return pvc != NULL && ARRAY_EQUAL(pvc->uid, owners[0].uid) ? provide_volume(view, writer, pvc)
+                                                               : BOOT_MS_NEVER;
 }
 
 const struct object_controller object_controller_volumes = {.concerns = concerns,

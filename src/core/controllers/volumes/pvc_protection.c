@@ -66,8 +66,7 @@ static bool may_mount(struct user_search *search, const struct wire_assignment *
         workload->template_hash != assignment->template_hash)
         return true;
     search->cost_bytes += POD_SEARCH_BYTES;
-    return model_json_contains(bytes_of_string(search->pvc.name), strrchr(object->key, '/') + 1,
-                               0) ||
+    return model_json_contains(bytes_of_string(search->pvc.name), model_key_name(object->key), 0) ||
            model_json_contains(object->body, search->pvc.name, 0);
 }
 

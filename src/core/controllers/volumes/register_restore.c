@@ -1,6 +1,7 @@
 /* Restores the binding registers that were lost when the voters were reset. Without its register, a
  * PVC could be bound again by a node that lacks the VolumeBinding. Each voter reads all registers,
  * one at a time, once per reset and once per restart. */
+#include "base/array.h"
 #include "controllers/volume_moves.h"
 #include "src/core/controllers/claims/constraints.h"
 #include "src/core/controllers/volumes/binding_changes.h"
@@ -11,7 +12,7 @@ static bool end_restore(struct control *control, struct register_restore *restor
     const enum error_code code = restore->change->error.code;
     const bool is_settled = code == ERROR_NONE || code == ERROR_NOT_FOUND;
     if (is_settled)
-        memcpy(restore->after, restore->change->claim.key, sizeof(restore->after));
+        ARRAY_COPY(restore->after, restore->change->claim.key);
     binding_change_free(control, restore->change);
     restore->change = NULL;
     return is_settled;
@@ -37,7 +38,7 @@ void register_restore_run(const struct reconcile_context *ctx)
     restore->due_boot_ms = BOOT_MS_NEVER;
     if (restore->lineage != 0)
         STORE_OBJECTS_FOREACH (pvc, view->store,
-                               KEY_PREFIX(&model_kind_persistentvolumeclaim, NULL),
+                               MODEL_KEY_PREFIX(&model_kind_persistentvolumeclaim, NULL),
                                .after = restore->after)
             if (volumes_binding(view, pvc, &binding)) {
                 claim_key = pvc->key;

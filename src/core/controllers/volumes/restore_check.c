@@ -66,7 +66,7 @@ static bool add_companion(struct check *check, const struct store_object *pvc)
         if (binding.anywhere || binding.node == check->member->node)
             return true;
         buf_printf(check->why, "it is used together with PVC %s, which is on %s",
-                   strrchr(pvc->key, '/') + 1, binding.node_name);
+                   model_key_name(pvc->key), binding.node_name);
         return false;
     }
     for (size_t i = 0; i < check->group_count; i++)
@@ -108,13 +108,11 @@ bool control_pvc_can_bind(const struct control_view *view, const char *pvc_key, 
     MEM_AUTO struct check *check = MEM_NEW(struct check);
     *check = (struct check){
         .view = view, .member = member, .group = {pvc}, .group_count = 1, .why = why};
-    for (int i = 0; i < MODEL_KINDS_COUNT; i++) {
-        const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
+    MODEL_KINDS_FOREACH (kind)
         if (kind->pod_keys != NULL)
-            STORE_OBJECTS_FOREACH (object, view->store, KEY_PREFIX(kind, key.namespace_name))
+            STORE_OBJECTS_FOREACH (object, view->store, MODEL_KEY_PREFIX(kind, key.namespace_name))
                 if (!add_template(check, object))
                     break;
-    }
     for (size_t i = 0; i < check->group_count && can; i++)
         for (size_t j = 0; j < check->templates_count && can; j++)
             can = !mounts(check, &check->templates[j], check->group[i]) ||

@@ -1,4 +1,5 @@
 /* Keeps the set of replicated volumes that concern this node, and reconciles each in turn. */
+#include "base/array.h"
 #include "base/assert.h"
 #include "model/object/owner.h"
 #include "src/core/controllers/claims/constraints.h"
@@ -79,7 +80,8 @@ void replication_object_written(struct control *control, const struct store *sto
     struct model_owner owners[MODEL_OWNERS_MAX];
     if (kind == &model_kind_storageclass &&
         model_pairs_get(&KUBE_OF(storage_class, object)->parameters, MODEL_VOLUME_REPLICAS) != NULL)
-        STORE_OBJECTS_FOREACH (pvc, store, KEY_PREFIX(&model_kind_persistentvolumeclaim, NULL))
+        STORE_OBJECTS_FOREACH (pvc, store,
+                               MODEL_KEY_PREFIX(&model_kind_persistentvolumeclaim, NULL))
             note_pvc(control, store, pvc);
     if (kind == &model_kind_volumebinding && control->replication->changes_count > 0)
         control->replication->changes_due_boot_ms = 0; /* A copy may have become pointless. */
@@ -148,9 +150,9 @@ static void load(const struct reconcile_context *ctx, struct tracked_volume *vol
     if (volume->tracked_boot_ms == 0)
         volume->tracked_boot_ms = ctx->view->now.boot_ms;
     group_read_plan(store, volume->claim.key, binding->claim_uid, &volume->plan);
-    if (pvc == NULL || memcmp(pvc->uid, binding->claim_uid, sizeof(pvc->uid)) != 0 ||
+    if (pvc == NULL || !ARRAY_EQUAL(pvc->uid, binding->claim_uid) ||
         !volumes_binding(ctx->view, pvc, &published) ||
-        memcmp(pvc->uid, published.claim_uid, sizeof(pvc->uid)) != 0) {
+        !ARRAY_EQUAL(pvc->uid, published.claim_uid)) {
         bool is_deleted = store_is_deleted(store, volume->claim.key, binding->claim_uid);
         volume->claim_state = is_deleted ? CLAIM_DELETED : CLAIM_UNKNOWN;
         return;

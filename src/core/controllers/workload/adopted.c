@@ -1,5 +1,6 @@
 #include "src/core/controllers/workload/adopted.h"
 
+#include "base/array.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -124,7 +125,7 @@ void adopted_note_spec(const struct reconcile_context *ctx, struct control_workl
     struct model_mirror mirror;
     bool has_parent = workload->is_mirror && model_pod_mirror_read(body, &mirror);
     if (has_parent)
-        memcpy(parent.uid, mirror.workload_uid, sizeof(parent.uid));
+        ARRAY_COPY(parent.uid, mirror.workload_uid);
     else
         has_parent =
             model_controller_of(body, &parent) && model_adopted_kind(model_key_kind(parent.key)) ==
@@ -133,7 +134,7 @@ void adopted_note_spec(const struct reconcile_context *ctx, struct control_workl
         const struct store_object *object = store_object_by_uid(ctx->view->store, parent.uid);
         has_parent = workload->is_mirror || object == NULL || string_equal(object->key, parent.key);
     }
-    if (!has_parent || memcmp(workload->adoption.parent_uid, parent.uid, sizeof(parent.uid)) != 0)
+    if (!has_parent || !ARRAY_EQUAL(parent.uid, workload->adoption.parent_uid))
         adopted_wake_parent(ctx, workload);
     workload->adoption.has_parent = has_parent;
     workload->adoption.adoptee = read_adoptee(model_kind_info(workload->controller->kind), stored);
@@ -263,7 +264,7 @@ static size_t each_slot_pod(const struct control *control, const struct store *s
     if (workload->adoption.has_no_children || !adopts_into_slots(workload) ||
         !model_key_parse(workload->key, &key))
         return 0;
-    UNFINISHED_FOREACH (other, control, KEY_PREFIX(&model_kind_pod, key.namespace_name)) {
+    UNFINISHED_FOREACH (other, control, MODEL_KEY_PREFIX(&model_kind_pod, key.namespace_name)) {
         uint32_t ordinal;
         if (!find_slot(workload->key, other->key, &ordinal) || !is_child(store, workload, other))
             continue;

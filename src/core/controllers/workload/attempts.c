@@ -1,5 +1,6 @@
 #include "src/core/controllers/workload/attempts.h"
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "src/core/controllers/kinds/gang.h"
@@ -110,7 +111,7 @@ static void note_failed_rank(struct roll_call *call, const struct store_assignme
         return;
     call->failed_node = brief->node;
     call->failed_wall_ms = wall_ms;
-    memcpy(call->failed_uid, brief->pod_uid, sizeof(call->failed_uid));
+    ARRAY_COPY(call->failed_uid, brief->pod_uid);
 }
 
 static void note_rank(struct roll_call *call, const struct store_assignment_brief *brief)

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/compare.h"
 #include "base/json_text.h"
@@ -175,12 +176,12 @@ static struct ranked_slot rank_adopted(const struct ranking *ranking, const char
  * most crowded node. */
 static void sort_slots(struct ranked_slot *slots, size_t count)
 {
-    qsort(slots, count, sizeof(*slots), compare_nodes_then_criteria);
+    ARRAY_SORT(slots, count, compare_nodes_then_criteria);
     for (size_t i = 1; i < count; i++)
         if (slots[i].node == slots[i - 1].node)
             slots[i].criteria[CRITERION_FEW_NEIGHBORS] =
                 slots[i - 1].criteria[CRITERION_FEW_NEIGHBORS] - 1;
-    qsort(slots, count, sizeof(*slots), compare_criteria);
+    ARRAY_SORT(slots, count, compare_criteria);
 }
 
 void scale_down(const struct reconcile_context *ctx, const struct control_workload *workload,

@@ -1,6 +1,7 @@
 /* Creates and frees workloads, and keeps their specs decoded. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "controllers/priority.h"
@@ -214,7 +215,7 @@ static bool is_frozen(const struct store *store, const struct control_workload *
     struct model_key key;
     const struct store_object *object =
         store_has_quarantines(store) ? store_raw_object(store, workload->key) : NULL;
-    if (object == NULL || memcmp(object->uid, workload->uid, sizeof(workload->uid)) != 0 ||
+    if (object == NULL || !ARRAY_EQUAL(workload->uid, object->uid) ||
         !model_key_parse(workload->key, &key))
         return false;
     model_progress_key(&key, MODEL_KIND_JOBPROGRESS, workload->uid);

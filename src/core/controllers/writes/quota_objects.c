@@ -1,5 +1,6 @@
 #include "src/core/controllers/writes/quota_objects.h"
 
+#include "base/array.h"
 #include "base/text.h"
 #include "src/core/controllers/state/workloads.h"
 
@@ -26,7 +27,7 @@ void quota_each_object(const struct control *control, const struct store *store,
     } else {
         UNFINISHED_FOREACH (workload, control, prefix) {
             const struct store_object *object = store_object(store, workload->key);
-            if (object != NULL && memcmp(object->uid, workload->uid, sizeof(object->uid)) == 0)
+            if (object != NULL && ARRAY_EQUAL(object->uid, workload->uid))
                 visit(context, object);
         }
     }

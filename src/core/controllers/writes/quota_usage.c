@@ -95,8 +95,8 @@ static bool is_finished(const struct tally *tally, const struct store_object *st
     json_auto_t *status = control_status(tally->control, tally->view, stored->uid);
     KUBE_LOCAL_TREE(pod_status, pod, info->standalone ? status : NULL);
     KUBE_LOCAL_TREE(job_status, job, info->standalone ? NULL : status);
-    return has_ended || string_equal(pod->phase, "Succeeded") ||
-           string_equal(pod->phase, "Failed") || model_job_result(job) != NULL;
+    return has_ended || STRING_IS_ONE_OF(pod->phase, "Succeeded", "Failed") ||
+           model_job_result(job) != NULL;
 }
 
 static uint32_t count_started(const struct store *store, const struct store_object *stored)
@@ -119,7 +119,7 @@ static uint32_t pods_count(const struct tally *tally, const struct store_object 
     uint32_t count = model_quota_pods(tally->info, json, (uint32_t)tally->view->members_count);
     if (count == 0 || counts_toward_owner(tally, object, stored))
         return 0;
-    buf_printf(&target, "%s/%s", tally->info->name, strrchr(object->key, '/') + 1);
+    buf_printf(&target, "%s/%s", tally->info->name, model_key_name(object->key));
     int64_t scaled = json_integer_value(json_object_get(tally->scaled, buf_text(&target)));
     /* A decision stays when its autoscaler is deleted or gets another target. */
     uint32_t decided =
@@ -163,8 +163,8 @@ static void add_future_pvcs(struct tally *tally, const struct store_object *work
         uint64_t missing_count = 0;
         for (uint32_t member = 0; member < members_count && left > 0; member++, left--) {
             char name[MODEL_NAME_CHARS_MAX + 1];
-            TEXT_FORMAT(name, "%s-%s-%lld", template->metadata->name,
-                        strrchr(workload->key, '/') + 1, first + member);
+            TEXT_FORMAT(name, "%s-%s-%lld", template->metadata->name, model_key_name(workload->key),
+                        first + member);
             missing_count += !pvc_exists(tally, name);
         }
         if (missing_count > 0)
@@ -283,7 +283,7 @@ static void add_kind(struct tally *tally, const struct model_kind_info *info)
     tally->info = info;
     quota_each_object(tally->control, store, info, tally->namespace_name, add_stored, tally);
     if (info == &model_kind_job && is_limited(tally, "count/jobs.batch"))
-        STORE_OBJECTS_FOREACH (job, store, KEY_PREFIX(info, tally->namespace_name))
+        STORE_OBJECTS_FOREACH (job, store, MODEL_KEY_PREFIX(info, tally->namespace_name))
             if (quota_skips(tally->control, job) && !is_written(tally, job->key))
                 add_copies(tally, &(struct model_quota_object){.info = info}, 1);
     if (tally->written != NULL && model_key_kind(tally->written->key) == info)
@@ -367,7 +367,8 @@ struct quotas control_quotas_of(const struct store *store, const char *namespace
 {
     struct quotas quotas = {.items = NULL};
     size_t capacity = 0;
-    STORE_OBJECTS_FOREACH (quota, store, KEY_PREFIX(&model_kind_resourcequota, namespace_name)) {
+    STORE_OBJECTS_FOREACH (quota, store,
+                           MODEL_KEY_PREFIX(&model_kind_resourcequota, namespace_name)) {
         MEM_GROW(quotas.items, quotas.count, capacity);
         quotas.items[quotas.count++] = KUBE_OF(resource_quota, quota);
     }
@@ -397,8 +398,8 @@ size_t control_quota_cost_bytes(const struct control *control, const struct stor
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     size_t size_bytes = 0;
-    const size_t quotas_count =
-        store_count_objects(store, KEY_PREFIX(&model_kind_resourcequota, namespace_name), SIZE_MAX);
+    const size_t quotas_count = store_count_objects(
+        store, MODEL_KEY_PREFIX(&model_kind_resourcequota, namespace_name), SIZE_MAX);
     for (int kind = 0; kind < MODEL_KINDS_COUNT && quotas_count > 0; kind++) {
         const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
         if (model_quota_reads(info) || info->autoscales)

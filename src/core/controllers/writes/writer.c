@@ -1,6 +1,7 @@
 /* The writes of object controllers (objects/object_controller.h). */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "controllers/quota_usage.h"
@@ -42,7 +43,7 @@ static bool is_own(const struct object_writer *writer, const struct store_object
 {
     struct model_owner owners[MODEL_OWNERS_MAX];
     size_t count = model_owners_of(object->body, owners);
-    return count > 0 && memcmp(owners[0].uid, writer->uid, sizeof(writer->uid)) == 0;
+    return count > 0 && ARRAY_EQUAL(writer->uid, owners[0].uid);
 }
 
 /* Returns true for a revision of an earlier workload of the same name. If that workload's deletion
@@ -182,7 +183,7 @@ void object_write_once(const struct object_writer *writer, json_t *document)
         const uint8_t *namespace_uid =
             store_namespace_uid(store, model_key_format(&writer->key, text));
         if (namespace_uid != NULL && model_key_kind(key)->namespaced)
-            memcpy(nobody.uid, namespace_uid, sizeof(nobody.uid));
+            ARRAY_COPY(nobody.uid, namespace_uid);
         /* If the name-derived UID is taken, derive one from the writer's UID too. A tenant can
          * craft a colliding name, but cannot choose that UID. */
         object_derive_uid(nobody.uid, key, store_last_deletion(store, key), uid);
@@ -199,7 +200,7 @@ void object_create_owned(const struct reconcile_context *ctx, const struct store
     struct object_outcome outcome = {.failed = false};
     struct object_writer writer = {
         .ctx = ctx, .outcome = &outcome, .hidden_count = store_hidden_count(ctx->view->store)};
-    memcpy(writer.uid, owner->uid, sizeof(writer.uid));
+    ARRAY_COPY(writer.uid, owner->uid);
     if (model_key_parse(owner->key, &writer.key))
         object_write(&writer, document, false);
     else

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/integer.h"
@@ -155,7 +156,7 @@ static void allot_best(struct planner *planner, struct entry *entry, enum row ro
         }
     }
     ASSERT(count > 0 && options_count >= count);
-    qsort(options, options_count, sizeof(*options), compare_options);
+    ARRAY_SORT(options, options_count, compare_options);
     planner->comparisons_count += options_count;
     for (uint32_t i = 0; i < count; i++) {
         allot_place(planner->queue, entry, options[i].node, row == ROW_EVENTUAL);

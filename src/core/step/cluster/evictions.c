@@ -5,6 +5,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
@@ -81,7 +82,7 @@ static void note_replaced_pod(const struct store *store, struct evicted_pod *evi
         if (old->template_hash == pod.template_hash &&
             old->state == WIRE_ASSIGNMENT_STATE_RUNNING &&
             (old->wants_move || old->created_wall_ms < pod.created_wall_ms)) {
-            memcpy(evicted->replaced_uid, old->pod_uid, sizeof(evicted->replaced_uid));
+            ARRAY_COPY(evicted->replaced_uid, old->pod_uid);
             evicted->replaced_seq = old->seq;
         }
 }
@@ -128,7 +129,7 @@ void evictions_note(struct core *core, const struct eviction *eviction)
     MEM_GROW(evictions->items, evictions->count, evictions->capacity);
     struct evicted_pod *evicted = &evictions->items[evictions->count++];
     *evicted = (struct evicted_pod){.until_boot_ms = now_boot_ms + EVICTED_MS};
-    memcpy(evicted->pod_uid, eviction->pod_uid, sizeof(evicted->pod_uid));
+    ARRAY_COPY(evicted->pod_uid, eviction->pod_uid);
     note_replaced_pod(core->store, evicted);
     ASSERT(evictions->count <= EVICTED_MAX);
 }

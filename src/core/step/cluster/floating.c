@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/integer.h"
@@ -19,7 +20,7 @@
 static bool is_same_link(const struct wire_link *a, const struct wire_link *b)
 {
     return a->ip == b->ip && a->prefix_bits == b->prefix_bits && a->router == b->router &&
-           memcmp(a->mac, b->mac, sizeof(a->mac)) == 0;
+           ARRAY_EQUAL(a->mac, b->mac);
 }
 
 static bool is_same_report(const struct floating_report *a, const struct floating_report *b)
@@ -30,7 +31,7 @@ static bool is_same_report(const struct floating_report *a, const struct floatin
         same = is_same_link(&a->links[i], &b->links[i]);
     for (size_t i = 0; same && i < a->conflicts_count; i++)
         same = a->conflicts[i].ip == b->conflicts[i].ip &&
-               memcmp(a->conflicts[i].mac, b->conflicts[i].mac, sizeof(a->conflicts[i].mac)) == 0;
+               ARRAY_EQUAL(a->conflicts[i].mac, b->conflicts[i].mac);
     return same;
 }
 
@@ -103,7 +104,7 @@ static void add_member(const struct core *core, const struct member_view *view, 
 {
     struct wire_node_status space;
     struct address address = {.port = 0};
-    memcpy(address.ip, view->record->address.ip, sizeof(address.ip));
+    ARRAY_COPY(address.ip, view->record->address.ip);
     if (address_is_ipv4(&address))
         reserve(nodes, load_be32(address.ip + 12));
     const struct wire_node_status *status =
@@ -136,12 +137,9 @@ const struct floating_nodes *core_floating_nodes(const struct core *core, struct
     struct floating_nodes *nodes = arena_alloc(arena, 1, sizeof(*nodes));
     *nodes = (struct floating_nodes){
         .holders = arena_alloc(arena, member_count(core->members), sizeof(nodes->holders[0]))};
-    for (size_t i = 0; i < member_count(core->members); i++) {
-        struct member_view view;
-        member_at(core->members, i, &view);
+    MEMBERS_FOREACH (view, core->members)
         if (view.status != MEMBER_LEFT && !core_is_banned(core, view.node))
             add_member(core, &view, arena, nodes);
-    }
     struct number_range *reserved = nodes->reserved;
     if (reserved != NULL)
         nodes->reserved_count = ranges_normalize(reserved, nodes->reserved_count);
@@ -168,7 +166,7 @@ bool floating_is_peer(const struct floating_nodes *nodes, const uint8_t mac[stat
     for (size_t i = 0; i < nodes->holders_count; i++) {
         const struct holder *holder = &nodes->holders[i];
         for (size_t j = 0; j < holder->links_count && !holder->is_self; j++)
-            if (memcmp(holder->links[j].mac, mac, sizeof(holder->links[j].mac)) == 0)
+            if (ARRAY_EQUAL(holder->links[j].mac, mac))
                 return true;
     }
     return false;
@@ -257,7 +255,7 @@ struct floating_choice floating_choose(const struct floating_nodes *nodes,
         if (best->conflicts[i].ip != address->ip)
             continue;
         choice.problem = FLOATING_IN_USE;
-        memcpy(choice.mac, best->conflicts[i].mac, sizeof(choice.mac));
+        ARRAY_COPY(choice.mac, best->conflicts[i].mac);
     }
     return choice;
 }

@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "base/array.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "src/core/step/members/members.h"
 
@@ -141,7 +143,7 @@ void identity_check_tick(struct identity_check *check, boot_ms_t now_boot_ms,
     const struct address *own = &check->config.address;
     struct wire_identity_query query = {.node = check->config.node,
                                         .address.port = own->port != 0 ? own->port : 1};
-    memcpy(query.address.ip, own->ip, sizeof(query.address.ip));
+    ARRAY_COPY(query.address.ip, own->ip);
     wire_put_member_query(&payload, &(struct wire_member_query){.node = query.node});
     wire_put_identity_query(&payload, &query);
     for (size_t i = 0; i < check->targets_count; i++) {
@@ -151,8 +153,7 @@ void identity_check_tick(struct identity_check *check, boot_ms_t now_boot_ms,
             (target->query_boot_ms != 0 && address_equal(&target->address, own)))
             continue;
         target->query_boot_ms = now_boot_ms + QUERY_MS;
-        effects_stream(effects, 0, &target->address,
-                       (struct bytes){payload.data, payload.size_bytes});
+        effects_stream(effects, 0, &target->address, bytes_of_buf(&payload));
     }
 }
 
@@ -218,8 +219,7 @@ static struct tally tally_of(const struct identity_check *check, boot_ms_t now_b
         tally.open_count += is_open && !target->is_own;
         /* Keep probing another host that refuses the connection, because its agent may be
          * restarting. */
-        bool is_remote =
-            memcmp(target->address.ip, check->config.address.ip, sizeof(target->address.ip)) != 0;
+        bool is_remote = !ARRAY_EQUAL(target->address.ip, check->config.address.ip);
         tally.is_probing |= target->is_own && now_boot_ms < until_boot_ms &&
                             (is_open || (target->failed && is_remote));
         tally.is_seen_alive |= now_boot_ms < target->alive_until_boot_ms;

@@ -66,10 +66,8 @@ static struct census take_census(const struct core *core)
 {
     const struct register_roster *roster = registers_roster(core->registers);
     struct census census = {.staying_count = 0};
-    for (size_t i = 0; i < member_count(core->members); i++) {
-        struct member_view view;
-        member_at(core->members, i, &view);
-        bool up = view.status == MEMBER_ALIVE || view.status == MEMBER_SUSPECT;
+    MEMBERS_FOREACH (view, core->members) {
+        bool up = member_status_is_live(view.status);
         bool leaving = leaving_is_announced(view.record);
         census.voters_up_count += up && register_roster_is_voter(roster, view.node);
         if (view.node == core->node) {

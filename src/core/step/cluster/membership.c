@@ -2,7 +2,9 @@
  * record, and acts on its reports about other nodes. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "placement/eligibility.h"
@@ -78,8 +80,7 @@ static void send_datagram(struct core *core, const struct member_output_item *it
         put_digest(core, item->node, &packet);
     if (item->may_piggyback)
         broadcast_piggyback(core, item->node, &packet);
-    path_send(core, item->node, &item->address, MEMBER_VIA_DATAGRAM,
-              (struct bytes){packet.data, packet.size_bytes});
+    path_send(core, item->node, &item->address, MEMBER_VIA_DATAGRAM, bytes_of_buf(&packet));
 }
 
 /* Makes a node's assignments stale up to `generation`, and valid above it. */
@@ -164,7 +165,7 @@ void swim_moved(struct core *core, const struct address *address)
         return;
     struct wire_member record = *self.record;
     record.address.port = address->port;
-    memcpy(record.address.ip, address->ip, sizeof(record.address.ip));
+    ARRAY_COPY(record.address.ip, address->ip);
     swim_update_self(core, &record);
 }
 

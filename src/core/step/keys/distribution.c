@@ -3,6 +3,8 @@
  * secrecy. */
 #include <string.h>
 
+#include "base/array.h"
+#include "base/bytes.h"
 #include "shoal/data_key.h"
 #include "src/core/step/cluster/cluster.h"
 #include "src/core/step/keys/keys.h"
@@ -146,7 +148,7 @@ void keys_persisted(struct core *core)
     keys->pending_sequence = 0;
     keys->durable = keys->ring;
     encode(&keys->durable, &encoded);
-    effects_keys(core->effects, (struct bytes){encoded.data, encoded.size_bytes});
+    effects_keys(core->effects, bytes_of_buf(&encoded));
     CORE_HOOKS_CALL(core, keys_changed, core->now.boot_ms);
     advertise(core);
     swim_flush(core);
@@ -160,14 +162,13 @@ static void send_ring(struct core *core, uint64_t node, const struct address *ad
     buf_auto_t payload = BUF_INIT;
     struct wire_key_ring message = ring_message(&core->keys.ring);
     wire_put_key_ring(&payload, &message);
-    effects_stream_under(core->effects, node, address, key_id,
-                         (struct bytes){payload.data, payload.size_bytes});
+    effects_stream_under(core->effects, node, address, key_id, bytes_of_buf(&payload));
 }
 
 static void send_to_member(struct core *core, const struct member_view *view, uint8_t key_id)
 {
     struct address address = {.port = view->record->address.port};
-    memcpy(address.ip, view->record->address.ip, sizeof(address.ip));
+    ARRAY_COPY(address.ip, view->record->address.ip);
     send_ring(core, view->node, &address, key_id);
 }
 
@@ -188,7 +189,7 @@ void keys_ring_changed(struct core *core)
     encode(&core->keys.ring, &encoded);
     core->keys.pending_sequence = ++core->persist_sequence;
     effects_persist(core->effects, core->persist_sequence, EFFECT_TABLE_KEYS, ring_key_name(),
-                    (struct bytes){encoded.data, encoded.size_bytes});
+                    bytes_of_buf(&encoded));
     spread(core);
 }
 
@@ -259,13 +260,9 @@ static bool filter_differs(void *context, const struct member_view *view)
 
 static bool any_differs(struct core *core, const struct summary *summary)
 {
-    for (size_t i = 0; i < member_count(core->members); i++) {
-        struct member_view view;
-        member_at(core->members, i, &view);
-        if (!view.self && (view.status == MEMBER_ALIVE || view.status == MEMBER_SUSPECT) &&
-            differs(summary, view.record))
+    MEMBERS_FOREACH (view, core->members)
+        if (!view.self && member_status_is_live(view.status) && differs(summary, view.record))
             return true;
-    }
     return false;
 }
 

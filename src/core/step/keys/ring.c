@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/hash.h"
 
@@ -165,7 +166,7 @@ static bool join_key(struct ring *ring, const struct wire_ring_key *theirs)
                 ? theirs->changed > ours->changed
                 : theirs->phase > ours->phase;
         if (is_later && has_secret(theirs) != has_secret(ours))
-            memcpy(ours->secret, theirs->secret, sizeof(ours->secret));
+            ARRAY_COPY(ours->secret, theirs->secret);
         if (is_later)
             ours->phase = theirs->phase;
         if (theirs->changed > ours->changed)

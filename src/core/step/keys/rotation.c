@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "shoal/authority_keys.h"
 #include "shoal/data_key.h"
 #include "src/core/step/keys/keys.h"
@@ -51,13 +52,9 @@ static bool would_be_locked_out(const struct ring *ring, const struct wire_membe
 static int may_use(struct core *core, const struct wire_ring_key *key, struct error *error)
 {
     struct obstacle obstacle = {.count = 0};
-    for (size_t i = 0; i < member_count(core->members); i++) {
-        struct member_view view;
-        member_at(core->members, i, &view);
-        if ((view.status == MEMBER_ALIVE || view.status == MEMBER_SUSPECT) &&
-            !holds(view.record, key->fingerprint))
+    MEMBERS_FOREACH (view, core->members)
+        if (member_status_is_live(view.status) && !holds(view.record, key->fingerprint))
             obstruct(&obstacle, view.record);
-    }
     if (obstacle.count == 0)
         return 0;
     return error_set(error, ERROR_UNAVAILABLE,
@@ -69,10 +66,8 @@ static int may_remove(struct core *core, const struct wire_ring_key *key, bool f
                       struct error *error)
 {
     struct obstacle sealing = {.count = 0}, away = {.count = 0};
-    for (size_t i = 0; i < member_count(core->members); i++) {
-        struct member_view view;
-        member_at(core->members, i, &view);
-        bool is_live = view.status == MEMBER_ALIVE || view.status == MEMBER_SUSPECT;
+    MEMBERS_FOREACH (view, core->members) {
+        bool is_live = member_status_is_live(view.status);
         if (is_live && view.record->keys_count > 0 && view.record->keys[0] == key->fingerprint)
             obstruct(&sealing, view.record);
         else if (!is_live && view.status != MEMBER_LEFT &&
@@ -117,13 +112,10 @@ static struct obstacle find_unsettled(const struct core *core, const struct ring
 {
     const uint64_t digest = ring_others_digest(ring);
     struct obstacle obstacle = {.count = 0};
-    for (size_t i = 0; i < member_count(core->members); i++) {
-        struct member_view view;
-        member_at(core->members, i, &view);
-        if ((view.status == MEMBER_ALIVE || view.status == MEMBER_SUSPECT) &&
-            !core_is_banned(core, view.node) && view.record->other_keys != digest)
+    MEMBERS_FOREACH (view, core->members)
+        if (member_status_is_live(view.status) && !core_is_banned(core, view.node) &&
+            view.record->other_keys != digest)
             obstruct(&obstacle, view.record);
-    }
     return obstacle;
 }
 
@@ -290,12 +282,9 @@ void keys_request_digests(struct core *core)
     core->keys.wants_digests = false;
     buf_auto_t digest = BUF_INIT;
     store_put_digest(core->store, true, &digest);
-    for (size_t i = 0; i < member_count(core->members); i++) {
-        struct member_view view;
-        member_at(core->members, i, &view);
+    MEMBERS_FOREACH (view, core->members)
         if (stale_secrets_may_differ(core, &view))
-            send_to_node(core, view.node, (struct bytes){digest.data, digest.size_bytes});
-    }
+            send_to_node(core, view.node, bytes_of_buf(&digest));
 }
 
 /* This node has resealed all that it can. A peer may have a Secret that this node lacks. Or it may
@@ -308,9 +297,7 @@ static int await_resealed(struct core *core, struct error *error)
         return error_set(error, ERROR_UNAVAILABLE, "a write of a Secret is still in progress");
     if (stale_secrets_check_quarantine(core, error) != 0)
         return -1;
-    for (size_t i = 0; i < member_count(core->members); i++) {
-        struct member_view view;
-        member_at(core->members, i, &view);
+    MEMBERS_FOREACH (view, core->members) {
         if (view.self || !is_live_status(view.status) || core_is_banned(core, view.node) ||
             digests_stale_secrets(core, view.node) == digest)
             continue;
@@ -371,12 +358,10 @@ struct data_key_step core_data_key_step(const struct core *core)
         return (struct data_key_step){DATA_KEY_INSTALL, step.removable};
     bool is_catching_up = core->lacks_state || core->transfer.source != 0;
     ASSERT(member_find(core->members, core->node, &self));
-    for (size_t i = 0; i < member_count(core->members); i++) {
-        struct member_view view;
-        member_at(core->members, i, &view);
+    MEMBERS_FOREACH (view, core->members) {
         if (view.status == MEMBER_LEFT || core_is_banned(core, view.node))
             continue;
-        if (view.status != MEMBER_ALIVE && view.status != MEMBER_SUSPECT)
+        if (!member_status_is_live(view.status))
             step.action = DATA_KEY_DEFER;
         else if (view.record->other_keys != self.record->other_keys)
             return (struct data_key_step){DATA_KEY_WAIT, step.removable};

@@ -2,6 +2,7 @@
  * write of a later term prevails over one of an earlier term when a partition heals. */
 #include "src/core/step/members/majority.h"
 
+#include "base/bytes.h"
 #include "base/hash.h"
 #include "base/minmax.h"
 #include "shoal/majority.h"
@@ -166,7 +167,7 @@ static void send_poll(struct core *core, const struct register_quorum *voters)
         wire_put_commit(&payload, &poll);
         if (majority->waited_ms >= path_overdue_ms(core, view.node))
             path_doubt(core, view.node);
-        send_to_node(core, view.node, (struct bytes){payload.data, payload.size_bytes});
+        send_to_node(core, view.node, bytes_of_buf(&payload));
     }
     schedule_poll(core);
 }

@@ -21,13 +21,13 @@ void fetch_from_peers(struct core *core, uint64_t key_hash, uint64_t first)
     buf_auto_t packet = BUF_INIT;
     size_t queried_count = 0;
     wire_put_want(&packet, &want);
-    send_to_node(core, first, (struct bytes){packet.data, packet.size_bytes});
+    send_to_node(core, first, bytes_of_buf(&packet));
     for (size_t i = 0; i < member_count(core->members) && queried_count < QUERIED_MAX; i++) {
         struct member_view view;
         member_at(core->members, i, &view);
         if (view.self || view.node == first || view.status != MEMBER_ALIVE)
             continue;
-        send_to_node(core, view.node, (struct bytes){packet.data, packet.size_bytes});
+        send_to_node(core, view.node, bytes_of_buf(&packet));
         queried_count++;
     }
 }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "model/object/status_register.h"
 #include "placement/eligibility.h"
@@ -18,7 +19,7 @@
 struct address swim_address_of(const struct wire_address *address)
 {
     struct address result = {.port = address->port};
-    memcpy(result.ip, address->ip, sizeof(result.ip));
+    ARRAY_COPY(result.ip, address->ip);
     return result;
 }
 
@@ -56,14 +57,12 @@ bool swim_has_successor(const struct core *core, const struct member_view *down,
     const struct wire_member *old = down->record;
     if (old == NULL || old->name.size_bytes == 0)
         return false;
-    for (size_t i = 0; i < member_count(core->members); i++) {
-        struct member_view view;
-        member_at(core->members, i, &view);
+    MEMBERS_FOREACH (view, core->members) {
         const struct wire_member *other = view.record;
         if (other != NULL && view.status == MEMBER_ALIVE &&
             core->now.boot_ms - view.since_boot_ms >= alive_ms &&
             other->address.port == old->address.port &&
-            memcmp(other->address.ip, old->address.ip, sizeof(old->address.ip)) == 0 &&
+            ARRAY_EQUAL(old->address.ip, other->address.ip) &&
             other->name.size_bytes == old->name.size_bytes &&
             memcmp(other->name.data, old->name.data, old->name.size_bytes) == 0)
             return true;

@@ -31,7 +31,7 @@ const char *coordinator_object_key(const char *key, const char *companion_key)
 static uint64_t seed_of(const char *key, const char *companion_key)
 {
     key = coordinator_object_key(key, companion_key);
-    return hash64(key, strlen(key), 0);
+    return hash64_string(key, 0);
 }
 
 /* Nodes behind NAT come last. The record decides that, because the view hash covers it. */
@@ -48,12 +48,9 @@ static bool may_coordinate(const struct core *core, const struct member_view *vi
 /* If every live member lacks streams, none is a better coordinator than another. */
 static bool may_any_coordinate(const struct core *core)
 {
-    for (size_t i = 0; i < member_count(core->members); i++) {
-        struct member_view view;
-        member_at(core->members, i, &view);
+    MEMBERS_FOREACH (view, core->members)
         if (may_coordinate(core, &view))
             return true;
-    }
     return false;
 }
 
@@ -64,9 +61,7 @@ struct preference_list coordinator_list(const struct core *core, const char *key
     uint64_t scores[PREFERRED_MAX] = {0};
     const bool has_choice = may_any_coordinate(core);
     const uint64_t seed = seed_of(key, companion_key);
-    for (size_t i = 0; i < member_count(core->members); i++) {
-        struct member_view view;
-        member_at(core->members, i, &view);
+    MEMBERS_FOREACH (view, core->members) {
         if (has_choice ? !may_coordinate(core, &view) : !view.self && !is_live_status(view.status))
             continue;
         uint64_t score = score_of(seed, &view);
@@ -130,9 +125,7 @@ uint64_t coordinator_incumbent(const struct core *core, const char *key, const c
 {
     const uint64_t seed = seed_of(key, companion_key);
     uint64_t node = 0, best_score = 0;
-    for (size_t i = 0; i < member_count(core->members); i++) {
-        struct member_view view;
-        member_at(core->members, i, &view);
+    MEMBERS_FOREACH (view, core->members) {
         const uint64_t score = score_of(seed, &view);
         if (score >= best_score && is_live_status(view.status) &&
             !peer_lacks_streams(core, view.node) && !has_just_arrived(core, view.node)) {

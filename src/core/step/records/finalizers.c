@@ -75,7 +75,7 @@ int deletion_apply_finalizers(const struct core *core, const struct store_object
         return -1;
     }
     bool has_contents_finalizers = is_namespace && model_namespace_pin_finalizers(body);
-    write->body = (struct bytes){body->data, body->size_bytes};
+    write->body = bytes_of_buf(body);
     bool is_last = !has_contents_finalizers && !model_deletion_of(write->body).has_finalizers;
     if (is_last) {
         write->verb = STORE_DELETE;

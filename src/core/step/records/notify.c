@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "controllers/changes.h"
 #include "controllers/finished.h"
@@ -32,7 +33,7 @@ void object_encode(const struct store_object *object, struct buf *payload)
         .deleted = object->body.size_bytes == 0,
         .body = object->body,
     };
-    memcpy(wire.uid, object->uid, sizeof(wire.uid));
+    ARRAY_COPY(wire.uid, object->uid);
     wire_object_encode(&wire, payload);
 }
 
@@ -69,7 +70,7 @@ static void notify_assignment(struct core *core, const struct wire_assignment *a
     wire_assignment_encode(assignment, &encoded);
     effects_notify(core->effects, EFFECT_TABLE_ASSIGNMENT, change,
                    (struct bytes){assignment->pod_uid, sizeof(assignment->pod_uid)},
-                   (struct bytes){encoded.data, encoded.size_bytes});
+                   bytes_of_buf(&encoded));
 }
 
 void notify_change(struct core *core, const struct store_change *change)

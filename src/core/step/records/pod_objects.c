@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "controllers/pod_objects.h"
 #include "model/object/finalizers.h"
@@ -77,7 +78,7 @@ void pods_assignment_arrives(struct core *core, uint64_t node,
     const struct wire_assignment *stored = store_assignment(core->store, node, assignment->pod_uid);
     if (stored == NULL || memcmp(stored->slot.workload_uid, stored->pod_uid, sizeof(before)) == 0)
         return;
-    memcpy(before, stored->slot.workload_uid, sizeof(before));
+    ARRAY_COPY(before, stored->slot.workload_uid);
     control_assignments_changed(core->control, before, core->now.boot_ms);
     services_assignments_changed(core->services, before);
 }

@@ -144,10 +144,10 @@ static bool create_record(struct core *core, const char *key, const struct wire_
         return true;
     uint64_t seed = store_last_deletion(core->store, text);
     for (size_t i = 0; i < sizeof(request.new_uid); i++)
-        request.new_uid[i] = (uint8_t)hash64(text, strlen(text), hash64_pair(seed, i));
+        request.new_uid[i] = (uint8_t)hash64_string(text, hash64_pair(seed, i));
     buf_auto_t body = BUF_INIT;
     model_quarantine_write(key, &body);
-    request.body = (struct bytes){body.data, body.size_bytes};
+    request.body = bytes_of_buf(&body);
     return body.size_bytes > 0 && write_record(core, &request);
 }
 

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/text.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
@@ -12,8 +13,7 @@ bool core_outlived_namespace(const struct core *core, struct bytes namespace_nam
                              wall_ms_t written_wall_ms)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    TEXT_FORMAT(key, "namespaces//%.*s", (int)namespace_name.size_bytes,
-                (const char *)namespace_name.data);
+    TEXT_FORMAT(key, "namespaces//%.*s", BYTES_ARGS(namespace_name));
     uint64_t deleted_hlc = store_last_deletion(core->store, key);
     const struct store_object *current = store_raw_object(core->store, key);
     /* A late deletion of an earlier Namespace can be newer than the current one. */

@@ -208,9 +208,8 @@ static void reply(void *context, const struct register_result *result)
     put_response(core, result, &payload);
     if (result->outcome == REGISTER_UNAVAILABLE && majority_rejects_writes(core))
         roster_reset_advise(core, &advice);
-    effects_reply(core->effects, result->id, codes[result->outcome],
-                  (struct bytes){payload.data, payload.size_bytes}, "%s%s", result->text,
-                  buf_text(&advice));
+    effects_reply(core->effects, result->id, codes[result->outcome], bytes_of_buf(&payload), "%s%s",
+                  result->text, buf_text(&advice));
 }
 
 /* Idle time before a register is garbage collected (proto/registers.md 6.5). It is short, because

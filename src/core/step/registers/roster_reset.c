@@ -134,9 +134,7 @@ static void name_replaced(const struct core *core, struct buf *names)
 {
     const struct register_roster *roster = registers_roster(core->registers);
     const bool lacks_voters = roster->epoch != 0 && core->sole_voter.state != SOLE_VOTER_WAITING;
-    for (size_t i = 0; i < member_count(core->members); i++) {
-        struct member_view view;
-        member_at(core->members, i, &view);
+    MEMBERS_FOREACH (view, core->members) {
         if (view.self || view.status == MEMBER_ALIVE ||
             (lacks_voters ? !register_roster_has(roster, view.node) : view.status == MEMBER_LEFT))
             continue;

@@ -53,13 +53,10 @@ static bool is_sole_voter(const struct core *core)
 static size_t count_possible_voters(const struct core *core, uint64_t *ret_only)
 {
     size_t count = 0;
-    for (size_t i = 0; i < member_count(core->members); i++) {
-        struct member_view view;
-        member_at(core->members, i, &view);
+    MEMBERS_FOREACH (view, core->members)
         if (!view.self && view.status != MEMBER_LEFT && !removals_lists(core, view.node) &&
             !member_is_superseded(core->members, view.node))
             *ret_only = count++ == 0 ? view.node : 0;
-    }
     return count;
 }
 

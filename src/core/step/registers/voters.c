@@ -2,6 +2,7 @@
  * whether the majority depends on a given voter. */
 #include "src/core/step/registers/voters.h"
 
+#include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "placement/health.h"
@@ -161,7 +162,7 @@ void core_voter_notice(const struct core *core, struct buf *notice)
                    "healing, but "
                    "pods with leases (such as StatefulSets) stop and most writes are rejected. A "
                    "third node avoids that.",
-                   (int)voter.record->name.size_bytes, (const char *)voter.record->name.data);
+                   BYTES_ARGS(voter.record->name));
 }
 
 bool voters_have_majority(const struct core *core, uint64_t settled_ms)

@@ -63,8 +63,7 @@ void rounds_sync_with(struct core *core, uint64_t node)
         wire_put_member_query(&digest, &(struct wire_member_query){.node = core->newer_generation});
     core->newer_generation = 0;
     clocks_put_query(core, &digest);
-    path_send(core, node, &address, MEMBER_VIA_DATAGRAM,
-              (struct bytes){digest.data, digest.size_bytes});
+    path_send(core, node, &address, MEMBER_VIA_DATAGRAM, bytes_of_buf(&digest));
     if (core->first_exchange_boot_ms == BOOT_MS_NEVER)
         core->first_exchange_boot_ms = core->now.boot_ms;
 }

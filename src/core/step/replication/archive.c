@@ -33,8 +33,7 @@
 static void send_stream(struct core *core, uint64_t node, const struct address *address,
                         struct buf *payload)
 {
-    path_send(core, node, address, MEMBER_VIA_STREAM,
-              (struct bytes){payload->data, payload->size_bytes});
+    path_send(core, node, address, MEMBER_VIA_STREAM, bytes_of_buf(payload));
     buf_fini(payload);
 }
 

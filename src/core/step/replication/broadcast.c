@@ -57,8 +57,7 @@ static void flush_to(struct core *core, const struct member_view *target, size_t
         (void)gossip_fill(core->gossip, &packet, DATAGRAM_BYTES_MAX, members_count, false);
         if (packet.size_bytes == 0)
             break;
-        path_send(core, target->node, &address, MEMBER_VIA_DATAGRAM,
-                  (struct bytes){packet.data, packet.size_bytes});
+        path_send(core, target->node, &address, MEMBER_VIA_DATAGRAM, bytes_of_buf(&packet));
         if (i == 0 && peer_lacks_state(core, target->node))
             break; /* The peer needs its bandwidth to catch up. */
         buf_clear(&packet);
@@ -93,8 +92,7 @@ void broadcast_flush(struct core *core)
             member_pick(core->members, GOSSIP_FANOUT, 0, takes_large_records, &update, targets);
         for (size_t i = 0; i < targets_count; i++) {
             struct address address = swim_address_of(&targets[i].record->address);
-            path_send(core, targets[i].node, &address, MEMBER_VIA_STREAM,
-                      (struct bytes){large.data, large.size_bytes});
+            path_send(core, targets[i].node, &address, MEMBER_VIA_STREAM, bytes_of_buf(&large));
         }
         buf_clear(&large);
     }

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "src/core/step/problems.h"
 #include "src/core/step/records/records.h"
 #include "src/core/step/replication/replication.h"
@@ -66,7 +67,7 @@ static struct votes collect(const struct core *core, enum clock_trust trust)
         else if (trust != CLOCK_TRUST_NONE && one.trust == trust)
             votes.bases_ms[votes.count++] = one.base_ms;
     }
-    qsort(votes.bases_ms, votes.count, sizeof(votes.bases_ms[0]), compare_bases);
+    ARRAY_SORT(votes.bases_ms, votes.count, compare_bases);
     return votes;
 }
 

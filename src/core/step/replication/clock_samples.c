@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/backoff.h"
+#include "base/bytes.h"
 #include "src/core/step/members/members.h"
 #include "src/core/step/members/paths.h"
 #include "src/core/step/replication/replication.h"
@@ -89,7 +90,7 @@ static void poll_peers(struct core *core)
     size_t count = member_pick(core->members, CLOCK_PEERS_WANTED + 1, 0, NULL, NULL, peers);
     wire_put_clock_query(&packet, &(struct wire_clock_query){.sent_boot_ms = core->now.boot_ms});
     for (size_t i = 0; i < count; i++)
-        send_to_node(core, peers[i].node, (struct bytes){packet.data, packet.size_bytes});
+        send_to_node(core, peers[i].node, bytes_of_buf(&packet));
 }
 
 void clocks_tick(struct core *core)
@@ -148,8 +149,7 @@ void clocks_respond(struct core *core, uint64_t node, const struct address *addr
                                      .cluster_wall_ms = core->now.wall_ms,
                                      .trust = (uint8_t)core->clock.trust};
     wire_put_clock(&packet, &clock);
-    path_send(core, node, address, MEMBER_VIA_DATAGRAM,
-              (struct bytes){packet.data, packet.size_bytes});
+    path_send(core, node, address, MEMBER_VIA_DATAGRAM, bytes_of_buf(&packet));
 }
 
 /* Returns the entry for a new sample: the same peer's, a free one, or the oldest. */

@@ -4,7 +4,9 @@
  * the pod waits. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "controllers/pod_use.h"
 #include "src/core/step/members/members.h"
@@ -75,7 +77,7 @@ void withdrawals_begin(void *context, const uint8_t pod_uid[static 16], boot_ms_
     *withdrawal = (struct withdrawal){.query_boot_ms = core->now.boot_ms,
                                       .until_boot_ms = until_boot_ms,
                                       .routing_sequence = request_routing(core)};
-    memcpy(withdrawal->pod_uid, pod_uid, sizeof(withdrawal->pod_uid));
+    ARRAY_COPY(withdrawal->pod_uid, pod_uid);
     add_members(core, withdrawal, false);
     add_members(core, withdrawal, true);
 }
@@ -89,7 +91,7 @@ static void send_queries(struct core *core, struct withdrawal *withdrawal,
     buf_auto_t packet = BUF_INIT;
     size_t kept_count = 0;
     ASSERT(assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING);
-    memcpy(query.pod_uid, withdrawal->pod_uid, sizeof(query.pod_uid));
+    ARRAY_COPY(query.pod_uid, withdrawal->pod_uid);
     wire_put_assignment(&packet, assignment);
     wire_put_withdraw(&packet, &query);
     for (size_t i = 0; i < withdrawal->nodes_count; i++) {
@@ -98,7 +100,7 @@ static void send_queries(struct core *core, struct withdrawal *withdrawal,
             continue;
         withdrawal->nodes[kept_count++] = view.node;
         if (view.status != MEMBER_DEAD)
-            send_to_node(core, view.node, (struct bytes){packet.data, packet.size_bytes});
+            send_to_node(core, view.node, bytes_of_buf(&packet));
     }
     withdrawal->nodes_count = kept_count;
     withdrawal->query_boot_ms = core->now.boot_ms + QUERY_AGAIN_MS;
@@ -145,7 +147,7 @@ void withdrawals_take_response(struct core *core, uint64_t node,
 {
     for (size_t i = 0; i < core->withdrawals_count; i++) {
         struct withdrawal *withdrawal = &core->withdrawals[i];
-        if (memcmp(withdrawal->pod_uid, response->pod_uid, sizeof(response->pod_uid)) != 0)
+        if (!ARRAY_EQUAL(response->pod_uid, withdrawal->pod_uid))
             continue;
         for (size_t j = withdrawal->nodes_count; j > 0; j--)
             if (withdrawal->nodes[j - 1] == node)
@@ -164,9 +166,9 @@ static void confirm_routed(struct core *core)
         }
         struct wire_withdrawn response = {.pod_uid = {0}};
         buf_auto_t packet = BUF_INIT;
-        memcpy(response.pod_uid, query.pod_uid, sizeof(response.pod_uid));
+        ARRAY_COPY(response.pod_uid, query.pod_uid);
         wire_put_withdrawn(&packet, &response);
-        send_to_node(core, query.node, (struct bytes){packet.data, packet.size_bytes});
+        send_to_node(core, query.node, bytes_of_buf(&packet));
     }
     core->withdrawal_queries_count = kept_count;
 }
@@ -195,6 +197,6 @@ void withdrawals_take_query(struct core *core, uint64_t node, const struct wire_
              core->withdrawal_queries_capacity);
     struct withdrawal_query *waiting = &core->withdrawal_queries[core->withdrawal_queries_count++];
     *waiting = (struct withdrawal_query){.node = node, .routing_sequence = request_routing(core)};
-    memcpy(waiting->pod_uid, query->pod_uid, sizeof(waiting->pod_uid));
+    ARRAY_COPY(waiting->pod_uid, query->pod_uid);
     confirm_routed(core);
 }

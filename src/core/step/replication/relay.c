@@ -1,6 +1,7 @@
 /* Sends the records that this node writes to every member once, in batches that travel through one
  * relay for each group of members. Only the IDs of batches are gossiped (proto/gossip.md 8.5). */
 #include "base/array.h"
+#include "base/bytes.h"
 #include "src/core/step/members/members.h"
 #include "src/core/step/replication/replication.h"
 
@@ -18,7 +19,7 @@ static void send_batch(struct core *core, uint64_t node, const struct wire_batch
 {
     buf_auto_t packet = BUF_INIT;
     wire_put_batch(&packet, batch);
-    send_to_node(core, node, (struct bytes){packet.data, packet.size_bytes});
+    send_to_node(core, node, bytes_of_buf(&packet));
 }
 
 void relay_forward(struct core *core, const struct wire_batch *batch)
@@ -87,7 +88,7 @@ static void announce(struct core *core)
         wire_put_batch_hint(&packet, &hint);
         size_t targets_count = member_pick(core->members, GOSSIP_FANOUT, 0, NULL, NULL, targets);
         for (size_t i = 0; i < targets_count; i++)
-            send_to_node(core, targets[i].node, (struct bytes){packet.data, packet.size_bytes});
+            send_to_node(core, targets[i].node, bytes_of_buf(&packet));
     }
 }
 
@@ -100,7 +101,7 @@ static void request_missing(struct core *core)
                                                     ARRAY_LENGTH(ids), ids, &peer)) > 0) {
         buf_auto_t packet = BUF_INIT;
         wire_put_batch_query(&packet, &query);
-        send_to_node(core, peer, (struct bytes){packet.data, packet.size_bytes});
+        send_to_node(core, peer, bytes_of_buf(&packet));
     }
 }
 

@@ -193,12 +193,9 @@ static void continue_transfer(struct core *core)
 
 static bool has_possible_source(const struct core *core)
 {
-    for (size_t i = 0; i < member_count(core->members); i++) {
-        struct member_view view;
-        member_at(core->members, i, &view);
+    MEMBERS_FOREACH (view, core->members)
         if (!view.self && is_live_status(view.status) && !peer_lacks_state(core, view.node))
             return true;
-    }
     return false;
 }
 

@@ -4,6 +4,7 @@
  * confirmation, and a majority is counted over all members, not only the live ones. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/backoff.h"
 #include "base/bisect.h"
@@ -128,7 +129,7 @@ static void put_query(struct ack *ack, const struct wire_object *object, bool is
                                       .must_prevail = ack->level != CORE_ACK_SHOWN,
                                       .precedence =
                                           has_term ? object->precedence : PRECEDENCE_WITHOUT_TERM};
-    memcpy(query.uid, object->uid, sizeof(query.uid));
+    ARRAY_COPY(query.uid, object->uid);
     if (ack->is_status && ack->object_key != NULL)
         query.companion = bytes_of_string(ack->object_key);
     wire_put_stored_query(&ack->query, &query);
@@ -141,8 +142,8 @@ void acks_add(struct core *core, const struct core_request *request, struct buf 
     size_t consumed_bytes = 0;
     ASSERT(request->ack != CORE_ACK_LOCAL && !acks_full(core));
     wire_arena_reset(&core->arena);
-    ASSERT(wire_message_decode((struct bytes){record->data, record->size_bytes}, &core->arena,
-                               &message, &consumed_bytes) == WIRE_OK);
+    ASSERT(wire_message_decode(bytes_of_buf(record), &core->arena, &message, &consumed_bytes) ==
+           WIRE_OK);
     ASSERT(message.type == WIRE_MESSAGE_OBJECT);
     const struct wire_object *object = &message.as.object;
     MEM_GROW(core->acks, core->acks_count, core->acks_capacity);
@@ -168,7 +169,7 @@ void acks_add(struct core *core, const struct core_request *request, struct buf 
         .query = BUF_INIT,
         .record_bytes = record->size_bytes,
     };
-    memcpy(ack->uid, object->uid, sizeof(ack->uid));
+    ARRAY_COPY(ack->uid, object->uid);
     buf_append(&ack->payload, payload->data, payload->size_bytes);
     buf_fini(payload);
     if (ack->level != CORE_ACK_SHOWN && request->commit != CORE_COMMIT_LOCAL && !object->deleted)
@@ -230,7 +231,7 @@ static struct tally tally_of(const struct core *core, const struct ack *ack)
         if (!counts(core, &view))
             continue;
         bool stored = view.self ? ack->own_stored : find_holder(ack, view.node, &at) != NULL;
-        bool is_live = view.status == MEMBER_ALIVE || view.status == MEMBER_SUSPECT;
+        bool is_live = member_status_is_live(view.status);
         tally.known++;
         tally.stored += stored;
         tally.all_live = tally.all_live && (stored || !is_live);
@@ -341,7 +342,7 @@ static void send_queries(struct core *core, struct ack *ack)
         if (view.node <= ack->queried_up_to || view.self ||
             (holder != NULL && ack->holders_count > holder->known / 2 &&
              is_known_to(core, ack, holder->coordinator)) ||
-            (view.status != MEMBER_ALIVE && view.status != MEMBER_SUSPECT))
+            !member_status_is_live(view.status))
             continue;
         const bool is_on_its_way = !small && ack->passes_count % PASSES_PER_RECORD != 0 &&
                                    digests_should_spare(core, view.node, query.size_bytes);
@@ -399,7 +400,7 @@ void acks_take_stored(struct core *core, uint64_t node, const struct wire_stored
         struct ack *ack = &core->acks[i];
         size_t at = 0;
         if (ack->version.hlc != stored->version.hlc || ack->version.node != stored->version.node ||
-            memcmp(ack->uid, stored->uid, sizeof(ack->uid)) != 0 || node == core->node ||
+            !ARRAY_EQUAL(ack->uid, stored->uid) || node == core->node ||
             (stored->in_memory && !ack->in_memory))
             continue;
         struct holder *holder = find_holder(ack, node, &at);
@@ -421,9 +422,9 @@ static void confirm(struct core *core, const struct confirmation *confirmation, 
                                  .known_members = known,
                                  .coordinator = confirmation->coordinator,
                                  .in_memory = confirmation->in_memory};
-    memcpy(stored.uid, confirmation->uid, sizeof(stored.uid));
+    ARRAY_COPY(stored.uid, confirmation->uid);
     wire_put_stored(&packet, &stored);
-    datagram_outbox_add(core, confirmation->node, (struct bytes){packet.data, packet.size_bytes});
+    datagram_outbox_add(core, confirmation->node, bytes_of_buf(&packet));
 }
 
 /* A node that is dead in this node's view may have lost its keys to another coordinator. */
@@ -452,7 +453,7 @@ void acks_take_query(struct core *core, uint64_t node, const struct wire_stored_
         .in_memory = query->in_memory,
         .version = {.hlc = query->version.hlc, .node = query->version.node},
     };
-    memcpy(confirmation.uid, query->uid, sizeof(confirmation.uid));
+    ARRAY_COPY(confirmation.uid, query->uid);
     MEM_GROW(core->confirmations, core->confirmations_count, core->confirmations_capacity);
     core->confirmations[core->confirmations_count++] = confirmation;
 }

@@ -2,7 +2,9 @@
  * replicate. Section numbers refer to proto/commits.md, and steps to its section 3. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/error.h"
 #include "base/minmax.h"
 #include "shoal/majority.h"
@@ -102,7 +104,7 @@ static void accept(struct core *core, struct commit *commit, uint64_t holder)
         core->takes_write = false;
     }
     request_publish(core, &commit->request, &change, object->uid, object->version.hlc,
-                    (struct bytes){record.data, record.size_bytes});
+                    bytes_of_buf(&record));
     if (is_late)
         records_reissue_status(core, commit->key);
     request_acknowledge(core, &commit->request, &payload, &record,
@@ -443,7 +445,7 @@ static void follow_members(struct core *core, struct commit *commit)
     coordinator_add_voters(core, &commit->list);
     bool same_coordinator = memcmp(before.nodes, commit->list.nodes, sizeof(before.nodes[0])) == 0;
     bool same_list = before.preferred_count == commit->list.preferred_count &&
-                     memcmp(before.nodes, commit->list.nodes, sizeof(before.nodes)) == 0;
+                     ARRAY_EQUAL(before.nodes, commit->list.nodes);
     if (commit->phase == COMMIT_PROPOSING && !same_coordinator) {
         commit->lost_coordinator = true;
         if (commit->undecided_precedence < commit->proposal.record.precedence)
@@ -483,9 +485,8 @@ static void confirm(struct core *core, struct commit *commit)
     const struct store_object *current = store_raw_object(core->store, commit->key);
     /* A controller can complete a deletion before the nodes have confirmed its first step. */
     const bool is_gone =
-        record->deleted ||
-        (commit->request.verb == CORE_DELETE &&
-         (current == NULL || memcmp(current->uid, record->uid, sizeof(record->uid)) != 0));
+        record->deleted || (commit->request.verb == CORE_DELETE &&
+                            (current == NULL || !ARRAY_EQUAL(record->uid, current->uid)));
     if (lost && !is_gone)
         error_set(&commit->decision,
                   commit->request.verb == CORE_CREATE ? ERROR_EXISTS : ERROR_CONFLICT,

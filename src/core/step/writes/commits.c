@@ -315,7 +315,7 @@ void commits_reply(struct core *core, uint64_t request, enum error_code code, st
     commit->is_acknowledged = true;
     commit->acknowledgment.code = code;
     snprintf(commit->acknowledgment.message, ERROR_MESSAGE_BYTES_MAX, "%s", message);
-    buf_append(&commit->payload, payload.data, payload.size_bytes);
+    buf_append_bytes(&commit->payload, payload);
     reply_if_ready(core, commit);
 }
 

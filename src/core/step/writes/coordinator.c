@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "base/bytes.h"
 #include "src/core/step/records/records.h"
 #include "src/core/step/replication/damage.h"
 #include "src/core/step/writes/commits.h"
@@ -31,14 +32,14 @@ static void send_commit(struct core *core, const struct wire_commit *commit)
 {
     buf_auto_t payload = BUF_INIT;
     wire_put_commit(&payload, commit);
-    datagram_outbox_add(core, commit->target, (struct bytes){payload.data, payload.size_bytes});
+    datagram_outbox_add(core, commit->target, bytes_of_buf(&payload));
 }
 
 static void send_result(struct core *core, uint64_t node, const struct wire_commit_result *result)
 {
     buf_auto_t payload = BUF_INIT;
     wire_put_commit_result(&payload, result);
-    datagram_outbox_add(core, node, (struct bytes){payload.data, payload.size_bytes});
+    datagram_outbox_add(core, node, bytes_of_buf(&payload));
 }
 
 static bool origin_lacks_newest(const struct core *core, const char *key,
@@ -67,8 +68,8 @@ static bool decode_record(struct core *core, const struct buf *storage,
 {
     struct wire_message message;
     size_t consumed_bytes = 0;
-    if (wire_message_decode((struct bytes){storage->data, storage->size_bytes}, &core->arena,
-                            &message, &consumed_bytes) != WIRE_OK)
+    if (wire_message_decode(bytes_of_buf(storage), &core->arena, &message, &consumed_bytes) !=
+        WIRE_OK)
         return false;
     *ret_record = message.as.object;
     return true;
@@ -131,8 +132,7 @@ static enum wire_commit_verdict accept(struct core *core, const char *key,
         return WIRE_COMMIT_VERDICT_NOT_STORED;
     if ((commit->orphans || commit->evicts || commit->grace_ms != 0) && core->adoption_done) {
         wire_put_object(&record, &commit->record);
-        request_follow_up(core, &deletion, commit->record.uid,
-                          (struct bytes){record.data, record.size_bytes});
+        request_follow_up(core, &deletion, commit->record.uid, bytes_of_buf(&record));
     }
     return WIRE_COMMIT_VERDICT_ACCEPTED;
 }

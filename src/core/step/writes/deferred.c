@@ -3,6 +3,7 @@
  * the clock is being verified. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/kind.h"
@@ -46,7 +47,7 @@ bool deferred_take(struct core *core, const struct core_request *request,
     if (request->companion_key != NULL)
         deferred_write->companion_key = mem_strdup(request->companion_key);
     if (request->precondition_uid != NULL)
-        memcpy(deferred_write->uid, request->precondition_uid, sizeof(deferred_write->uid));
+        ARRAY_COPY(deferred_write->uid, request->precondition_uid);
     if (is_behind)
         fetch_from_peers(core, store_key_hash(current), 0);
     return true;

@@ -1,6 +1,7 @@
 /* Turns a request into a write of this node's store or the eviction of a pod, and replies. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/error.h"
 #include "base/memory.h"
@@ -77,7 +78,7 @@ static bool match_pod(void *context, const struct wire_assignment *assignment)
     search->found = true;
     search->is_of_workload = !bytes_have_prefix(assignment->workload_key, "pods/");
     search->node = assignment->node;
-    memcpy(search->pod_uid, assignment->pod_uid, sizeof(search->pod_uid));
+    ARRAY_COPY(search->pod_uid, assignment->pod_uid);
     return false;
 }
 
@@ -97,16 +98,15 @@ void request_stop_pod(struct core *core, const struct pod_search *pod,
 {
     struct wire_evict evict = {.grace_ms = request->grace_ms, .evicts = request->evicts};
     struct address address;
-    memcpy(evict.pod_uid, pod->pod_uid, sizeof(evict.pod_uid));
+    ARRAY_COPY(evict.pod_uid, pod->pod_uid);
     if (pod->node == core->node) {
         struct control_view view = control_view_of(core);
         (void)control_evict(core->control, &view, &evict, &core->control_output);
     } else if (swim_address(core, pod->node, &address)) {
         struct buf payload = BUF_INIT;
-        buf_append(&payload, record.data, record.size_bytes);
+        buf_append_bytes(&payload, record);
         wire_put_evict(&payload, &evict);
-        path_send(core, pod->node, &address, MEMBER_VIA_STREAM,
-                  (struct bytes){payload.data, payload.size_bytes});
+        path_send(core, pod->node, &address, MEMBER_VIA_STREAM, bytes_of_buf(&payload));
         buf_fini(&payload);
     }
 }
@@ -124,8 +124,7 @@ bool request_evict_pod(struct core *core, const struct core_request *request)
     struct error error = ERROR_INIT;
     if (!request_find_pod(core, request, &pod))
         return false;
-    if (request->precondition_uid != NULL &&
-        memcmp(request->precondition_uid, pod.pod_uid, sizeof(pod.pod_uid)) != 0) {
+    if (request->precondition_uid != NULL && !ARRAY_EQUAL(pod.pod_uid, request->precondition_uid)) {
         error_set(
             &error, ERROR_CONFLICT,
             "cannot evict the pod: its UID differs from the UID in the request's precondition");
@@ -234,7 +233,7 @@ int request_prepare(struct core *core, const struct core_request *request,
     };
     generate_uid(core, ret_write->new_uid);
     if (request->has_new_uid)
-        memcpy(ret_write->new_uid, request->new_uid, sizeof(ret_write->new_uid));
+        ARRAY_COPY(ret_write->new_uid, request->new_uid);
     pods_choose_uid(ret_write);
     ret_write->uses_reserve = capacity_grants_reserve(ret_write);
     deletion_scope_set(core, NULL, ret_write);
@@ -251,7 +250,7 @@ void request_put_deleted(const struct core_request *request, const struct store_
     struct store_object last = *deleted;
     if (request->verb != CORE_DELETE)
         /* This update became a deletion, so return the body that the client wrote. */
-        last.body = (struct bytes){body->data, body->size_bytes};
+        last.body = bytes_of_buf(body);
     object_encode(&last, payload);
 }
 
@@ -308,15 +307,14 @@ void request_write_locally(struct core *core, const struct core_request *request
     else if (result != NULL)
         object_encode(result, &payload);
     if (result != NULL)
-        memcpy(uid, result->uid, sizeof(uid));
+        ARRAY_COPY(uid, result->uid);
     /* Peers confirm the written version, or the existing one if nothing changed. */
     if (change.record != 0)
         store_put_record(core->store, &change, &record);
     else if (!request->dry_run)
         store_put_current(core->store, request->key, &record);
     if (!request->dry_run)
-        request_publish(core, request, &change, uid, core_hlc(core),
-                        (struct bytes){record.data, record.size_bytes});
+        request_publish(core, request, &change, uid, core_hlc(core), bytes_of_buf(&record));
     request_acknowledge(core, request, &payload, &record, false);
     buf_fini(&record);
     buf_fini(&body);

@@ -12,11 +12,9 @@
 
 bool core_has_quota(const struct core *core, const char *namespace_name)
 {
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     return namespace_name[0] != '\0' && strlen(namespace_name) <= MODEL_NAMESPACE_CHARS_MAX &&
            store_count_objects(core->store,
-                               model_key_prefix(&model_kind_resourcequota, namespace_name, prefix),
-                               1) > 0;
+                               MODEL_KEY_PREFIX(&model_kind_resourcequota, namespace_name), 1) > 0;
 }
 
 uint64_t core_quota_coordinator(const struct core *core, const char *namespace_name)

@@ -1,4 +1,5 @@
 /* Connects CORE_VOLUME requests to the controller that changes bindings. */
+#include "base/bytes.h"
 #include "controllers/volume_moves.h"
 #include "src/core/step/controllers.h"
 #include "src/core/step/writes/writes.h"
@@ -23,7 +24,7 @@ static void acknowledge_binding(void *context, uint64_t request, const char *key
         effects_reply(core->effects, request, ERROR_NONE, payload, "%s", "");
         return;
     }
-    buf_append(&reply, payload.data, payload.size_bytes);
+    buf_append_bytes(&reply, payload);
     store_put_current(core->store, key, &record);
     acks_add(core,
              &(struct core_request){

@@ -94,4 +94,11 @@ union index_space {
 typedef const void *(*index_probe)(const void *context, uint32_t id, union index_space *space);
 void index_validate(const struct index *index, index_probe probe);
 
+/* Declares `uint32_t id` for each item in order. The outer `for` runs only once. */
+#define INDEX_FOREACH(id, index)                                                                   \
+    for (struct index_at id##_at = index_first(), *id##_once = &id##_at; id##_once != NULL;        \
+         id##_once = NULL)                                                                         \
+        for (uint32_t id; (id = index_get(index, id##_at)) != INDEX_NONE;                          \
+             id##_at = index_next(index, id##_at))
+
 #endif

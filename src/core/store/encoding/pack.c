@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "src/core/store/encoding/decode_cache.h"
 #include "src/core/store/encoding/delta.h"
@@ -87,7 +88,7 @@ static bool strip_head(const struct store *store, const struct record *record, s
     buf_clear(tail);
     buf_append(tail, encoded.data, first);
     buf_append(tail, encoded.data + rest, encoded.size_bytes - rest);
-    *ret_tail = (struct bytes){tail->data, tail->size_bytes};
+    *ret_tail = bytes_of_buf(tail);
     return true;
 }
 
@@ -143,7 +144,7 @@ static bool encode_delta(const struct store *store, const struct record *record,
     const struct reference *reference = workload_at(store, record->workload)->references[number];
     buf_clear(encoded);
     delta_encode(contents(reference), tail, encoded);
-    *ret_blob = (struct bytes){encoded->data, encoded->size_bytes};
+    *ret_blob = bytes_of_buf(encoded);
     return encoded->size_bytes <= WORTH(tail.size_bytes);
 }
 
@@ -256,7 +257,7 @@ struct bytes record_tail(const struct store *store, const struct record *record)
     buf_clear(tail);
     bool whole = delta_decode(contents(workload->references[record->reference]), blob, tail);
     ASSERT(whole && !tail->overflowed);
-    return (struct bytes){tail->data, tail->size_bytes};
+    return bytes_of_buf(tail);
 }
 
 struct bytes record_unpack(const struct store *store, const struct record *record)
@@ -273,5 +274,5 @@ struct bytes record_unpack(const struct store *store, const struct record *recor
     buf_append(encoded, head.data, head.size_bytes);
     buf_append(encoded, tail.data + first, tail.size_bytes - first);
     ASSERT(!encoded->overflowed);
-    return (struct bytes){encoded->data, encoded->size_bytes};
+    return bytes_of_buf(encoded);
 }

@@ -128,9 +128,7 @@ void entries_init(struct store *store)
 
 void entries_fini(struct store *store)
 {
-    struct index_at at = index_first();
-    for (uint32_t id; (id = index_get(&store->entries_by_key, at)) != INDEX_NONE;
-         at = index_next(&store->entries_by_key, at)) {
+    INDEX_FOREACH (id, &store->entries_by_key) {
         for (struct version *version = entry_at(store, id)->head; version != NULL;) {
             struct version *next = version->next;
             object_version_free(store, version);
@@ -175,7 +173,7 @@ static void set_view(struct version *version, const struct wire_object *object)
     version->mark = (uint8_t)object->mark;
     version->has_namespace = object->namespace_uid.size_bytes == sizeof(version->namespace_uid);
     if (version->has_namespace)
-        memcpy(version->namespace_uid, object->namespace_uid.data, sizeof(version->namespace_uid));
+        ARRAY_COPY(version->namespace_uid, object->namespace_uid.data);
     version->serial = (struct serial){object->serial_epoch, object->serial_number};
     if (object->has_parent) {
         version->parent_hlc = object->parent.hlc;
@@ -293,7 +291,7 @@ static struct wire_object record_of(const struct version *version)
         .mark = (enum wire_deletion_mark)version->mark,
         .namespace_uid = {version->namespace_uid, version->has_namespace ? 16 : 0},
     };
-    memcpy(object.uid, view->uid, sizeof(object.uid));
+    ARRAY_COPY(object.uid, view->uid);
     return object;
 }
 
@@ -340,7 +338,7 @@ static uint32_t first(const struct store *store, const char *key, bool deleted)
     struct entry_probe probe = {
         .key = key, .deleted = deleted, .hlc = UINT64_MAX, .node = UINT64_MAX};
     const struct index *index = &store->entries_by_key;
-    const size_t hint = hash64(key, strlen(key), deleted) % ARRAY_LENGTH(store->reads->key_hints);
+    const size_t hint = hash64_string(key, deleted) % ARRAY_LENGTH(store->reads->key_hints);
     uint32_t id = index_get(index, index_lower_near(index, &probe, &store->reads->key_hints[hint]));
     if (id == INDEX_NONE || !string_equal(entry_at(store, id)->head->view.key, key))
         return INDEX_NONE;
@@ -518,5 +516,5 @@ void entry_put(const struct store *store, uint32_t id, struct buf *out)
     struct buf *encoded = &store->reader->encoded;
     buf_clear(encoded);
     object_version_encode(entry_at(store, id)->head, encoded);
-    wire_put_encoded(out, WIRE_MESSAGE_OBJECT, (struct bytes){encoded->data, encoded->size_bytes});
+    wire_put_encoded(out, WIRE_MESSAGE_OBJECT, bytes_of_buf(encoded));
 }

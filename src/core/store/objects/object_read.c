@@ -5,6 +5,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "src/core/store/records/records.h"
 #include "store/count.h"
@@ -63,7 +64,7 @@ const struct store_object *store_object_by_uid(const struct store *store,
 uint64_t store_revision(const struct store *store, const struct store_object *object)
 {
     struct workload probe = {.users_count = 0};
-    memcpy(probe.uid, object->uid, sizeof(probe.uid));
+    ARRAY_COPY(probe.uid, object->uid);
     uint32_t id = index_find(&store->workloads_by_uid, &probe);
     uint64_t hlc = object->version.hlc;
     return id != INDEX_NONE ? revision_join(hlc, workload_at(store, id)->newest_seq) : hlc;
@@ -291,9 +292,7 @@ uint16_t store_required_schema(const struct store *store)
 const char *store_newest_schema_key(const struct store *store)
 {
     const uint16_t schema = store_required_schema(store);
-    struct index_at at = index_first();
-    for (uint32_t id; (id = index_get(&store->entries_by_key, at)) != INDEX_NONE;
-         at = index_next(&store->entries_by_key, at))
+    INDEX_FOREACH (id, &store->entries_by_key)
         if (entry_at(store, id)->head->schema == schema)
             return entry_at(store, id)->head->view.key;
     return "";

@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/error.h"
@@ -96,7 +97,7 @@ static void stamp_namespace(const struct store *store, const struct store_reques
     }
     if (uid == NULL)
         return;
-    memcpy(proposal->namespace_uid, uid, sizeof(proposal->namespace_uid));
+    ARRAY_COPY(proposal->namespace_uid, uid);
     proposal->record.namespace_uid =
         (struct bytes){proposal->namespace_uid, sizeof(proposal->namespace_uid)};
 }
@@ -137,16 +138,16 @@ static struct wire_object next_version(struct store *store, struct instant now,
                                               .node = before->view.version.node};
     }
     if (before == NULL || before->deleted) {
-        memcpy(object.uid, request->new_uid, sizeof(object.uid));
+        ARRAY_COPY(object.uid, request->new_uid);
         object.generation = 1;
         object.created_wall_ms = creation_wall_ms(request->key, object.version.hlc, now);
     } else {
-        memcpy(object.uid, before->view.uid, sizeof(object.uid));
+        ARRAY_COPY(object.uid, before->view.uid);
         object.generation = before->view.generation + (request->spec_changed ? 1 : 0);
         object.created_wall_ms = before->view.created_wall_ms;
     }
     if (request->reinstated_wall_ms != 0) {
-        memcpy(object.uid, request->new_uid, sizeof(object.uid));
+        ARRAY_COPY(object.uid, request->new_uid);
         if (request->reinstated_wall_ms <= hlc_wall_ms(object.version.hlc))
             object.created_wall_ms = request->reinstated_wall_ms;
     }

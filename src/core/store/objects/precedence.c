@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/integer.h"
 #include "src/core/store/objects/entries.h"
 
@@ -71,8 +72,7 @@ struct version *precedence_reissue(struct store *store, const struct version *ve
     struct wire_object object;
     object_version_encode(version, &encoded);
     wire_arena_init(&arena, 1); /* Decoding an object needs no arena space. */
-    enum wire_verdict verdict =
-        wire_object_decode((struct bytes){encoded.data, encoded.size_bytes}, &arena, &object);
+    enum wire_verdict verdict = wire_object_decode(bytes_of_buf(&encoded), &arena, &object);
     ASSERT(verdict == WIRE_OK);
     object.has_original = true;
     object.original = object_version_original(version);

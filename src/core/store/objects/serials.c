@@ -4,6 +4,7 @@
 #include "src/core/store/objects/serials.h"
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/hash.h"
 #include "src/core/store/objects/entries.h"
 
@@ -181,8 +182,7 @@ static void insert_range(struct store *store, const struct serial_range *range)
     const struct wire_serial_range record = serials_range(store, id);
     buf_auto_t encoded = BUF_INIT;
     wire_serial_range_encode(&record, &encoded);
-    persist_meta(store, PERSIST_SERIALS_PREFIX, range->epoch, range->first,
-                 (struct bytes){encoded.data, encoded.size_bytes});
+    persist_meta(store, PERSIST_SERIALS_PREFIX, range->epoch, range->first, bytes_of_buf(&encoded));
 }
 
 void serials_add(struct store *store, struct serial_range range)
@@ -247,8 +247,7 @@ void serials_validate(const struct store *store)
     const struct index *index = &store->deleted.by_end;
     const struct serial_range *last = NULL;
     uint64_t hash = 0;
-    struct index_at at = index_first();
-    for (uint32_t id; (id = index_get(index, at)) != INDEX_NONE; at = index_next(index, at)) {
+    INDEX_FOREACH (id, index) {
         const struct serial_range *range = range_at(store, id);
         ASSERT(range->first <= range->last);
         ASSERT(last == NULL || last->epoch < range->epoch ||

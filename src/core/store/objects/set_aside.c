@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/bisect.h"
+#include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -25,8 +26,8 @@ static bool find(const struct set_aside *list, const char *key, size_t *ret_inde
 /* Persists a copy under a hash, because an object key may be too long for the disk. */
 static void persist_copy(struct store *store, const char *key, struct bytes payload)
 {
-    persist_meta(store, PERSIST_SET_ASIDE_PREFIX, hash64(key, strlen(key), 1),
-                 hash64(key, strlen(key), 2), payload);
+    persist_meta(store, PERSIST_SET_ASIDE_PREFIX, hash64_string(key, 1), hash64_string(key, 2),
+                 payload);
 }
 
 static void remove_at(struct store *store, size_t index)
@@ -74,7 +75,7 @@ bool set_aside_load(struct store *store, struct bytes payload)
         buf_auto_t encoded = BUF_INIT;
         object.schema = 0;
         wire_object_encode(&object, &encoded);
-        keep(store, &object, (struct bytes){encoded.data, encoded.size_bytes});
+        keep(store, &object, bytes_of_buf(&encoded));
     }
     wire_arena_fini(&arena);
     return decoded;
@@ -138,7 +139,7 @@ static void set_entry_aside(struct store *store, uint32_t id, struct store_chang
     struct buf encoded = BUF_INIT;
     store_begin(store);
     object_version_encode(head, &encoded);
-    bool decoded = set_aside_load(store, (struct bytes){encoded.data, encoded.size_bytes});
+    bool decoded = set_aside_load(store, bytes_of_buf(&encoded));
     ASSERT(decoded);
     buf_fini(&encoded);
     entry_detach(store, id);

@@ -135,9 +135,7 @@ void tombstones_validate(const struct store *store)
 {
     size_t newer_count = store->tombstones.count;
     uint64_t hash = 0;
-    struct index_at at = index_first();
-    for (uint32_t id; (id = index_get(&store->tombstones, at)) != INDEX_NONE;
-         at = index_next(&store->tombstones, at)) {
+    INDEX_FOREACH (id, &store->tombstones) {
         const struct entry *entry = entry_at(store, id);
         newer_count--;
         ASSERT(entry->settled == is_old(store, id, newer_count));

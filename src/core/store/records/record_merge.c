@@ -217,8 +217,7 @@ enum store_verdict incoming_put(struct incoming *incoming, enum wire_message_typ
     incoming->node = record_node_get(store, incoming->key.node, incoming->origin == STORE_REMOTE);
     if (incoming->node == SLAB_NONE)
         return store_count(store, change, STORE_LIMIT);
-    enum store_verdict verdict =
-        merge(incoming, (struct bytes){encoded->data, encoded->size_bytes});
+    enum store_verdict verdict = merge(incoming, bytes_of_buf(encoded));
     record_node_release(store, incoming->node);
     change->persists = store->persists;
     change->persists_count = store->persists_count;

@@ -95,9 +95,7 @@ bool store_assignment_is_stale(const struct store *store, uint64_t node, uint64_
 
 void store_each_node(const struct store *store, store_node_visit visit, void *context)
 {
-    struct index_at at = index_first();
-    for (uint32_t id; (id = index_get(&store->nodes_by_hash, at)) != INDEX_NONE;
-         at = index_next(&store->nodes_by_hash, at)) {
+    INDEX_FOREACH (id, &store->nodes_by_hash) {
         const struct node *node = record_node_at(store, id);
         uint64_t generation = node->status == NULL ? 0 : node->status->generation;
         if (node_has_records(node) && !visit(context, node_id(node), generation))
@@ -316,9 +314,7 @@ static enum wire_pod_phase shared_phase_of(const struct store *store, const stru
 struct store_pod_phase store_pod_phase(const struct store *store, const uint8_t pod_uid[static 16])
 {
     struct store_pod_phase latest = {.phase = WIRE_POD_PHASE_PENDING};
-    struct index_at at = index_first();
-    for (uint32_t number; (number = index_get(&store->nodes_by_hash, at)) != INDEX_NONE;
-         at = index_next(&store->nodes_by_hash, at)) {
+    INDEX_FOREACH (number, &store->nodes_by_hash) {
         const struct record_probe probe = {.kind = RECORD_ASSIGNMENT,
                                            .node = node_id(record_node_at(store, number)),
                                            .pod_uid = pod_uid};

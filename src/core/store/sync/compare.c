@@ -2,6 +2,7 @@
  * the missing ones (proto/state.md 6.4). */
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "src/core/store/sync/exchange.h"
@@ -108,7 +109,7 @@ static void compare_lists(struct comparison *comparison, struct items *ours,
                           const struct item *theirs, size_t theirs_count)
 {
     if (ours->count > 0)
-        qsort(ours->items, ours->count, sizeof(*ours->items), item_by_key_hash);
+        ARRAY_SORT(ours->items, ours->count, item_by_key_hash);
     size_t i = 0, k = 0;
     while ((i < ours->count || k < theirs_count) && !is_finished(comparison)) {
         uint64_t hash =
@@ -133,7 +134,7 @@ static struct item *sorted_summaries(const struct wire_summary *summaries, size_
         items[i] = (struct item){
             .key_hash = summaries[i].key_hash, .high = summaries[i].high, .low = summaries[i].low};
     if (count > 0)
-        qsort(items, count, sizeof(*items), item_by_key_hash);
+        ARRAY_SORT(items, count, item_by_key_hash);
     return items;
 }
 
@@ -142,7 +143,7 @@ static void put_wanted(struct comparison *comparison)
     struct items *wanted = &comparison->wanted;
     if (wanted->count == 0)
         return;
-    qsort(wanted->items, wanted->count, sizeof(*wanted->items), item_by_age);
+    ARRAY_SORT(wanted->items, wanted->count, item_by_age);
     struct wire_want message;
     wire_want_init(&message);
     message.key_hashes = MEM_NEW_ARRAY(uint64_t, wanted->count);

@@ -1,6 +1,7 @@
 /* The part of the key space that two peers compare, and the list of this node's records in it. */
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "src/core/store/sync/exchange.h"
@@ -67,7 +68,7 @@ static uint64_t list_items(const struct store *store, const struct sync_scope *s
     }
     if (items->count <= items_max)
         return UINT64_MAX;
-    qsort(items->items, items->count, sizeof(*items->items), item_by_key_hash);
+    ARRAY_SORT(items->items, items->count, item_by_key_hash);
     items->count = items_max;
     return items->items[items_max - 1].key_hash;
 }

@@ -79,14 +79,13 @@ static void offsite_status(struct api_request *request)
 {
     struct api *api = request->api;
     struct model_backup_plan plan;
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     if (!read_plan(request, &plan))
         return;
     json_t *items = json_pack("[o]", offsite_summary(api));
     /* The keys of the PVCs that are bound to volumes of CSI drivers. */
     json_t *omitted = json_array();
     CORE_OBJECTS_FOREACH (pvc, api->host.core,
-                          model_key_prefix(&model_kind_persistentvolumeclaim, NULL, prefix)) {
+                          MODEL_KEY_PREFIX(&model_kind_persistentvolumeclaim, NULL)) {
         struct core_backup backup;
         if (core_backup_of_volume(api->host.core, pvc, &backup) && !backup.is_excluded)
             json_array_append_new(items, describe(api, &plan, &backup));

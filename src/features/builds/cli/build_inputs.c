@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/base64.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "os/file.h"
@@ -34,7 +35,7 @@ static int parse_secret(char *text, struct secret_option *secret, struct error *
         const char *value = field + strcspn(field, "=") + 1;
         if (string_has_prefix(field, "id="))
             secret->id = value;
-        else if (string_equal(field, "type=file") || string_equal(field, "type=env"))
+        else if (STRING_IS_ONE_OF(field, "type=file", "type=env"))
             secret->type = value;
         else if (string_has_prefix(field, "src=") || string_has_prefix(field, "source="))
             secret->source = value;
@@ -71,7 +72,7 @@ static int read_secret(const struct cli *cli, const struct secret_option *secret
 static json_t *base64_of(const struct buf *contents)
 {
     buf_auto_t text = BUF_INIT;
-    base64_encode((struct bytes){contents->data, contents->size_bytes}, &text);
+    base64_encode(bytes_of_buf(contents), &text);
     return json_string(buf_text(&text));
 }
 

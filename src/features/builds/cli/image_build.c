@@ -107,7 +107,7 @@ static int run_build(struct cli *cli, const struct cli_arguments *arguments)
     const char *progress = cli_value(arguments, "progress");
     if (cli_operands_count(arguments) != 1)
         return cli_usage_error(cli, arguments, "specify one build context directory, such as .");
-    if (progress != NULL && !string_equal(progress, "plain") && !string_equal(progress, "quiet"))
+    if (progress != NULL && !STRING_IS_ONE_OF(progress, "plain", "quiet"))
         return cli_usage_error(cli, arguments, "--progress must be plain or quiet, not '%s'",
                                progress);
     const char *network = cli_value(arguments, "network");

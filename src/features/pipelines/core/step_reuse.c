@@ -15,13 +15,13 @@ static const struct store_object *files_of(const struct store *store, const stru
                                            const struct kube_pipeline_step_status *step)
 {
     const char *digest = model_pairs_text(&step->outputs, MODEL_FILES_OUTPUT);
-    char name[MODEL_FILES_IMAGE_BYTES_MAX], text[MODEL_KEY_TEXT_BYTES_MAX];
+    char name[MODEL_FILES_IMAGE_BYTES_MAX];
     struct model_key key;
     if (digest[0] == '\0')
         return NULL;
     model_files_image(run->namespace_name, digest, name);
     model_loaded_image_key(name, &key);
-    return store_object(store, model_key_format(&key, text));
+    return store_object(store, MODEL_KEY_TEXT(&key));
 }
 
 void reuse_own_files(const struct store *store, const struct object_writer *writer,
@@ -51,7 +51,7 @@ static bool is_reusable(const struct store *store, const struct model_key *run,
 /* Extracts the run's name from a progress object name such as "one.ddbf5a0e-...". */
 static json_t *name_of(const struct store_object *progress)
 {
-    const char *name = strrchr(progress->key, '/') + 1;
+    const char *name = model_key_name(progress->key);
     return json_stringn(name, (size_t)(strrchr(name, '.') - name));
 }
 
@@ -73,7 +73,7 @@ json_t *reuse_step(const struct store *store, const struct model_key *run, const
     const struct store_object *newest = NULL;
     const struct kube_pipeline_step_status *found = NULL;
     STORE_OBJECTS_FOREACH (progress, store,
-                           KEY_PREFIX(&model_kind_pipelinerunprogress, run->namespace_name)) {
+                           MODEL_KEY_PREFIX(&model_kind_pipelinerunprogress, run->namespace_name)) {
         if ((newest != NULL && progress->created_wall_ms < newest->created_wall_ms) ||
             !mentions(progress->body, digest))
             continue;

@@ -27,7 +27,7 @@ json_t *field_at(const json_t *json, const char *path)
 const char *field_text(const json_t *json, const char *path)
 {
     const char *text = json_string_value(field_at(json, path));
-    return text != NULL ? text : "";
+    return string_or_empty(text);
 }
 
 int64_t field_number(const json_t *json, const char *path, int64_t otherwise)

@@ -159,7 +159,7 @@ void jsonpath_print_value(const json_t *value, struct buf *out)
         return;
     }
     MEM_AUTO char *text = json_dump_text(value, JSON_COMPACT | JSON_ENCODE_ANY | JSON_SORT_KEYS);
-    buf_append_text(out, text != NULL ? text : "");
+    buf_append_text(out, string_or_empty(text));
 }
 
 /* Prints the parts from `first` up to but excluding `end`. Recurses once per nested range. */

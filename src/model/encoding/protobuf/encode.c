@@ -39,7 +39,7 @@ static void put_json_text(const json_t *value, struct buf *output)
 {
     buf_auto_t text = BUF_INIT;
     model_json_write(value, &text);
-    model_protobuf_put_bytes(1, (struct bytes){text.data, text.size_bytes}, output);
+    model_protobuf_put_bytes(1, bytes_of_buf(&text), output);
 }
 
 static bool put_time(const json_t *value, bool micro, struct buf *output)
@@ -104,7 +104,7 @@ static bool put_value(const struct protobuf_field *field, uint32_t number, const
     }
     buf_auto_t content = BUF_INIT;
     bool valid = put_content(field, value, &content);
-    model_protobuf_put_bytes(number, (struct bytes){content.data, content.size_bytes}, output);
+    model_protobuf_put_bytes(number, bytes_of_buf(&content), output);
     return valid;
 }
 
@@ -117,8 +117,7 @@ static bool put_map(const struct protobuf_field *field, json_t *map, struct buf 
         buf_clear(&entry);
         model_protobuf_put_bytes(1, bytes_of_string(key), &entry);
         valid = valid && (json_is_null(value) || put_value(field, 2, value, &entry));
-        model_protobuf_put_bytes(field->number, (struct bytes){entry.data, entry.size_bytes},
-                                 output);
+        model_protobuf_put_bytes(field->number, bytes_of_buf(&entry), output);
     }
     return valid;
 }
@@ -175,8 +174,8 @@ bool model_protobuf_write(const json_t *document, struct buf *body)
         model_protobuf_put_bytes(1, bytes_of_string(api_version), &type);
         model_protobuf_put_bytes(2, bytes_of_string(kind), &type);
         buf_append(body, PROTOBUF_MAGIC, sizeof(PROTOBUF_MAGIC));
-        model_protobuf_put_bytes(1, (struct bytes){type.data, type.size_bytes}, body);
-        model_protobuf_put_bytes(2, (struct bytes){raw.data, raw.size_bytes}, body);
+        model_protobuf_put_bytes(1, bytes_of_buf(&type), body);
+        model_protobuf_put_bytes(2, bytes_of_buf(&raw), body);
     }
     return valid;
 }

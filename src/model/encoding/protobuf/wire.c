@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/bytes.h"
 #include "model/encoding/protobuf.h"
 
 bool model_protobuf_take_varint(struct bytes *input, uint64_t *ret_value)
@@ -95,5 +96,5 @@ void model_protobuf_put_bytes(uint32_t number, struct bytes value, struct buf *o
     put_varint((uint64_t)number << 3 | PROTOBUF_WIRE_BYTES, output);
     put_varint(value.size_bytes, output);
     if (value.size_bytes > 0)
-        buf_append(output, value.data, value.size_bytes);
+        buf_append_bytes(output, value);
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/ascii.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "base/utf8.h"
@@ -198,7 +199,7 @@ static int read_segment(struct reading *reading, struct model_composer *composer
     buf_init(&replaced, text.size_bytes * strlen("\\u007f") + 1);
     if (segment->json && differs_from_yaml((const char *)text.data, text.size_bytes)) {
         json_to_yaml((const char *)text.data, text.size_bytes, &replaced);
-        text = (struct bytes){.data = replaced.data, .size_bytes = replaced.size_bytes};
+        text = bytes_of_buf(&replaced);
     }
     model_composer_feed(composer, text, segment->at);
     do {

@@ -119,7 +119,7 @@ json_t *model_scalar_resolve(const char *text, size_t size_bytes)
 
 bool model_scalar_needs_quotes(const char *text, size_t size_bytes)
 {
-    if (string_equal(text, "<<") || string_equal(text, "="))
+    if (STRING_IS_ONE_OF(text, "<<", "="))
         return true;
     json_auto_t *value = model_scalar_resolve(text, size_bytes);
     bool other = !json_is_string(value);

@@ -4,6 +4,8 @@
 #ifndef SHOAL_MODEL_KIND_H
 #define SHOAL_MODEL_KIND_H
 
+#include <string.h>
+
 #include <jansson.h>
 #include <stdbool.h>
 #include <stddef.h>
@@ -236,6 +238,12 @@ MODEL_KINDS(MODEL_KIND_DECLARATION)
 
 /* Returns the description of `kind`, which must be valid. Never NULL. */
 const struct model_kind_info *model_kind_info(enum model_kind kind);
+/* Declares a pointer to the description of each kind. The outer `for` runs only once. */
+#define MODEL_KINDS_FOREACH(info)                                                                  \
+    for (int info##_next = 0; info##_next == 0;)                                                   \
+        for (const struct model_kind_info *info;                                                   \
+             info##_next < MODEL_KINDS_COUNT &&                                                    \
+             (info = model_kind_info((enum model_kind)info##_next++)) != NULL;)
 /* Returns true if objects of this kind directly own pods. */
 bool model_kind_is_workload(const struct model_kind_info *info);
 /* Looks up a kind as users type it, ignoring case: "po", "Pods", "deployments.apps",
@@ -295,5 +303,17 @@ const struct model_kind_info *model_key_kind(const char *text);
  * "deployments.apps/", "pods/default/". Returns `text`. */
 const char *model_key_prefix(const struct model_kind_info *info, const char *namespace_name,
                              char text[static MODEL_KEY_TEXT_BYTES_MAX]);
+
+/* Like `model_key_format` and `model_key_prefix`, with a buffer that lasts until the end of the
+ * enclosing block or loop. */
+#define MODEL_KEY_TEXT(key) model_key_format(key, (char[MODEL_KEY_TEXT_BYTES_MAX]){""})
+#define MODEL_KEY_PREFIX(kind, namespace_name)                                                     \
+    model_key_prefix(kind, namespace_name, (char[MODEL_KEY_TEXT_BYTES_MAX]){""})
+
+/* Returns the name in a formatted key, which must be valid. */
+static inline const char *model_key_name(const char *text)
+{
+    return strrchr(text, '/') + 1;
+}
 
 #endif

@@ -19,7 +19,7 @@ static void check_review_versions(struct model_checker *checker, const json_t *l
         if (first < i)
             model_check_report(checker, MODEL_PATH_INDEX(path, i), MODEL_REASON_INVALID,
                                "duplicate version");
-        has_known = has_known || string_equal(version, "v1") || string_equal(version, "v1beta1");
+        has_known = has_known || STRING_IS_ONE_OF(version, "v1", "v1beta1");
     }
     if (!has_known && list != NULL)
         model_check_report(checker, path, MODEL_REASON_INVALID,

@@ -74,7 +74,7 @@ static const char *check_create(const json_t *event, const char **ret_field)
     if (value_of(event, "eventTime") == NULL)
         return "Required value";
     *ret_field = "type";
-    if (!string_equal(type, "Normal") && !string_equal(type, "Warning"))
+    if (!STRING_IS_ONE_OF(type, "Normal", "Warning"))
         return "must be Normal or Warning";
     for (size_t i = 0; i < ARRAY_LENGTH(renamed); i++) {
         *ret_field = renamed[i].core;

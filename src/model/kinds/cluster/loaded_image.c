@@ -12,7 +12,7 @@
 void model_loaded_image_key(const char *name, struct model_key *ret_key)
 {
     *ret_key = (struct model_key){.kind = MODEL_KIND_LOADEDIMAGE};
-    TEXT_FORMAT(ret_key->name, "%016llx", (unsigned long long)hash64(name, strlen(name), 0));
+    TEXT_FORMAT(ret_key->name, "%016llx", (unsigned long long)hash64_string(name, 0));
 }
 
 static const struct model_column columns[] = {

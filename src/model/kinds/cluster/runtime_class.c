@@ -9,8 +9,7 @@ void model_check_overhead(struct model_checker *checker, json_t *object,
                           const struct model_path *path)
 {
     JSON_OBJECT_FOREACH (name, amount, json_object_get(object, "podFixed")) {
-        if (!string_equal(name, "cpu") && !string_equal(name, "memory") &&
-            !string_equal(name, "ephemeral-storage"))
+        if (!STRING_IS_ONE_OF(name, "cpu", "memory", "ephemeral-storage"))
             model_check_report(
                 checker, MODEL_PATH_KEY(MODEL_PATH_KEY(path, "podFixed"), name),
                 MODEL_REASON_NOT_SUPPORTED,

@@ -108,7 +108,7 @@ static void fill_endpoints(const json_t *object, struct model_cell *cell)
     for (size_t i = 0; i < count && i < SHOWN_MAX; i++) {
         const json_t *addresses = json_object_get(json_array_get(endpoints, i), "addresses");
         const char *address = json_string_value(json_array_get(addresses, 0));
-        buf_printf(&cell->text, "%s%s", i > 0 ? "," : "", address != NULL ? address : "");
+        buf_printf(&cell->text, "%s%s", i > 0 ? "," : "", string_or_empty(address));
     }
     if (count == 0)
         buf_append_text(&cell->text, "<unset>");

@@ -28,7 +28,7 @@ static bool is_path_text(const char *text)
 
 static bool is_flag(const char *text)
 {
-    return string_equal(text, "true") || string_equal(text, "false");
+    return STRING_IS_ONE_OF(text, "true", "false");
 }
 
 static bool is_number(const char *text)
@@ -91,7 +91,7 @@ static bool is_affinity(const char *text)
 
 static bool is_affinity_mode(const char *text)
 {
-    return string_equal(text, "balanced") || string_equal(text, "persistent");
+    return STRING_IS_ONE_OF(text, "balanced", "persistent");
 }
 
 static bool is_cookie_name(const char *text)
@@ -151,7 +151,7 @@ static void check_annotation(struct model_checker *checker, const char *name, co
     while (i < ARRAY_LENGTH(annotations) && !string_equal(name, annotations[i].name))
         i++;
     if (i == ARRAY_LENGTH(annotations)) {
-        bool known = string_equal(value, "HTTP") || string_equal(value, "GRPC");
+        bool known = STRING_IS_ONE_OF(value, "HTTP", "GRPC");
         if (!string_equal(name, "backend-protocol") || !known)
             model_check_warn(checker, path, "is ignored");
     } else if (annotations[i].fits == NULL) {

@@ -4,6 +4,7 @@
 
 #include "base/array.h"
 #include "base/base64.h"
+#include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
@@ -30,8 +31,7 @@ static void check_json(struct model_checker *checker, const char *encoded,
     buf_auto_t text = BUF_INIT;
     base64_decode(encoded, &text);
     struct error ignored = ERROR_INIT;
-    json_auto_t *json = model_parse_bounded((struct bytes){text.data, text.size_bytes},
-                                            MODEL_OBJECT_VALUES_MAX, &ignored);
+    json_auto_t *json = model_parse_bounded(bytes_of_buf(&text), MODEL_OBJECT_VALUES_MAX, &ignored);
     if (!json_is_object(json))
         model_check_report(checker, path, MODEL_REASON_INVALID,
                            "must be a base64-encoded Docker configuration in JSON");
@@ -82,7 +82,7 @@ static size_t normalize_data(json_t *object)
         buf_clear(&bytes);
         buf_clear(&text);
         base64_decode(json_text(value), &bytes);
-        base64_encode((struct bytes){bytes.data, bytes.size_bytes}, &text);
+        base64_encode(bytes_of_buf(&bytes), &text);
         size_bytes += json_object_get(strings, key) == NULL ? bytes.size_bytes : 0;
         model_json_put(normalized, key, json_string(buf_text(&text)));
     }
@@ -123,7 +123,7 @@ static void check_update(struct model_checker *checker, json_t *before, json_t *
 static void fill_type(const json_t *object, struct model_cell *cell)
 {
     const char *type = model_json_text(object, "type");
-    buf_append_text(&cell->text, type != NULL ? type : "");
+    buf_append_text(&cell->text, string_or_empty(type));
 }
 
 static void fill_data(const json_t *object, struct model_cell *cell)

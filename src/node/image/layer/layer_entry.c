@@ -212,7 +212,7 @@ static int apply_fifo(int dir_fd, const char *name, struct archive_entry *entry,
 static int apply_whiteout(struct unpack *unpack, int dir_fd, const char *name, struct error *error)
 {
     struct stat status;
-    if (name[0] == '\0' || string_equal(name, ".") || string_equal(name, ".."))
+    if (name[0] == '\0' || STRING_IS_ONE_OF(name, ".", ".."))
         return error_set(error, ERROR_DENIED,
                          "the layer entry is a whiteout for an empty name, \".\" or \"..\"");
     if (mknodat(dir_fd, name, S_IFCHR, makedev(0, 0)) == 0)

@@ -9,6 +9,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "image/digest.h"
@@ -171,7 +172,7 @@ static int serve_unpacker(struct unpacking *unpacking, struct error *error)
         warning_add(unpacking->warnings, "%.*s", (int)strcspn(text, "\a\b\n\r\033"), text);
         return type;
     case LAYER_IMPLIED:
-        buf_append(&unpacking->directories->implied, body.data, body.size_bytes);
+        buf_append_bytes(&unpacking->directories->implied, body);
         return type;
     case LAYER_TOTALS:
         if (body.size_bytes != sizeof(unpacking->totals))

@@ -8,6 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/status/error_texts.h"
 #include "base/text.h"
@@ -261,9 +262,9 @@ static void fill_entry(const struct commit *commit, const struct plan_image *ima
                        struct index_image *entry)
 {
     *entry = (struct index_image){.loaded_wall_s = (uint64_t)time(NULL)};
-    memcpy(entry->id, image->id, sizeof(entry->id));
-    memcpy(entry->manifest_digest, image->manifest_digest, sizeof(entry->manifest_digest));
-    memcpy(entry->index_digest, image->index_digest, sizeof(entry->index_digest));
+    ARRAY_COPY(entry->id, image->id);
+    ARRAY_COPY(entry->manifest_digest, image->manifest_digest);
+    ARRAY_COPY(entry->index_digest, image->index_digest);
     for (size_t i = 0; i < image->references.count; i++)
         image_strings_add(&entry->references, image->references.items[i]);
     entry->layers = MEM_NEW_ARRAY(struct index_object, image->layers_count);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/architecture.h"
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -64,7 +65,7 @@ int plan_image_begin(struct planner *planner, const struct bundle_file *config_f
     result = check_config(planner, &config, &diff_ids, layers_count, error);
     if (result == PLAN_ADDED) {
         *image = (struct plan_image){.config = config_file, .layers_count = layers_count};
-        memcpy(image->id, config_file->digest, sizeof(image->id));
+        ARRAY_COPY(image->id, config_file->digest);
         image->layers = MEM_NEW_ARRAY(struct plan_layer, layers_count);
         for (size_t i = 0; i < layers_count; i++)
             memcpy(image->layers[i].diff_id, diff_ids.items[i], strlen(diff_ids.items[i]) + 1);
@@ -83,7 +84,7 @@ int plan_image_end(struct planner *planner, struct plan_image *image, struct pla
         struct plan_layer *layer = &image->layers[i];
         if (layer->file == NULL)
             continue;
-        memcpy(layer->digest, layer->file->digest, sizeof(layer->digest));
+        ARRAY_COPY(layer->digest, layer->file->digest);
         layer->size_bytes = layer->file->size_bytes;
     }
     for (size_t i = 0; i < plan->count; i++) {

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json/dump.h"
 #include "base/json_text.h"
 #include "base/memory.h"
@@ -45,7 +46,7 @@ static int replace_config(struct bundle *bundle, struct plan_image *image, const
     file->name = mem_strdup(name);
     bundle_put(bundle, file);
     image->config = file;
-    memcpy(image->id, file->digest, sizeof(image->id));
+    ARRAY_COPY(image->id, file->digest);
     return file->size_bytes > BUNDLE_JSON_BYTES_MAX
                ? error_set(error, ERROR_LIMIT, "the image configuration is too large")
                : files_create(bundle->dir_fd, number, text, file->size_bytes, error);

@@ -2,6 +2,7 @@
  * manifests. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/status/error_texts.h"
 #include "base/text.h"
@@ -53,7 +54,7 @@ static int add_layer(const struct planner *planner, const struct descriptor *des
 {
     if (bundle_find_blob(planner->bundle, descriptor->digest) != NULL)
         return find_blob(planner, descriptor, "layer", &layer->file, error);
-    memcpy(layer->digest, descriptor->digest, sizeof(layer->digest));
+    ARRAY_COPY(layer->digest, descriptor->digest);
     layer->size_bytes = descriptor->size_bytes;
     return 0;
 }
@@ -70,7 +71,7 @@ static int add_image(struct planner *planner, const struct bundle_file *file,
     if (verdict != PLAN_ADDED)
         return verdict;
     image.manifest = file;
-    memcpy(image.manifest_digest, file->digest, sizeof(image.manifest_digest));
+    ARRAY_COPY(image.manifest_digest, file->digest);
     for (size_t i = 0; i < image.layers_count; i++) {
         if (add_layer(planner, &manifest->layers.items[i], &image.layers[i], error) < 0) {
             plan_image_fini(&image);

@@ -85,8 +85,7 @@ static int add_attributes(struct packer *packer, const char *path, struct error 
                    ? 0
                    : error_set_errno(error, errno, "cannot list a file's extended attributes");
     for (const char *name = names; name < names + names_bytes; name += strlen(name) + 1) {
-        if (string_equal(name, "trusted.overlay.redirect") ||
-            string_equal(name, "trusted.overlay.metacopy"))
+        if (STRING_IS_ONE_OF(name, "trusted.overlay.redirect", "trusted.overlay.metacopy"))
             return error_set(error, ERROR_UNSUPPORTED,
                              "overlayfs has redirect_dir or metacopy enabled: disable both in "
                              "/sys/module/overlay/parameters");
@@ -195,7 +194,7 @@ static int list_names(struct packer *packer, int fd, struct image_strings *names
         return error_set_errno(error, errno, "cannot open the file");
     }
     while (result == 0 && (errno = 0, entry = readdir(dir)) != NULL) {
-        if (string_equal(entry->d_name, ".") || string_equal(entry->d_name, ".."))
+        if (STRING_IS_ONE_OF(entry->d_name, ".", ".."))
             continue;
         image_strings_add(names, entry->d_name);
         result = count_name(packer, entry->d_name, error);

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/architecture.h"
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -118,7 +119,7 @@ static int resolve(struct pull *pull, struct error *error)
         digest_of(buf_text(&pull->manifest_text), pull->manifest_text.size_bytes,
                   pull->manifest_digest);
         if (depth == 0)
-            memcpy(pull->digest, pull->manifest_digest, sizeof(pull->digest));
+            ARRAY_COPY(pull->digest, pull->manifest_digest);
         manifest_fini(manifest);
         *manifest = (struct manifest){.is_index = false};
         if (manifest_parse(buf_text(&pull->manifest_text), pull->manifest_text.size_bytes,
@@ -127,7 +128,7 @@ static int resolve(struct pull *pull, struct error *error)
         if (!manifest->is_index)
             return 0;
         if (depth == 0) {
-            memcpy(pull->index_digest, pull->digest, sizeof(pull->index_digest));
+            ARRAY_COPY(pull->index_digest, pull->digest);
             buf_append(&pull->index_text, pull->manifest_text.data, pull->manifest_text.size_bytes);
         }
         if (choose(pull, &digest, &type, error) < 0)
@@ -296,9 +297,9 @@ static void fill_entry(const struct pull *pull, struct index_image *entry)
     *entry = (struct index_image){.loaded_wall_s = (uint64_t)time(NULL),
                                   .is_pulled = pull->options.name == NULL,
                                   .is_prefetched = pull->options.prefetch.bytes_max > 0};
-    memcpy(entry->id, pull->manifest.config.digest, sizeof(entry->id));
-    memcpy(entry->manifest_digest, pull->manifest_digest, sizeof(entry->manifest_digest));
-    memcpy(entry->index_digest, pull->index_digest, sizeof(entry->index_digest));
+    ARRAY_COPY(entry->id, pull->manifest.config.digest);
+    ARRAY_COPY(entry->manifest_digest, pull->manifest_digest);
+    ARRAY_COPY(entry->index_digest, pull->index_digest);
     if (pull->name.digest[0] == '\0') /* An image named by digest needs no reference. */
         image_strings_add(&entry->references, image_reference_format(&pull->name, text));
     entry->layers = MEM_NEW_ARRAY(struct index_object, pull->layers_count);
@@ -332,7 +333,7 @@ static int announce(const struct pull *pull, struct error *error)
 {
     const char *id = pull->manifest.config.digest;
     struct image_reference by_id = {.name = ""};
-    memcpy(by_id.digest, id, sizeof(by_id.digest));
+    ARRAY_COPY(by_id.digest, id);
     if (pull->options.before_add == NULL || image_index_find(&pull->store->index, &by_id) >= 0)
         return 0;
     return pull->options.before_add(pull->options.context, id, error);

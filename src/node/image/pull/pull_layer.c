@@ -50,7 +50,7 @@ void pull_download_id(const char *origin, const char *digest,
                       char ret_id[static IMAGE_DIGEST_BYTES_MAX])
 {
     buf_auto_t text = BUF_INIT;
-    buf_printf(&text, "%s%s", digest, origin != NULL ? origin : "");
+    buf_printf(&text, "%s%s", digest, string_or_empty(origin));
     digest_of(text.data, text.size_bytes, ret_id);
 }
 

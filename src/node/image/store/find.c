@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "image/digest.h"
@@ -226,7 +227,7 @@ void image_store_list(struct image_store *store, struct image_list *ret_list)
     }
     pthread_mutex_unlock(&store->fast);
     if (list.count > 1)
-        qsort(list.items, list.count, sizeof(list.items[0]), compare_summaries);
+        ARRAY_SORT(list.items, list.count, compare_summaries);
     *ret_list = list;
 }
 

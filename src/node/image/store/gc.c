@@ -135,7 +135,7 @@ static int sweep(struct image_store *store, enum sweep what, uint64_t *freed_byt
     const struct dirent *entry = NULL;
     while (result == 0 && (errno = 0, entry = readdir(dir)) != NULL) {
         const char *name = entry->d_name;
-        if (string_equal(name, ".") || string_equal(name, "..") || is_marked(&marked, name) ||
+        if (STRING_IS_ONE_OF(name, ".", "..") || is_marked(&marked, name) ||
             (what != SWEEP_LAYERS_EVEN_IF_HELD && holds_has(&store->holds, name)) ||
             (layers && is_kept_layer(store, name)))
             continue;

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/json/dump.h"
 #include "base/memory.h"
@@ -234,7 +235,7 @@ void image_index_add(struct index *index, struct index_image *image)
             image_strings_add(&image->references, same->references.items[j]);
     normalize_references(image);
     if (image->index_digest[0] == '\0')
-        memcpy(image->index_digest, same->index_digest, sizeof(image->index_digest));
+        ARRAY_COPY(image->index_digest, same->index_digest);
     image->is_prefetched = image->is_prefetched && same->is_prefetched;
     index_image_fini(same);
     *same = *image;

@@ -102,7 +102,7 @@ int store_read_pins(struct image_store *store, struct error *error)
     int result = 0;
     const struct dirent *entry = NULL;
     while (result == 0 && (errno = 0, entry = readdir(dir)) != NULL)
-        if (!string_equal(entry->d_name, ".") && !string_equal(entry->d_name, ".."))
+        if (!STRING_IS_ONE_OF(entry->d_name, ".", ".."))
             result = read_pin(store, entry->d_name, error);
     if (result == 0 && errno != 0)
         result = error_set_errno(error, errno, "cannot read %s/pins", store->root_path);

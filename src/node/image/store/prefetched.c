@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "src/node/image/store/store_internal.h"
@@ -49,7 +50,7 @@ static uint64_t prefetched_bytes(const struct index *index)
         add_uses(&uses, &index->items[i], true);
     }
     if (uses.count > 1)
-        qsort(uses.items, uses.count, sizeof(uses.items[0]), compare_uses);
+        ARRAY_SORT(uses.items, uses.count, compare_uses);
     for (size_t i = 0; i < uses.count; i++)
         if (!uses.items[i].is_needed &&
             (i == 0 || compare_objects(&uses.items[i - 1], &uses.items[i]) != 0))

@@ -59,8 +59,7 @@ static void add_hierarchy(struct groups *groups, const struct cgroup_mount_point
     struct statfs status;
     /* Skip unneeded v2 controllers, because each enabled one adds overhead to every ancestor. */
     bool v2 = statfs(info->path, &status) == 0 && status.f_type == CGROUP2_SUPER_MAGIC;
-    bool needed = string_equal(info->name, "cpu") || string_equal(info->name, "memory") ||
-                  string_equal(info->name, "pids");
+    bool needed = STRING_IS_ONE_OF(info->name, "cpu", "memory", "pids");
     if (groups->hierarchies_count == GROUPS_HIERARCHIES_MAX || (v2 && !needed))
         return;
     struct group_hierarchy *hierarchy = &groups->hierarchies[groups->hierarchies_count++];

@@ -85,10 +85,9 @@ static int write_lines(const struct group_hierarchy *hierarchy, const char *name
             !string_equal(values[i].controller, hierarchy->controller))
             continue;
         struct limit_value value = values[i];
-        char path[PATH_MAX], *rest;
+        char path[PATH_MAX];
         TEXT_FORMAT(path, "%s/%s/%s", hierarchy->mount, name, value.file);
-        for (char *line = strtok_r(value.text, "\n", &rest); line != NULL;
-             line = strtok_r(NULL, "\n", &rest))
+        TOKENS_FOREACH (line, value.text, "\n")
             if (file_write_setting(path, line) < 0)
                 return error_set_errno(error, errno, "cannot write \"%s\" to %s", line, path);
     }
@@ -462,10 +461,7 @@ size_t groups_mounts(const struct groups *groups, struct arena *arena,
     for (unsigned i = 0; i < groups->hierarchies_count; i++) {
         const struct group_hierarchy *hierarchy = &groups->hierarchies[i];
         /* Mount only the controllers that programs read to size their heaps and thread pools. */
-        bool wanted = string_equal(hierarchy->controller, "memory") ||
-                      string_equal(hierarchy->controller, "cpu") ||
-                      string_equal(hierarchy->controller, "cpuset") ||
-                      string_equal(hierarchy->controller, "cpuacct");
+        bool wanted = STRING_IS_ONE_OF(hierarchy->controller, "memory", "cpu", "cpuset", "cpuacct");
         if (hierarchy->v2 || !wanted)
             continue;
         const char *slash = strrchr(hierarchy->mount, '/');

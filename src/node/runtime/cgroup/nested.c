@@ -41,12 +41,12 @@ static int move_to_cgroup(const struct group_hierarchy *hierarchy, const char *n
  * has no cgroup.type, may keep its processes. */
 static void vacate_namespace_root(const struct group_hierarchy *hierarchy)
 {
-    char pids[4096], *rest = NULL;
+    char pids[4096];
     fd_auto_t root_fd = open(hierarchy->mount, O_PATH | O_CLOEXEC);
     if (faccessat(root_fd, "cgroup.type", F_OK, 0) < 0 ||
         file_read_string(root_fd, "cgroup.procs", pids, sizeof(pids)) < 0)
         return;
-    for (char *pid = strtok_r(pids, "\n", &rest); pid != NULL; pid = strtok_r(NULL, "\n", &rest))
+    TOKENS_FOREACH (pid, pids, "\n")
         (void)move_to_cgroup(hierarchy, NESTED_LEAF, pid, &ERROR_INIT); /* It may have exited. */
 }
 

@@ -189,8 +189,7 @@ static int copy_host_devices(int from_fd, int to_fd, int depth, unsigned *count,
     struct dirent *entry;
     while (result == 0 && (entry = readdir(dir)) != NULL) {
         struct stat status;
-        if (entry->d_name[0] == '.' || string_equal(entry->d_name, "pts") ||
-            string_equal(entry->d_name, "shm") || string_equal(entry->d_name, "mqueue") ||
+        if (entry->d_name[0] == '.' || STRING_IS_ONE_OF(entry->d_name, "pts", "shm", "mqueue") ||
             fstatat(dirfd(dir), entry->d_name, &status, AT_SYMLINK_NOFOLLOW) < 0)
             continue;
         if (S_ISCHR(status.st_mode) || S_ISBLK(status.st_mode)) {

@@ -5,6 +5,7 @@
 
 #include <sys/stat.h>
 
+#include "base/bytes.h"
 #include "os/file.h"
 #include "runtime/root.h"
 #include "src/node/runtime/child/setup.h"
@@ -35,7 +36,7 @@ int setup_libraries(const struct runtime_container *container, int root_fd,
     buf_auto_t cache = BUF_INIT;
     if (file_read(AT_FDCWD, fd_path(place_fd, path), 0, LINKER_CACHE_BYTES_MAX, &old, &error) < 0)
         return step_fail(failure, STEP_LIBRARIES, 0, CACHE_PATH ": %s", error.message);
-    linker_cache_add((struct bytes){old.data, old.size_bytes}, paths, count, &cache);
+    linker_cache_add(bytes_of_buf(&old), paths, count, &cache);
     fd_auto_t fd = open(path, O_WRONLY | O_TRUNC | O_CLOEXEC);
     if (fd < 0 || fd_write_all(fd, cache.data, cache.size_bytes) < 0)
         return step_fail(failure, STEP_LIBRARIES, errno, "cannot write " CACHE_PATH);

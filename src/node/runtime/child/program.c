@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "src/node/runtime/child/setup.h"
@@ -55,7 +56,7 @@ static bool *find_shadowed(const struct runtime_container *container)
     const struct runtime_env **sorted = MEM_NEW_ARRAY(const struct runtime_env *, count + 1);
     for (size_t i = 0; i < count; i++)
         sorted[i] = &container->env[i];
-    qsort(sorted, count, sizeof(*sorted), compare_variables);
+    ARRAY_SORT(sorted, count, compare_variables);
     for (size_t i = 0; i + 1 < count; i++)
         shadowed[sorted[i] - container->env] = string_equal(sorted[i]->name, sorted[i + 1]->name);
     mem_free(sorted);
@@ -124,7 +125,7 @@ void program_explain(struct step_failure *failure)
     const char *text = NULL;
     int errnum = failure->errnum;
     char program[STEP_TEXT_BYTES_MAX];
-    memcpy(program, failure->text, sizeof(program));
+    ARRAY_COPY(program, failure->text);
     if (errnum == ENOENT)
         text = "no such file or directory in the image";
     else if (errnum == ELIBBAD)

@@ -5,6 +5,7 @@
 #include <sys/wait.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "base/status/port_list.h"
 #include "base/text.h"
@@ -237,8 +238,7 @@ static void describe_exit(const struct shim_message *event, int wait_status, cha
             snprintf(message, size_bytes, "command exited with code %d", WEXITSTATUS(wait_status));
     const struct bytes line = telling_line((struct bytes){event->output, event->output_bytes});
     if (line.size_bytes > 0)
-        snprintf(message + chars, size_bytes - (size_t)chars, ": %.*s", (int)line.size_bytes,
-                 (const char *)line.data);
+        snprintf(message + chars, size_bytes - (size_t)chars, ": %.*s", BYTES_ARGS(line));
     utf8_repair(message);
 }
 
@@ -254,7 +254,7 @@ void action_on_exec_exited(struct runtime *runtime, const struct shim_message *e
     char message[RUNTIME_MESSAGE_BYTES_MAX];
     int wait_status = event->wait_status;
     if (event->failure.step != 0) {
-        action_finish(run, false, event->failure.text != NULL ? event->failure.text : "");
+        action_finish(run, false, string_or_empty(event->failure.text));
     } else if (event->timed_out) {
         action_finish(run, false, "the command timed out");
     } else {

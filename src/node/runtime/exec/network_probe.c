@@ -118,8 +118,7 @@ static int write_request(const struct socket_run *socket, struct buf *request, s
     if (action->kind == RUNTIME_ACTION_HTTP)
         write_http_request(socket, authority, request);
     else if (action->kind == RUNTIME_ACTION_GRPC)
-        grpc_session_free(
-            grpc_health_begin(authority, action->path != NULL ? action->path : "", request));
+        grpc_session_free(grpc_health_begin(authority, string_or_empty(action->path), request));
     return request->overflowed ? error_set(error, ERROR_LIMIT, "the request is too long") : 0;
 }
 
@@ -188,7 +187,7 @@ static void start_query(struct socket_run *socket)
         .address = &to.sa,
         .fd = fd,
         .tls = socket->chain.url.tls,
-        .namespace_name = pod->spec.namespace_name != NULL ? pod->spec.namespace_name : "",
+        .namespace_name = string_or_empty(pod->spec.namespace_name),
         .pod = pod,
         .request = bytes_of_buf(&request),
         .setup = {(const uint8_t *)&socket->chain, is_http ? sizeof(socket->chain) : 0},

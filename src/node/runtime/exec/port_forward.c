@@ -141,7 +141,7 @@ int runtime_dial_open(struct runtime *runtime, const char *pod_id,
     uint32_t ip = target.at_pod_ip ? exposed_ip(pod) : INADDR_LOOPBACK;
     if (ip == 0)
         return error_set(error, ERROR_CONFLICT, "pod %s has no IP address", pod->spec.name);
-    const char *namespace_name = pod->spec.namespace_name != NULL ? pod->spec.namespace_name : "";
+    const char *namespace_name = string_or_empty(pod->spec.namespace_name);
     if (!is_below_limits(runtime, namespace_name, target.tls))
         return error_set(error, ERROR_LIMIT,
                          "too many connections are forwarded to pods on this node; close some");

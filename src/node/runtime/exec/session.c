@@ -12,6 +12,7 @@
 #include "base/memory.h"
 #include "base/share.h"
 #include "base/status/error_texts.h"
+#include "base/text.h"
 #include "os/file.h"
 #include "runtime/exec.h"
 #include "src/node/runtime/common/unix_socket.h"
@@ -241,7 +242,7 @@ void runtime_exec_write(struct runtime_exec *exec, struct bytes data)
     if (exec->run == NULL || exec->input_ended || data.size_bytes == 0)
         return;
     if (!exec->connected) {
-        buf_append(&exec->early, data.data, data.size_bytes);
+        buf_append_bytes(&exec->early, data);
         return;
     }
     if (!stream->is_open)
@@ -297,7 +298,7 @@ static void connect_streams(struct runtime_exec *exec, const int *fds, size_t co
     apply_size(exec);
     exec->early = BUF_INIT;
     exec->input_ended = false;
-    runtime_exec_write(exec, (struct bytes){early.data, early.size_bytes});
+    runtime_exec_write(exec, bytes_of_buf(&early));
     exec->input_ended = input_ended;
     close_input(exec);
     update_reading(exec);
@@ -320,7 +321,7 @@ static void on_channel(uv_poll_t *poll, int status, int events)
 uint64_t session_tenant(const struct managed_pod *pod)
 {
     const char *name = pod->spec.namespace_name;
-    return share_tenant(bytes_of_string(name != NULL ? name : ""));
+    return share_tenant(bytes_of_string(string_or_empty(name)));
 }
 
 static bool has_session_slot(const struct managed_pod *pod)

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "os/clock.h"
@@ -34,9 +35,7 @@ static void decrypt_spec(const struct runtime *runtime, const char *pod_id, stru
 {
     const struct runtime_cipher *cipher = &runtime->cipher;
     buf_auto_t plain = {.limit_bytes = RUNTIME_POD_BYTES_MAX};
-    if (cipher->open != NULL &&
-        cipher->open(cipher->user, pod_id, (struct bytes){bytes->data, bytes->size_bytes},
-                     &plain)) {
+    if (cipher->open != NULL && cipher->open(cipher->user, pod_id, bytes_of_buf(bytes), &plain)) {
         buf_clear(bytes);
         buf_append(bytes, plain.data, plain.size_bytes);
     }
@@ -315,8 +314,7 @@ static void reconcile_list(struct runtime *runtime, const struct buf *encoded)
     struct shim_message list = {.pods_count = 0};
     struct error error;
     arena_init(&arena, 0);
-    if (encoded->size_bytes == 0 ||
-        shim_frame_decode((struct bytes){encoded->data, encoded->size_bytes}, &arena, &list)) {
+    if (encoded->size_bytes == 0 || shim_frame_decode(bytes_of_buf(encoded), &arena, &list)) {
         resume_all(runtime, &list);
         stop_unknown_pods(runtime, &list);
     } else {

@@ -1,6 +1,7 @@
 /* Adds ephemeral (debug) containers to a running pod. */
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "src/node/runtime/codecs.h"
 #include "src/node/runtime/runtime_internal.h"
@@ -40,8 +41,7 @@ static int copy(struct arena *arena, const struct runtime_container *from,
     runtime_container_encode(from, &bytes);
     if (bytes.overflowed)
         result = error_set(error, ERROR_LIMIT, "the ephemeral container's spec is too large");
-    else if (runtime_container_decode((struct bytes){bytes.data, bytes.size_bytes}, arena, to) !=
-             CODEC_OK)
+    else if (runtime_container_decode(bytes_of_buf(&bytes), arena, to) != CODEC_OK)
         result = error_set(error, ERROR_INVALID, "the ephemeral container's spec is invalid");
     return result;
 }

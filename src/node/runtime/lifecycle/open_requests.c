@@ -12,6 +12,7 @@
 #include <linux/inet_diag.h>
 #include <linux/rtnetlink.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "os/file.h"
@@ -153,7 +154,7 @@ static bool measure_requests(struct managed_pod *pod, uint32_t idle_ms)
         are_finished =
             !connection_has_request(&survey.items[i].use, idle_ms, requests->measured_ms);
     if (survey.count > 1)
-        qsort(survey.items, survey.count, sizeof(survey.items[0]), compare_cookies);
+        ARRAY_SORT(survey.items, survey.count, compare_cookies);
     mem_free(requests->items);
     requests->items = survey.items;
     requests->count = survey.count;

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 
 #include "base/array.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "os/file.h"
@@ -120,7 +121,7 @@ static void encode_spec(struct managed_pod *pod, struct buf *out)
     if (plain.overflowed)
         out->overflowed = true; /* pod_store_write() reports the error. */
     else if (cipher->seal != NULL)
-        cipher->seal(cipher->user, spec.id, (struct bytes){plain.data, plain.size_bytes}, out);
+        cipher->seal(cipher->user, spec.id, bytes_of_buf(&plain), out);
 }
 
 void job_prepare_pod(struct managed_pod *pod)

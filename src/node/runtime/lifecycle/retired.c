@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "base/tree.h"
@@ -89,7 +90,7 @@ struct marker_job {
 
 static const char *namespace_or_empty(const struct managed_pod *pod)
 {
-    return pod->spec.namespace_name != NULL ? pod->spec.namespace_name : "";
+    return string_or_empty(pod->spec.namespace_name);
 }
 
 static void run_marker(struct worker_job *worker_job)
@@ -154,7 +155,7 @@ void retired_note_gone(struct runtime *runtime, const char *id)
 static void begin_removal(struct runtime *runtime, struct retired_pod *retired)
 {
     char id[RUNTIME_POD_ID_CHARS + 1];
-    memcpy(id, retired->id, sizeof(id));
+    ARRAY_COPY(id, retired->id);
     TAILQ_REMOVE(&runtime->retired->queue, retired, in_queue);
     retired->state = RETIRED_REMOVING;
     runtime->retired->removals_count++;

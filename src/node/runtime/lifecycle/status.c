@@ -121,10 +121,10 @@ static void fill_container(const struct managed_container *container,
         .has_terminated = record->has_last,
         .last = record->last,
         .termination_message = termination_message_of(container),
-        .user = container->user != NULL ? container->user : "",
+        .user = string_or_empty(container->user),
         .has_size = container->pod->spec.is_resized,
         .size = resize_actual_size(container),
-        .resize_error = container->resize_error != NULL ? container->resize_error : "",
+        .resize_error = string_or_empty(container->resize_error),
     };
     switch (container->stage) {
     case CONTAINER_RUN:

@@ -83,7 +83,7 @@ int runtime_choose_users(struct runtime *runtime, const char *pod_id, uint32_t *
         if (pod->spec.users_base != 0)
             id_ranges_take(ranges, pod->spec.users_base, RUNTIME_USERS_COUNT);
     take_accounts(ranges);
-    uint32_t base = id_ranges_choose(ranges, hash64(pod_id, strlen(pod_id), 0));
+    uint32_t base = id_ranges_choose(ranges, hash64_string(pod_id, 0));
     if (base == 0)
         return error_set(error, ERROR_LIMIT, "all %u ID ranges for user namespaces are in use",
                          ID_RANGES_MAX);

@@ -114,7 +114,7 @@ static void append_names(const struct managed_pod *pod, bool wants_main, struct 
 
 static const char *or_empty(const char *text)
 {
-    return text != NULL ? text : "";
+    return string_or_empty(text);
 }
 
 void log_source_of_pod(const struct managed_pod *pod, struct buf *names,
@@ -342,7 +342,7 @@ void log_archives_load(const struct runtime *runtime, struct log_archives *archi
             closedir(dir);
     }
     if (count > 1)
-        qsort(found, count, sizeof(*found), compare_ages);
+        ARRAY_SORT(found, count, compare_ages);
     for (size_t i = 0; i < count; i++)
         TAILQ_INSERT_TAIL(archives, found[i], link);
 }

@@ -360,7 +360,7 @@ bool runtime_each_log(struct runtime *runtime, const char *namespace_name, const
     if (after == NULL && !each_pod(runtime, namespace_name, visit, context))
         return true;
     if (after == NULL || strlen(after) == RUNTIME_POD_ID_CHARS) {
-        if (!each_retired(runtime, namespace_name, after != NULL ? after : "", visit, context))
+        if (!each_retired(runtime, namespace_name, string_or_empty(after), visit, context))
             return true;
         after = NULL;
     }

@@ -9,6 +9,7 @@
 
 #include <sys/stat.h>
 
+#include "base/bytes.h"
 #include "base/status/container_id.h"
 #include "base/text.h"
 #include "os/space.h"
@@ -120,8 +121,7 @@ static bool format_link(const struct managed_pod *pod, const char *container, ui
     if (!is_published(pod) ||
         sscanf(spec->id, "%16" SCNx64 "%16" SCNx64, &halves[0], &halves[1]) != 2)
         return false;
-    container_id_format(halves, (struct bytes){(const uint8_t *)container, strlen(container)},
-                        attempt, id);
+    container_id_format(halves, bytes_of_string(container), attempt, id);
     size_t other_chars =
         strlen(spec->namespace_name) + strlen(container) + strlen(id) + strlen("__-.log");
     snprintf(path, RUNTIME_PATH_BYTES_MAX, "%s/containers/%.*s_%s_%s-%s.log", pod->runtime->log_dir,

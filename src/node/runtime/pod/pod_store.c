@@ -15,6 +15,7 @@
 
 #include "base/array.h"
 #include "base/big_endian.h"
+#include "base/bytes.h"
 #include "base/hash.h"
 #include "base/text.h"
 #include "dirtree/dirtree.h"
@@ -177,7 +178,7 @@ int pod_store_read(const char *data_dir, const char *pod_id, const char *name,
     else if (load_be(file.data + 8, 4) != FORMAT_VERSION)
         result = error_set(error, ERROR_UNSUPPORTED, "%s was written by a newer version", path);
     else
-        buf_append(ret_contents, last.data, last.size_bytes);
+        buf_append_bytes(ret_contents, last);
     buf_fini(&file);
     return result;
 }
@@ -295,8 +296,7 @@ int pod_spec_decode(const struct buf *contents, struct arena *arena, struct runt
                     struct error *error)
 {
     struct runtime_pod pod;
-    if (runtime_pod_decode((struct bytes){contents->data, contents->size_bytes}, arena, &pod) !=
-        CODEC_OK)
+    if (runtime_pod_decode(bytes_of_buf(contents), arena, &pod) != CODEC_OK)
         return error_set(error, ERROR_CORRUPT, "the pod spec is malformed");
     if (runtime_pod_validate(&pod, error) < 0) {
         error->code = ERROR_CORRUPT;
@@ -313,8 +313,7 @@ int pod_record_restore(const struct buf *contents, struct pod_record *record, st
     arena_init(&arena, 0);
     /* The record may have fewer containers than the spec, if an ephemeral container was added
      * since. */
-    bool is_valid = pod_record_decode((struct bytes){contents->data, contents->size_bytes}, &arena,
-                                      &stored) == CODEC_OK &&
+    bool is_valid = pod_record_decode(bytes_of_buf(contents), &arena, &stored) == CODEC_OK &&
                     stored.containers_count <= record->containers_count;
     if (is_valid) {
         for (size_t i = 0; i < record->containers_count; i++)

@@ -131,7 +131,7 @@ static int validate_mounts(const struct runtime_pod *pod, const struct runtime_c
                              mount->volume);
         if (!podrules_is_mount_path(mount->target))
             return error_set(error, ERROR_INVALID, "mount of %s: invalid mount path \"%s\"",
-                             mount->volume, mount->target != NULL ? mount->target : "");
+                             mount->volume, string_or_empty(mount->target));
         if (mount->sub_path != NULL && !stays_below(mount->sub_path))
             return error_set(error, ERROR_INVALID,
                              "mount of %s: subPath must be relative, without \"..\"",

@@ -6,8 +6,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/ascii.h"
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/integer.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -65,7 +67,7 @@ static size_t entries_count(struct bytes cache)
     memcpy(&header, cache.data, sizeof(header));
     const bool fits =
         header.count <= (cache.size_bytes - sizeof(header)) / sizeof(struct cache_entry);
-    return fits && memcmp(header.magic, CACHE_MAGIC, sizeof(header.magic)) == 0 ? header.count : 0;
+    return fits && ARRAY_EQUAL(header.magic, CACHE_MAGIC) ? header.count : 0;
 }
 
 /* Returns NULL unless a string of at most `chars_max` starts at `at`. */
@@ -136,7 +138,7 @@ void linker_cache_add(struct bytes old, const char *const *paths, size_t count, 
         MEM_NEW_ARRAY(struct named_entry, count + entries_count(old) + 1);
     /* The whole old cache becomes the start of the string table, so its offsets only shift. */
     buf_auto_t strings = BUF_INIT;
-    buf_append(&strings, old.data, old.size_bytes);
+    buf_append_bytes(&strings, old);
     for (size_t i = 0; i < count; i++) {
         const char *name = strrchr(paths[i], '/') + 1;
         const uint32_t at = (uint32_t)strings.size_bytes;
@@ -148,7 +150,7 @@ void linker_cache_add(struct bytes old, const char *const *paths, size_t count, 
                                         .count = (uint32_t)keep_entries(old, entries, count),
                                         .strings_bytes = (uint32_t)strings.size_bytes};
     const uint32_t shift = (uint32_t)(sizeof(header) + header.count * sizeof(struct cache_entry));
-    qsort(entries, header.count, sizeof(entries[0]), compare_cache_entries);
+    ARRAY_SORT(entries, header.count, compare_cache_entries);
     buf_append(out, &header, sizeof(header));
     for (size_t i = 0; i < header.count; i++) {
         entries[i].entry.name_at += shift;

@@ -7,6 +7,7 @@
 
 #include <sys/stat.h>
 
+#include "base/bytes.h"
 #include "base/text.h"
 #include "os/file.h"
 #include "runtime/root.h"
@@ -73,8 +74,7 @@ static int compile(const struct managed_pod *pod, const char *name, struct filte
     TEXT_FORMAT(directory, "%s/" RUNTIME_PROFILES_NAME, pod->runtime->data_dir);
     if (read_profile(directory, name, &text, error) < 0)
         return -1;
-    return seccomp_localhost_compile((struct bytes){text.data, text.size_bytes}, filter->caps_mask,
-                                     &filter->own, error);
+    return seccomp_localhost_compile(bytes_of_buf(&text), filter->caps_mask, &filter->own, error);
 }
 
 static int choose_localhost(const struct managed_pod *pod,

@@ -354,8 +354,7 @@ static int check_flags(const struct compiler *compiler, const json_t *root)
         return -1;
     JSON_ARRAY_FOREACH (item, flags) {
         const char *flag = json_text(item);
-        if (!string_equal(flag, "SECCOMP_FILTER_FLAG_TSYNC") &&
-            !string_equal(flag, "SECCOMP_FILTER_FLAG_SPEC_ALLOW"))
+        if (!STRING_IS_ONE_OF(flag, "SECCOMP_FILTER_FLAG_TSYNC", "SECCOMP_FILTER_FLAG_SPEC_ALLOW"))
             return error_set(compiler->error, ERROR_INVALID,
                              "the seccomp flag \"%.60s\" is not supported", flag);
     }

@@ -120,7 +120,7 @@ void call_forget(struct managed_container *container, uint32_t attempt)
 /* Returns true, with a message in `text`, if the process failed before execve(). */
 static bool read_failure(const struct shim_failure *failure, char *text, size_t size_bytes)
 {
-    const char *words = failure->text != NULL ? failure->text : "";
+    const char *words = string_or_empty(failure->text);
     uint32_t step = failure->step;
     text[0] = 0;
     if (step == STEP_NONE)

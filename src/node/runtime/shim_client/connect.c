@@ -10,6 +10,7 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "os/clock.h"
@@ -92,8 +93,7 @@ static bool is_reply(const struct buf *body)
     struct arena arena;
     struct shim_message message;
     arena_init(&arena, 0);
-    bool is_valid =
-        shim_frame_decode((struct bytes){body->data, body->size_bytes}, &arena, &message);
+    bool is_valid = shim_frame_decode(bytes_of_buf(body), &arena, &message);
     arena_fini(&arena);
     /* Treat a malformed frame as the reply, so that the caller reports it. */
     return !is_valid || message.type == SHIM_REPLY;
@@ -131,8 +131,7 @@ static int send_hello(int fd, int64_t timeout_ms, struct hello *ret_hello, struc
     arena_init(&arena, 0);
     int result = call(fd, SHIM_HELLO, timeout_ms, &body, error);
     if (result == 0 &&
-        (!shim_frame_decode((struct bytes){body.data, body.size_bytes}, &arena, &reply) ||
-         reply.protocol == 0))
+        (!shim_frame_decode(bytes_of_buf(&body), &arena, &reply) || reply.protocol == 0))
         result = error_set(error, ERROR_CORRUPT, "received a malformed message from the shim");
     *ret_hello = (struct hello){
         .pods_count = reply.in_use_count, .protocol = reply.protocol, .pid = reply.pid};

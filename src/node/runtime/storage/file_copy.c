@@ -98,8 +98,7 @@ static json_t *hash_file(int path_fd, mode_t flipped)
 
 static int is_child_entry(const struct dirent *entry)
 {
-    return !string_equal(entry->d_name, ".") && !string_equal(entry->d_name, "..") &&
-           !string_equal(entry->d_name, FILE_COPY_STATE_NAME);
+    return !STRING_IS_ONE_OF(entry->d_name, ".", "..", FILE_COPY_STATE_NAME);
 }
 
 static int list_wanted(struct copying *copying, const char *path, const char *key, size_t depth)

@@ -40,7 +40,7 @@ static const char *next_name(DIR *dir)
 {
     const struct dirent *entry;
     while (errno = 0, (entry = readdir(dir)) != NULL)
-        if (!string_equal(entry->d_name, ".") && !string_equal(entry->d_name, ".."))
+        if (!STRING_IS_ONE_OF(entry->d_name, ".", ".."))
             return entry->d_name;
     return NULL;
 }

@@ -105,17 +105,16 @@ static int copy_files_for(struct volume_process *process, const struct runtime_c
         const struct runtime_mount *mount = &container->mounts[i];
         if (!mount_gets_files(mount, volume))
             continue;
-        const struct file_copy copy = {
-            .files_dir = mount->files_dir != NULL ? mount->files_dir : "",
-            .image = layers_of_volume(&process->pod, mount->files_dir),
-            .sub_path = mount->sub_path != NULL ? mount->sub_path : "",
-            .seed = describe_seed(process, container, "/etc"),
-            .container = {.name = container->name,
-                          .user = container->user != NULL ? container->user : "",
-                          .run_as_uid = container->run_as_uid,
-                          .run_as_gid = container->run_as_gid},
-            .is_writer = !mount->read_only,
-            .kept = &process->kept};
+        const struct file_copy copy = {.files_dir = string_or_empty(mount->files_dir),
+                                       .image = layers_of_volume(&process->pod, mount->files_dir),
+                                       .sub_path = string_or_empty(mount->sub_path),
+                                       .seed = describe_seed(process, container, "/etc"),
+                                       .container = {.name = container->name,
+                                                     .user = string_or_empty(container->user),
+                                                     .run_as_uid = container->run_as_uid,
+                                                     .run_as_gid = container->run_as_gid},
+                                       .is_writer = !mount->read_only,
+                                       .kept = &process->kept};
         if (file_copy_run(&copy, error) < 0)
             return -1;
     }

@@ -136,7 +136,7 @@ static const struct volume_driver drivers[] = {
 
 const struct volume_driver *volume_driver_of(const struct runtime_volume *volume)
 {
-    const char *type = volume->remote.type != NULL ? volume->remote.type : "";
+    const char *type = string_or_empty(volume->remote.type);
     for (size_t i = 0; i < ARRAY_LENGTH(drivers); i++)
         if (drivers[i].kind == volume->kind &&
             (drivers[i].type == NULL || string_equal(drivers[i].type, type)))

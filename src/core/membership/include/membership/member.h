@@ -169,6 +169,12 @@ struct member_view {
 size_t member_count(const struct member_table *table);
 /* Gets the member at `index` in node ID order. `index` must be below `member_count`. O(1). */
 void member_at(const struct member_table *table, size_t index, struct member_view *ret_view);
+/* Gets the member at `*index`, and advances that. Returns false past the last. */
+bool member_next(const struct member_table *table, size_t *index, struct member_view *ret_view);
+/* Declares a `struct member_view` for each member. The outer `for` runs only once. */
+#define MEMBERS_FOREACH(view, table)                                                               \
+    for (size_t view##_next = 0; view##_next == 0;)                                                \
+        for (struct member_view view; member_next(table, &view##_next, &view);)
 /* Like `member_at`, among the members with this name. Returns false past the last. O(log n + their
  * number). */
 bool member_named(const struct member_table *table, struct bytes name, size_t index,

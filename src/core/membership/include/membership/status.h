@@ -2,6 +2,8 @@
 #ifndef SHOAL_MEMBERSHIP_STATUS_H
 #define SHOAL_MEMBERSHIP_STATUS_H
 
+#include <stdbool.h>
+
 enum member_status {
     MEMBER_UNKNOWN, /* Known from disk or from peers, but has not responded to this node yet. */
     MEMBER_ALIVE,
@@ -10,6 +12,11 @@ enum member_status {
     MEMBER_LEFT, /* Announced its own departure. */
 };
 #define MEMBER_STATUS_COUNT 5
+
+static inline bool member_status_is_live(enum member_status status)
+{
+    return status == MEMBER_ALIVE || status == MEMBER_SUSPECT;
+}
 
 enum member_change {
     MEMBER_CHANGE_JOINED, /* Responded to this node for the first time. */
