@@ -41,11 +41,9 @@ enum criterion {
     CRITERION_IS_READY,
     CRITERION_IS_AVAILABLE,
     CRITERION_DELETION_COST,
-    CRITERION_IS_ALONE, /* Its slot has no available pod of another template that could take over.
-                         */
+    CRITERION_IS_ALONE, /* No available pod of another template shares its slot. */
     CRITERION_FEW_NEIGHBORS,
-    CRITERION_READY_FOR, /* This and the next two are negated, so that earlier or fewer is better.
-                          */
+    CRITERION_READY_FOR, /* This and the next two are negated, so that less is better. */
     CRITERION_FEW_RESTARTS,
     CRITERION_AGE,
     CRITERIA_COUNT,
