@@ -12,11 +12,11 @@ enum core_path {
     CORE_PATH_NONE,     /* The peer counts as alive, but no path has been found. */
 };
 
-/* A peer that is down keeps its last relay. */
+/* A relay is kept while its peer is down, and across restarts of this node. */
 struct core_link {
     enum core_path path;
     /* The node that carries streams, or 0. With CORE_PATH_RELAY it carries everything, and both
-     * ends name the same one. */
+     * ends name the same one. With CORE_PATH_NONE it is the last relay, which pods still use. */
     uint64_t relay;
     /* Where packets go: the address in the peer's record or, behind NAT, that of its router. */
     struct address endpoint;

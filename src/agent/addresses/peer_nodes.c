@@ -51,7 +51,7 @@ struct podnet_node peer_node_of(const struct core *core, const struct wire_membe
     const struct wire_member *self = core_member_record(core, core_self(core));
     const struct core_link link = core_link(core, peer->node);
     const struct wire_member *relay =
-        link.path == CORE_PATH_RELAY ? core_member_record(core, link.relay) : NULL;
+        link.path >= CORE_PATH_RELAY ? core_member_record(core, link.relay) : NULL;
     struct subnet subnet;
     struct podnet_node node = {
         .node = advertised_by(peer),

@@ -46,7 +46,7 @@ static void add_link(struct api *api, json_t *json, const struct core_member *me
     json_object_set_new(json, "path", json_string(names[link.path]));
     json_object_set_new(json, "endpoint", json_string(address_format(&link.endpoint, text)));
     json_object_set_new(json, "lossPercent", json_integer(link.loss_percent));
-    if (link.relay != 0)
+    if (link.relay != 0 && link.path != CORE_PATH_NONE)
         json_object_set_new(json, "relay", id_of(link.relay));
 }
 

@@ -227,6 +227,7 @@ int core_restore(struct core *core, enum effect_table table, struct bytes key, s
     switch (table) {
     case EFFECT_TABLE_META:
         sole_voter_restore(core, key, payload);
+        links_restore(core->links, key, payload);
         return store_restore_meta(core->store, key, payload)
                    ? 0
                    : error_set(error, ERROR_CORRUPT, "cannot decode a deletion record on disk");

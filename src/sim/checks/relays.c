@@ -1,5 +1,6 @@
 /* Invariant 322: two nodes without a direct path agree on a relay, avoid each other's endpoints,
- * and report the fault. They outlive the relay, and return to the direct path. */
+ * and report the fault. They keep the relay across a restart, outlive it, and return to the direct
+ * path. */
 #include <string.h>
 
 #include "base/hash.h"
@@ -121,6 +122,26 @@ static void separate_ends(struct relay_check *check)
               check->ends[1]->index);
 }
 
+/* The routes of pods follow the relay, so it must not change at any moment. */
+static void restart_end(struct relay_check *check)
+{
+    struct sim *sim = check->sim;
+    struct sim_node *node = check->ends[prng_below(&check->prng, 2)];
+    const uint64_t relay = link_at(check, 0).relay;
+    if (prng_below(&check->prng, 2) == 0)
+        node_step(sim, node, &(struct event){.kind = EVENT_EXIT});
+    node_kill_agent(sim, node);
+    (void)sim_run_until(sim, sim->now_ms + prng_below(&check->prng, RELAY_RETURN_MS));
+    node_boot(sim, node);
+    for (uint64_t ms = 0; ms < RELAY_SETTLE_MS && !sim->result->broken; ms += RELAY_TICK_MS) {
+        for (size_t end = 0; end < 2; end++)
+            if (link_at(check, end).path < CORE_PATH_RELAY || link_at(check, end).relay != relay)
+                fail_at(check, end, "has not kept its relay across a restart");
+        (void)sim_run_until(sim, sim->now_ms + RELAY_TICK_MS);
+    }
+    expect_link(check, true);
+}
+
 static void outlive_relay(struct relay_check *check)
 {
     struct sim *sim = check->sim;
@@ -147,6 +168,8 @@ static void run_relay_round(struct relay_check *check)
     expect_link(check, true);
     if (sim->result->pods_started != started_count)
         fail_at(check, 0, "has caused a pod to be replaced");
+    if (!sim->result->broken)
+        restart_end(check);
     if (!sim->result->broken)
         outlive_relay(check);
     sim->firewall = NULL;

@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/big_endian.h"
+#include "base/bytes.h"
 #include "base/integer.h"
 #include "base/memory.h"
 #include "base/minmax.h"
@@ -17,11 +18,15 @@
 #define LINKS_MAX   1024
 /* A longer name would push the remedy out of the warning. */
 #define NAME_SHOWN_BYTES 63
+/* The value lists the IDs of each relayed peer and its relay. */
+#define RELAYS_KEY       EFFECT_META_PREFIX "relays"
+#define RELAY_PAIR_BYTES 16
 
 /* Consecutive rounds in which a path has failed. */
 struct outage {
     uint32_t rounds_count;
     boot_ms_t since_boot_ms;
+    bool is_restored; /* It began before the agent started. */
 };
 
 /* A link that has failed in its last round, at least in part. */
@@ -122,6 +127,51 @@ size_t links_pick_relays(struct core *core, uint64_t node, uint64_t likely,
     return count;
 }
 
+/* Returns the relay that the routes of pods use, or 0. */
+static uint64_t pod_relay_of(const struct link *link)
+{
+    return link->path >= CORE_PATH_RELAY ? link->relay : 0;
+}
+
+uint64_t link_pod_relay(const struct core *core, uint64_t node)
+{
+    const struct link *link = find_link(core->links, node);
+    return link != NULL ? pod_relay_of(link) : 0;
+}
+
+/* The routes outlive the agent, so the next one must not begin with the direct path. */
+static void persist_relays(struct core *core)
+{
+    buf_auto_t pairs = BUF_INIT;
+    for (size_t i = 0; i < core->links->count; i++) {
+        const struct link *link = &core->links->items[i];
+        uint8_t pair[RELAY_PAIR_BYTES];
+        store_be(pair, link->node, 8);
+        store_be(pair + 8, link->relay, 8);
+        if (pod_relay_of(link) != 0)
+            buf_append(&pairs, pair, sizeof(pair));
+    }
+    effects_persist(core->effects, ++core->persist_sequence, EFFECT_TABLE_META,
+                    bytes_of_string(RELAYS_KEY), bytes_of_buf(&pairs));
+}
+
+void links_restore(struct links *links, struct bytes key, struct bytes payload)
+{
+    if (!bytes_equal_string(key, RELAYS_KEY))
+        return;
+    for (size_t at = 0; at + RELAY_PAIR_BYTES <= payload.size_bytes && links->count < LINKS_MAX;
+         at += RELAY_PAIR_BYTES) {
+        const uint64_t relay = load_be(payload.data + at + 8, 8);
+        MEM_GROW(links->items, links->count, links->capacity);
+        links->items[links->count++] = (struct link){.node = load_be(payload.data + at, 8),
+                                                     .datagrams.is_restored = true,
+                                                     .streams.is_restored = true,
+                                                     .own_relay = relay,
+                                                     .path = CORE_PATH_RELAY,
+                                                     .relay = relay};
+    }
+}
+
 /* ---- What other nodes and users see */
 
 void links_publish(struct core *core, struct wire_node_status *status)
@@ -193,6 +243,8 @@ static void announce_link(struct core *core, const struct link *old, const struc
         services_node_changed(core->services, core->store, old->node);
     if (was_indirect != is_indirect || (is_indirect && old->own_relay != new->own_relay))
         core->status_unpublished = true;
+    if (pod_relay_of(old) != pod_relay_of(new))
+        persist_relays(core);
     if (old->path != new->path || old->relay != new->relay)
         effects_notify(core->effects, EFFECT_TABLE_MEMBER, EFFECT_CHANGED,
                        (struct bytes){key, sizeof(key)}, (struct bytes){.data = NULL});
@@ -222,13 +274,19 @@ void link_forget(struct core *core, uint64_t node)
 static void count_round(const struct core *core, struct outage *outage, bool works)
 {
     if (works || outage->rounds_count == 0)
-        *outage = (struct outage){.since_boot_ms = core->now.boot_ms};
-    outage->rounds_count += !works;
+        outage->since_boot_ms = core->now.boot_ms;
+    outage->rounds_count = works ? 0 : outage->rounds_count + 1;
+    outage->is_restored &= !works;
 }
 
 static bool has_lasted(const struct core *core, const struct outage *outage, uint64_t ms)
 {
     return outage->rounds_count >= LOST_ROUNDS && core->now.boot_ms >= outage->since_boot_ms + ms;
+}
+
+static bool is_lost(const struct core *core, const struct outage *outage)
+{
+    return outage->is_restored || has_lasted(core, outage, LOST_MS);
 }
 
 /* The routes of pods need one relay for both directions, so the lower node ID chooses it.
@@ -249,10 +307,12 @@ static uint64_t agreed_relay(const struct core *core, const struct link *link)
     return link->own_relay;
 }
 
+/* Without a relay that works, pods keep the last one, whose kernel may still forward. */
 static void make_indirect(const struct core *core, struct link *link)
 {
-    link->relay = agreed_relay(core, link);
-    link->path = link->relay != 0 ? CORE_PATH_RELAY : CORE_PATH_NONE;
+    const uint64_t relay = agreed_relay(core, link);
+    link->relay = relay != 0 ? relay : pod_relay_of(link);
+    link->path = relay != 0 ? CORE_PATH_RELAY : CORE_PATH_NONE;
 }
 
 void link_status_changed(struct core *core, uint64_t node)
@@ -269,12 +329,14 @@ void link_status_changed(struct core *core, uint64_t node)
 static void settle_link(const struct core *core, struct link *link, bool is_natural)
 {
     const bool is_expected = is_natural && link->direct_boot_ms == 0 && link->own_relay != 0;
-    const bool lacks_datagrams = is_expected || has_lasted(core, &link->datagrams, LOST_MS);
-    const bool lacks_streams = is_expected || has_lasted(core, &link->streams, LOST_MS);
-    link->path = lacks_datagrams ? CORE_PATH_STREAM : CORE_PATH_DATAGRAM;
-    link->relay = lacks_streams ? link->own_relay : 0;
-    if (lacks_datagrams && lacks_streams)
+    const bool lacks_datagrams = is_expected || is_lost(core, &link->datagrams);
+    const bool lacks_streams = is_expected || is_lost(core, &link->streams);
+    if (lacks_datagrams && lacks_streams) {
         make_indirect(core, link);
+    } else {
+        link->path = lacks_datagrams ? CORE_PATH_STREAM : CORE_PATH_DATAGRAM;
+        link->relay = lacks_streams ? link->own_relay : 0;
+    }
     link->needs_udp = !is_natural && has_lasted(core, &link->datagrams, WARNING_MS);
     link->needs_tcp = !is_natural && has_lasted(core, &link->streams, WARNING_MS);
 }
@@ -301,7 +363,7 @@ void link_take_round(struct core *core, const struct member_view *peer, struct l
     count_round(core, &link->datagrams, round.datagrams_work);
     count_round(core, &link->streams, round.streams_work);
     count_round(core, &link->relays, round.relay != 0);
-    if (round.relay != 0 || has_lasted(core, &link->relays, LOST_MS))
+    if (round.relay != 0 || is_lost(core, &link->relays))
         link->own_relay = round.relay;
     settle_link(core, link, peer->record->behind_nat && core->config.self.behind_nat);
     announce_link(core, &old, link);

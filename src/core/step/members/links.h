@@ -15,11 +15,15 @@ struct link_round {
 
 struct links *links_new(void);
 void links_free(struct links *links);
+/* Ignores other keys of EFFECT_TABLE_META. */
+void links_restore(struct links *links, struct bytes key, struct bytes payload);
 void link_take_round(struct core *core, const struct member_view *peer, struct link_round round);
 /* Makes the link direct again. */
 void link_forget(struct core *core, uint64_t node);
 /* Returns true if the link has settled on a relay, or on no path at all. */
 bool link_is_indirect(const struct core *core, uint64_t node);
+/* Returns the relay of an indirect link, or the last one that it had. Otherwise returns 0. */
+uint64_t link_pod_relay(const struct core *core, uint64_t node);
 /* Chooses random relays for `node`, and `likely` first if it qualifies. Returns their number. */
 size_t links_pick_relays(struct core *core, uint64_t node, uint64_t likely,
                          uint64_t ret_relays[static TRIED_RELAYS_COUNT + 1]);

@@ -68,6 +68,12 @@ static struct tested_peer *find_tested(const struct paths *paths, uint64_t node)
     return NULL;
 }
 
+/* A search begins with the path of the link, so that a relay that works is not replaced. */
+static struct peer_path settled_path(const struct core *core, uint64_t node, bool is_stream)
+{
+    return (struct peer_path){.relay = link_pod_relay(core, node), .is_stream = is_stream};
+}
+
 static struct tested_peer *ensure_tested(struct core *core, uint64_t node)
 {
     struct paths *paths = core->paths;
@@ -81,8 +87,10 @@ static struct tested_peer *ensure_tested(struct core *core, uint64_t node)
         MEM_GROW(paths->peers, paths->count, paths->capacity);
         peer = &paths->peers[paths->count++];
     }
-    *peer = (struct tested_peer){
-        .node = node, .large.path = direct_stream, .round_boot_ms = core->now.boot_ms};
+    *peer = (struct tested_peer){.node = node,
+                                 .small.path = settled_path(core, node, false),
+                                 .large.path = settled_path(core, node, true),
+                                 .round_boot_ms = core->now.boot_ms};
     return peer;
 }
 
@@ -270,6 +278,9 @@ bool path_take_probe(struct core *core, uint64_t node, const struct wire_path_pr
         return false;
     peer->round_ms =
         max_u64(round_ms_for((uint32_t)core->now.boot_ms - probe->sent_ms), peer->round_ms * 3 / 4);
+    if (path.relay != 0 && path.relay == link_pod_relay(core, node) && path.is_stream &&
+        peer->large.path.relay != 0)
+        peer->large.path = path; /* Another relay may have responded first. */
     const bool has_small = confirm_lane(&peer->small, path) && path_cost(path) > 0;
     const bool has_large = path.is_stream && confirm_lane(&peer->large, path) && path.relay != 0;
     return has_small || has_large;
@@ -328,9 +339,9 @@ static void begin_path_round(struct core *core, struct tested_peer *peer, uint32
     if (peer->failed_rounds > 0 && !has_direct_stream(peer))
         probe_relays(core, peer, probe);
     if (peer->small.state == LANE_BROKEN)
-        peer->small.path = direct_datagram;
+        peer->small.path = settled_path(core, peer->node, false);
     if (peer->large.state == LANE_BROKEN)
-        peer->large.path = direct_stream;
+        peer->large.path = settled_path(core, peer->node, true);
     if (peer_lacks_streams(core, core->node))
         send_own_status(core, peer);
     peer->small.is_confirmed = peer->large.is_confirmed = peer->is_doubted = false;
@@ -403,8 +414,8 @@ void paths_settle(struct core *core)
             continue;
         }
         /* Its pods may outlive its agent, and still need their relay. */
-        if (!is_known || view.status != MEMBER_DEAD ||
-            core_link(core, peer->node).path != CORE_PATH_RELAY)
+        if (!is_known || is_live_status(view.status) || view.status == MEMBER_LEFT ||
+            link_pod_relay(core, peer->node) == 0)
             link_forget(core, peer->node);
         *peer = paths->peers[--paths->count];
     }
