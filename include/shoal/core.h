@@ -141,6 +141,8 @@ enum event_kind {
     /* Traffic follows a Service table that is as new as `sequence` (`core_routing_sequence`). A
      * driver that needs time to install a table sends 0 at startup. Others never send this. */
     EVENT_ROUTED,
+    /* `payload` lists all peers whose pods do not respond to probes, as 8-byte big-endian IDs. */
+    EVENT_PODS_UNREACHABLE,
 };
 
 /* The runtime's report on one pod. `state` is starting, running, waiting, stopping, succeeded,

@@ -1,5 +1,6 @@
 #include "src/agent/network/self_test.h"
 
+#include "base/big_endian.h"
 #include "base/memory.h"
 #include "shoal/quarantine.h"
 #include "src/agent/agent_internal.h"
@@ -7,6 +8,7 @@
 #include "src/agent/network/network_internal.h"
 #include "src/agent/network/peer_paths.h"
 #include "src/agent/state/problems.h"
+#include "src/agent/state/step.h"
 
 /* The first test waits as long, by when the DNS server has started (docs/adr/0024). */
 #define TEST_MS   10000
@@ -90,6 +92,12 @@ static void add_affected(struct affected *affected, const struct core_member *me
         *affected = (struct affected){member->record->name, *paths, 1};
 }
 
+static bool is_in_safe_mode(const struct core *core, const struct core_member *member)
+{
+    return bytes_equal_string(core_member_details(core, member->node).pressure,
+                              CORE_SAFE_MODE_PRESSURE);
+}
+
 /* Returns true if the member cannot respond to probes, and reports that itself. */
 static bool explains_its_silence(const struct core *core, const struct core_member *member)
 {
@@ -97,7 +105,7 @@ static bool explains_its_silence(const struct core *core, const struct core_memb
     for (size_t i = 0; i < details.problems_count; i++)
         if (bytes_equal_string(details.problems[i].reason, REASON_FORWARDING))
             return true;
-    return bytes_equal_string(details.pressure, CORE_SAFE_MODE_PRESSURE);
+    return is_in_safe_mode(core, member);
 }
 
 static struct peer_findings examine_peers(const struct agent *agent)
@@ -168,6 +176,22 @@ static bool report_peers(const struct self_test *test)
     return unreachable->count > 0;
 }
 
+/* Lets Services avoid those peers. The pods of an agent in safe mode work without its probes. */
+static void report_unreachable_pods(struct agent *agent)
+{
+    buf_auto_t nodes = BUF_INIT;
+    CORE_MEMBERS_FOREACH (member, agent->core) {
+        struct podnet_paths paths;
+        uint8_t id[8];
+        store_be(id, member->node, sizeof(id));
+        if (peer_paths_find(agent, member, &paths) && paths.peer.is_unreachable &&
+            !is_in_safe_mode(agent->core, member))
+            buf_append(&nodes, id, sizeof(id));
+    }
+    agent_step(agent,
+               &(struct event){.kind = EVENT_PODS_UNREACHABLE, .payload = bytes_of_buf(&nodes)});
+}
+
 /* ---- Scheduling */
 
 static void on_test_due(uv_timer_t *timer);
@@ -186,6 +210,7 @@ static void on_tested(void *user, const struct net_probes *results)
     test->firewalls = results->firewalls;
     report_local(test);
     has_failed |= report_peers(test);
+    report_unreachable_pods(test->agent);
     uv_timer_start(&test->timer, on_test_due, has_failed ? RETEST_MS : TEST_MS, 0);
 }
 

@@ -254,7 +254,7 @@ static void avoid_indirect(const struct services_source *source, struct gatherin
     for (size_t i = 0; i < gathering->count; i++) {
         struct service_endpoint *endpoint = &gathering->endpoints[i];
         endpoint->is_avoided =
-            source->is_indirect != NULL && source->is_indirect(source->context, endpoint->node);
+            source->is_avoided != NULL && source->is_avoided(source->context, endpoint->node);
         has_direct |= service_endpoint_is_used(endpoint) && endpoint->serving;
     }
     for (size_t i = 0; i < gathering->count && !has_direct; i++)

@@ -262,9 +262,9 @@ static struct bytes assignment_body(void *context, const struct wire_assignment 
     return core_assignment_body(context, assignment);
 }
 
-static bool is_indirect(void *context, uint64_t node)
+static bool is_avoided(void *context, uint64_t node)
 {
-    return link_is_indirect(context, node);
+    return link_is_avoided(context, node);
 }
 
 static struct services_source source_of(struct core *core)
@@ -272,7 +272,7 @@ static struct services_source source_of(struct core *core)
     return (struct services_source){
         .store = core->store,
         .assignment_body = assignment_body,
-        .is_indirect = is_indirect,
+        .is_avoided = is_avoided,
         .context = core,
         .agent_ports = core->config.agent_ports,
         .ingress_ports = {core->config.ingress_ports[0], core->config.ingress_ports[1]}};

@@ -364,6 +364,9 @@ static void report_to_module(struct core *core, const struct event *event)
     case EVENT_ROUTED:
         withdrawals_routed(core, event->sequence);
         return;
+    case EVENT_PODS_UNREACHABLE:
+        links_set_unreachable_pods(core, event->payload);
+        return;
     case EVENT_FEATURE:
         event->feature->take_event(core_feature_state(core, event->feature), core->now,
                                    event->content, &core->control_output);
@@ -453,6 +456,7 @@ static void dispatch(struct core *core, const struct event *event)
     case EVENT_FLOATING:
     case EVENT_EVICTION:
     case EVENT_ROUTED:
+    case EVENT_PODS_UNREACHABLE:
     case EVENT_FEATURE:
         report_to_module(core, event);
         return;

@@ -43,6 +43,7 @@ struct link {
 struct links {
     struct link *items;
     size_t count, capacity;
+    struct buf unreachable_pods; /* As in EVENT_PODS_UNREACHABLE. */
     bool is_remote;
     struct wire_relayed_peer published[WIRE_NODE_STATUS_DETOURS_COUNT_MAX];
 };
@@ -54,6 +55,7 @@ struct links *links_new(void)
 
 void links_free(struct links *links)
 {
+    buf_fini(&links->unreachable_pods);
     mem_free(links->items);
     mem_free(links);
 }
@@ -86,6 +88,36 @@ struct core_link core_link(const struct core *core, uint64_t node)
         result.direct_boot_ms = link->direct_boot_ms;
     }
     return result;
+}
+
+/* ---- Endpoints */
+
+static void refresh_unreachable_pods(struct core *core)
+{
+    const struct buf *nodes = &core->links->unreachable_pods;
+    for (size_t at = 0; at < nodes->size_bytes; at += 8)
+        services_node_changed(core->services, core->store, load_be(nodes->data + at, 8));
+}
+
+void links_set_unreachable_pods(struct core *core, struct bytes nodes)
+{
+    struct buf *known = &core->links->unreachable_pods;
+    ASSERT(nodes.size_bytes % 8 == 0);
+    if (bytes_equal(nodes, bytes_of_buf(known)))
+        return;
+    refresh_unreachable_pods(core);
+    buf_clear(known);
+    buf_append(known, nodes.data, nodes.size_bytes);
+    refresh_unreachable_pods(core);
+}
+
+bool link_is_avoided(const struct core *core, uint64_t node)
+{
+    const struct buf *nodes = &core->links->unreachable_pods;
+    for (size_t at = 0; at < nodes->size_bytes; at += 8)
+        if (load_be(nodes->data + at, 8) == node)
+            return true;
+    return link_is_indirect(core, node);
 }
 
 /* ---- Relays */

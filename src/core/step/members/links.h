@@ -22,6 +22,10 @@ void link_take_round(struct core *core, const struct member_view *peer, struct l
 void link_forget(struct core *core, uint64_t node);
 /* Returns true if the link has settled on a relay, or on no path at all. */
 bool link_is_indirect(const struct core *core, uint64_t node);
+/* Handles EVENT_PODS_UNREACHABLE. */
+void links_set_unreachable_pods(struct core *core, struct bytes nodes);
+/* Returns true if the link is indirect, or carries no pod traffic. */
+bool link_is_avoided(const struct core *core, uint64_t node);
 /* Returns the relay of an indirect link, or the last one that it had. Otherwise returns 0. */
 uint64_t link_pod_relay(const struct core *core, uint64_t node);
 /* Chooses random relays for `node`, and `likely` first if it qualifies. Returns their number. */

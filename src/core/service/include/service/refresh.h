@@ -33,8 +33,8 @@ struct services_source {
     const struct store *store;
     /* Returns the workload version that the pod runs, as canonical JSON; empty if unknown. */
     struct bytes (*assignment_body)(void *context, const struct wire_assignment *assignment);
-    /* Returns true if this node has no direct path to `node`. May be NULL. */
-    bool (*is_indirect)(void *context, uint64_t node);
+    /* Returns true if this node has no direct path to the pods of `node`. May be NULL. */
+    bool (*is_avoided)(void *context, uint64_t node);
     void *context;
     uint16_t ingress_ports[2]; /* Host ports; 0 for none. */
     struct service_agent_ports agent_ports;
