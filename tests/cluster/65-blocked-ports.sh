@@ -54,7 +54,7 @@ case_a_blocked_link_stops_no_write_under_a_quota() {
 }
 
 case_a_third_node_relays_pods_and_logs_over_a_broken_link() {
-    local address
+    local address machine
     given_disposable_cluster
     machine_exec m1 shoal apply -f - <<'YAML'
 {apiVersion: v1, kind: Pod, metadata: {name: far}, spec: {nodeName: m3, terminationGracePeriodSeconds: 1,
@@ -67,8 +67,44 @@ table bridge broken { chain ports { type filter hook forward priority 0; iifname
 RULES
     expect_soon_equal 30 "the pod's response" here machine_exec m1 curl -sm 1 "http://$address/page"
     expect_soon_equal 10 "its log" started machine_exec m1 shoal logs far
+    # Neither end tries the direct route after a restart of its agent.
+    for machine in m1 m3; do machine_spawn "$machine" routes ip monitor route; done
+    for machine in m1 m3; do
+        machine_signal "$machine" agent TERM
+        expect_soon 10 "the agent has exited" eval '! machine_spawned "$machine" agent'
+        cluster_agent_start "$machine"
+        expect_soon_equal 30 "the log after a restart" started machine_exec m1 shoal logs far
+    done
+    expect_equal "the pod's response" here "$(machine_exec m1 curl -sm 1 "http://$address/page")"
+    expect_no_match "m1's new routes" "${address%.*}.0/24 via $(machine_address m3) " "$(<"$(machine_log m1 routes)")"
+    expect_no_match "m3's new routes" "/24 via $(machine_address m1) " "$(<"$(machine_log m3 routes)")"
     nsenter -t "$(<"$MACHINES_DIR/switch.pid")" -n nft delete table bridge broken
     expect_soon_match 30 "the direct route" "via $(machine_address m3) " machine_exec m1 ip route get "$address"
+}
+
+# _responders URL: prints the distinct results of 24 requests from m1.
+_responders() { machine_exec m1 curl -sZm 1 -H 'Connection: close' -w '%{exitcode}\n' "$1?[1-24]" | sort -u | xargs; }
+
+case_a_service_avoids_a_node_whose_pods_are_unreachable() {
+    local machine url
+    given_disposable_cluster
+    for machine in m2 m3; do
+        machine_exec m1 shoal apply -f - <<YAML
+{apiVersion: v1, kind: Pod, metadata: {name: $machine, labels: {app: page}}, spec: {nodeName: $machine, terminationGracePeriodSeconds: 1,
+  containers: [{name: main, image: "shoal.example/busybox:1", command: [sh, -c, "hostname >/tmp/page; exec httpd -f -h /tmp"]}]}}
+YAML
+    done
+    machine_exec m1 shoal apply -f - <<<'{apiVersion: v1, kind: Service, metadata: {name: page}, spec: {selector: {app: page}, ports: [{port: 80}]}}'
+    await_ready m1 2
+    url=http://$(machine_exec m1 shoal get service page -o 'jsonpath={.spec.clusterIP}')/page
+    expect_soon_equal 10 "both pods respond" "0 m2 m3" _responders "$url"
+    nsenter -t "$(<"$MACHINES_DIR/switch.pid")" -n nft -f - <<'RULES'
+table bridge broken { chain ports { type filter hook forward priority 0;
+    iifname "port-m1" oifname "port-m3" meta l4proto { tcp, udp } th sport != 7600 th dport != 7600 drop; }; }
+RULES
+    expect_soon_equal 90 "no request fails" "0 m2" _responders "$url"
+    nsenter -t "$(<"$MACHINES_DIR/switch.pid")" -n nft delete table bridge broken
+    expect_soon_equal 30 "both pods respond again" "0 m2 m3" _responders "$url"
 }
 
 case_a_node_that_accepts_no_connections_cannot_join() {

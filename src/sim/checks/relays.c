@@ -122,12 +122,11 @@ static void separate_ends(struct relay_check *check)
               check->ends[1]->index);
 }
 
-/* The routes of pods follow the relay, so it must not change at any moment. */
+/* The routes of pods follow the relay, so neither end may be without one at any moment. */
 static void restart_end(struct relay_check *check)
 {
     struct sim *sim = check->sim;
     struct sim_node *node = check->ends[prng_below(&check->prng, 2)];
-    const uint64_t relay = link_at(check, 0).relay;
     if (prng_below(&check->prng, 2) == 0)
         node_step(sim, node, &(struct event){.kind = EVENT_EXIT});
     node_kill_agent(sim, node);
@@ -135,8 +134,8 @@ static void restart_end(struct relay_check *check)
     node_boot(sim, node);
     for (uint64_t ms = 0; ms < RELAY_SETTLE_MS && !sim->result->broken; ms += RELAY_TICK_MS) {
         for (size_t end = 0; end < 2; end++)
-            if (link_at(check, end).path < CORE_PATH_RELAY || link_at(check, end).relay != relay)
-                fail_at(check, end, "has not kept its relay across a restart");
+            if (link_at(check, end).path < CORE_PATH_RELAY || link_at(check, end).relay == 0)
+                fail_at(check, end, "has lost its relay in a restart");
         (void)sim_run_until(sim, sim->now_ms + RELAY_TICK_MS);
     }
     expect_link(check, true);

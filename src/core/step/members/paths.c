@@ -137,6 +137,11 @@ void path_send(struct core *core, uint64_t node, const struct address *address, 
         detour_send(core, node, path, is_stream, payload);
     else
         direct_send(core, node, *address, is_stream, payload);
+    /* A peer that is not live has no rounds, and may be able to return only through its relay. */
+    const struct peer_path last = settled_path(core, node, false);
+    if (peer == NULL && last.relay != 0 &&
+        payload.size_bytes + DETOUR_BYTES_MAX <= DATAGRAM_BYTES_MAX && !is_stream)
+        detour_send(core, node, last, false, payload);
 }
 
 bool path_relays_streams(const struct core *core, uint64_t node)
@@ -354,7 +359,8 @@ static void begin_path_round(struct core *core, struct tested_peer *peer, uint32
 static struct link_round result_of(const struct core *core, const struct tested_peer *peer)
 {
     const struct lane *small = &peer->small, *large = &peer->large;
-    const struct lane *relayed = large->is_confirmed ? large : small;
+    /* The lanes may have different relays, so one lost response must not switch between them. */
+    const struct lane *relayed = large->state == LANE_WORKS ? large : small;
     return (struct link_round){.datagrams_work =
                                    small->is_confirmed && path_cost(small->path) == 0 &&
                                    member_link(core->members, peer->node).direct_boot_ms >=

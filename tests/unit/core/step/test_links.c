@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/big_endian.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "model/load.h"
@@ -18,7 +19,7 @@ static struct cluster c;
 static void start(size_t count, unsigned nat_mask)
 {
     cluster_init(&c, count, 1000);
-    c.pods_run = true;
+    c.pods_run = c.keeps_disks = true;
     for (size_t i = 0; i < count; i++) {
         c.peers[i].behind_nat = nat_mask >> i & 1;
         cluster_start(&c, i);
@@ -119,6 +120,44 @@ START_TEST(a_peer_that_is_down_keeps_its_relay_but_no_warning)
 }
 END_TEST
 
+/* Three nodes could be the relay. Either end restarts, at once or after it was declared dead. */
+START_TEST(a_restart_keeps_the_relay_at_both_ends)
+{
+    const size_t end = (size_t)_i % 2 * 2;
+    start(5, 0);
+    cluster_cut(&c, 0, 2, true);
+    cluster_run(&c, 20000);
+    const uint64_t relay = link_of(0, 2).relay;
+    ck_assert_uint_ne(relay, 0);
+    cluster_kill(&c, end);
+    cluster_run(&c, (uint64_t)_i / 2 * 4000);
+    cluster_start(&c, end);
+    for (size_t i = 0; i < 400; i++) {
+        ck_assert_int_eq(link_of(end, 2 - end).path, CORE_PATH_RELAY);
+        ck_assert_uint_eq(link_of(0, 2).relay, relay);
+        ck_assert_uint_eq(link_of(2, 0).relay, relay);
+        cluster_run(&c, 50);
+    }
+    cluster_cut(&c, 0, 2, false);
+    cluster_run(&c, 4000);
+    cluster_kill(&c, end);
+    cluster_start(&c, end);
+    ck_assert_int_eq(link_of(end, 2 - end).path, CORE_PATH_DATAGRAM);
+}
+END_TEST
+
+START_TEST(both_ends_keep_their_only_relay_while_its_agent_is_down)
+{
+    start(3, 0);
+    cluster_cut(&c, 0, 2, true);
+    cluster_run(&c, 20000);
+    cluster_kill(&c, 1);
+    cluster_run(&c, 60000);
+    ck_assert_uint_eq(link_of(0, 2).relay, c.peers[1].node);
+    ck_assert_uint_eq(link_of(2, 0).relay, c.peers[1].node);
+}
+END_TEST
+
 START_TEST(only_a_node_behind_nat_is_followed_to_another_address)
 {
     const struct address router = {.ip = {[15] = 99}, .port = 40000};
@@ -169,7 +208,20 @@ static unsigned used_peers(void)
     return mask;
 }
 
-START_TEST(a_relayed_endpoint_is_used_only_as_the_last_one)
+/* Breaks or repairs the whole link between peers 0 and 2, or only that of their pods. */
+static void separate(bool only_pods, bool is_broken)
+{
+    uint8_t id[8];
+    store_be(id, c.peers[2].node, sizeof(id));
+    if (only_pods)
+        cluster_step(&c, 0,
+                     &(struct event){.kind = EVENT_PODS_UNREACHABLE,
+                                     .payload = {id, is_broken ? sizeof(id) : 0}});
+    else
+        cluster_cut(&c, 0, 2, is_broken);
+}
+
+START_TEST(an_endpoint_without_a_direct_path_is_used_only_as_the_last_one)
 {
     start(3, 0);
     c.pods_stay_unready = true;
@@ -180,14 +232,17 @@ START_TEST(a_relayed_endpoint_is_used_only_as_the_last_one)
           "selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: {"
           "containers: [{name: c, image: i}]}}}}");
     give_address(2);
-    cluster_cut(&c, 0, 2, true);
+    separate(_i == 1, true);
     cluster_run(&c, 12000);
     ck_assert_uint_eq(used_peers(), 1 << 2);
     give_address(1);
     ck_assert_uint_eq(used_peers(), 1 << 1);
-    cluster_cut(&c, 0, 2, false);
+    separate(_i == 1, false);
     cluster_run(&c, 4000);
     ck_assert_uint_eq(used_peers(), 1 << 1 | 1 << 2);
+    separate(_i == 1, true);
+    cluster_run(&c, 12000);
+    ck_assert_uint_eq(used_peers(), 1 << 1);
 }
 END_TEST
 
@@ -255,9 +310,12 @@ int main(void)
     tcase_add_loop_test(tcase, a_degraded_link_names_its_port_until_it_is_repaired, 0, 3);
     tcase_add_test(tcase, loss_is_the_share_of_unanswered_pings);
     tcase_add_test(tcase, a_peer_that_is_down_keeps_its_relay_but_no_warning);
+    tcase_add_loop_test(tcase, a_restart_keeps_the_relay_at_both_ends, 0, 6);
+    tcase_add_test(tcase, both_ends_keep_their_only_relay_while_its_agent_is_down);
     tcase_add_test(tcase, only_a_node_behind_nat_is_followed_to_another_address);
     tcase_add_test(tcase, a_node_behind_nat_keeps_its_connections_open);
-    tcase_add_test(tcase, a_relayed_endpoint_is_used_only_as_the_last_one);
+    tcase_add_loop_test(tcase, an_endpoint_without_a_direct_path_is_used_only_as_the_last_one, 0,
+                        2);
     tcase_add_loop_test(tcase, a_remote_node_gets_no_vote_and_no_floating_address, 0, 8);
     tcase_add_loop_test(tcase, a_gang_stays_at_one_site_if_it_fits, 0, 10);
     suite_add_tcase(suite, tcase);
