@@ -75,6 +75,8 @@ foreach name, options : {
   'first-stable-template-lost': '--nodes 4 --seed 3987 --edits',
   'moved-pod-before-the-plan': '--nodes 4 --seed 71110963 --no-faults --rollouts',
   'api-endpoints-behind-nat': '--nodes 5 --seed 5 --nat 2',
+  'return-through-a-relay': '--nodes 6 --seed 100 --nat 3 --blips',
+  'restart-between-two-ticks': '--nodes 5 --seed 71318 --nat 2 --history',
   'finished-without-serving': '--nodes 4 --seed 3796 --edits',
   'old-pods-unknown-after-restart': '--nodes 4 --seed 3022 --edits',
   'surge-left-on-a-tainted-node': '--nodes 4 --seed 11837 --edits',

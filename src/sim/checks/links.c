@@ -1,9 +1,11 @@
 /* Invariant 308: whatever the links of one node do, writes on the other nodes succeed within 5 s
- * once the links have stopped changing. If the node stays alive, it can also take a lease. */
+ * once the links have stopped changing. If the node stays alive, it can also take a lease. A search
+ * for a path takes some round trips, so these times grow like those of the core (docs/adr/0323). */
 #include <string.h>
 
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "base/text.h"
 #include "src/sim/cluster/firewall.h"
 #include "src/sim/workloads/http_client.h"
@@ -14,6 +16,7 @@
 /* By then, a node that cannot be used has been declared dead. */
 #define LINK_VERDICT_MS 25000
 #define LINK_TICK_MS    50
+#define LINK_LAN_RTT_MS 100
 
 struct link_check {
     struct sim *sim;
@@ -21,6 +24,11 @@ struct link_check {
     struct sim_firewall firewall;
     unsigned names_count;
 };
+
+static uint64_t at_distance(const struct sim *sim, uint64_t ms)
+{
+    return max_u64(ms, ms * 2 * sim->options.distance_ms / LINK_LAN_RTT_MS);
+}
 
 /* The same fault affects all links, one link, or all but one. Or each link has its own. */
 static void change_links(struct link_check *check)
@@ -49,7 +57,8 @@ static void expect_created(struct sim *sim, struct sim_http *http, uint64_t dead
         if (!sim_run_until(sim, sim->now_ms + LINK_TICK_MS))
             break;
     if (http->response.status != 201 && !sim->result->broken)
-        sim_break(sim, "invariant 308: with faulty links at m%u, %s has status %d after 5 s: %s",
+        sim_break(sim,
+                  "invariant 308: with faulty links at m%u, %s has status %d at its deadline: %s",
                   sim->firewall->node, what, http->response.status, buf_text(&http->response.body));
     sim_http_reset(http);
 }
@@ -59,7 +68,7 @@ static void write_on_healthy_nodes(struct link_check *check)
 {
     struct sim *sim = check->sim;
     struct sim_http clients[LINK_WRITES_COUNT] = {0};
-    const uint64_t deadline_ms = sim->now_ms + LINK_WRITE_MS_MAX;
+    const uint64_t deadline_ms = sim->now_ms + at_distance(sim, LINK_WRITE_MS_MAX);
     for (size_t i = 0; i < LINK_WRITES_COUNT; i++) {
         const uint64_t offset = prng_between(&check->prng, 1, sim->options.nodes - 1);
         struct sim_node *node = &sim->nodes[(check->firewall.node + offset) % sim->options.nodes];
@@ -107,7 +116,8 @@ static void lease_on_faulty_node(struct link_check *check)
                       .target = "/apis/coordination.k8s.io/v1/namespaces/default/leases",
                       .content_type = SIM_YAML,
                       .body = body});
-    expect_created(sim, &client, sim->now_ms + LINK_WRITE_MS_MAX, "its own lease");
+    expect_created(sim, &client, sim->now_ms + at_distance(sim, LINK_WRITE_MS_MAX),
+                   "its own lease");
 }
 
 static void run_link_round(struct link_check *check)
@@ -120,7 +130,7 @@ static void run_link_round(struct link_check *check)
         (void)sim_run_until(sim, sim->now_ms + prng_below(&check->prng, LINK_CHANGE_MS_MAX));
     }
     change_links(check);
-    const uint64_t verdict_ms = sim->now_ms + LINK_VERDICT_MS;
+    const uint64_t verdict_ms = sim->now_ms + at_distance(sim, LINK_VERDICT_MS);
     write_on_healthy_nodes(check);
     if (sim_run_until(sim, sim->now_ms + prng_below(&check->prng, LINK_VERDICT_MS / 2)))
         write_on_healthy_nodes(check);

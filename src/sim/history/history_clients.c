@@ -216,7 +216,8 @@ bool history_tick(struct history *history)
 void history_note_fault(struct history *history)
 {
     for (size_t i = 0; i < history->joined_count * HISTORY_CLIENTS; i++) {
-        const struct history_client *client = &history->clients[i];
+        struct history_client *client = &history->clients[i];
+        client->is_away |= client->node->core == NULL; /* It may restart before the next tick. */
         if (client->write == 0)
             continue;
         struct history_write *write = &history->writes[client->write - 1];
