@@ -26,5 +26,7 @@ struct core_link {
 
 /* O(log members + degraded links). */
 struct core_link core_link(const struct core *core, uint64_t node);
+/* Returns true if a peer names this node as a relay. O(members log members). */
+bool core_is_relay(const struct core *core);
 
 #endif

@@ -10,6 +10,7 @@
 #include "network/podnet.h"
 #include "service/service.h"
 #include "shoal/finished.h"
+#include "shoal/paths.h"
 #include "shoal/problems.h"
 #include "shoal/shutdown.h"
 #include "src/agent/agent_internal.h"
@@ -233,7 +234,7 @@ static bool find_address(void *context, const struct service *service)
  * must continue after the agent stops, because it may only be restarting. */
 static bool forwards(struct agent *agent)
 {
-    bool found = agent->serves_http;
+    bool found = agent->serves_http || core_is_relay(agent->core);
     if (agent->has_left || core_shutdown_is_done(agent->core) ||
         core_is_banned(agent->core, agent->identity.id))
         return false;

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2154 # expect_fail sets $output.
+# shellcheck disable=SC2016,SC2154 # Conditions are evaluated on each attempt, and expect_fail sets $output.
 # A firewall blocks part of one node's traffic. The simulator checks the time limit (invariant 308).
 
 # _block MACHINE MATCH: the machine drops the packets that match, in both directions.
@@ -78,6 +78,14 @@ RULES
     expect_equal "the pod's response" here "$(machine_exec m1 curl -sm 1 "http://$address/page")"
     expect_no_match "m1's new routes" "${address%.*}.0/24 via $(machine_address m3) " "$(<"$(machine_log m1 routes)")"
     expect_no_match "m3's new routes" "/24 via $(machine_address m1) " "$(<"$(machine_log m3 routes)")"
+    # The relay has no pods, but keeps its routes.
+    for machine in m2 m4 m5; do
+        [[ $(machine_exec m1 ip route get "$address") != *"via $(machine_address "$machine") "* ]] || break
+    done
+    machine_signal "$machine" agent TERM
+    expect_soon 10 "the relay's agent has exited" eval '! machine_spawned "$machine" agent'
+    expect_match "its route" "via $(machine_address m3) " "$(machine_exec "$machine" ip route get "$address")"
+    cluster_agent_start "$machine"
     nsenter -t "$(<"$MACHINES_DIR/switch.pid")" -n nft delete table bridge broken
     expect_soon_match 30 "the direct route" "via $(machine_address m3) " machine_exec m1 ip route get "$address"
 }

@@ -122,6 +122,21 @@ bool link_is_avoided(const struct core *core, uint64_t node)
 
 /* ---- Relays */
 
+bool core_is_relay(const struct core *core)
+{
+    for (size_t i = 0; i < member_count(core->members); i++) {
+        enum member_status member_status;
+        struct wire_node_status space;
+        const uint64_t node = member_record_at(core->members, i, &member_status)->node;
+        const struct wire_node_status *status =
+            store_node_status_transient(core->store, node, &space);
+        for (size_t k = 0; status != NULL && k < status->detours_count; k++)
+            if (status->detours[k].relay == core->node)
+                return true;
+    }
+    return false;
+}
+
 static bool may_relay(void *context, const struct member_view *view)
 {
     return !link_is_indirect(context, view->node);
