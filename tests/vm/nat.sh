@@ -2,7 +2,7 @@
 # Runs in the virtual machine, which stands for the internet. `server` has a public address. `office` and `desk` are behind
 # one NAT router, and `home` is behind another, with the same private address as `office`. The routers choose random
 # ports, and drop idle mappings after 30 s. tests/release/nat provides /guide, /opt/ip and /opt/nft.
-# shellcheck disable=SC2046 # The files in /guide are lists of options.
+# shellcheck disable=SC2046 # Two files in /guide are commands.
 set -u
 # shellcheck source=tests/vm/machines.sh
 . /test/machines.sh
@@ -68,14 +68,44 @@ plug home router2 lan 192.168.1.10 192.168.1.1
 
 # ---- The guide
 
+# A stand-in for systemd, which runs the command of the installed unit.
+cat >/bin/systemctl <<'SH'
+#!/bin/sh
+runs() { [ -s "/run/$NODE.agent" ] && grep -q . "/proc/$(cat "/run/$NODE.agent")/cmdline" 2>/dev/null; }
+case $* in
+*is-active*shoal) runs ;;
+restart*)
+    if runs; then kill "$(cat "/run/$NODE.agent")"; fi
+    while runs; do sleep 0.1; done
+    . /etc/shoal/agent.conf
+    eval "setsid $(sed -n 's/^ExecStart=//p' /etc/systemd/system/shoal.service) </dev/null >>/run/$NODE.log 2>&1 &"
+    echo $! >"/run/$NODE.agent"
+    ;;
+*is-active*) false ;;
+esac
+SH
+chmod +x /bin/systemctl
+mkdir -p /run/systemd/system /etc/systemd/system /usr/local/bin /etc/shoal
+# on NAME COMMAND...: runs the command on that machine, which has its own /etc/shoal.
+on() {
+    mkdir -p "/run/etc-$1"
+    # shellcheck disable=SC2016
+    inside "$1" unshare -m sh -c 'export NODE=$1 && shift && mount --bind "/run/etc-$NODE" /etc/shoal && exec "$@"' - "$@"
+}
+# installs NAME COMMAND...: the added options keep the nodes apart, which share a file system.
+installs() {
+    on "$@" --name "$1" --data-dir "/var/lib/$1" --run-dir "/run/$1" --cgroup-parent "shoal-$1" || fail "$*"
+}
+
 cd /run || exit
+ln -s /bin/shoal shoal
 export SHOAL_SERVER=unix:/run/server/shoal.sock
-agent server $(cat /guide/create)
+installs server $(cat /guide/create)
 soon 60 "the server responds" shoal status
 (umask 077 && shoal token --data-dir /var/lib/server >/run/token)
-for name in office home; do agent "$name" $(cat /guide/join); done
+for name in office home; do installs "$name" $(cat /guide/join); done
 soon 120 "three nodes" members_are 3
-agent desk --join 192.168.1.10 --token-file token
+installs desk ./shoal install --join 192.168.1.10 --token-file token
 soon 120 "a fourth joins through its neighbor" members_are 4
 [ "$(cat office.log desk.log home.log | grep -c 'joining as a node behind NAT')" = 3 ] || fail "a node does not know of its NAT"
 
@@ -156,13 +186,17 @@ for number in 1 2; do
     soon 30 "the model responds" model_works
 done
 soon 30 "logs from the other site" at home logs desk
-for name in office server; do
-    kill "$(cat "$name.agent")"
-    wait "$(cat "$name.agent")"
-    agent "$name"
-    soon 60 "$name is back" at "$name" logs home
+model=$(shoal get pods -l app=model -o 'jsonpath={.items[0].status.podIP}')
+# During the restarts, the host of `home` calls a pod through the relay.
+(while :; do serves home "$model" 8080 && echo ok || echo lost; sleep 0.3; done >calls) &
+caller=$!
+for name in office home server; do
+    on "$name" systemctl restart shoal
+    soon 60 "$name is back" at "$name" logs desk
     soon 30 "the model responds" model_works
 done
+kill "$caller"
+[ "$(sort -u calls)" = ok ] || fail "restarts have interrupted relayed traffic: $(sort calls | uniq -c)"
 soon 60 "every path passes the check" shoal net check
 soon 60 "the status has no problem" shoal status --check
 [ "$(shoal get pods --no-headers | awk '$4 != 0' | wc -l)" = 0 ] || fail "a pod has restarted"
