@@ -206,7 +206,9 @@ static const struct cli_option *option_of(const struct cli_arguments *arguments,
     for (size_t i = 0; i < arguments->options_count; i++)
         if (string_equal(arguments->options[i]->name, name))
             return arguments->options[i];
-    UNREACHABLE();
+    char what[128];
+    TEXT_FORMAT(what, "the command declares --%s", name);
+    panic(__FILE__, __LINE__, what);
 }
 
 void arguments_inherit(struct cli_arguments *arguments, const struct cli_arguments *before)

@@ -45,12 +45,25 @@ static const struct {
     const struct cli_command *command;
 } command_rows[] = {CLI_COMMANDS(HEADING_ROW, COMMAND_ROW)};
 
-static bool each_feature_command(cli_command_visit visit, void *context)
+static bool is_known_heading(const char *heading)
 {
-    HOOKS_FOREACH (table, features_cli, commands)
+    for (size_t i = 0; i < ARRAY_LENGTH(command_rows); i++)
+        if (command_rows[i].heading != NULL && string_equal(command_rows[i].heading, heading))
+            return true;
+    return false;
+}
+
+/* Visits the commands of features that belong under `heading`. */
+static bool each_feature_command(const char *heading, cli_command_visit visit, void *context)
+{
+    HOOKS_FOREACH (table, features_cli, commands) {
+        const bool is_known = is_known_heading((*table)->heading);
+        if (!string_equal(heading, is_known ? (*table)->heading : CLI_HEADING_FEATURES))
+            continue;
         for (size_t i = 0; (*table)->commands[i] != NULL; i++)
-            if (!visit(context, (*table)->heading, (*table)->commands[i]))
+            if (!visit(context, is_known ? heading : (*table)->heading, (*table)->commands[i]))
                 return false;
+    }
     return true;
 }
 
@@ -62,11 +75,11 @@ void cli_each_command(const struct cli *cli, cli_command_visit visit, void *cont
             return;
     const char *heading = NULL;
     for (size_t i = 0; i < ARRAY_LENGTH(command_rows); i++) {
-        if (command_rows[i].heading != NULL)
+        const struct cli_command *own = command_rows[i].command;
+        if (own == NULL)
             heading = command_rows[i].heading;
-        else if (!visit(context, heading, command_rows[i].command))
-            return;
-        if (string_equal(heading, CLI_HEADING_FEATURES) && !each_feature_command(visit, context))
+        if (!(own != NULL ? visit(context, heading, own)
+                          : each_feature_command(heading, visit, context)))
             return;
     }
 }

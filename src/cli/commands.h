@@ -7,7 +7,7 @@
 /* The commands that `shoal help admin` lists. */
 #define CLI_HEADING_ADMIN "Internals and rare recovery"
 
-/* Stands for the headings and commands of the features (hooks.h). */
+/* Marks where the headings that features add are listed (hooks.h). */
 #define CLI_HEADING_FEATURES ""
 
 /* COMMAND(name) stands for the `struct cli_command` that is called command_name. */

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/assert.h"
 #include "base/buf.h"
 #include "base/text.h"
 #include "src/cli/output/output.h"
@@ -118,6 +119,7 @@ void help_command(const struct cli *cli, const struct cli_command *command, FILE
     fprintf(out, "  shoal %s%s%s [OPTIONS]\n", command->name,
             command->synopsis[0] != '\0' ? " " : "", command->synopsis);
     fputc('\n', out);
+    ASSERT(command->description != NULL);
     show_indented(out, command->description);
     heading(cli, out, "Options");
     show_options(out, command->options);

@@ -10,7 +10,8 @@ struct describe;
 struct status;
 
 struct cli_hooks {
-    /* `shoal help all` lists the commands under the heading. They are NULL-terminated. */
+    /* `shoal help all` lists the commands, which are NULL-terminated, under the heading. That may
+     * be new, or one of commands.h. */
     const char *heading;
     const struct cli_command *const *commands;
     /* Prints a section of `shoal status`. */

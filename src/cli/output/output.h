@@ -29,7 +29,7 @@ void output_progress_end(struct cli *cli);
  * deeply. */
 int output_document(struct cli *cli, const json_t *json, bool yaml, struct error *error);
 /* GETs `path`, and prints the response in the format of the command's --output option, or else with
- * `show`. Returns an exit code. */
+ * `show`. The command must declare that option. Returns an exit code. */
 int output_response(struct cli *cli, const struct cli_arguments *arguments, const char *path,
                     void (*show)(struct cli *cli, const json_t *response));
 

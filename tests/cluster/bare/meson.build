@@ -4,4 +4,4 @@ bare_exe = executable('shoal', 'no_features.c', objects: shoal_exe.extract_all_o
   dependencies: shoal_deps, link_args: (static_exe ? ['-static-pie'] : []) + ['-Wl,-Map=' + bare_map])
 # The map names each library member that the linker has included, and the reference that needed it.
 test('cluster/bare', find_program('sh'), depends: bare_exe, suite: 'unit',
-  args: ['-c', 'grep -q "libagent[.]a[.(]" "$0" && ! grep -A 1 "^[^ ]*_features[.]a[.(]" "$0"', bare_map])
+  args: ['-c', 'grep -m 1 "libagent[.]a[.(]" "$0" && ! grep -A 1 "^[^ ]*_features[.]a[.(]" "$0"', bare_map])

@@ -164,4 +164,4 @@ static const struct cli_command command_image_build = {
 static const struct cli_command *const commands[] = {&command_image_build, NULL};
 
 const struct cli_hooks builds_cli = {
-    .heading = "Image builds", .commands = commands, .build_image = build_in_cluster};
+    .heading = "Images and volumes", .commands = commands, .build_image = build_in_cluster};
