@@ -48,8 +48,7 @@ static void show_options(FILE *out, const struct cli_option *options)
 
 void help_overview(const struct cli *cli, FILE *out)
 {
-    /* The commands of the README, then those for a first look at a problem. They fit on a screen.
-     */
+    /* Commands for getting started and for a first look at a problem. They fit on a screen. */
     static const char *const first[] = {"local up", "node add", "run",    "up",    "rollback",
                                         "down",     "create",   "expose", "apply", "status",
                                         "get",      "logs",     "exec",   "why"};

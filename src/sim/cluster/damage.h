@@ -1,3 +1,4 @@
+/* Simulates the loss of data on a node's disk. */
 #ifndef SHOAL_SIM_CLUSTER_DAMAGE_H
 #define SHOAL_SIM_CLUSTER_DAMAGE_H
 

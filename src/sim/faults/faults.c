@@ -2,8 +2,8 @@
 #include "base/assert.h"
 #include "src/sim/sim_internal.h"
 
-/* The kinds from here on have their own generator (slowdowns.c). */
-#define KINDS_COUNT SIM_FAULT_SLOW_CPU
+/* This file draws the kinds below SIM_FAULT_SLOW_CPU, and slowdowns.c the others. */
+#define DRAWN_KINDS_COUNT SIM_FAULT_SLOW_CPU
 
 static void schedule(struct sim *sim, enum sim_event_kind kind, uint32_t node, uint64_t in_ms)
 {
@@ -33,6 +33,8 @@ void fault_heal(struct sim *sim)
         sim->side[i] = 0;
     sim->one_way = false;
     sim->bridge = SIM_NO_NODE;
+    /* The flag only enables the sides, and there is now just one. A flap may have cleared it, which
+     * would disable the next partition. */
     sim->partitioned = true;
     sim->flap_until_ms = 0;
 }
@@ -116,7 +118,8 @@ static void block_disk(struct sim *sim, struct sim_node *node, uint64_t for_ms, 
 
 static void inject(struct sim *sim, enum sim_fault kind, struct sim_node *node)
 {
-    bool spare = running_count(sim) * 3 > sim->options.nodes * 2;
+    /* Nodes go down for long only while more than two thirds of them run. */
+    const bool may_lose_node = running_count(sim) * 3 > sim->options.nodes * 2;
     switch (kind) {
     case SIM_FAULT_LOSS:
         sim->loss_ppm = (uint32_t)draw(sim, 0, sim->mix.loss_max_ppm);
@@ -141,17 +144,17 @@ static void inject(struct sim *sim, enum sim_fault kind, struct sim_node *node)
         block_disk(sim, node, draw(sim, 1000, 1000 + sim->mix.disk_max_ms), "full");
         return;
     case SIM_FAULT_CRASH:
-        if (spare)
+        if (may_lose_node)
             fault_crash(sim, node, draw(sim, 100, sim->mix.down_max_ms));
         return;
     case SIM_FAULT_POWER:
-        if (spare) {
+        if (may_lose_node) {
             node_power_off(sim, node);
             schedule(sim, SIM_BOOT, node->index, draw(sim, 500, sim->mix.down_max_ms));
         }
         return;
     case SIM_FAULT_LOST_DISK:
-        if (spare) {
+        if (may_lose_node) {
             node_power_off(sim, node);
             durability_lose_disk(sim, node);
             schedule(sim, SIM_BOOT, node->index, draw(sim, 500, sim->mix.down_max_ms));
@@ -161,7 +164,7 @@ static void inject(struct sim *sim, enum sim_fault kind, struct sim_node *node)
         fault_crash(sim, node, draw(sim, 1, 20));
         return;
     case SIM_FAULT_ALL_RESTART:
-        if (spare && draw(sim, 0, 3) == 0)
+        if (may_lose_node && draw(sim, 0, 3) == 0)
             restart_many(sim);
         return;
     case SIM_FAULT_DUPLICATE:
@@ -182,8 +185,9 @@ void faults_next(struct sim *sim)
     if (sim->quiet)
         return;
     struct sim_node *node = &sim->nodes[draw(sim, 0, sim->options.nodes - 1)];
-    enum sim_fault kind = (enum sim_fault)draw(sim, 0, KINDS_COUNT);
-    if (kind == KINDS_COUNT || draw(sim, 0, 7) == 0) {
+    /* The bound is inclusive. The extra value heals the network. */
+    enum sim_fault kind = (enum sim_fault)draw(sim, 0, DRAWN_KINDS_COUNT);
+    if (kind == DRAWN_KINDS_COUNT || draw(sim, 0, 7) == 0) {
         sim_trace(sim, "the network is healed");
         fault_heal(sim);
     } else if (sim_has_fault(sim, kind)) {

@@ -1,3 +1,4 @@
+/* Posts alerts to webhooks on a worker thread, and passes the feature's effects to the alerter. */
 
 #include "base/bytes.h"
 #include "base/memory.h"

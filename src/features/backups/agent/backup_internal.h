@@ -1,3 +1,4 @@
+/* The state of the agent's backup tasks, which the files of this directory share. */
 #ifndef SHOAL_BACKUPS_AGENT_BACKUP_INTERNAL_H
 #define SHOAL_BACKUPS_AGENT_BACKUP_INTERNAL_H
 

@@ -1,3 +1,4 @@
+/* The state of this node's image builds, which the files of this directory share. */
 #ifndef SHOAL_BUILDS_AGENT_BUILDS_INTERNAL_H
 #define SHOAL_BUILDS_AGENT_BUILDS_INTERNAL_H
 
