@@ -20,6 +20,7 @@
 #include "src/core/controllers/state/vacancies.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/retention.h"
+#include "src/core/controllers/volumes/binding.h"
 #include "src/core/controllers/volumes/csi.h"
 #include "src/core/controllers/volumes/replication.h"
 #include "src/core/controllers/workload/workload.h"
@@ -29,8 +30,9 @@
 #define FROZEN_RETRY_MS 5000
 /* After a node leaves, its running pods are replaced before its finished ones are examined. */
 #define FINISHED_DELAY_MS 3000
-/* Among equal nodes, the first of a preference list has a lower expected rank than this in all but
- * one of 100,000 cases, even if a quarter of the nodes have a replica already. */
+/* A lost pod is likely to fall to this node if `place_expected_rank` is below this. The estimate
+ * ignores which nodes already have a replica. Even if a quarter of them do, the node that takes the
+ * pod is below this rank in all but one of 100,000 cases. */
 #define LIKELY_RANK 16
 /* The controllers are behind if a workload has been due for this long. */
 #define BACKLOG_MS 100
@@ -42,7 +44,7 @@ struct control *control_new(const struct control_config *config)
     ASSERT(config->node != 0 && config->generation != 0);
     struct control *control = MEM_NEW(struct control);
     control->config = *config;
-    /* Clear the capacity here; the allocator keeps its own copy. */
+    /* The capacity belongs to the allocator. Clear this copy, so that nothing relies on it. */
     control->config.capacity = (struct wire_resources){.pods = 0};
     control->allocator_changed = true;
     prng_seed(&control->prng, config->seed);
@@ -111,7 +113,8 @@ void control_assignment_received(struct control *control, const struct wire_assi
     }
     lease_stops_observe(control, assignment);
     turns_observe(control, assignment);
-    if (has_ended) /* For its mirror. */
+    /* The pod's stored Pod object, its mirror, is tracked as a workload under the pod's UID. */
+    if (has_ended)
         control_assignments_changed(control, assignment->pod_uid, now_boot_ms);
     control_assignments_changed(control, assignment->slot.workload_uid, now_boot_ms);
 }

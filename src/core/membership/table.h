@@ -182,6 +182,8 @@ struct member_table {
 /* ---- protocol_time.c */
 /* Advances protocol time and detects stalls. Every public entry point calls this first. */
 void clock_enter(struct member_table *table, struct instant now);
+/* Returns true shortly after this node has stalled. It may have missed responses, so it must not
+ * blame its peers for their silence. */
 bool clock_is_muted(const struct member_table *table);
 /* After a stall, lets this node accuse peers again once a ping sent since then is acknowledged. */
 void clock_unmute(struct member_table *table, protocol_ms_t ping_sent_ms);

@@ -1,4 +1,4 @@
-/* Placement constraints from PersistentVolumeClaims, and the binding of PVCs. */
+/* Placement constraints from PersistentVolumeClaims. */
 #ifndef SHOAL_CONTROLLERS_CLAIMS_CONSTRAINTS_H
 #define SHOAL_CONTROLLERS_CLAIMS_CONSTRAINTS_H
 
@@ -8,10 +8,6 @@
 #include "model/object/volume.h"
 #include "src/core/controllers/claims/drivers.h"
 #include "store/objects.h"
-
-struct control_workload;
-struct control_pod;
-struct reconcile_context;
 
 /* Returns PVC number `index` of the slot's pod, or NULL if it does not exist. */
 const struct store_object *volumes_pvc(const struct control_view *view,
@@ -64,36 +60,5 @@ boot_ms_t volumes_wait_end(const struct control_view *view, const struct model_b
 /* Returns true, and appends the reason, if the pod's PVCs rule out every node. */
 bool volumes_why(const struct control_view *view, const struct model_workload *spec,
                  uint32_t ordinal, struct buf *why);
-
-/* ---- binding.c */
-/* Returns true if all of the pod's PVCs are bound and usable on this node. Otherwise starts binding
- * them and schedules a retry, or stops the pod if a PVC is bound to another node. */
-bool volumes_ready(const struct reconcile_context *ctx, struct control_workload *workload,
-                   struct control_pod *pod, const struct model_workload *spec);
-/* Takes the register of an existing volume for a PVC without a pod. That is `wanted`, unless this
- * node has begun to take another one. Returns the volume once it belongs to the PVC. Otherwise
- * returns NULL, and sets when to call again. */
-const struct store_object *volumes_take(const struct reconcile_context *ctx,
-                                        const struct store_object *pvc,
-                                        const struct store_object *wanted,
-                                        boot_ms_t *ret_again_boot_ms);
-void volumes_fini(struct control *control);
-/* Writes the object `key`, which `pvc` owns. Takes ownership of `spec`. */
-void volumes_write_owned(const struct reconcile_context *ctx, const struct store_object *pvc,
-                         const char *key, json_t *spec);
-void volumes_publish_binding(const struct reconcile_context *ctx, const struct store_object *pvc,
-                             const struct model_binding *binding);
-
-/* ---- Replicated volumes (replication.h) */
-/* Reports a new version of any object. O(PVCs) for a StorageClass, and otherwise O(log n). */
-void replication_object_written(struct control *control, const struct store *store,
-                                const struct store_object *object);
-void replication_on_response(struct control *control,
-                             const struct control_register_response *response);
-void replication_run(const struct reconcile_context *ctx);
-
-/* Returns NULL if a pod may start with this PVC, which is bound to this node. Otherwise returns the
- * reason, which is empty if the wait is likely to be short. Ends the volume's idle period. */
-const char *fencing_obstacle(const struct reconcile_context *ctx, const struct store_object *pvc);
 
 #endif

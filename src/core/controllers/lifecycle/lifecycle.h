@@ -1,4 +1,4 @@
-/* What lifecycle/ offers to the other parts. */
+/* Assigns pods to this node, holds their leases, and drains and stops them. */
 #ifndef SHOAL_CONTROLLERS_LIFECYCLE_LIFECYCLE_H
 #define SHOAL_CONTROLLERS_LIFECYCLE_LIFECYCLE_H
 

@@ -1,4 +1,4 @@
-/* What pods/ offers to the other parts. */
+/* Starts this node's pods, tracks their readiness, and cleans up those that have failed. */
 #ifndef SHOAL_CONTROLLERS_PODS_PODS_H
 #define SHOAL_CONTROLLERS_PODS_PODS_H
 

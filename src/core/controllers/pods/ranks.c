@@ -10,6 +10,7 @@
 #include "src/core/controllers/state/pods.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
+#include "src/core/controllers/volumes/binding.h"
 #include "src/core/controllers/workload/attempts.h"
 
 /* Polling interval while this node has not caught up with its peers. */

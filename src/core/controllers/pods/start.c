@@ -17,6 +17,7 @@
 #include "src/core/controllers/state/pods.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
+#include "src/core/controllers/volumes/binding.h"
 #include "src/core/controllers/workload/workload.h"
 
 /* The work budget that publishing and starting one pod uses; see RUN_BYTES_MAX. */

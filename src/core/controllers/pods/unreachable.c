@@ -79,6 +79,7 @@ static bool is_run_over(const struct control_view *view, const struct control_wo
             pod->attempt <= gang->begun - gang_is_running(gang, view->now.boot_ms));
 }
 
+/* Returns true if the pod's volume is now bound to another node, as it is after a failover. */
 static bool has_volume_moved(const struct control_view *view, const struct model_workload *spec,
                              const struct store_assignment_brief *pod)
 {
@@ -105,9 +106,11 @@ static bool is_wanted(const struct control_view *view, const struct control_work
     const bool is_rolled = pod->template_hash != workload->template_hash &&
                            !controller->has_stable_names && !spec->strategy.recreate &&
                            !spec->paused && !is_planned;
-    return !is_rolled && workload_has_slot(workload, pod->ordinal) &&
-           controller_wants(controller, spec, pod->ordinal) &&
-           (workload->runs_once || !has_volume_moved(view, spec, pod));
+    if (is_rolled || !workload_has_slot(workload, pod->ordinal) ||
+        !controller_wants(controller, spec, pod->ordinal))
+        return false;
+    /* A pod follows its volume to the new node, unless it must not run a second time. */
+    return workload->runs_once || !has_volume_moved(view, spec, pod);
 }
 
 static bool is_awaited(const struct reconcile_context *ctx, struct control_workload *workload,
@@ -125,23 +128,33 @@ static bool is_awaited(const struct reconcile_context *ctx, struct control_workl
            once_awaits(ctx->view, workload, pod->ordinal, pod->node);
 }
 
-/* A wait that has ended begins again only if its node returns, and then becomes `lost_node`. */
+static void update_wait(const struct reconcile_context *ctx, struct control_workload *workload,
+                        const struct store_assignment_brief *pod)
+{
+    const bool awaited = is_awaited(ctx, workload, pod);
+    ctx->output->await_assignment(ctx->output->context, pod->node, pod->pod_uid, awaited);
+    workload->awaits_node |= awaited;
+}
+
+/* Decides which pods of unreachable nodes keep their slots. `lost_node` is the node that has just
+ * become unreachable, or 0. */
 static void update_awaited(const struct reconcile_context *ctx, struct control_workload *workload,
                            uint64_t lost_node)
 {
     if (workload->controller->per_node) /* No other node could replace the pod. */
         return;
     workload->awaits_node = false;
-    for (int is_stale = 0; is_stale <= workload->spec_valid; is_stale++)
-        STORE_BRIEFS_FOREACH (pod, ctx->view->store, .workload_uid = workload->uid,
-                              .is_stale = is_stale) {
-            const bool may_begin = !pod->given_up || pod->node == lost_node || workload->runs_once;
-            if (is_stale ? !may_begin : !pod->awaited)
-                continue;
-            const bool awaited = is_awaited(ctx, workload, pod);
-            ctx->output->await_assignment(ctx->output->context, pod->node, pod->pod_uid, awaited);
-            workload->awaits_node |= awaited;
-        }
+    /* The store lists an awaited pod among those that are not stale. Its wait may end here. */
+    STORE_BRIEFS_FOREACH (pod, ctx->view->store, .workload_uid = workload->uid)
+        if (pod->awaited)
+            update_wait(ctx, workload, pod);
+    if (!workload->spec_valid)
+        return;
+    /* A wait that has ended begins again only if the node has returned and is lost once more. For
+     * a pod that runs once, a replicated verdict decides instead. */
+    STORE_BRIEFS_FOREACH (pod, ctx->view->store, .workload_uid = workload->uid, .is_stale = true)
+        if (!pod->given_up || pod->node == lost_node || workload->runs_once)
+            update_wait(ctx, workload, pod);
 }
 
 /* ---- Pods that may still get traffic (docs/adr/0309) */
@@ -194,6 +207,7 @@ static enum store_presumption presume(const struct reconcile_context *ctx,
 static void update_presumed(const struct reconcile_context *ctx, struct control_workload *workload,
                             uint64_t lost_node)
 {
+    /* Visits the awaited pods, if there are any, and then the stale ones. */
     for (int is_stale = !workload->awaits_node; is_stale <= 1; is_stale++)
         STORE_BRIEFS_FOREACH (pod, ctx->view->store, .workload_uid = workload->uid,
                               .is_stale = is_stale) {

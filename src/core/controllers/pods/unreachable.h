@@ -1,9 +1,10 @@
 /* Pods that wait for an unreachable node (docs/adr/0306).
  *
  * The assignments of a dead node are stale: the store hides them, so their slots appear vacant and
- * are filled like any others. That is all there is to a failover. Until the node's silence permits
- * a replacement (state/silence.h), its pod is *awaited*: the assignment keeps the slot and is shown
- * as not ready. Each node decides this independently, by its own clock. */
+ * are filled like any others. Until the node's silence permits a replacement (state/silence.h), its
+ * pod is *awaited*: the assignment keeps the slot and is shown as not ready. Each node decides this
+ * independently, by its own clock. A replicated volume fails over separately (volumes/failover.c),
+ * and that also ends the wait of its pod. */
 #ifndef SHOAL_CONTROLLERS_PODS_UNREACHABLE_H
 #define SHOAL_CONTROLLERS_PODS_UNREACHABLE_H
 

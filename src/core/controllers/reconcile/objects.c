@@ -22,6 +22,7 @@
 #include "src/core/controllers/state/owner_index.h"
 #include "src/core/controllers/state/work_queue.h"
 #include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/volumes/replication.h"
 #include "src/core/controllers/workload/workload.h"
 #include "src/core/controllers/writes/writer.h"
 

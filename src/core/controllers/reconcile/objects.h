@@ -1,3 +1,4 @@
+/* Runs the object controllers (objects/object_controller.h) on the objects that have changed. */
 #ifndef SHOAL_CONTROLLERS_RECONCILE_OBJECTS_H
 #define SHOAL_CONTROLLERS_RECONCILE_OBJECTS_H
 

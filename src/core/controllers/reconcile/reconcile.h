@@ -1,4 +1,4 @@
-/* What reconcile/ offers to the other parts. */
+/* One reconciliation of a workload, and the queued work that runs around it. */
 #ifndef SHOAL_CONTROLLERS_RECONCILE_RECONCILE_H
 #define SHOAL_CONTROLLERS_RECONCILE_RECONCILE_H
 

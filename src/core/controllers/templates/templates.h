@@ -1,4 +1,4 @@
-/* What templates/ offers to the other parts. */
+/* The versions of a workload from which pods are created, and the Pod objects of those pods. */
 #ifndef SHOAL_CONTROLLERS_TEMPLATES_TEMPLATES_H
 #define SHOAL_CONTROLLERS_TEMPLATES_TEMPLATES_H
 

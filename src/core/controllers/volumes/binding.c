@@ -21,6 +21,7 @@
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/pods.h"
 #include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/volumes/binding.h"
 #include "src/core/controllers/volumes/csi.h"
 #include "src/core/controllers/volumes/replication.h"
 #include "src/core/controllers/writes/writer.h"

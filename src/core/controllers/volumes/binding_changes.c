@@ -9,6 +9,7 @@
 #include "controllers/volume_moves.h"
 #include "model/validation/canonical.h"
 #include "src/core/controllers/claims/constraints.h"
+#include "src/core/controllers/volumes/binding.h"
 
 /* Maximum changes in progress. Further requests of clients are rejected. */
 #define CHANGES_MAX 128

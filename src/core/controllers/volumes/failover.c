@@ -9,10 +9,13 @@
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/volumes/replication.h"
 
-/* A failover begins once the volume's node has been down for this long, and checks the replicas
- * while the lease runs out. */
+/* A node prepares a failover, by checking its replicas, once the volume's node has been down for
+ * this long. It takes the volume only after the lease has expired, which by default takes a minute
+ * (`failover_ms` in group.c). */
 #define DOWN_MS 3000
 #define POLL_MS 500
+/* Exceeds the sum of the 32-bit epochs of any group. */
+#define EPOCH_ABOVE_ALL ((uint64_t)GROUP_VOLUMES_MAX << 32)
 /* How old the response that shows an expired lease may be when the volume is taken. */
 #define RESPONSE_AGE_MS_MAX 2000
 /* How long the rest of a group is taken over after its first volume, even if its node returns. The
@@ -30,8 +33,10 @@ static bool describe_replicas(const struct control_view *view, const struct volu
         const struct group_volume *volume = &group->volumes[i];
         struct model_replica replica;
         struct model_replication plan;
-        if (volume->binding.node == node) { /* The rest of the group must follow. */
-            ret_copy->epoch += (uint64_t)GROUP_VOLUMES_MAX << 32;
+        if (volume->binding.node == node) {
+            /* A group must end up on one node, so a node that already has one of its volumes
+             * outranks those that have only replicas. */
+            ret_copy->epoch += EPOCH_ABOVE_ALL;
             continue;
         }
         if (!group_replica(view->store, volume, node, &replica) || replica.instant_wall_ms == 0)
@@ -153,6 +158,12 @@ static bool is_chosen_for(const struct reconcile_context *ctx, const struct volu
 
 /* ---- Taking over */
 
+/* Returns true if this node has read the volume's register, and can write it conditionally. */
+static bool knows_register(const struct tracked_volume *volume)
+{
+    return volume->sequence != 0;
+}
+
 /* Checks the replica and the lease. Returns what is still missing, or NULL. */
 static const char *find_obstacle(const struct reconcile_context *ctx, struct tracked_volume *volume)
 {
@@ -160,7 +171,7 @@ static const char *find_obstacle(const struct reconcile_context *ctx, struct tra
     const struct local_replica *replica = &volume->replica;
     /* A move may have brought the volume to a node that is up since the request. */
     bool is_off = volume->off_node == volume->claim.binding.node && !volume->claim.binding.leased;
-    bool is_fenced = fencing_has_expired(volume) || (is_off && volume->sequence != 0);
+    bool is_fenced = fencing_has_expired(volume) || (is_off && knows_register(volume));
     if (!replica->exists || replica->is_damaged)
         return "the replica is missing or damaged";
     if (!replica->is_verified)
@@ -192,7 +203,7 @@ static bool has_waited_for_node(const struct control_view *view,
 static void write_takeover(const struct reconcile_context *ctx, struct tracked_volume *volume)
 {
     struct model_binding binding = volume->claim.binding;
-    ASSERT(volume->replica.is_verified && volume->sequence != 0);
+    ASSERT(volume->replica.is_verified && knows_register(volume));
     ASSERT(fencing_has_expired(volume) || (volume->off_node == binding.node && !binding.leased));
     volume->attempt = failover_measure(ctx, volume, binding.revision + 1);
     binding_set_node(ctx->view, &binding, ctx->control->config.node);
@@ -281,7 +292,7 @@ static void promote(const struct reconcile_context *ctx, struct tracked_volume *
             commit_group(ctx, volume);
         }
         replica_start_task(ctx, volume, REPLICA_PROMOTE);
-    } else if (volume->sequence != 0) {
+    } else if (knows_register(volume)) {
         binding_publish_node(ctx, volume->claim.key, &binding);
         binding.promoting = false;
         binding.revision++;
@@ -312,8 +323,9 @@ static enum failover_phase advance_failover(const struct reconcile_context *ctx,
     if (volume->claim_state != CLAIM_BOUND || is_here || !volume->replica.exists ||
         !view->may_heal || view->leaving || member_of(view, ctx->control->config.node) == NULL)
         return FAILOVER_NONE;
-    /* After a partition, the voters' ages are high. Give the volume's node time to come back. */
     const bool is_automatic = binding->leased || volume->plan.fails_over;
+    /* Without a majority, this node may be the one that is disconnected, so it does not prepare an
+     * automatic failover. */
     if (!is_wanted && (!is_automatic || !is_down(view, binding->node) || view->lacks_majority ||
                        awaits_handover(view, volume)))
         return FAILOVER_NONE;

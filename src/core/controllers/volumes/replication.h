@@ -191,7 +191,16 @@ struct replication {
     struct register_restore restore;
 };
 
+/* ---- tracking.c */
+/* Reports a new version of any object. O(PVCs) for a StorageClass, and otherwise O(log n). */
+void replication_object_written(struct control *control, const struct store *store,
+                                const struct store_object *object);
+/* Reconciles the volumes that are due. Each is due at least every VOLUME_TICK_MS. */
+void replication_run(const struct reconcile_context *ctx);
+
 /* ---- binding_requests.c */
+void replication_on_response(struct control *control,
+                             const struct control_register_response *response);
 /* Writes `binding`, with the idle period unless that is 0, on the conditions in `write`. */
 void binding_request_send(const struct reconcile_context *ctx, struct binding_request *request,
                           const char *claim_key, const struct model_binding *binding,
@@ -218,6 +227,9 @@ void binding_request_write(const struct reconcile_context *ctx, struct tracked_v
 bool binding_request_finish(const struct reconcile_context *ctx, struct tracked_volume *volume);
 
 /* ---- fencing.c: the volume's node */
+/* Returns NULL if a pod may start with this PVC, which is bound to this node. Otherwise returns the
+ * reason, which is empty if the wait is likely to be short. Ends the volume's idle period. */
+const char *fencing_obstacle(const struct reconcile_context *ctx, const struct store_object *pvc);
 /* Confirms the binding, holds the lease, and stops pods that must not use the volume. `has_written`
  * is the result of `binding_request_finish`. */
 void fencing_reconcile(const struct reconcile_context *ctx, struct tracked_volume *volume,

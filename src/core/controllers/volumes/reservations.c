@@ -8,6 +8,7 @@
 #include "src/core/controllers/claims/matching.h"
 #include "src/core/controllers/objects/object_controller.h"
 #include "src/core/controllers/state/members.h"
+#include "src/core/controllers/volumes/binding.h"
 #include "src/core/controllers/volumes/csi.h"
 #include "src/core/controllers/writes/writer.h"
 

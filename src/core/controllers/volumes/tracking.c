@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "model/object/owner.h"
 #include "src/core/controllers/claims/constraints.h"
+#include "src/core/controllers/volumes/binding.h"
 #include "src/core/controllers/volumes/binding_changes.h"
 #include "src/core/controllers/volumes/csi.h"
 #include "src/core/controllers/volumes/job_volumes.h"
@@ -140,7 +141,7 @@ void control_volume_event(struct control *control, const struct control_view *vi
 /* ---- Reconciling */
 
 /* Reads the volume's objects, and brings the VolumeBinding up to date with the register. */
-static void load(const struct reconcile_context *ctx, struct tracked_volume *volume)
+static void sync_with_store(const struct reconcile_context *ctx, struct tracked_volume *volume)
 {
     const struct store *store = ctx->view->store;
     struct model_binding *binding = &volume->claim.binding, published;
@@ -162,6 +163,8 @@ static void load(const struct reconcile_context *ctx, struct tracked_volume *vol
         *binding = published;
         volume->sequence = 0;
     } else if (binding->revision > published.revision) {
+        /* This is how other nodes learn of a failover. A VolumeBinding `affects_placement`, so the
+         * write schedules the workloads that wait (reconcile/objects.c). */
         volumes_publish_binding(ctx, pvc, binding);
     }
 }
@@ -189,7 +192,7 @@ static void reconcile(const struct reconcile_context *ctx, struct tracked_volume
     /* Align the ticks of all volumes, so that they share a wakeup. */
     volume->due_boot_ms = now_boot_ms - now_boot_ms % VOLUME_TICK_MS + VOLUME_TICK_MS;
     bool has_written = binding_request_finish(ctx, volume);
-    load(ctx, volume);
+    sync_with_store(ctx, volume);
     fencing_reconcile(ctx, volume, has_written);
     if (volume->is_doubted && volume->claim_state == CLAIM_BOUND &&
         now_boot_ms >= volume->request.sent_boot_ms + VOLUME_TICK_MS)
@@ -198,7 +201,9 @@ static void reconcile(const struct reconcile_context *ctx, struct tracked_volume
     if (!ctx->control->replication->is_loaded)
         return;
     replica_recall(ctx, volume);
-    replica_reconcile(ctx, volume, !failover_reconcile(ctx, volume));
+    /* No event starts a failover. Each tick checks whether one is due. */
+    const bool is_failing_over = failover_reconcile(ctx, volume);
+    replica_reconcile(ctx, volume, !is_failing_over);
 }
 
 void replication_run(const struct reconcile_context *ctx)

@@ -1,5 +1,9 @@
-/* Reads a workload's plan, and derives the slots from it. A workload that has only been created and
- * scaled up has no record: its plan is implied by its replica count. */
+/* Reads a workload's plan, and derives the slots from it.
+ *
+ * A *slot* is the position of one replica. The *plan* is a replicated record of which slots are in
+ * use and which pod templates each runs. The workload's coordinator advances it in steps during a
+ * rollout (rollouts/planner.c). A workload that has only been created and scaled up has no record:
+ * its plan is implied by its replica count. */
 #include "src/core/controllers/workload/plans.h"
 
 #include "base/assert.h"
@@ -156,18 +160,20 @@ static struct effective_plan effective_plan_of(const struct reconcile_context *c
     return effective;
 }
 
-/* A pod that has moved is Ready, but not yet available, when it becomes the only one in its slot.
- */
+/* Returns true if a pod of the current template is available in the slot, or is Ready while no pod
+ * of another template runs there. The second case covers a pod that has just moved, because its
+ * predecessor stops before it is available. */
 static bool runs_new_pod(const struct slot_assignments *slot, uint64_t template_hash)
 {
     return slot->updated || (slot->kept != NULL && slot->kept->ready &&
                              slot_count_pods(slot, template_hash) == slot->running);
 }
 
-/* The other side of a partition may have updated a slot that this plan has not reached. Its new pod
- * stays and takes the old one's place, unless the workload is paused and the old pod still runs.
- * This node may also have missed the plan's last steps. If it sees that the rollout is complete, it
- * therefore removes the old templates that the plan still has, so that no old pod comes back. */
+/* Corrects this node's copy of the plan where the pods are ahead of it, so that an outdated plan
+ * does not undo an update. A slot that runs a new pod gets only the current template in two cases:
+ * - The plan has not reached the slot, which the other side of a partition has updated. The
+ *   exception is a paused workload whose old pod still runs.
+ * - The rollout is complete, but this node has missed the steps that remove the old template. */
 void plan_keep_updated(struct effective_plan *effective, const struct workload_view *view)
 {
     struct replica_plan *plan = &effective->plan;

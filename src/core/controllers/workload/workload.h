@@ -1,4 +1,4 @@
-/* What workload/ offers to the other parts. */
+/* Decodes a workload, and collects its slots' pods and outcomes for its controller. */
 #ifndef SHOAL_CONTROLLERS_WORKLOAD_WORKLOAD_H
 #define SHOAL_CONTROLLERS_WORKLOAD_WORKLOAD_H
 

@@ -83,7 +83,8 @@ static void send_datagram(struct core *core, const struct member_output_item *it
     path_send(core, item->node, &item->address, MEMBER_VIA_DATAGRAM, bytes_of_buf(&packet));
 }
 
-/* Makes a node's assignments stale up to `generation`, and valid above it. */
+/* Makes a node's assignments stale up to `generation`, and valid above it. The node is newly lost
+ * only if that generation was valid until now. */
 static void set_stale(struct core *core, uint64_t node, uint64_t generation)
 {
     const bool was_stale = store_assignment_is_stale(core->store, node, generation);
@@ -137,7 +138,8 @@ static void member_changed(struct core *core, const struct member_output_item *i
     else if (item->status_new == MEMBER_ALIVE &&
              store_assignment_is_stale(core->store, item->node, view.record->generation))
         /* This generation is alive, so its assignments are valid. Earlier generations stay stale,
-         * because a restarted node republishes all assignments that it still holds. */
+         * because a restarted node republishes all assignments that it still holds. They are
+         * stale already, so this call does not report the node as lost. */
         set_stale(core, item->node, view.record->generation - 1);
     if (item->change == MEMBER_CHANGE_UPDATED && place_has_no_execute_taint(view.record))
         records_mark_node(core, item->node);

@@ -16,6 +16,7 @@
 #include "src/core/controllers/templates/templates.h"
 #include "src/core/controllers/volumes/binding_changes.h"
 #include "src/core/controllers/volumes/move_check.h"
+#include "src/core/controllers/volumes/replication.h"
 #include "tests/unit/core/controllers/world.h"
 
 static struct world world;

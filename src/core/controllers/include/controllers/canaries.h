@@ -1,3 +1,4 @@
+/* Reports the failed requests of a canary to its controller. */
 #ifndef SHOAL_CONTROLLERS_CANARIES_H
 #define SHOAL_CONTROLLERS_CANARIES_H
 

@@ -1,3 +1,5 @@
+/* Tells the agent which local pods to watch, and takes its reports of whether they are in use
+ * (effect/pod_use.h). */
 #ifndef SHOAL_CONTROLLERS_POD_USE_H
 #define SHOAL_CONTROLLERS_POD_USE_H
 

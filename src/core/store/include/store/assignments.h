@@ -112,7 +112,7 @@ struct store_assignment_brief {
     bool wants_move;
     bool ended_by_failure;
     bool awaited;  /* Kept although its node is stale; see `store_await_assignment`. */
-    bool given_up; /* `store_await_assignment` was last called with false. */
+    bool given_up; /* The wait has ended: `store_await_assignment` last got false. */
     enum store_presumption presumption;
     uint32_t rank;
     uint32_t node_deaths;
