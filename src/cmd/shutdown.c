@@ -21,7 +21,8 @@ static int open_peer_process(int socket_fd)
     return (int)syscall(SYS_pidfd_open, peer.pid, 0);
 }
 
-/* Tells the agent to stop its pods, and waits until it has exited. Its core bounds the wait. */
+/* Tells the agent to stop its pods, and waits until it has exited. There is no timeout here,
+ * because the agent has its own (core/step/cluster/shutdown.c). */
 static int shut_agent_down(const char *run_dir, struct error *error)
 {
     int socket_fd = agent_connect(run_dir);

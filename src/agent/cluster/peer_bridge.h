@@ -1,4 +1,4 @@
-/* Connects a worker thread's HTTP socket to a sealed tunnel to a peer. */
+/* Connects a worker thread's HTTP socket to an encrypted tunnel to a peer. */
 #ifndef SHOAL_AGENT_CLUSTER_PEER_BRIDGE_H
 #define SHOAL_AGENT_CLUSTER_PEER_BRIDGE_H
 

@@ -92,6 +92,7 @@ static int run_state_save(struct cli *cli, const struct cli_arguments *arguments
                       : "%s: saved this node's state without keys; only a cluster with the "
                         "keys can decrypt its Secrets\n",
             file);
+    /* backup_offline() returns 1, with a warning in `error`, if it skipped damaged records. */
     if (result > 0)
         fprintf(cli->io.err, "Warning: %s\n", error.message);
     return result > 0 ? RESTORE_EXIT_SKIPPED : CLI_OK;
@@ -130,7 +131,7 @@ static const struct cli_option restore_options[] = {
 static int run_state_restore(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
-    buf_auto_t unopened = BUF_INIT;
+    buf_auto_t unopened = BUF_INIT; /* The Secrets that this node cannot decrypt. */
     bool requested = cli_flag(arguments, "new-identity", false), new_identity = requested;
     if (cli_operands_count(arguments) != 1)
         return cli_usage_error(cli, arguments, "specify one file from `shoal admin state save`");

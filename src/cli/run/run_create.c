@@ -1,4 +1,5 @@
-/* Creates the objects of a run. Nothing is sent or created for one that would be rejected. */
+/* Creates the objects for `shoal run`. A server-side dry run comes first, so that no file is
+ * uploaded and no object is created if the API would reject the workload. */
 #include <string.h>
 
 #include "base/json/parse.h"
@@ -14,9 +15,10 @@
 #include "src/cli/run/workspace.h"
 #include "src/cli/volumes/volume_read.h"
 
-/* A node copies files only into a volume of its own, which the default class may not provide. */
+/* The StorageClass of workspaces. A node copies files only into volumes on its own disk, which the
+ * default class may not provide. */
 #define WORKSPACE_CLASS   "shoal-disk"
-#define REMOVAL_MS        30000 /* Its pods may have yet to stop. */
+#define REMOVAL_MS        30000 /* Wait for an old workspace's pods to stop. */
 #define REMOVAL_POLL_MS   100
 #define COMMAND_BYTES_MAX 1024
 #define SHELL_SAFE_CHARS  "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789%+,-./:=@_"
@@ -27,6 +29,7 @@
 static json_t *command_of(const struct cli_arguments *arguments)
 {
     buf_auto_t text = BUF_INIT;
+    /* Without --image, the first operand is the image and is skipped. */
     for (size_t i = cli_value(arguments, "image") == NULL; i < cli_operands_count(arguments); i++) {
         const char *word = cli_operand(arguments, i);
         const bool is_plain = word[0] != '\0' && word[strspn(word, SHELL_SAFE_CHARS)] == '\0';
@@ -50,11 +53,13 @@ static json_t *job_metadata(const struct run *run)
                      MODEL_ANNOTATION_RUN_USER, user != NULL ? json_string(user) : NULL);
 }
 
-/* The Job may be displaced and resume. Its own errors are final, unless it has retries. */
+/* Disruptions such as preemption do not count as failures. A nonzero exit code fails the Job,
+ * unless the run has retries. */
 json_t *run_job_of(struct run *run)
 {
     json_t *spec = field_at(run->pod, "spec");
-    /* A command that exits with 0 at its deadline has failed too, but no rule can match that. */
+    /* With --time, set backoffLimit even if it is 0: a command that exits with 0 at its deadline
+     * has failed, but no podFailurePolicy rule can match that. */
     const bool has_limit = run->retries_count > 0 || cli_value(run->arguments, "time") != NULL;
     run_default_variable(run, "PYTHONUNBUFFERED", "1");
     /* Python's bytecode caches would be downloaded as results. */
@@ -79,7 +84,8 @@ json_t *run_job_of(struct run *run)
         "template", "metadata", field_at(run->pod, "metadata"), "spec", spec);
 }
 
-/* A volume in a directory can exceed its request. */
+/* Returns a new PVC manifest: a workspace of `job`, or a named volume if `job` is NULL. The request
+ * of 1Gi does not limit a volume that is a plain directory. */
 static json_t *claim_named(json_t *name, const char *job)
 {
     return json_pack("{s:s, s:s, s:{s:o, s:{s:s*}}, s:{s:s*, s:[s], s:{s:{s:s}}}}", "apiVersion",
@@ -148,6 +154,7 @@ static int validate_run(const struct run *run, const json_t *manifest, struct er
                          run->namespace_name, kind_of(manifest)->singular, buf_text(&run->name));
     if (strstr(error->message, MODEL_USER_NAMESPACES_LABEL) == NULL)
         return -1;
+    /* The namespace requires user namespaces, so retry with one. */
     *error = ERROR_INIT;
     json_object_set_new(field_at(run->pod, "spec"), "hostUsers", json_false());
     return post_manifest(run, manifest, "?dryRun=All", NULL, error);
@@ -183,7 +190,7 @@ static int create_named_claims(const struct run *run, struct error *error)
 }
 
 /* Deletes the PVC that an earlier run of the same name has left, unless it has files that may not
- * have come back. Returns true once it is gone. */
+ * have been downloaded. Returns true once it is gone. */
 static bool remove_earlier_workspace(const struct run *run, const char *name)
 {
     const struct model_kind_info *kind = &model_kind_persistentvolumeclaim;
@@ -208,7 +215,7 @@ static bool remove_earlier_workspace(const struct run *run, const char *name)
     return true;
 }
 
-/* An earlier workspace is not reused, because its old files would come back as results. */
+/* An earlier workspace is not reused, because its old files would be downloaded as results. */
 static int create_own_object(const struct run *run, const json_t *object, struct error *error)
 {
     const char *name = field_text(object, "metadata.name"), *space = run->namespace_name;

@@ -12,7 +12,8 @@
 
 #define ADD_FLAGS_FILE "/etc/shoal/agent.conf"
 #define ADD_TOKEN_FILE "/etc/shoal/token"
-/* Prints the saved options. The file has systemd's syntax, so a shell must never evaluate it. */
+/* Prints the saved options. The file has systemd's syntax, so a shell must never evaluate it. `tr`
+ * removes double quotes, single quotes and backslashes. */
 #define ADD_PRINT_FLAGS                                                                            \
     "grep -shv '^ *[#;]' " ADD_FLAGS_FILE " | sed -E 's/^ *SHOAL_AGENT=//; /^ *[A-Za-z_]+=/d' | "  \
     "tr -d '\\042\\047\\134'"
@@ -55,7 +56,8 @@ static int use_seed(struct addition *addition, const char *destination, struct e
                          "create a cluster with --new-cluster",
                          seed->name);
     inventory_note(&addition->inventory, seed, addition->seed_view);
-    /* Saving now finds a context of another cluster before anything is installed. */
+    /* Save now, to fail before anything is installed if the kubeconfig context belongs to another
+     * cluster. */
     return inventory_save(&addition->inventory, seed, false, error);
 }
 
@@ -120,8 +122,8 @@ static int check_host(struct addition *addition, struct error *error)
         return error_set(error, ERROR_UNSUPPORTED,
                          "systemd is not running; see \"Run without systemd\" in the installation "
                          "guide");
-    /* An agent that is still trying to join, or its shim, holds ports that `shoal doctor` checks.
-     */
+    /* Skip the checks if Shoal is already installed: an agent that is still trying to join, or its
+     * shim, holds ports that `shoal doctor` checks. */
     if (ssh_test(host, "[ -e " ADD_FLAGS_FILE " ]"))
         return 0;
     /* The cluster may have other nodes, and the context may be the user's only access to them. */

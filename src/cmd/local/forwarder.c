@@ -1,6 +1,7 @@
-/* An unprivileged process in the host's network namespace. It forwards the published ports to the
- * first node that accepts, and the nodes' DNS queries to the host's name servers, which often
- * listen only on loopback. Like inetd, it forks for each connection or query. */
+/* The forwarder of `shoal local`: an unprivileged process in the host's network namespace. It
+ * forwards the published ports to the first node that accepts, and the nodes' DNS queries to the
+ * host's name servers, which often listen only on loopback. Like inetd, it forks for each
+ * connection or query. */
 #include <errno.h>
 #include <net/if.h>
 #include <netinet/tcp.h>
@@ -95,6 +96,7 @@ static void forward_to_node(const struct local *local, int client_fd, int port)
         AGENT_API_PORT_DEFAULT, AGENT_HTTP_PORT_DEFAULT, AGENT_HTTPS_PORT_DEFAULT};
     for (int node = 1; node <= LOCAL_NODES_MAX; node++) {
         const struct address address = local_address(local_node_ip(local, node), targets[port]);
+        /* A pidfd, which ends the relay when the node exits. */
         fd_auto_t node_fd = local_process_open(local_node_name(node).text);
         fd_auto_t server_fd = node_fd < 0 ? -1 : local_connect(address, "", SOCK_STREAM);
         if (server_fd >= 0) {

@@ -20,7 +20,7 @@
 
 struct certificate {
     RB_ENTRY(certificate) node;
-    uint64_t order;
+    uint64_t order; /* If two certificates match a host, the lower order wins. */
     char *owner;
     uint8_t *hosts; /* Host names and their owners, each NUL-terminated. */
     size_t hosts_bytes;

@@ -17,7 +17,7 @@ const char *model_endpoint_problem(const struct address *address)
     return NULL;
 }
 
-/* Appends `endpoint` with the address `text`, unless that has a problem. */
+/* Appends `endpoint` with the address `text`, unless model_endpoint_problem() rejects it. */
 static void add_endpoint(struct derivation *decoder, const char *text,
                          struct model_endpoint endpoint, struct model_endpoint_group *group)
 {
@@ -95,6 +95,7 @@ int model_endpoints_decode(struct bytes canonical, struct model_endpoints *ret_e
     KUBE_LOCAL(endpoints, root, canonical);
     const struct kube_object_meta *meta = root->metadata;
     struct derivation decoder = {.invalid_field = meta->is_set ? root->invalid_field : "metadata"};
+    /* An EndpointSlice has no subsets, but needs one group. */
     struct model_endpoints endpoints = {.groups = MODEL_ARENA_ARRAY(&decoder.arena,
                                                                     struct model_endpoint_group,
                                                                     root->subsets.count + 1)};

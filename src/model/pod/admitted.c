@@ -16,6 +16,7 @@
 #include "model/pod/scheduling.h"
 #include "src/model/encoding/json/json.h"
 
+/* The top-level field that marks mirrors and mutated workloads. */
 #define MARK "shoal"
 
 /* ---- The request */
@@ -129,6 +130,7 @@ struct bytes model_admitted_template(struct bytes workload)
 
 bool model_admitted_is_gated(struct bytes workload)
 {
+    /* A quick search for "schedulingGates" or "schedulerName" avoids parsing most workloads. */
     return model_json_contains(workload, "\"sched", 3) &&
            model_pod_hold_of(model_admitted_template(workload)) != MODEL_HOLD_NONE;
 }
@@ -137,6 +139,7 @@ struct bytes model_admitted_binding(struct bytes workload)
 {
     const struct bytes spec = slice_member(model_admitted_template(workload), "spec");
     const struct bytes name = slice_member(spec, "nodeName");
+    /* `name` is a JSON string; the result omits its quotes. */
     return name.size_bytes > 2 && slice_member(spec, "schedulerName").size_bytes > 0
                ? (struct bytes){name.data + 1, name.size_bytes - 2}
                : (struct bytes){.data = NULL};

@@ -91,7 +91,7 @@ static void on_ready(uv_poll_t *poll, int status, int events)
     struct error error = ERROR_INIT;
     uint8_t input[READ_BYTES];
     struct bytes message;
-    /* The calls below report any error. */
+    /* `status` is ignored, because recv() and send() fail if the socket has an error. */
     const ssize_t read_bytes =
         output->size_bytes == 0 ? recv(connection->fd, input, sizeof(input), 0) : 0;
     if (output->size_bytes == 0 && (read_bytes == 0 || (read_bytes < 0 && errno != EAGAIN))) {
@@ -136,7 +136,8 @@ static struct grpc_connection *new_connection(uv_loop_t *loop, int fd, struct gr
     return connection;
 }
 
-/* Returns a nonblocking socket that is listening or connected. Neither takes any time. */
+/* Returns a nonblocking socket that is listening or connected. On a Unix socket, connect() succeeds
+ * or fails immediately. */
 static int open_socket(const char *path, bool listens, struct error *error)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};

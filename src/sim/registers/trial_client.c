@@ -1,4 +1,6 @@
-/* The clients of a trial. Each sends one operation at a time to the agent on its own node. */
+/* The clients of a trial, which is a simulation of the register module alone (trial.h). Each sends
+ * one operation at a time to the agent on its own node. The invariants are listed in
+ * docs/development/simulator.md. */
 #include <string.h>
 
 #include "base/bytes.h"
@@ -211,7 +213,7 @@ bool client_is_obsolete(struct trial *trial, const struct register_idle *idle)
 /* ---- Responses */
 
 /* Removes the client's operation from the history, because it had no effect and observed
- * nothing. */
+ * nothing. The entry becomes an optional write whose precondition never holds. */
 static void forget(struct trial *trial, const struct trial_client *client)
 {
     struct linear_operation *operation = &trial->history[client->key][client->history];

@@ -137,7 +137,8 @@ void client_act(struct trial *trial, struct trial_client *client);
 /* Reads a key after the faults have ended. The read must succeed. */
 void client_final_read(struct trial *trial, struct trial_client *client, uint32_t key);
 void client_reply(struct trial *trial, const struct register_result *result);
-/* Marks the client's request as indeterminate after its node crashed. */
+/* Marks the client's request as indeterminate after its node crashed. `power` is true if the node
+ * lost power, which also stops the client. */
 void client_lost(struct trial *trial, struct trial_client *client, bool power);
 /* Decides whether a voter deletes an idle register, and adds the deletion to the history. */
 bool client_is_obsolete(struct trial *trial, const struct register_idle *idle);

@@ -1,10 +1,11 @@
-/* Ranks that behave like those of PyTorch. They wait until all have started, and then form a group
- * that takes no new member. They fail when a peer leaves, and hang when one loses power. */
+/* Simulates the ranks (pods) of a gang-scheduled Job, which behave like those of PyTorch. They wait
+ * until all have started, and then form a group that takes no new member. They fail when a peer
+ * leaves, and hang when one loses power. */
 #include <string.h>
 
 #include "src/sim/workloads/gangs.h"
 
-/* In a calm cluster, the ranks of an attempt start within this time. */
+/* With only one fault at a time (`is_calm`), the ranks of an attempt start within this time. */
 #define ALONE_MS_MAX 10000
 /* How long the rank that fails at the end outlives the others. */
 #define SAVE_MS 3000
@@ -38,7 +39,7 @@ void ranks_crash(struct sim *sim, const struct sim_node *node, struct sim_pod *p
     close_connections(sim, pod);
 }
 
-/* Returns the gang whose key follows `prefix` in `text`, or NULL. */
+/* Returns the gang whose one-digit index follows `prefix` in `text`, or NULL. */
 static struct sim_gang *gang_named(const struct sim *sim, struct bytes text, const char *prefix)
 {
     const size_t at = strlen(prefix);

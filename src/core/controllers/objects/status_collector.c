@@ -4,10 +4,12 @@
 #include "model/object/owner.h"
 #include "model/object/status_register.h"
 
-/* Changes of stored objects queue their status. This interval is for Nodes and failed writes. */
+/* A change to a stored object triggers a check of its status. This periodic check covers Nodes,
+ * which are not stored, and retries failed deletions. */
 #define RECHECK_MS     600000
 #define NODE_ID_DIGITS 16
-/* Watches need the record of a deleted Pod for its last event. */
+/* How long a deleted Pod's record (its last assignment and phase) is kept, because watches need it
+ * for the Pod's last event. */
 #define POD_RECORD_MS 2000
 
 bool status_collector_concerns(const struct store *store, const struct store_object *object)
@@ -47,6 +49,7 @@ boot_ms_t status_collector_run(const struct reconcile_context *ctx, const char *
                                             store_last_deletion(ctx->view->store, pod)) +
                           POD_RECORD_MS)
         return now.boot_ms + POD_RECORD_MS;
+    /* A write without a body deletes the status. */
     if (has_lost_object(ctx->view, status) &&
         ctx->output->write_object(ctx->output->context, &(struct control_write){.key = key}))
         return BOOT_MS_NEVER;

@@ -1,5 +1,5 @@
 /* An ordered set of item IDs, stored as a sorted sequence of short runs (a two-level B+ tree).
- * Iteration follows the comparator only.
+ * Iteration follows the comparator only. A *probe* is the key that a search looks for.
  *
  * A red-black tree node takes 32 bytes, so the four indexes of an assignment would cost 128 bytes
  * instead of about 32. At 100,000 assignments, that is 10 MB of a 25 MB budget (proto/state.md 8).
@@ -74,12 +74,14 @@ uint32_t index_find(const struct index *index, const void *probe);
 uint32_t index_get(const struct index *index, struct index_at at);
 struct index_at index_first(void);
 struct index_at index_next(const struct index *index, struct index_at at);
+/* Returns true if the loop has begun and the index has not changed since `position` was set. */
 static inline bool index_holds(const struct index *index, const struct store_position *position)
 {
     return position->has_begun && position->changes_count == index->changes_count;
 }
-/* Begin a loop at `at`, and return its next item or `INDEX_NONE`. The position must hold. */
+/* Returns the position for a loop that begins at `at`. */
 struct store_position index_begin(const struct index *index, struct index_at at);
+/* Returns the next item of a loop, or `INDEX_NONE`. Requires index_holds(). */
 uint32_t index_step(const struct index *index, struct store_position *position);
 /* Returns the item before `at`, or `INDEX_NONE` at the beginning. */
 uint32_t index_before(const struct index *index, struct index_at at);
@@ -92,6 +94,7 @@ union index_space {
     const void *pointers[8];
 };
 typedef const void *(*index_probe)(const void *context, uint32_t id, union index_space *space);
+/* Asserts the index's invariants. O(n). */
 void index_validate(const struct index *index, index_probe probe);
 
 /* Declares `uint32_t id` for each item in order. The outer `for` runs only once. */

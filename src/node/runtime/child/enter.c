@@ -1,5 +1,5 @@
-/* The first steps of a child: it joins its cgroups, sets its OOM score and closes the descriptors
- * that it does not need. */
+/* The first steps of a process that the shim has forked: it joins its cgroups, sets its OOM score
+ * and closes the descriptors that it does not need. */
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>

@@ -44,8 +44,8 @@ struct model_endpoints {
 /* Returns why a Service cannot forward to the address, or NULL if it can. */
 const char *model_endpoint_problem(const struct address *address);
 
-/* `canonical` is one canonical Endpoints or EndpointSlice. Skips the addresses that have a problem.
- */
+/* `canonical` is one canonical Endpoints or EndpointSlice. Skips the addresses that
+ * model_endpoint_problem() rejects. */
 int model_endpoints_decode(struct bytes canonical, struct model_endpoints *ret_endpoints,
                            struct error *error);
 void model_endpoints_fini(struct model_endpoints *endpoints); /* Accepts a zeroed struct. */

@@ -1,4 +1,5 @@
-/* A workload's pod on its way through admission (docs/adr/0114).
+/* Builds the Pod that admission webhooks see for a workload's pod, and applies their changes to a
+ * copy of the workload (docs/adr/0114).
  *
  * A *mutated workload* is a copy of a workload whose template is one complete pod, as webhooks have
  * left it. It can be used wherever a version of the workload can, and keeps that version's template
