@@ -23,7 +23,7 @@ const char *member_change_name(enum member_change change)
         [MEMBER_CHANGE_UPDATED] = "updated",
         [MEMBER_CHANGE_PROBE_FAILED] = "probe failed",
         [MEMBER_CHANGE_VERIFIED] = "accusation verified",
-        [MEMBER_CHANGE_WINDOW] = "suspicion timed out",
+        [MEMBER_CHANGE_TIMED_OUT] = "suspicion timed out",
         [MEMBER_CHANGE_REFUSED] = "refused",
         [MEMBER_CHANGE_REPORTED] = "reported by peers",
         [MEMBER_CHANGE_NO_RESPONSE] = "never responded",

@@ -187,7 +187,7 @@ void suspect_step(struct member_table *table, struct inquiry *inquiry, struct me
     ASSERT(roster_at(&table->roster, inquiry->slot)->status == MEMBER_SUSPECT &&
            inquiry->own_failed);
     if (table->now_ms >= inquiry->deadline_ms && !clock_is_muted(table)) {
-        change_dead(table, inquiry->slot, MEMBER_CHANGE_WINDOW, output);
+        change_dead(table, inquiry->slot, MEMBER_CHANGE_TIMED_OUT, output);
         return;
     }
     uint32_t pause_ms = inquiry->timeout_ms > 100 ? inquiry->timeout_ms : 100;

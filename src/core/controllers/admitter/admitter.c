@@ -207,7 +207,7 @@ static bool is_own_turn(const struct reconcile_context *ctx, struct control_work
     if (state->waiting_boot_ms == 0)
         state->waiting_boot_ms = ctx->view->now.boot_ms;
     const boot_ms_t turn_boot_ms = state->waiting_boot_ms + (boot_ms_t)rank * RANK_WAIT_MS;
-    return workload_has_reached(ctx, workload, turn_boot_ms);
+    return workload_reached_or_schedule(ctx, workload, turn_boot_ms);
 }
 
 void admitter_run(const struct reconcile_context *ctx, struct control_workload *workload,

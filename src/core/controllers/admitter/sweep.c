@@ -89,7 +89,7 @@ void admission_sweep(const struct reconcile_context *ctx, struct control_workloa
         return;
     if (state->sweep_boot_ms == 0)
         state->sweep_boot_ms = now_boot_ms + SWEEP_MS;
-    if (!workload_has_reached(ctx, workload, state->sweep_boot_ms))
+    if (!workload_reached_or_schedule(ctx, workload, state->sweep_boot_ms))
         return;
     MEM_AUTO struct record_name *names = records_list(ctx->view->store, workload);
     const bool has_failures = delete_failures(ctx, workload);

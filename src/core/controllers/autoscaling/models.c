@@ -162,7 +162,8 @@ static json_t *next_backoff(const struct control_view *view,
 static bool cannot_download(const struct reconcile_context *ctx, const struct control_pod *pod)
 {
     return pod->files.is_fetching && pod->rejected_boot_ms != 0 &&
-           workload_has_reached(ctx, pod->workload, pod->rejected_boot_ms + DOWNLOAD_FAILURE_MS);
+           workload_reached_or_schedule(ctx, pod->workload,
+                                        pod->rejected_boot_ms + DOWNLOAD_FAILURE_MS);
 }
 
 /* A local pod that fails starts or renews the backoff, and one that serves ends it. */
@@ -215,8 +216,8 @@ static bool requests_have_left(const struct reconcile_context *ctx,
 {
     struct yielding *yielding = &workload->yielding;
     if (yielding->waiting_wall_ms == 0 ||
-        !workload_has_reached(ctx, workload,
-                              yielding->reported_boot_ms + stretched_ms(ctx->view, UNREPORTED_MS)))
+        !workload_reached_or_schedule(
+            ctx, workload, yielding->reported_boot_ms + stretched_ms(ctx->view, UNREPORTED_MS)))
         return false;
     yielding->waiting_wall_ms = 0;
     return true;

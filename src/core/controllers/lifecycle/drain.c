@@ -97,7 +97,7 @@ static bool awaits_requests(const struct reconcile_context *ctx, struct control_
     return pod->workload->yielding.hands_over && !pod->turn.is_drained && !ctx->view->leaving &&
            (!pod->disrupted || pod->turn.has_yielded || assignment->adopted) &&
            lease_spare_ms(ctx, pod) > 0 &&
-           !workload_has_reached(ctx, pod->workload, pod->turn.finish_until_boot_ms);
+           !workload_reached_or_schedule(ctx, pod->workload, pod->turn.finish_until_boot_ms);
 }
 
 void workload_end_drains(const struct reconcile_context *ctx, struct control_workload *workload)
@@ -106,7 +106,7 @@ void workload_end_drains(const struct reconcile_context *ctx, struct control_wor
         const struct wire_assignment *assignment = pod_assignment(ctx, pod);
         if (pod->drained_boot_ms == BOOT_MS_NEVER || assignment == NULL)
             continue;
-        if (workload_has_reached(ctx, workload, pod->drained_boot_ms) &&
+        if (workload_reached_or_schedule(ctx, workload, pod->drained_boot_ms) &&
             !awaits_requests(ctx, pod, assignment))
             stop(ctx, pod, assignment);
     }

@@ -12,7 +12,7 @@
  * for the Pod's last event. */
 #define POD_RECORD_MS 2000
 
-bool status_collector_concerns(const struct store *store, const struct store_object *object)
+bool status_is_orphaned(const struct store *store, const struct store_object *object)
 {
     uint8_t uid[16];
     return model_status_is_key(object->key) &&
@@ -39,7 +39,7 @@ static bool has_lost_object(const struct control_view *view, const struct store_
 boot_ms_t status_collector_run(const struct reconcile_context *ctx, const char *key)
 {
     const struct store_object *status = store_object(ctx->view->store, key);
-    if (status == NULL || !status_collector_concerns(ctx->view->store, status))
+    if (status == NULL || !status_is_orphaned(ctx->view->store, status))
         return BOOT_MS_NEVER;
     char pod[MODEL_KEY_TEXT_BYTES_MAX];
     const struct instant now = ctx->view->now;

@@ -149,7 +149,8 @@ static bool lacks_pod(const struct pending_pass *pass, const struct vacancy *vac
 {
     const uint64_t self = pass->ctx->control->config.node;
     return vacancy_is_due(vacancy) &&
-           workload_has_reached(pass->ctx, pass->workload, vacancy->since_boot_ms + VACANT_MS) &&
+           workload_reached_or_schedule(pass->ctx, pass->workload,
+                                        vacancy->since_boot_ms + VACANT_MS) &&
            first_pending(pass, records_slot(pass->workload, vacancy->ordinal, self),
                          vacancy->template_hash) == NULL;
 }

@@ -394,8 +394,8 @@ bool quota_allows_start(const struct reconcile_context *ctx, struct control_pod 
     if (!has_quotas(&check) || replaces_lost_pod(&check))
         return true;
     if (is_queued &&
-        !workload_has_reached(ctx, pod->workload,
-                              pod->intent_until_boot_ms + stretched_ms(ctx->view, ROUND_MS)))
+        !workload_reached_or_schedule(
+            ctx, pod->workload, pod->intent_until_boot_ms + stretched_ms(ctx->view, ROUND_MS)))
         return false;
     const boot_ms_t retry_boot_ms = check_quotas(&check);
     if (retry_boot_ms != 0 && is_queued && check.awaits_others) { /* It must not hold capacity. */

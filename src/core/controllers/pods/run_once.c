@@ -273,7 +273,7 @@ static void watch_holder(const struct reconcile_context *ctx, struct control_wor
                                       .toleration_s = workload->toleration_s};
     boot_ms_t end_boot_ms =
         is_removed ? node.since_boot_ms + LEFT_MS : silence_deadline(view, &node, cost);
-    if (!workload_has_reached(ctx, workload, end_boot_ms))
+    if (!workload_reached_or_schedule(ctx, workload, end_boot_ms))
         return;
     if (view->now.boot_ms - node.since_boot_ms >
         ABSENCE_MS_MAX + (is_removed ? 0 : silence_wait_ms(cost)))

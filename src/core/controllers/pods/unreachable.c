@@ -121,7 +121,7 @@ static bool is_awaited(const struct reconcile_context *ctx, struct control_workl
         return false;
     if (!workload->runs_once)
         return pod->state != WIRE_ASSIGNMENT_STATE_FAILED &&
-               !workload_has_reached(ctx, workload, end_boot_ms);
+               !workload_reached_or_schedule(ctx, workload, end_boot_ms);
     /* A replicated verdict ends this wait, so that all nodes agree that the pod has failed. */
     return workload->toleration_s != 0 &&
            (workload->controller->standalone || pod->state != WIRE_ASSIGNMENT_STATE_FAILED) &&
@@ -199,8 +199,8 @@ static enum store_presumption presume(const struct reconcile_context *ctx,
         return STORE_PRESUMED_GONE;
     if (before != STORE_PRESUMED_RUNNING && may_serve(ctx->view, workload, pod))
         return STORE_PRESUMED_SERVING;
-    return workload_has_reached(ctx, workload, end_boot_ms) ? STORE_PRESUMED_GONE
-                                                            : STORE_PRESUMED_RUNNING;
+    return workload_reached_or_schedule(ctx, workload, end_boot_ms) ? STORE_PRESUMED_GONE
+                                                                    : STORE_PRESUMED_RUNNING;
 }
 
 /* A presumption only weakens during one silence, so that a dead pod never returns to a Service. */
@@ -251,8 +251,8 @@ static void note_affected(void *context, const uint8_t workload_uid[static 16], 
     affected->items[affected->count++] = workload;
 }
 
-void control_node_lost(struct control *control, const struct control_view *view, uint64_t node,
-                       const struct control_output *output)
+void control_node_became_stale(struct control *control, const struct control_view *view,
+                               uint64_t node, const struct control_output *output)
 {
     const struct reconcile_context ctx = {.control = control, .view = view, .output = output};
     struct affected affected = {.control = control};

@@ -33,7 +33,7 @@ static bool has_been_tainted_for(const struct reconcile_context *ctx, struct con
 {
     if (*since_boot_ms == 0)
         *since_boot_ms = ctx->view->now.boot_ms;
-    return workload_has_reached(ctx, pod->workload, *since_boot_ms + limit_ms);
+    return workload_reached_or_schedule(ctx, pod->workload, *since_boot_ms + limit_ms);
 }
 
 static void check_toleration(const struct reconcile_context *ctx, struct control_pod *pod,

@@ -68,7 +68,7 @@ static void mark(const struct marking *marking, const struct store_object *objec
 {
     const struct object_view view = {
         .object = object, .store = marking->store, .now = marking->now};
-    if (status_collector_concerns(marking->store, object))
+    if (status_is_orphaned(marking->store, object))
         task_due(&marking->control->tasks, object->key, marking->now.boot_ms, false);
     const struct object_controller *controller;
     for (size_t i = 0; (controller = objects_controller(marking->control, i)) != NULL; i++)

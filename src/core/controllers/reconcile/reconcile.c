@@ -83,7 +83,7 @@ static struct control_pod *pod_due_to_start(const struct reconcile_context *ctx,
         return NULL;
     if (workload->controller->may_start != NULL && !workload->controller->may_start(view))
         return NULL; /* The controller schedules the next attempt. */
-    return workload_has_reached(ctx, workload, pod->intent_until_boot_ms) ? pod : NULL;
+    return workload_reached_or_schedule(ctx, workload, pod->intent_until_boot_ms) ? pod : NULL;
 }
 
 /* Returns true if this node no longer matches a pod that has waited for its start, for example
@@ -181,7 +181,7 @@ static struct slot_action *decide(const struct reconcile_context *ctx,
     const bool waits =
         awaits_scale_down || workload->hold != MODEL_HOLD_NONE || workload->has_ended ||
         workload_awaits_predecessor(ctx, workload) ||
-        !workload_has_reached(ctx, workload, wait_end_of_unseen(ctx->view, workload));
+        !workload_reached_or_schedule(ctx, workload, wait_end_of_unseen(ctx->view, workload));
     for (uint32_t i = 0; i < view->slots_count; i++) {
         actions[i].waits |= waits;
         actions[i].keeps_pods |= effective->is_ahead;

@@ -72,7 +72,7 @@ static bool blocks_replacement(const struct surplus_check *check, const struct p
         return false;
     const struct control_member *self = member_of(ctx->view, own->node);
     return self != NULL && place_eligible(workload->spec, self->record) == PLACE_ELIGIBLE &&
-           workload_has_reached(ctx, workload, vacancy->since_boot_ms + MAKE_ROOM_MS);
+           workload_reached_or_schedule(ctx, workload, vacancy->since_boot_ms + MAKE_ROOM_MS);
 }
 
 /* Returns true if the slot no longer has the pod's template, or needs the pod's resources. */
@@ -181,9 +181,9 @@ static bool may_stop_now(const struct surplus_check *check, const struct pod_inf
     /* The slot goes down, so its replacement must be able to start. */
     return !ctx->view->leaving && can_be_replaced(check, own) &&
            (ctx->view->may_heal || !workload->controller->per_node) &&
-           workload_has_reached(ctx, workload, deaths_pause_end(workload, now_boot_ms)) &&
+           workload_reached_or_schedule(ctx, workload, deaths_pause_end(workload, now_boot_ms)) &&
            (!workload->controller->standalone ||
-            workload_has_reached(ctx, workload, pod->unwanted_boot_ms + EDIT_DELAY_MS));
+            workload_reached_or_schedule(ctx, workload, pod->unwanted_boot_ms + EDIT_DELAY_MS));
 }
 
 /* Returns why the pod must stop now, or NULL. */

@@ -267,7 +267,7 @@ void planner_run(const struct reconcile_context *ctx, struct control_workload *w
         stretched_ms(ctx->view, (uint64_t)TAKEOVER_MS * turns_to_wait(ctx, workload, effective)) +
         workload->slots_count / SLOTS_PER_DELAY_MS;
     if (!has_caught_up(ctx->view) ||
-        !workload_has_reached(ctx, workload, overdue.since_boot_ms + wait_ms))
+        !workload_reached_or_schedule(ctx, workload, overdue.since_boot_ms + wait_ms))
         return;
     next.step++;
     next.version = effective->version;

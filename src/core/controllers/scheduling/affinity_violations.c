@@ -220,7 +220,7 @@ static void resolve_violation(const struct reconcile_context *ctx,
         pod->moves_after_boot_ms = now_boot_ms + (!must            ? OPTIONAL_MOVE_DELAY_MS
                                                   : own->available ? REQUIRED_MOVE_DELAY_MS
                                                                    : 0);
-    if (!workload_has_reached(ctx, workload, pod->moves_after_boot_ms) || runs_to_end ||
+    if (!workload_reached_or_schedule(ctx, workload, pod->moves_after_boot_ms) || runs_to_end ||
         (!must && !start_first))
         return;
     if (start_first && fits_on_other_node(ctx, workload, candidates, pod->ordinal)) {

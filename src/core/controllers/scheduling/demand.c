@@ -72,7 +72,7 @@ static bool terminates_slowly(const struct reconcile_context *ctx,
     }
     const wall_ms_t due_wall_ms = since_wall_ms + TERMINATION_WAIT_MS;
     return due_wall_ms <= now.wall_ms ||
-           workload_has_reached(ctx, workload, now.boot_ms + (due_wall_ms - now.wall_ms));
+           workload_reached_or_schedule(ctx, workload, now.boot_ms + (due_wall_ms - now.wall_ms));
 }
 
 /* Completes a vacancy that has its slot and template. Returns true if it may be filled now. */

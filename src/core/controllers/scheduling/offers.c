@@ -128,7 +128,7 @@ static bool offer_is_outstanding(const struct reconcile_context *ctx,
                                  struct control_workload *workload, uint32_t ordinal)
 {
     const struct control_offer offer = offer_of(workload, ordinal);
-    return offer.node != 0 && !workload_has_reached(ctx, workload, offer_end(ctx, offer));
+    return offer.node != 0 && !workload_reached_or_schedule(ctx, workload, offer_end(ctx, offer));
 }
 
 static void send_to(const struct reconcile_context *ctx, struct control_workload *workload,

@@ -99,9 +99,9 @@ static bool proposes_for_queue(const struct reconcile_context *ctx,
 static bool is_in_span(const struct reconcile_context *ctx, struct control_workload *workload,
                        boot_ms_t begin_boot_ms)
 {
-    return workload_has_reached(ctx, workload, begin_boot_ms) &&
-           !workload_has_reached(ctx, workload,
-                                 begin_boot_ms + stretched_ms(ctx->view, REPLACEMENT_SPAN_MS));
+    return workload_reached_or_schedule(ctx, workload, begin_boot_ms) &&
+           !workload_reached_or_schedule(
+               ctx, workload, begin_boot_ms + stretched_ms(ctx->view, REPLACEMENT_SPAN_MS));
 }
 
 /* Returns true if this node wants to move the slot's pod, and has not chosen the node itself. */
@@ -126,7 +126,7 @@ static bool is_proposer(const struct reconcile_context *ctx, struct control_work
     if (vacancy->previous_node != ctx->control->config.node)
         return is_first_pod(workload, vacancy) &&
                (dequeue_boot_ms == 0 || workload->writer == ctx->control->config.node) &&
-               !workload_has_reached(ctx, workload, workload->submitted_until_boot_ms);
+               !workload_reached_or_schedule(ctx, workload, workload->submitted_until_boot_ms);
     return vacancy->is_optional
                ? moves_anywhere(ctx, slot)
                : is_in_span(ctx, workload, open_time(ctx->view, workload, vacancy));
@@ -157,7 +157,7 @@ static bool take_in_turn(const struct reconcile_context *ctx, struct control_wor
     const boot_ms_t at_boot_ms = first_turn_time(ctx->view, workload, vacancy) +
                                  stretched_ms(ctx->view, (boot_ms_t)rank * SUCCESSOR_STEP_MS +
                                                              (crowded ? SUCCESSOR_CROWDED_MS : 0));
-    if (!workload_has_reached(ctx, workload, at_boot_ms))
+    if (!workload_reached_or_schedule(ctx, workload, at_boot_ms))
         return false;
     uint64_t competitors[TOP_CANDIDATES];
     struct assign_options options = {.rank = rank, .is_queued = true, .notify_first = competitors};
@@ -179,7 +179,7 @@ static void await_turn(const struct reconcile_context *ctx, struct control_workl
     const uint32_t ordinal = vacancy->ordinal;
     const boot_ms_t begin_boot_ms = first_turn_time(ctx->view, workload, vacancy);
     /* No node may fill the slot yet, so do not build the preference list. */
-    if (!workload_has_reached(ctx, workload, begin_boot_ms))
+    if (!workload_reached_or_schedule(ctx, workload, begin_boot_ms))
         return;
     candidates = candidates_of_template(ctx, workload, candidates, vacancy->template_hash);
     if (candidates == NULL)
@@ -237,13 +237,13 @@ static bool awaits_queue_order(const struct reconcile_context *ctx,
     const bool is_contended = workload->is_contended && other != NULL && other != workload &&
                               other->due_boot_ms <= now_boot_ms;
     if (workload->vacancies_count > 0 &&
-        !workload_has_reached(ctx, workload, ctx->control->requeued_boot_ms))
+        !workload_reached_or_schedule(ctx, workload, ctx->control->requeued_boot_ms))
         return true;
     workload_set_contended(workload, deaths_pause_end(workload, now_boot_ms) > now_boot_ms);
     for (uint32_t i = 0; i < workload->vacancies_count && is_contended; i++)
         if (workload->vacancies[i].entry != 0 &&
             workload->vacancies[i].room_boot_ms != BOOT_MS_NEVER)
-            return !workload_has_reached(ctx, workload, now_boot_ms + 1);
+            return !workload_reached_or_schedule(ctx, workload, now_boot_ms + 1);
     return false;
 }
 

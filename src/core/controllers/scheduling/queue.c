@@ -141,8 +141,8 @@ static void describe_rights(const struct reconcile_context *ctx, struct control_
     traits->may_preempt |= traits->takes_turns;
     /* While silence keeps the pod from preempting, its reservation would block other spares. */
     if (traits->may_preempt &&
-        !workload_has_reached(ctx, workload,
-                              wait_end_of_preemption(ctx->view, workload, demand->ordinal)))
+        !workload_reached_or_schedule(ctx, workload,
+                                      wait_end_of_preemption(ctx->view, workload, demand->ordinal)))
         traits->may_reserve = false;
 }
 

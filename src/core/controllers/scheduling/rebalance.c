@@ -355,6 +355,6 @@ bool balance_timed_out(const struct reconcile_context *ctx, struct control_workl
 {
     uint32_t attempts_count = workload->respread.attempts_count;
     uint64_t ready_ms = backoff_ms(attempts_count > 1 ? attempts_count : 1, READY_MS, UINT64_MAX);
-    return workload_has_reached(ctx, workload,
-                                pod->offered_boot_ms + (has_replacement ? ready_ms : RESPONSE_MS));
+    return workload_reached_or_schedule(
+        ctx, workload, pod->offered_boot_ms + (has_replacement ? ready_ms : RESPONSE_MS));
 }

@@ -62,6 +62,6 @@ void rejection_move(const struct reconcile_context *ctx, struct control_workload
                         !(needs_own_node && preferences.nodes[i].replicas > 0);
     if (others_count == 0)
         workload_schedule(ctx->control, workload, preferences.retry_boot_ms);
-    else if (workload_has_reached(ctx, workload, at_boot_ms))
+    else if (workload_reached_or_schedule(ctx, workload, at_boot_ms))
         move(ctx, pod);
 }

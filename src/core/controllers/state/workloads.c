@@ -342,8 +342,8 @@ void control_members_changed(struct control *control, boot_ms_t now_boot_ms)
     workloads_schedule_unsettled(control, now_boot_ms + ms);
 }
 
-bool workload_has_reached(const struct reconcile_context *ctx, struct control_workload *workload,
-                          boot_ms_t boot_ms)
+bool workload_reached_or_schedule(const struct reconcile_context *ctx,
+                                  struct control_workload *workload, boot_ms_t boot_ms)
 {
     if (ctx->view->now.boot_ms < boot_ms)
         workload_schedule(ctx->control, workload, boot_ms);

@@ -272,8 +272,8 @@ uint64_t workload_predecessor_holder(const struct control *control, const struct
 void workload_schedule(struct control *control, struct control_workload *workload,
                        boot_ms_t boot_ms);
 /* Returns true if the time has come. Otherwise schedules a reconciliation for it. */
-bool workload_has_reached(const struct reconcile_context *ctx, struct control_workload *workload,
-                          boot_ms_t boot_ms);
+bool workload_reached_or_schedule(const struct reconcile_context *ctx,
+                                  struct control_workload *workload, boot_ms_t boot_ms);
 /* Cancels the scheduled reconciliation. */
 void workload_unschedule(struct control *control, struct control_workload *workload);
 /* Returns the first of the workloads that are due at `boot_ms` or later. */

@@ -320,7 +320,7 @@ static bool collect_unused(const struct reconcile_context *ctx, struct control_w
     old->searched = 0;
     if (old->collect_boot_ms == 0 || !view->may_heal)
         old->collect_boot_ms = view->now.boot_ms + COLLECT_MS;
-    if (!workload_has_reached(ctx, workload, old->collect_boot_ms))
+    if (!workload_reached_or_schedule(ctx, workload, old->collect_boot_ms))
         return false;
     const bool collects = member_of(view, writer) != NULL ? writer == ctx->control->config.node
                                                           : coordinates(ctx, workload->uid);

@@ -1,5 +1,8 @@
 /* Takes over a group of volumes whose node is down or unhealthy, by promoting this node's replicas.
  *
+ * A volume's binding is kept in a register, a value that a majority of the voters changes by
+ * compare-and-set. The VolumeBinding object is its gossiped copy.
+ *
  * For each volume in key order, a compare-and-set binds the PVC to this node with a higher epoch
  * and the flag `promoting`. The register thus decides between nodes that disagree on whose turn it
  * is. The replica then becomes the volume, and a second write clears the flag. */
@@ -158,14 +161,9 @@ static bool is_chosen_for(const struct reconcile_context *ctx, const struct volu
 
 /* ---- Taking over */
 
-/* Returns true if this node has read the volume's register, and can write it conditionally. */
-static bool knows_register(const struct tracked_volume *volume)
-{
-    return volume->sequence != 0;
-}
-
 /* Checks the replica and the lease. Returns what is still missing, or NULL. */
-static const char *find_obstacle(const struct reconcile_context *ctx, struct tracked_volume *volume)
+static const char *prepare_takeover(const struct reconcile_context *ctx,
+                                    struct tracked_volume *volume)
 {
     const struct control_view *view = ctx->view;
     const struct local_replica *replica = &volume->replica;
@@ -246,7 +244,7 @@ static void take_group(const struct reconcile_context *ctx, const struct volume_
             lacks_lease = true;
             continue;
         }
-        volume->waits_for = find_obstacle(ctx, volume);
+        volume->waits_for = prepare_takeover(ctx, volume);
         is_ready = is_ready && volume->waits_for == NULL &&
                    (!is_automatic || has_waited_for_node(ctx->view, &volume->claim.binding));
     }

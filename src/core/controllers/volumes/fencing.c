@@ -152,7 +152,8 @@ void fencing_note_replaced(struct control *control, const char *claim_key)
 bool fencing_has_expired(const struct tracked_volume *volume)
 {
     const struct model_binding *binding = &volume->claim.binding;
-    return volume->sequence != 0 &&
+    /* A node that is still promoting its replica runs no pod on it, and so holds no lease. */
+    return knows_register(volume) &&
            (binding->promoting ||
             (binding->leased && volume->age_ms >= LEASE_EXPIRED_MS(binding->lease_ms)));
 }

@@ -107,9 +107,9 @@ bool job_volumes_attract(const struct reconcile_context *ctx, struct control_wor
         could_follow = true;
         const size_t rank = rank_by_room(ctx, workload, candidates, vacancy->ordinal);
         if (rank == SIZE_MAX || !lacks_room(ctx, workload, candidates, vacancy->ordinal) ||
-            !workload_has_reached(ctx, workload,
-                                  vacancy->since_boot_ms + (rank + 1) * ATTRACT_MS) ||
-            !workload_has_reached(ctx, workload, move->next_boot_ms))
+            !workload_reached_or_schedule(ctx, workload,
+                                          vacancy->since_boot_ms + (rank + 1) * ATTRACT_MS) ||
+            !workload_reached_or_schedule(ctx, workload, move->next_boot_ms))
             continue;
         if (move->change == NULL)
             begin_step(ctx->control, pvc->key, VOLUME_MOVE_BEGIN);

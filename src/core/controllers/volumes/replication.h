@@ -344,4 +344,10 @@ boot_ms_t tracked_until(const struct tracked_volume *volume);
 void tracked_publish(const struct reconcile_context *ctx, const struct group_volume *claim,
                      const char *key, json_t *spec);
 
+/* Returns true once this node has read the register of the volume's binding. */
+static inline bool knows_register(const struct tracked_volume *volume)
+{
+    return volume->sequence != 0;
+}
+
 #endif

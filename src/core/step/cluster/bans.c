@@ -50,7 +50,7 @@ static void discard_records(struct core *core, uint64_t node)
     if (node == core->node)
         return;
     /* Reconcile again: pods may be waiting for a dead node that is now banned. */
-    records_mark_node(core, node);
+    records_schedule_node(core, node);
     notify_assignments_of(core, node, UINT64_MAX);
     (void)store_drop_node(core->store, node);
 }

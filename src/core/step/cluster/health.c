@@ -55,7 +55,7 @@ static void publish_health(struct core *core, struct wire_member record, struct 
     record.taints_count = count;
     swim_update_self(core, &record);
     core->candidates_stale = core->members_changed = true;
-    records_mark_node(core, core->node);
+    records_schedule_node(core, core->node);
     if (health.fault == NODE_HEALTHY)
         control_capacity_freed(core->control, core->now.boot_ms);
 }

@@ -41,7 +41,7 @@ static void set_taint(struct core *core, const char *effect)
     record.unschedulable = record.unschedulable || core->leave.step == LEAVE_MOVING;
     swim_update_self(core, &record);
     core->candidates_stale = true;
-    records_mark_node(core, core->node);
+    records_schedule_node(core, core->node);
 }
 
 static void begin_moving(struct core *core)

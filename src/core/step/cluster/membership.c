@@ -85,14 +85,14 @@ static void send_datagram(struct core *core, const struct member_output_item *it
 
 /* Makes a node's assignments stale up to `generation`, and valid above it. The node is newly lost
  * only if that generation was valid until now. */
-static void set_stale(struct core *core, uint64_t node, uint64_t generation)
+static void set_stale_up_to(struct core *core, uint64_t node, uint64_t generation)
 {
     const bool was_stale = store_assignment_is_stale(core->store, node, generation);
     store_set_node_stale(core->store, node, generation);
-    records_mark_node(core, node);
+    records_schedule_node(core, node);
     if (!was_stale) {
         const struct control_view view = control_view_of(core);
-        control_node_lost(core->control, &view, node, &core->control_output);
+        control_node_became_stale(core->control, &view, node, &core->control_output);
     }
     notify_staleness(core, node, was_stale ? 0 : generation);
 }
@@ -134,15 +134,15 @@ static void member_changed(struct core *core, const struct member_output_item *i
         sole_voter_peer_returned(core);
     }
     if (item->status_new == MEMBER_LEFT)
-        set_stale(core, item->node, view.record->generation);
+        set_stale_up_to(core, item->node, view.record->generation);
     else if (item->status_new == MEMBER_ALIVE &&
              store_assignment_is_stale(core->store, item->node, view.record->generation))
         /* This generation is alive, so its assignments are valid. Earlier generations stay stale,
          * because a restarted node republishes all assignments that it still holds. They are
          * stale already, so this call does not report the node as lost. */
-        set_stale(core, item->node, view.record->generation - 1);
+        set_stale_up_to(core, item->node, view.record->generation - 1);
     if (item->change == MEMBER_CHANGE_UPDATED && place_has_no_execute_taint(view.record))
-        records_mark_node(core, item->node);
+        records_schedule_node(core, item->node);
     effects_notify(core->effects, EFFECT_TABLE_MEMBER, EFFECT_CHANGED, node_key(item->node, key),
                    (struct bytes){.data = NULL});
     effects_trace_member(core->effects, item->node, member_status_name(item->status_new),
@@ -187,7 +187,7 @@ static void member_evictable(struct core *core, uint64_t node)
     if (!member_find(core->members, node, &view) ||
         store_assignment_is_stale(core->store, node, view.record->generation))
         return;
-    set_stale(core, node, view.record->generation);
+    set_stale_up_to(core, node, view.record->generation);
     core->members_changed = true;
     effects_trace_member(core->effects, node, "evictable", "member %016llx may be replaced",
                          (unsigned long long)node);
@@ -196,7 +196,7 @@ static void member_evictable(struct core *core, uint64_t node)
 static void member_forgotten(struct core *core, uint64_t node)
 {
     uint8_t key[8];
-    records_mark_node(core, node);
+    records_schedule_node(core, node);
     notify_assignments_of(core, node, UINT64_MAX);
     effects_notify(core->effects, EFFECT_TABLE_MEMBER, EFFECT_VANISHED, node_key(node, key),
                    (struct bytes){.data = NULL});

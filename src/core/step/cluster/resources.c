@@ -99,7 +99,7 @@ void swim_set_metadata(struct core *core, struct bytes encoded)
         core->members_changed = true;
         /* A NoExecute taint may have been added or removed, so review the local pods. */
         if (was_tainted || place_has_no_execute_taint(&record))
-            records_mark_node(core, core->node);
+            records_schedule_node(core, core->node);
         resources_publish(core);
     }
     wire_arena_fini(&arena);

@@ -33,7 +33,7 @@ static void cordon_self(struct core *core)
     record.unschedulable = true;
     swim_update_self(core, &record);
     core->candidates_stale = true;
-    records_mark_node(core, core->node);
+    records_schedule_node(core, core->node);
 }
 
 void shutdown_begin(struct core *core)

@@ -180,7 +180,7 @@ void records_mark_object(struct core *core, const char *key)
         control_deliver_changes(core->control, core->store, core->now);
 }
 
-void records_mark_node(struct core *core, uint64_t node)
+void records_schedule_node(struct core *core, uint64_t node)
 {
     control_node_changed(core->control, core->store, node, core->now.boot_ms);
     services_node_changed(core->services, core->store, node);

@@ -261,7 +261,7 @@ static void mark_slot(struct core *core, const struct wire_message *message,
 
 void records_announce_complete(struct core *core)
 {
-    records_mark_node(core, core->node);
+    records_schedule_node(core, core->node);
     control_wake_finished(core->control, core->store, core->node, core->now.boot_ms);
     core->assignments_complete = true;
     core->assignments_complete_boot_ms = BOOT_MS_NEVER;
@@ -276,7 +276,7 @@ static void mark_before(struct core *core, const struct wire_message *message)
     if (message->type == WIRE_MESSAGE_NODE_STATUS && status->assignments_complete &&
         status->generation > 0 &&
         !store_assignment_is_stale(core->store, status->node, status->generation - 1)) {
-        records_mark_node(core, status->node);
+        records_schedule_node(core, status->node);
         notify_assignments_of(core, status->node, status->generation - 1);
     }
 }

@@ -46,7 +46,7 @@ bool is_workload(const struct store_object *object); /* Returns false if `object
 /* Notifies the controllers and Services that the object has changed. */
 void records_mark_object(struct core *core, const char *key);
 /* Schedules the workloads and Services that have pods on the node for reconciliation. */
-void records_mark_node(struct core *core, uint64_t node);
+void records_schedule_node(struct core *core, uint64_t node);
 /* Appends the object's wire record to `payload`. */
 void object_encode(const struct store_object *object, struct buf *payload);
 

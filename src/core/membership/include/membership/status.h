@@ -28,7 +28,7 @@ enum member_change {
     MEMBER_CHANGE_UPDATED, /* The member changed its labels, capacity, cordon or address. */
     MEMBER_CHANGE_PROBE_FAILED,
     MEMBER_CHANGE_VERIFIED,    /* Peers accused it, and it did not respond to this node either. */
-    MEMBER_CHANGE_WINDOW,      /* The suspicion timed out. */
+    MEMBER_CHANGE_TIMED_OUT,   /* The suspicion timed out. */
     MEMBER_CHANGE_REFUSED,     /* Its host reported a closed port. */
     MEMBER_CHANGE_REPORTED,    /* Peers reported it dead before this node ever reached it. */
     MEMBER_CHANGE_NO_RESPONSE, /* The member never responded while its status was unknown. */
