@@ -17,7 +17,8 @@ struct agent_hooks {
 
     /* Returns the state that `agent_feature_state` finds. Cannot fail. */
     void *(*create)(struct agent *agent);
-    /* Adds what the feature's routes need from the agent. */
+    /* Gives the feature's routes a function of the agent. Plain data is simpler to keep in the API
+     * part's state (`api_feature_state`), once `agent->api` is not NULL. */
     void (*extend_api)(struct api_host *host);
     /* Called before the container runtime starts. Not called in safe mode. */
     int (*open)(struct agent *agent, struct error *error);
@@ -49,7 +50,8 @@ struct agent_hooks {
     /* Returns true if the pod may start. Otherwise fetches what it lacks, or fills in `wait`. */
     bool (*pod_is_ready)(struct agent *agent, struct agent_pod *pod, const struct model_pod *spec,
                          struct pulls_wait *wait);
-    /* May add volumes to a pod that is about to start, and pin images for them. */
+    /* May add volumes to a pod that is about to start, and pin images for them. A start that
+     * fails calls it again. */
     int (*pod_prepare)(struct agent *agent, const struct agent_pod *pod, struct podspec *podspec,
                        struct error *error);
     /* May change the status before the core gets it. */

@@ -2,7 +2,6 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "base/assert.h"
 #include "base/buf.h"
 #include "base/text.h"
 #include "src/cli/output/output.h"
@@ -117,9 +116,10 @@ void help_command(const struct cli *cli, const struct cli_command *command, FILE
     heading(cli, out, "Usage");
     fprintf(out, "  shoal %s%s%s [OPTIONS]\n", command->name,
             command->synopsis[0] != '\0' ? " " : "", command->synopsis);
-    fputc('\n', out);
-    ASSERT(command->description != NULL);
-    show_indented(out, command->description);
+    if (command->description != NULL) {
+        fputc('\n', out);
+        show_indented(out, command->description);
+    }
     heading(cli, out, "Options");
     show_options(out, command->options);
     if (command->remote)
