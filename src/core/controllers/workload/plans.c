@@ -13,6 +13,7 @@
 #include "src/core/controllers/state/progress_records.h"
 #include "src/core/controllers/state/slot_history.h"
 #include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/templates/retention.h"
 
 /* ---- The record */
 
@@ -78,6 +79,15 @@ static void add_pod(const struct control_workload *workload, struct replica_plan
                  true);
 }
 
+/* Returns true if a rollout has finished since the pod's version. A node that was away can still
+ * have such a pod, but its template must get no slot again. */
+static bool is_left_over(const struct control_workload *workload, const struct replica_plan *plan,
+                         uint64_t template_hash, uint64_t generation)
+{
+    return generation < plan->stable_generation && template_hash != plan->stable_template &&
+           template_hash != workload->template_hash;
+}
+
 /* Adds the pods that were created without a step of the plan. Each keeps its own template, because
  * the workload may have been edited since. */
 static void add_existing_pods(const struct reconcile_context *ctx,
@@ -89,11 +99,19 @@ static void add_existing_pods(const struct reconcile_context *ctx,
         STORE_BRIEFS_FOREACH (pod, ctx->view->store, .workload_uid = workload->uid)
             if ((pod->template_hash == workload->template_hash) == is_current &&
                 pod->state != WIRE_ASSIGNMENT_STATE_STOPPING &&
-                pod->state != WIRE_ASSIGNMENT_STATE_FAILED)
+                pod->state != WIRE_ASSIGNMENT_STATE_FAILED &&
+                !is_left_over(workload, &effective->plan, pod->template_hash,
+                              pod->object_generation))
                 add_pod(workload, &effective->plan, pod->ordinal, pod->template_hash);
     for (struct pending_pod *pod = pending_from(ctx->control, workload->uid, 0);
-         pod != NULL && pod->mirror.slot < effective->replicas; pod = pending_after(pod))
-        add_pod(workload, &effective->plan, pod->mirror.slot, pod->mirror.template_hash);
+         pod != NULL && pod->mirror.slot < effective->replicas; pod = pending_after(pod)) {
+        const uint64_t hash = pod->mirror.template_hash;
+        /* A Pending pod names no version. Only an old template needs the lookup. */
+        if (!is_left_over(workload, &effective->plan, hash, 0) ||
+            !is_left_over(workload, &effective->plan, hash,
+                          retention_find(ctx->view->store, workload, 0, hash).generation))
+            add_pod(workload, &effective->plan, pod->mirror.slot, hash);
+    }
 }
 
 /* Infers the plan of a workload that has no record from the pods that its slots have, or last had.

@@ -456,6 +456,28 @@ START_TEST(a_completed_replica_runs_again_only_with_a_new_template)
 }
 END_TEST
 
+/* An agent that has just restarted sees the assignments of a dead node until it detects that. */
+START_TEST(a_scale_up_revives_no_template_from_before_a_finished_rollout)
+{
+    given_ten_ready(SURGE_1);
+    world_kill(&world, 3);
+    world_apply(&world, 0, &(struct world_spec){.replicas = 2, .image = 2});
+    world_run(&world, 5000);
+    ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).ready, 2);
+    ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).pods, 0);
+
+    for (size_t i = 0; i < 3; i++)
+        store_set_node_stale(world.nodes[i].store, world.nodes[3].id, 0);
+    world.broken[3] = true;
+    world_apply(&world, 0, &(struct world_spec){.replicas = 20, .image = 3});
+    world_run(&world, 1000);
+    world_kill(&world, 3);
+    world_run(&world, 5000);
+    ck_assert_uint_gt(world_count(&world, 3, SIZE_MAX).pods, 0);
+    ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).pods, 0);
+}
+END_TEST
+
 START_TEST(a_completed_replica_of_a_lost_node_does_not_block_a_rollout)
 {
     size_t index = 0;
@@ -496,6 +518,7 @@ int main(void)
     tcase_add_test(tcase, rescheduling_uses_the_newest_version_of_the_old_template);
     tcase_add_test(tcase, unready_pods_are_updated_first);
     tcase_add_test(tcase, a_paused_rollout_reschedules_with_the_old_template);
+    tcase_add_test(tcase, a_scale_up_revives_no_template_from_before_a_finished_rollout);
     tcase_add_test(tcase, recreate_never_mixes_templates);
     tcase_add_test(tcase, all_nodes_agree_on_writes_with_equal_timestamps);
     tcase_add_loop_test(tcase, a_completed_replica_runs_again_only_with_a_new_template, 0, 3);
