@@ -83,6 +83,9 @@ struct core {
     bool in_controller_write; /* It was written by a controller, which has not returned yet. */
     /* A node that sent a record from a newer generation than membership knows; 0 if none. */
     uint64_t newer_generation;
+    /* The node whose loss the controllers are handling, or 0. Readers have seen its assignments
+     * from this generation on. */
+    uint64_t losing_node, losing_generation_min;
 
     struct clock clock;
     struct core_clocks clocks;

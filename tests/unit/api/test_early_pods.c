@@ -7,6 +7,7 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
+#include "model/decode/workload.h"
 #include "model/encoding/json_field.h"
 #include "tests/unit/api/watcher.h"
 #include "tests/unit/core/existing_object.h"
@@ -311,6 +312,52 @@ START_TEST(the_lost_pod_of_a_statefulset_terminates_for_longer)
 }
 END_TEST
 
+/* The pod is hidden at first, because its node is dead. Its toleration then makes it visible. */
+START_TEST(a_pod_that_arrives_after_its_node_was_lost_is_added)
+{
+    static const char key[] = "deployments.apps/default/t";
+    struct core_member peer = {.evictable = false};
+    struct model_workload spec;
+    struct error error = ERROR_INIT;
+    struct wire_assignment pod;
+    buf_auto_t record = BUF_INIT;
+    rig_store(
+        &rig, key,
+        "{\"apiVersion\":\"apps/v1\",\"kind\":\"Deployment\","
+        "\"metadata\":{\"name\":\"t\",\"namespace\":\"default\"},"
+        "\"spec\":{\"selector\":{\"matchLabels\":{\"app\":\"web\"}},\"template\":{"
+        "\"metadata\":{\"labels\":{\"app\":\"web\"}},\"spec\":{\"nodeSelector\":{\"a\":\"b\"},"
+        "\"tolerations\":[{\"key\":\"node.kubernetes.io/unreachable\",\"operator\":\"Exists\","
+        "\"effect\":\"NoExecute\",\"tolerationSeconds\":600}],"
+        "\"containers\":[{\"name\":\"c\",\"image\":\"web:1\"}]}}}}");
+    rig_hang_up(&watch);
+    watcher_open(&rig, &watch, PODS, "&fieldSelector=metadata.name%3Dt-late", "");
+    for (int i = 0; !peer.evictable; i++) {
+        ck_assert_int_lt(i, 1000);
+        rig_turn(&rig, 100);
+        ck_assert(core_member(rig.core, PEER_NODE, &peer));
+    }
+    struct store_object workload = existing_object(rig.core, key);
+    ck_assert_int_eq(model_workload_decode(workload.body, &spec, &error), 0);
+    wire_assignment_init(&pod);
+    memcpy(pod.slot.workload_uid, workload.uid, sizeof(workload.uid));
+    pod.node = PEER_NODE;
+    pod.node_generation = pod.seq = pod.pod_uid[0] = 1;
+    pod.template_hash = spec.template_hash;
+    pod.object_generation = workload.version.hlc;
+    pod.created_wall_ms = workload.created_wall_ms;
+    pod.workload_key = bytes_of_string(key);
+    pod.pod_name = bytes_of_string("t-late");
+    pod.state = WIRE_ASSIGNMENT_STATE_RUNNING;
+    model_workload_fini(&spec);
+    wire_put_assignment(&record, &pod);
+    deliver(&record);
+    rig_turn(&rig, 1000);
+    json_auto_t *events = watcher_take(&watch, NULL);
+    expect_event(events, 0, "ADDED", false);
+}
+END_TEST
+
 START_TEST(a_budget_counts_the_two_pods_of_a_moving_replica_once)
 {
     rig_store(&rig, "poddisruptionbudgets.policy/default/b",
@@ -449,6 +496,7 @@ int main(void)
     tcase_add_test(tcase, the_pod_of_a_lost_node_is_added_when_that_node_restarts);
     tcase_add_loop_test(tcase, the_pod_of_a_lost_node_terminates_before_it_disappears, 0, 2);
     tcase_add_test(tcase, the_lost_pod_of_a_statefulset_terminates_for_longer);
+    tcase_add_test(tcase, a_pod_that_arrives_after_its_node_was_lost_is_added);
     tcase_add_test(tcase, a_budget_counts_the_two_pods_of_a_moving_replica_once);
     tcase_add_test(tcase, a_pod_that_ends_while_hidden_is_never_reported);
     tcase_add_test(tcase, a_pod_is_not_hidden_for_long);

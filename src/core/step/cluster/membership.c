@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "placement/eligibility.h"
 #include "src/core/step/cluster/cluster.h"
 #include "src/core/step/controllers.h"
@@ -16,6 +17,7 @@
 #include "src/core/step/registers/roster_reset.h"
 #include "src/core/step/replication/replication.h"
 #include "src/core/step/writes/commits.h"
+#include "store/pods.h"
 
 /* The size of a digest without buckets, which has two fields. */
 #define DIGEST_BYTES_MAX 32
@@ -62,6 +64,16 @@ void swim_start(struct core *core)
 
 /* ---- Handling membership output */
 
+/* Returns the lowest generation among the node's pods that are not stale, or UINT64_MAX. */
+static uint64_t oldest_valid_generation(const struct store *store, uint64_t node)
+{
+    uint64_t oldest = UINT64_MAX;
+    STORE_NODE_PODS_FOREACH (assignment, store, node)
+        if (!store_assignment_is_stale(store, node, assignment->node_generation))
+            oldest = min_u64(oldest, assignment->node_generation);
+    return oldest;
+}
+
 /* Adds a pending digest to the packet. Sending it separately would take ten times as many bytes. */
 static void put_digest(struct core *core, uint64_t node, struct buf *packet)
 {
@@ -88,11 +100,15 @@ static void send_datagram(struct core *core, const struct member_output_item *it
 static void set_stale_up_to(struct core *core, uint64_t node, uint64_t generation)
 {
     const bool was_stale = store_assignment_is_stale(core->store, node, generation);
+    const uint64_t valid_generation_min = oldest_valid_generation(core->store, node);
     store_set_node_stale(core->store, node, generation);
     records_schedule_node(core, node);
     if (!was_stale) {
         const struct control_view view = control_view_of(core);
+        core->losing_node = node;
+        core->losing_generation_min = valid_generation_min;
         control_node_became_stale(core->control, &view, node, &core->control_output);
+        core->losing_node = 0;
     }
     notify_staleness(core, node, was_stale ? 0 : generation);
 }

@@ -104,8 +104,11 @@ void notify_await_assignment(void *context, uint64_t node, const uint8_t pod_uid
         return;
     const struct wire_assignment *assignment = store_assignment(core->store, node, pod_uid);
     services_assignments_changed(core->services, assignment->slot.workload_uid);
+    /* A wait can also begin long after the loss. The assignment was hidden until then. */
+    const bool was_shown =
+        node == core->losing_node && assignment->node_generation >= core->losing_generation_min;
     if (awaited)
-        notify_assignment(core, assignment, EFFECT_CHANGED);
+        notify_assignment(core, assignment, was_shown ? EFFECT_CHANGED : EFFECT_APPEARED);
     else
         notify_lost(core, *assignment);
 }
