@@ -499,10 +499,3 @@ int agent_run(const struct agent_options *options, struct error *error)
     ASSERT(uv_loop_close(&loop) == 0);
     return result;
 }
-
-int agent_build(const json_t *setup, const struct error *why_root, struct error *error)
-{
-    HOOKS_FOREACH (table, features_agent, build)
-        return (*table)->build(setup, why_root, error);
-    return error_set(error, ERROR_UNSUPPORTED, "this binary cannot build images");
-}

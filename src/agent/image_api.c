@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "model/object/upload_part.h"
 #include "src/agent/agent_internal.h"
+#include "src/agent/hooks.h"
 #include "src/agent/images/blob_server.h"
 #include "src/agent/images/namespace_images.h"
 #include "src/agent/images/prefetch.h"
@@ -275,3 +276,10 @@ const struct api_host_images host_images = {
     .blob_read = blobs_read_one,
     .blob_close = blobs_close_one,
 };
+
+int agent_build(const json_t *setup, const struct error *why_root, struct error *error)
+{
+    HOOKS_FOREACH (table, features_agent, build)
+        return (*table)->build(setup, why_root, error);
+    return error_set(error, ERROR_UNSUPPORTED, "this binary cannot build images");
+}
