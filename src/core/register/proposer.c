@@ -143,10 +143,6 @@ void operation_send(struct registers *registers, struct operation *operation, ui
 /* Sends the request to the targets that have not responded. */
 static void send_rest(struct registers *registers, struct operation *operation)
 {
-    uint64_t round_ms = backoff_ms(operation->attempts + 1, ROUND_MS, UINT64_C(8) * ROUND_MS);
-    operation->sent_boot_ms = registers->now.boot_ms;
-    operation->due_boot_ms =
-        registers->now.boot_ms + prng_between(&registers->prng, round_ms, round_ms + round_ms / 4);
     for (size_t i = 0; i < operation->quorum.targets_count; i++) {
         uint64_t target = operation->quorum.targets[i];
         if ((operation->responded & register_quorum_bit(&operation->quorum, target)) == 0)
@@ -154,10 +150,19 @@ static void send_rest(struct registers *registers, struct operation *operation)
     }
 }
 
+static void begin_round(struct registers *registers, struct operation *operation)
+{
+    uint64_t round_ms = backoff_ms(operation->attempts + 1, ROUND_MS, UINT64_C(8) * ROUND_MS);
+    operation->sent_boot_ms = registers->now.boot_ms;
+    operation->due_boot_ms =
+        registers->now.boot_ms + prng_between(&registers->prng, round_ms, round_ms + round_ms / 4);
+    send_rest(registers, operation);
+}
+
 static void send_all(struct registers *registers, struct operation *operation)
 {
     operation->responded = operation->rejected = operation->roster_sent = operation->pending = 0;
-    send_rest(registers, operation);
+    begin_round(registers, operation);
 }
 
 static void wait(struct registers *registers, struct operation *operation, uint64_t wait_ms)
@@ -232,7 +237,7 @@ static void try_again(struct registers *registers, struct operation *operation)
              registers->now.boot_ms > operation->start_boot_ms + operation->timeout_ms / 3))
             operation_finish(registers, operation, REGISTER_CONFLICT);
         else /* An extension has no ballot, so earlier responses still count. */
-            send_rest(registers, operation);
+            begin_round(registers, operation);
         return;
     }
     operation->attempts++;
@@ -418,6 +423,8 @@ void proposer_promise(struct registers *registers, uint64_t from,
         decide(registers, operation);
     else if (!attempt_may_become_uniform(operation))
         read_quorum(registers, operation);
+    else /* A lost message would cost two rounds on disk, which a lease may not outlast (3.3). */
+        send_rest(registers, operation);
 }
 
 /* ---- Accept phase */

@@ -251,6 +251,12 @@ void group_deliver_held(struct group *group)
     group->held_count = 0;
 }
 
+void group_lose_last(struct group *group)
+{
+    ck_assert_uint_gt(group->queue_count, 0);
+    disown(group->queue[--group->queue_count].payload);
+}
+
 /* Delivers all queued messages, and the messages that they trigger. */
 static void deliver_all(struct group *group)
 {

@@ -62,6 +62,8 @@ void group_run(struct group *group, uint64_t for_ms);
 void group_sync(struct group *group, uint32_t node);
 /* Delivers the held messages, even across a partition. */
 void group_deliver_held(struct group *group);
+/* Drops the message that was sent last. */
+void group_lose_last(struct group *group);
 /* Restarts a node from what it has written to disk. */
 void group_restart(struct group *group, uint32_t node);
 /* Resets the roster, as an operator would after losing the other voters. */

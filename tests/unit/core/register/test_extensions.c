@@ -119,6 +119,27 @@ START_TEST(a_restarted_holder_joins_its_lease_and_gets_no_time_from_that)
 }
 END_TEST
 
+/* Node 0 has missed the last write, so only nodes 1 and 2 together show that it was chosen. */
+START_TEST(a_read_needs_no_disk_after_one_lost_message)
+{
+    struct group *group = group_new(3, 3);
+    ck_outcome(group_write(group, 0, KEY, "old", 0), REGISTER_DONE);
+    group->nodes[0].cut = group->nodes[0].seems_live = true;
+    ck_outcome(group_write(group, 1, KEY, "new", 1), REGISTER_DONE);
+    group->nodes[0].cut = false;
+    for (uint32_t i = 0; i < 3; i++)
+        group->nodes[i].slow_disk = true;
+    group_submit(group, 0,
+                 (struct register_request){.verb = REGISTER_READ, .key = text_bytes(KEY)});
+    group_lose_last(group);
+    group_run(group, 1000);
+    ck_assert(group->answered);
+    ck_assert_str_eq(group_body(group), "new");
+    ck_outcome(extend(group, 0, group->result.ballot), REGISTER_DONE);
+    group_free(group);
+}
+END_TEST
+
 START_TEST(only_the_holders_own_writes_let_extensions_continue)
 {
     struct group *group = group_new(3, 3);
@@ -259,6 +280,7 @@ int main(void)
     tcase_add_loop_test(tcase, one_voter_of_a_quorum_upholds_an_extension, 0, 2);
     tcase_add_test(tcase, a_voter_that_missed_the_extensions_does_not_collect_the_lease);
     tcase_add_test(tcase, a_restarted_holder_joins_its_lease_and_gets_no_time_from_that);
+    tcase_add_test(tcase, a_read_needs_no_disk_after_one_lost_message);
     tcase_add_test(tcase, only_the_holders_own_writes_let_extensions_continue);
     tcase_add_test(tcase, a_new_roster_ends_extensions_and_waits_for_the_last_one);
     tcase_add_test(tcase, an_operation_waits_for_slow_disks_but_not_forever);
