@@ -1,4 +1,5 @@
-/* Tests what invariant 263 allows a gang whose ranks a node admits in one step. */
+/* Tests what invariant 263 allows: for a gang whose ranks a node admits in one step, and for a pod
+ * that a ticket covers. */
 #include <check.h>
 #include <stdlib.h>
 
@@ -34,12 +35,47 @@ START_TEST(only_later_ranks_overtake_and_only_new_pods_of_their_priority)
 }
 END_TEST
 
+/* A pod of one unit has filled the only node, while a namespace with a smaller share waits. */
+static const struct {
+    struct queued holder;
+    bool reserves, is_violation;
+} tickets[] = {
+    {{.namespace_name = "a", .units = 2, .created_wall_ms = 3}, true, false},
+    {{.namespace_name = "a", .units = 1, .created_wall_ms = 3, .is_gang = true}, true, false},
+    /* The workload has no reservation, or needs no ticket. */
+    {{.namespace_name = "a", .units = 2, .created_wall_ms = 3}, false, true},
+    {{.namespace_name = "a", .units = 1, .created_wall_ms = 3}, true, true},
+    /* Its ticket covers no later pod, no other priority, and no other namespace. */
+    {{.namespace_name = "a", .units = 2, .created_wall_ms = 1}, true, true},
+    {{.namespace_name = "a", .units = 2, .created_wall_ms = 3, .priority = -1}, true, true},
+    {{.namespace_name = "c", .units = 2, .created_wall_ms = 3}, true, true},
+};
+
+START_TEST(a_ticket_covers_only_earlier_pods_of_its_namespace_and_priority)
+{
+    static struct queue_view view = {.count = 3};
+    const struct queued running = {.namespace_name = "a", .units = 1, .is_job = true};
+    const struct queued taker = {
+        .namespace_name = "a", .units = 1, .created_wall_ms = 2, .is_job = true};
+    const struct queued waiting = {.namespace_name = "b", .units = 1, .is_job = true};
+    view.nodes[0] = (struct view_node){.zone = 'a', .eventual = 2};
+    view.entries[0] = (struct view_entry){&running, .active_count = 1};
+    view.entries[1] = (struct view_entry){&waiting, .missing_count = 1, .waits = true};
+    view.entries[2] = (struct view_entry){&tickets[_i].holder, .missing_count = 1,
+                                          .reserves = tickets[_i].reserves};
+    ck_assert_ptr_eq(queue_find_displaced(&view, view.nodes, &taker, 0),
+                     tickets[_i].is_violation ? &waiting : NULL);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("sim/queue_order");
     TCase *tcase = tcase_create("all");
     tcase_add_loop_test(tcase, only_later_ranks_overtake_and_only_new_pods_of_their_priority, 0,
                         ARRAY_LENGTH(cases));
+    tcase_add_loop_test(tcase, a_ticket_covers_only_earlier_pods_of_its_namespace_and_priority, 0,
+                        ARRAY_LENGTH(tickets));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

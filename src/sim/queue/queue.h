@@ -48,7 +48,7 @@ struct sim_queue {
     struct queued all[QUEUE_WORKLOADS_MAX];
 };
 
-/* What one node's store says. No code of the core's queue takes part in it. */
+/* What one node's store says. The core's queue contributes only `reserves`. */
 struct queue_view {
     struct view_node {
         char zone;        /* 0 unless the node is live. */
@@ -62,6 +62,7 @@ struct queue_view {
         uint32_t active_count, missing_count;
         bool is_recent; /* The node may not have reconciled its last update. */
         bool waits;     /* It has missing pods, and they wait for nothing but capacity. */
+        bool reserves;  /* Set only by `view_read_reservations`. */
     } entries[QUEUE_WORKLOADS_MAX]; /* The workloads that have not finished. */
 };
 #define VIEW_FOREACH(entry, view)                                                                  \
@@ -74,6 +75,9 @@ struct queued *queued_find(struct sim_queue *queue, const uint8_t uid[static 16]
 void queued_note_object(struct sim *sim, const struct sim_node *node, struct bytes key);
 /* The caller frees the result with `mem_free`. */
 struct queue_view *view_read(struct sim *sim, const struct sim_node *node);
+/* Marks the workloads whose reservations keep capacity idle, which only the node's queue knows.
+ * This makes the node plan, and so can change the rest of the run. */
+void view_read_reservations(struct queue_view *view, const struct sim_node *node);
 bool view_allows(const struct view_node *node, const struct queued *workload);
 enum view_capacity { VIEW_REPORTED, VIEW_UNUSED, VIEW_EVENTUAL };
 uint32_t view_places(const struct queue_view *view, const struct queued *workload,
@@ -86,7 +90,7 @@ void views_trace(struct sim *sim);
 
 /* ---- queue_checks.c */
 /* Returns a workload that was due for the place that `taker` got on `here`, or NULL. Further ranks
- * of `taker` took `later_units` there in the same step. Modifies `here`. */
+ * of `taker` took `later_units` there in the same step. Modifies `here` meanwhile. */
 const struct queued *queue_find_displaced(struct queue_view *view, struct view_node *here,
                                           const struct queued *taker, int32_t later_units);
 /* Call after each effect of a core. Does nothing in other modes. */

@@ -54,8 +54,21 @@ static bool is_lost_replica(const struct queued *workload)
            workload->assigned_slots == (1u << workload->slots_count) - 1;
 }
 
-/* Returns true if `a` is certainly earlier in the queue. Tickets are not in the store, but a pod of
- * one unit never needs one. */
+/* A pod of one unit never needs a ticket, but shares that of a later workload of its namespace and
+ * priority (proto/queue.md 1). */
+static bool may_have_ticket(const struct queue_view *view, const struct queued *workload)
+{
+    VIEW_FOREACH (entry, view) {
+        const struct queued *holder = entry->workload;
+        if (entry->reserves && (holder->units > 1 || holder->is_gang) &&
+            share_namespace(holder, workload) && holder->priority == workload->priority &&
+            is_older(workload, holder))
+            return true;
+    }
+    return workload->units > 1 || workload->is_gang;
+}
+
+/* Returns true if `a` is certainly earlier in the queue. */
 static bool precedes(const struct queue_view *view, const struct queued *a, const struct queued *b)
 {
     if (a->priority != b->priority)
@@ -65,7 +78,7 @@ static bool precedes(const struct queue_view *view, const struct queued *a, cons
     if (is_lost_replica(a))
         return true;
     if (!share_namespace(a, b))
-        return b->units == 1 && !b->is_gang && has_smaller_share(view, a, b);
+        return !may_have_ticket(view, b) && has_smaller_share(view, a, b);
     return is_older(a, b);
 }
 
@@ -122,9 +135,12 @@ const struct queued *queue_find_displaced(struct queue_view *view, struct view_n
         const bool is_overtaken =
             entry->workload->priority == taker->priority && !is_lost_replica(entry->workload);
         here->reported = reported + (is_overtaken ? later_units : 0);
-        if (entry->waits && view_allows(here, entry->workload) &&
+        const bool is_displaced =
+            entry->waits && view_allows(here, entry->workload) &&
             precedes(view, entry->workload, taker) &&
-            (lacks_place(view, entry->workload, taker) || displaces_head(view, entry, taker, here)))
+            (lacks_place(view, entry->workload, taker) || displaces_head(view, entry, taker, here));
+        here->reported = reported;
+        if (is_displaced)
             return entry->workload;
     }
     return NULL;
@@ -133,8 +149,12 @@ const struct queued *queue_find_displaced(struct queue_view *view, struct view_n
 static void check_order(struct sim *sim, const struct sim_node *node, const struct queued *taker)
 {
     MEM_AUTO struct queue_view *view = view_read(sim, node);
-    const struct queued *displaced =
-        queue_find_displaced(view, &view->nodes[node->index], taker, later_rank_units(node, taker));
+    struct view_node *here = &view->nodes[node->index];
+    const int32_t later_units = later_rank_units(node, taker);
+    if (queue_find_displaced(view, here, taker, later_units) == NULL)
+        return;
+    view_read_reservations(view, node);
+    const struct queued *displaced = queue_find_displaced(view, here, taker, later_units);
     if (displaced != NULL)
         sim_break(sim, "invariant 263: m%u gives %s a place for which %s was due", node->index,
                   taker->key, displaced->key);

@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "shoal/queue.h"
 #include "src/sim/queue/queue.h"
 
 /* A node batches updates for less than this before it reconciles: of a workload, of a member. */
@@ -187,6 +188,22 @@ struct queue_view *view_read(struct sim *sim, const struct sim_node *node)
                        view);
     }
     return view;
+}
+
+static bool sees_all(void *context, const char *namespace_name)
+{
+    (void)context;
+    (void)namespace_name;
+    return true;
+}
+
+void view_read_reservations(struct queue_view *view, const struct sim_node *node)
+{
+    json_auto_t *report = core_queue(
+        node->core, &(struct core_queue_query){.namespace_name = "", .may_see = sees_all});
+    for (struct view_entry *entry = view->entries; entry < view->entries + view->count; entry++)
+        entry->reserves = field_find(field_at(report, "reservations"), "name",
+                                     strrchr(entry->workload->key, '/') + 1) != NULL;
 }
 
 bool view_allows(const struct view_node *node, const struct queued *workload)
