@@ -9,7 +9,7 @@ struct address swim_address_of(const struct wire_address *address);
 /* Gets the member's address. Returns false if the member is unknown. */
 bool swim_address(const struct core *core, uint64_t node, struct address *ret_address);
 /* Returns true if another member has the name and address of `down` and has been alive for
- * `alive_ms`. In that case `down` was replaced and will not return. O(members). */
+ * `alive_ms`. In that case `down` was replaced and will not return. O(log members). */
 bool swim_has_successor(const struct core *core, const struct member_view *down, uint64_t alive_ms);
 /* Returns true once this node has stopped waiting for the members it knew before its restart. */
 bool swim_start_hold_over(const struct core *core);

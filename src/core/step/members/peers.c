@@ -57,14 +57,13 @@ bool swim_has_successor(const struct core *core, const struct member_view *down,
     const struct wire_member *old = down->record;
     if (old == NULL || old->name.size_bytes == 0)
         return false;
-    MEMBERS_FOREACH (view, core->members) {
+    struct member_view view;
+    for (size_t i = 0; member_named(core->members, old->name, i, &view); i++) {
         const struct wire_member *other = view.record;
         if (other != NULL && view.status == MEMBER_ALIVE &&
             core->now.boot_ms - view.since_boot_ms >= alive_ms &&
             other->address.port == old->address.port &&
-            ARRAY_EQUAL(old->address.ip, other->address.ip) &&
-            other->name.size_bytes == old->name.size_bytes &&
-            memcmp(other->name.data, old->name.data, old->name.size_bytes) == 0)
+            ARRAY_EQUAL(old->address.ip, other->address.ip))
             return true;
     }
     return false;
