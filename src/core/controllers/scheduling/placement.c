@@ -144,16 +144,18 @@ static bool take_in_turn(const struct reconcile_context *ctx, struct control_wor
     uint32_t rank = 0;
     while (rank < preferences->count && preferences->nodes[rank].node != control->config.node)
         rank++;
-    /* The queue wakes a pod when it gets a place, but not when it could get a better one. */
-    if (preferences->is_provisional && preferences->count > 0)
+    const bool crowded = preferences->is_provisional ||
+                         (rank < preferences->count &&
+                          preferences->nodes[rank].replicas > preferences->nodes[0].replicas);
+    /* The queue wakes a pod when it gets a place, but not when other nodes gain or lose room for
+     * it. A node that slept until its late turn would then find that all turns have passed. */
+    if (crowded && preferences->count > 0)
         workload_schedule(control, workload,
                           ctx->view->now.boot_ms + stretched_ms(ctx->view, SUCCESSOR_STEP_MS));
     if (rank == preferences->count) {
         workload_schedule(control, workload, preferences->retry_boot_ms);
         return false;
     }
-    const bool crowded = preferences->is_provisional ||
-                         preferences->nodes[rank].replicas > preferences->nodes[0].replicas;
     const boot_ms_t at_boot_ms = first_turn_time(ctx->view, workload, vacancy) +
                                  stretched_ms(ctx->view, (boot_ms_t)rank * SUCCESSOR_STEP_MS +
                                                              (crowded ? SUCCESSOR_CROWDED_MS : 0));
