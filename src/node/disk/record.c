@@ -5,8 +5,8 @@
 #include "base/hash.h"
 #include "src/node/disk/disk_internal.h"
 
-/* Later formats have other checksums, so a valid record proves that a higher number is damage. */
-#define FORMAT_SEED ((uint64_t)(DISK_FORMAT - 5) << 32)
+/* Each format has other checksums, so a valid record proves that a higher number is damage. */
+#define FORMAT_SEED ((uint64_t)DISK_FORMAT << 32)
 
 /* Hashes the table, key and value, so that a value under the wrong key fails verification. */
 static uint64_t checksum(enum disk_table table, struct bytes key, struct bytes value)

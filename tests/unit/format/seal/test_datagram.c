@@ -133,7 +133,7 @@ START_TEST(invalid_headers_are_rejected_with_a_reason)
         uint8_t value;
         enum seal_verdict verdict;
     } cases[] = {
-        {0, 0, SEAL_BAD_VERSION},    {0, 3, SEAL_BAD_VERSION}, {1, 0, SEAL_UNKNOWN_KEY},
+        {0, 0, SEAL_BAD_VERSION},    {0, 4, SEAL_BAD_VERSION}, {1, 0, SEAL_UNKNOWN_KEY},
         {1, 9, SEAL_UNKNOWN_KEY},    {2, 1, SEAL_BAD_FLAGS},   {2, 0x80, SEAL_BAD_FLAGS},
         {2, 0, SEAL_UNKNOWN_SENDER}, {3, 1, SEAL_FORGED},      {26, 77, SEAL_FORGED},
     };

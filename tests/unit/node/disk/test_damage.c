@@ -263,7 +263,7 @@ START_TEST(a_newer_or_missing_format)
     ck_assert_ptr_null(fixture_try_open(0));
     ck_assert_int_eq(fixture_error.code, ERROR_UNSUPPORTED);
     ck_assert_msg(
-        strstr(fixture_error.message, "newer Shoal (format 6, this version supports 5)") != NULL,
+        strstr(fixture_error.message, "newer Shoal (format 7, this version supports 6)") != NULL,
         "%s", fixture_error.message);
     set_format((const uint8_t[]){0, 0, 0, 0}, 4);
     must_be_corrupt("format 0");

@@ -14,7 +14,7 @@
 #include "seal/pairs.h"
 #include "seal/verdict.h"
 
-#define SEAL_DATAGRAM_VERSION      4
+#define SEAL_DATAGRAM_VERSION      5
 #define SEAL_DATAGRAM_HEADER_BYTES 27
 #define SEAL_DATAGRAM_TAG_BYTES    16
 #define SEAL_DATAGRAM_EXTRA_BYTES  (SEAL_DATAGRAM_HEADER_BYTES + SEAL_DATAGRAM_TAG_BYTES)

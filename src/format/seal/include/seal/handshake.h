@@ -15,7 +15,7 @@
 #include "seal/stream.h"
 #include "seal/verdict.h"
 
-#define SEAL_HANDSHAKE_VERSION        3
+#define SEAL_HANDSHAKE_VERSION        4
 #define SEAL_HANDSHAKE_HELLO_BYTES    60  /* Sent by the initiator. */
 #define SEAL_HANDSHAKE_RESPONSE_BYTES 145 /* Sent by the responder. */
 #define SEAL_HANDSHAKE_PROOF_BYTES    112 /* Sent by the initiator; data may follow immediately. */

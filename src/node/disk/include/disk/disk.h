@@ -15,7 +15,7 @@
 
 /* Version of the state file and of everything else in the data directory. A file in any other
  * format is rejected with ERROR_UNSUPPORTED, and left unchanged. */
-#define DISK_FORMAT 5
+#define DISK_FORMAT 6
 
 #define DISK_KEY_BYTES_MAX   500 /* Slightly below LMDB's limit of 511. */
 #define DISK_VALUE_BYTES_MAX ((size_t)16 << 20)
