@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # An agent reads the recorded data directories. It refuses the data and the peers of an incompatible version, but restores
-# its off-site backups (docs/adr/0251, 0304).
+# its off-site backups (docs/adr/0304).
 source "$SHOAL_ROOT/tests/lib/systemd.sh"
 
 _given_one_node() {
@@ -68,14 +68,14 @@ case_an_offsite_backup_of_0_2_0_restores() {
     expect_match "the built image" 'tool' "$(machine_exec m1 shoal image list -n shop)"
 }
 
-# Commit 8b6757dbd made the archive with versions/save-backup. The pod needs the node's label and the built image.
-case_an_offsite_backup_of_0_3_0_restores() {
-    local saved=$MACHINES_DIR/shared/0.3.0
+# _expect_restorable VERSION: versions/save-backup made the archive. The pod needs the node's label and the built image.
+_expect_restorable() {
+    local saved=$MACHINES_DIR/shared/$1
     discard_cluster
     machines_make 1
     cluster_start 1
     mkdir -p "$saved"
-    tar -xzmf "$SHOAL_ROOT/tests/cluster/versions/backup-0.3.0.tar.gz" -C "$saved"
+    tar -xzmf "$SHOAL_ROOT/tests/cluster/versions/backup-$1.tar.gz" -C "$saved"
     expect_fail 0 machine_exec m1 shoal restore --backup latest -A --storage "$saved/backups" --password-file "$saved/password"
     expect_match "the credential" 'alice omitted: it has expired' "$output"
     machine_exec m1 shoal rollout status statefulset/db --timeout 60s
@@ -89,6 +89,9 @@ case_an_offsite_backup_of_0_3_0_restores() {
     expect_match "the use of the tenant's namespace" tenant \
         "$(machine_exec m1 shoal get namespace team -o 'jsonpath={.metadata.annotations.shoal\.dev/used-by}')"
 }
+
+case_an_offsite_backup_of_0_3_0_restores() { _expect_restorable 0.3.0; }
+case_an_offsite_backup_of_0_4_0_restores() { _expect_restorable 0.4.0; }
 
 # _expect_readable ARCHIVE: the node has no peer and no registry, so nothing can replace what it fails to read.
 _expect_readable() {
