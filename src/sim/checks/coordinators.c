@@ -95,13 +95,21 @@ static bool has_finished(const struct rollout_trial *trial, struct side_census c
     return census.updated == trial->replicas && census.pods == trial->replicas;
 }
 
+/* Without a surge, each new pod waits until an old one has terminated. Returns how much longer a
+ * rollout can therefore take if pods ignore SIGTERM. */
+static uint64_t lingering_ms_max(const struct rollout_trial *trial)
+{
+    const bool waits = trial->sim->options.linger && trial->surge == 0;
+    return waits ? (uint64_t)trial->replicas * SIM_LINGER_MS_MAX : 0;
+}
+
 /* Rolls out a template without faults. */
 static bool begin_with(struct rollout_trial *trial, const char *placement)
 {
     struct sim *sim = trial->sim;
     trial->placement = placement;
     (void)apply_next(trial, &sim->nodes[0], true);
-    if (requests_await(sim) && sim_run_until(sim, sim->now_ms + 40000) &&
+    if (requests_await(sim) && sim_run_until(sim, sim->now_ms + 40000 + lingering_ms_max(trial)) &&
         !has_finished(trial, census_of_side(sim, ALL_SIDES, trial->version)))
         sim_break(sim, "invariant 318: a rollout without faults does not finish");
     return !sim->result->broken;
@@ -194,7 +202,7 @@ static void partition_rollouts(struct rollout_trial *trial)
         const bool works = prng_below(&trial->prng, 3) != 0;
         versions[side] = apply_next(trial, ends[side], works) * works;
     }
-    watch_sides(trial, 30000, true);
+    watch_sides(trial, 30000 + lingering_ms_max(trial), true);
     for (uint32_t side = 0; side < 2; side++)
         if (versions[side] != 0 && !has_finished(trial, census_of_side(sim, side, versions[side])))
             sim_break(sim, "invariant 318: a rollout stalls on one side of a partition");
