@@ -92,6 +92,7 @@ foreach name, options : {
   'unused-place-skews-the-spread': '--nodes 4 --seed 25118428130032 --duration 30',
   'first-choice-fills-up': '--nodes 4 --seed 17534925500077 --duration 60 --linger',
   'rollout-of-lingering-pods': '--nodes 3 --seed 31000146 --no-faults --rollouts --linger',
+  'preemptor-forgets-its-gpu': '--nodes 2 --seed 15040442300131 --duration 120 --cards --linger',
   'ticket-covers-an-older-pod': '--nodes 7 --seed 26507368900080 --duration 30 --loss 1 --faults flap,stall,drift,slow-disk,full-disk,power,restart,slow-sync --queue --linger',
 }
   test('sim/regression-' + name, sim_run, args: options.split() + ['--no-shrink', '--quiet'], suite: 'replay', timeout: 300)

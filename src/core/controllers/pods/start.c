@@ -62,6 +62,8 @@ void pod_start(const struct reconcile_context *ctx, struct control_workload *wor
     assignment.state = WIRE_ASSIGNMENT_STATE_STARTING;
     assignment.lease_stops = lease_stops_inherit(ctx->control, &assignment);
     assignment.files = WIRE_FILES_PRESENT;
+    /* A pod that has preempted gets its GPU only now. The next agent learns it from the tag. */
+    place_allocator_save_card(&ctx->control->allocator, &assignment);
     turn_begin(ctx, pod, &assignment);
     if (workload->controller->standalone)
         phase_inherit(ctx->view->store, &assignment);
