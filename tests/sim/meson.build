@@ -98,6 +98,7 @@ foreach name, options : {
   test('sim/regression-' + name, sim_run, args: options.split() + ['--no-shrink', '--quiet'], suite: 'replay', timeout: 300)
 endforeach
 test('sim/registers', sim_run, args: ['--registers', '--histories', '300', '--quiet'], suite: 'sim', timeout: 600)
+test('sim/regression-lost-votes-of-a-former-voter', sim_run, args: ['--registers', '--seed', '15377035200047450', '--quiet'], suite: 'replay')
 test('sim/linearizability', executable('test_sim_linearizability', 'test_linearizability.c', dependencies: [sim_dep, check_dep]), suite: 'property', timeout: 120)
 test('sim/determinism', executable('test_sim_determinism', 'test_determinism.c', dependencies: [sim_dep, check_dep]), suite: 'sim', timeout: 600)
 test('sim/shrink', executable('test_sim_shrink', 'test_shrink.c', dependencies: [sim_dep, check_dep]), suite: 'unit')

@@ -504,7 +504,9 @@ void roster_timer(struct registers *registers)
     struct registers *r = registers;
     boot_ms_t now_ms = r->now.boot_ms;
     if (now_ms >= r->query_due_boot_ms) {
-        uint64_t period_ms = r->roster.epoch == 0 ? QUERY_FAST_MS : QUERY_SLOW_MS;
+        /* Only voters are told of a change, but any node may be waiting for one (4.8). */
+        uint64_t period_ms =
+            r->roster.epoch == 0 || r->has_lost_votes ? QUERY_FAST_MS : QUERY_SLOW_MS;
         r->query_due_boot_ms =
             now_ms + prng_between(&r->prng, period_ms, period_ms + period_ms / 4);
         /* The voters may have changed while this node was down, so query the first peer that
