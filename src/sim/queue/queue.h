@@ -28,7 +28,7 @@ struct queued {
     bool is_job, is_gang, has_retries;
 
     uint32_t assigned_slots;               /* A bit for each slot that any node has ever taken. */
-    uint32_t finished_nodes;               /* A bit for each agent that has seen the Job finish. */
+    uint32_t finished_nodes;               /* A bit for each agent that saw it and its pods end. */
     uint8_t rank_nodes[QUEUE_SLOTS_MAX];   /* A bit for each node that has run a rank. */
     int32_t starts_count[QUEUE_SLOTS_MAX]; /* Less the preemptions. */
     uint64_t changed_ms[QUEUE_NODES_MAX];  /* When each node last had an update of it. */

@@ -87,7 +87,7 @@ struct slot_reader {
     struct queue_view *view;
     struct view_entry entry;
     uint32_t taken_slots, done_slots;
-    bool is_disrupted;
+    bool is_disrupted, has_stopping_pod;
 };
 
 static void read_assignment(struct slot_reader *reader, const struct wire_assignment *pod)
@@ -96,6 +96,7 @@ static void read_assignment(struct slot_reader *reader, const struct wire_assign
                has_failed = pod->state == WIRE_ASSIGNMENT_STATE_FAILED,
                is_stopping = pod->state == WIRE_ASSIGNMENT_STATE_STOPPING;
     reader->is_disrupted |= has_failed || is_stopping;
+    reader->has_stopping_pod |= is_stopping;
     reader->taken_slots |= (uint32_t)!has_failed << pod->slot.ordinal;
     reader->done_slots |= (uint32_t)is_done << pod->slot.ordinal;
     reader->entry.active_count += !is_done && !has_failed && !is_stopping;
@@ -144,7 +145,9 @@ static void read_slots(const struct sim *sim, const struct sim_node *node, struc
         !workload->has_retries && !workload->is_calm && durability_lost_disks(sim);
     if (workload->is_job && (workload->assigned_slots != 0 || reader.is_disrupted) &&
         entry->active_count == 0 && !is_recent && has_finished(node->core, workload)) {
-        workload->finished_nodes |= 1u << node->index;
+        /* A Job can fail before its pods have terminated. Later views must count their units. */
+        if (!reader.has_stopping_pod)
+            workload->finished_nodes |= 1u << node->index;
         return;
     }
     for (uint32_t i = 0, open = 0; i < workload->slots_count && open < workload->parallelism; i++) {
