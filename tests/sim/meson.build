@@ -81,6 +81,7 @@ foreach name, options : {
   'finished-without-serving': '--nodes 4 --seed 3796 --edits',
   'old-pods-unknown-after-restart': '--nodes 4 --seed 3022 --edits',
   'surge-left-on-a-tainted-node': '--nodes 4 --seed 11837 --edits',
+  'write-repeats-a-listed-version': '--nodes 4 --seed 32000184 --duration 60',
   'ping-behind-gossip': '--nodes 15 --seed 25118428130205 --duration 200 --slow --no-faults',
   'lease-behind-gossip': '--nodes 15 --seed 25118428140330 --duration 200 --slow --no-faults',
   'restart-before-the-volume-is-leased': '--nodes 15 --seed 21 --duration 200 --slow --no-faults',

@@ -157,6 +157,12 @@ void changes_shown(struct api *api, const struct model_kind_info *kind, const ch
     struct logged_object *object = change_log_object(api->change_log, kind->kind, key);
     if (object != NULL && object->revision < presented_revision(item))
         object->revision = presented_revision(item);
+    if (object != NULL || !presented_exists(item) || render_is_generated(api, kind, key))
+        return;
+    buf_auto_t attributes = BUF_INIT;
+    changes_remember(api, kind, key,
+                     item.text != NULL ? item.text->state
+                                       : render_state(kind, item.tree, &attributes));
 }
 
 void changes_served(struct api_request *request, const struct model_kind_info *kind,

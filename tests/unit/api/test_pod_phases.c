@@ -10,6 +10,8 @@
 #include "model/pod/mirror.h"
 #include "model/pod/status.h"
 #include "shoal/pod_objects.h"
+#include "src/api/changes/notes.h"
+#include "store/revision.h"
 #include "tests/unit/api/watcher.h"
 #include "tests/unit/core/existing_object.h"
 
@@ -669,6 +671,48 @@ START_TEST(a_late_pod_gives_its_workload_a_revision_that_no_client_has_read)
 }
 END_TEST
 
+/* The write is older than the newest pod, and its version has the same hash as the previous one. */
+START_TEST(a_late_write_gives_its_workload_a_revision_that_no_client_has_read)
+{
+    given_running(DEPLOYED);
+    copy_assignment();
+    remote.pod_uid[0] ^= 1;
+    remote.seq = rig.now.wall_ms << 16;
+    announce(&remote, WIRE_ASSIGNMENT_STATE_RELEASED, WIRE_POD_PHASE_FAILED);
+    rig_hang_up(&watch);
+    notes_clear_kind(rig.api, model_kind_deployment.kind); /* As if it had no recent clients. */
+    again("GET", _i == 0 ? DEPLOYMENTS : DEPLOYMENTS "/a", NULL, 200);
+    const json_t *read =
+        _i == 0 ? json_array_get(field_at(response.json, "items"), 0) : response.json;
+    char query[128];
+    TEXT_FORMAT(query, "&resourceVersion=%s%s",
+                field_text(response.json, "metadata.resourceVersion"),
+                _i == 0 ? "" : "&fieldSelector=metadata.name%3Da");
+    watcher_open(&rig, &watch, DEPLOYMENTS, query, "");
+    rig_turn(&rig, 5);
+
+    const struct store_object *stored = core_get(rig.core, "deployments.apps/default/a");
+    struct wire_object object;
+    struct buf records = BUF_INIT;
+    wire_object_init(&object);
+    object.key = bytes_of_string(stored->key);
+    object.version = stored->version;
+    do
+        object.version.hlc++;
+    while (!revision_matches(core_revision(rig.core, stored), object.version.hlc));
+    ARRAY_COPY(object.uid, stored->uid);
+    object.generation = stored->generation + 1;
+    object.created_wall_ms = stored->created_wall_ms;
+    object.body = stored->body;
+    wire_put_object(&records, &object);
+    deliver(&records);
+    json_auto_t *events = watcher_take(&watch, NULL);
+    ck_assert_str_eq(field_text(json_array_get(events, 0), "type"), "MODIFIED");
+    ck_assert_str_gt(field_text(json_array_get(events, 0), "object.metadata.resourceVersion"),
+                     field_text(read, "metadata.resourceVersion"));
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("api/pod_phases");
@@ -695,6 +739,8 @@ int main(void)
     tcase_add_test(tcase, a_pod_that_a_namesake_replaces_is_deleted_with_its_uid);
     tcase_add_test(tcase, the_deletion_of_a_hidden_mirror_is_no_event);
     tcase_add_test(tcase, a_pod_that_arrives_together_with_its_mirror_is_added);
+    tcase_add_loop_test(tcase, a_late_write_gives_its_workload_a_revision_that_no_client_has_read,
+                        0, 2);
     tcase_add_loop_test(tcase, a_late_pod_gives_its_workload_a_revision_that_no_client_has_read, 0,
                         2);
     tcase_add_test(tcase, a_pending_pod_without_a_replica_set_changes_its_deployment);
