@@ -13,6 +13,7 @@ import sys
 from hashlib import blake2b, sha512
 
 STREAM_VERSION = 4
+DATAGRAM_VERSION = 5
 
 # --- ChaCha20, HChaCha20, Poly1305 and XChaCha20-Poly1305: RFC 8439, draft-irtf-cfrg-xchacha-03
 
@@ -225,7 +226,7 @@ def pair_secret(seed, other_public):
 
 def datagram_head(cluster_id, key_id, key, flags, seed, boot, counter):
     public = ed25519_public(seed)
-    header = bytes([5, key_id, flags]) + node_id(public) + boot + counter
+    header = bytes([DATAGRAM_VERSION, key_id, flags]) + node_id(public) + boot + counter
     if not flags & 2:
         return header
     return header + public + h(16, b"shoal introduction 2", cluster_id, header, public, key=key)

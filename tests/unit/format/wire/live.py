@@ -109,7 +109,7 @@ class Reader:
     def open(self, datagram):
         """Tries each of the other nodes as the recipient, because a datagram does not name its destination."""
         flags, sender = datagram[2], datagram[3:11]
-        if datagram[0] != 4 or datagram[1] != self.key_id or flags not in (0, 2, 3) or sender not in self.seeds:
+        if datagram[0] != envelope.DATAGRAM_VERSION or datagram[1] != self.key_id or flags not in (0, 2, 3) or sender not in self.seeds:
             return None
         head, public = datagram[:HEADER + (48 if flags & 2 else 0)], datagram[HEADER:HEADER + 32]
         if flags & 2 and head[-16:] != envelope.h(16, b"shoal introduction 2", self.cluster_id, head[:-16], key=self.key):
