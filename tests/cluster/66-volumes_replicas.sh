@@ -117,8 +117,9 @@ _diary_replicated_from_m1_to_m2() {
     cluster_start "$1"
     cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     (($1 == 2)) || machine_exec m1 shoal cordon m3
-    apply_diary 's|replicas: "0"|replicas: "1", volume.kubernetes.io/selected-node: m1|'
+    apply_diary 's|replicas: "0"|&, volume.kubernetes.io/selected-node: m1|'
     expect_soon 60 "the first pod" diary_says 1
+    machine_exec m1 shoal annotate --overwrite pvc diary shoal.dev/replicas=1 # An earlier replica could lack the first line.
     expect_soon 90 "the replica" has_replica_since m2 0
     machine_exec m1 shoal exec deployment/diary -- sh -c 'echo late >/data/late; sync' </dev/null
 }
