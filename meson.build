@@ -1,5 +1,5 @@
 project('shoal', 'c',
-  version: '0.4.0',
+  version: '0.5.0-dev',
   license: 'MIT',
   meson_version: '>=1.0.0',
   default_options: ['c_std=c17', 'warning_level=2', 'buildtype=debugoptimized', 'b_ndebug=false'])
