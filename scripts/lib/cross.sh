@@ -26,11 +26,11 @@ build_release_for() {
     SHOAL_BUILD_RELEASE=$dir build_release --cross-file "$dir/cross.ini" "${@:2}"
 }
 
-# release_sbom ARCHITECTURE [--licenses]: prints the software bill of materials of that build, or its license texts.
-release_sbom() {
+# release_licenses ARCHITECTURE: prints the license texts of the packages in that build.
+release_licenses() {
     local -a sysroot=()
     [[ $1 == "$(dpkg --print-architecture)" ]] || sysroot=("$(_cross_root "$1")")
-    "$SHOAL_ROOT/scripts/release/sbom" "${@:2}" "$(release_dir "$1")" "${sysroot[@]}"
+    "$SHOAL_ROOT/scripts/release/sbom" --licenses "$(release_dir "$1")/src/cmd/shoal" "${sysroot[@]}"
 }
 
 # emulate ARCHITECTURE PROGRAM [ARGUMENT]...: runs a cross-compiled program under QEMU.

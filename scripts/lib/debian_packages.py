@@ -17,6 +17,12 @@ def inlined_headers(root):
     return {path.resolve() for pattern in patterns for path in (root / "usr/include").glob(pattern)}
 
 
+def installed_package(name):
+    """Returns a set with the FIELDS of that package, which is empty if it is not installed."""
+    found = shutil.which("dpkg-query") and output("dpkg-query", "--show", "--showformat", FIELDS, name)
+    return {found} if found else set()
+
+
 def installed_owners(paths):
     # With a merged /usr, dpkg knows some files by their old path.
     names = {name: path for path in paths for name in (str(path), str(path).removeprefix("/usr"))}

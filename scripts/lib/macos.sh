@@ -26,8 +26,8 @@ build_macos_client() {
     SHOAL_BUILD_RELEASE=$dir build_release -Dclient_only=true --cross-file "$dir/cross.ini" "${@:2}"
 }
 
-# macos_sbom ARCHITECTURE [--licenses]: like release_sbom.
-macos_sbom() { "$SHOAL_ROOT/scripts/release/sbom" "${@:2}" "$(macos_dir "$1")" "$(_macos_root "$1")"; }
+# macos_licenses ARCHITECTURE: prints the license texts of the packages in that build.
+macos_licenses() { "$SHOAL_ROOT/scripts/release/sbom" --licenses "$(macos_dir "$1")/src/cmd/shoal" "$(_macos_root "$1")"; }
 
 # build_macos_libraries ARCHITECTURE
 build_macos_libraries() {
@@ -160,6 +160,7 @@ pkgconfig = 'pkg-config'
 
 [properties]
 pkg_config_libdir = '$root/lib/pkgconfig'
+changelogs = '$root/versions'
 
 [built-in options]
 c_args = ['-isystem', '$root/include']

@@ -19,9 +19,6 @@
 
 #include "base/array.h"
 #include "src/cmd/cmd_internal.h"
-#ifdef SHOAL_STATIC
-#include "src/cmd/linked_packages.h"
-#endif
 
 #define DOTTED_TEXT(major, minor, patch) #major "." #minor "." #patch
 #define DOTTED(major, minor, patch)      DOTTED_TEXT(major, minor, patch)
@@ -59,10 +56,5 @@ void build_info_print(FILE *out)
     fprintf(out, "commit: %s\nlibraries:\n", build_commit);
     for (size_t i = 0; i < ARRAY_LENGTH(libraries); i++)
         fprintf(out, "  %-12s%s\n", libraries[i].name, libraries[i].version);
-#ifdef SHOAL_STATIC
-    /* A distribution's security fixes often change only the version of its package. */
-    fprintf(out, "packages:%s\n%s", sizeof(LINKED_PACKAGES) > 1 ? "" : " unknown", LINKED_PACKAGES);
-#else
-    fputs("packages: those of the host, whose shared libraries may be newer than shown\n", out);
-#endif
+    inventory_print(out);
 }

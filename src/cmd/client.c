@@ -30,6 +30,7 @@ static void print_build(FILE *out)
     fprintf(out, "build: " CLIENT_BUILD "\ncommit: %s\nlibraries:\n", build_commit);
     for (size_t i = 0; i < ARRAY_LENGTH(libraries); i++)
         fprintf(out, "  %-12s%s\n", libraries[i].name, libraries[i].version);
+    inventory_print(out);
 }
 
 static bool runs_on_node(void)

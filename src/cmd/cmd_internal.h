@@ -36,6 +36,8 @@ bool agent_is_installed(void);
 
 /* Implements `cli_program.print_build`. */
 void build_info_print(FILE *out);
+/* Prints the section "packages" of `shoal version`. */
+void inventory_print(FILE *out);
 
 /* Implements `cli_program.fetch`. */
 int https_fetch(const struct cli_fetch *fetch, struct buf *body, struct error *error);

@@ -4,8 +4,19 @@ cmd_args = gnu_source + ['-DSHOAL_VERSION="@0@"'.format(meson.project_version())
 commit = vcs_tag(input: 'commit.c.in', output: 'commit.c', fallback: 'unknown',
   command: [find_program('commit.sh').full_path(), meson.project_source_root()])
 client_sources = files('fetch.c', 'push.c', 'transport.c', 'transport_https.c', 'transport_unix.c')
+inventory = files('inventory.c')
+inventory_args = []
+if static_exe
+  changelogs = meson.get_external_property('changelogs', '')
+  inventory_args = ['-DSHOAL_STATIC']
+  inventory += custom_target('build_inventory.c', output: 'build_inventory.c', depfile: 'build_inventory.d',
+    command: [find_program('../../scripts/generate/inventory'), '@OUTPUT@', '@DEPFILE@',
+              '--version', meson.project_version(), '--sysroot', meson.get_external_property('sys_root', '/'),
+              '--ca-bundle', get_option('ca_bundle'), changelogs == '' ? [] : ['--changelogs', changelogs],
+              client_only ? [] : ['--npm', files('../dashboard/package.json')], '--', cc.cmd_array()])
+endif
 if client_only
-  shoal_exe = executable('shoal', 'client.c', client_sources, commit, c_args: cmd_args, install: true,
+  shoal_exe = executable('shoal', 'client.c', client_sources, commit, inventory, c_args: cmd_args + inventory_args, install: true,
     dependencies: [cli_dep, registry_dep, archive_dep, sodium_dep], link_args: get_option('strip') ? ['-s'] : [])
   subdir_done()
 endif
@@ -43,18 +54,12 @@ cmd_lib = static_library('cmd', service, pods_service, doctor_gpu_script, files(
   include_directories: cmd_inc, dependencies: cmd_deps, c_args: cmd_args)
 cmd_dep = declare_dependency(link_with: cmd_lib, include_directories: cmd_inc, dependencies: cmd_deps)
 
-# scripts/release/sbom reads the link map to find the libraries that the static binary contains.
+# tests/unit/cmd/test_sbom.py checks the inventory against the link map.
 static_args = ['-static-pie', '-Wl,-Map=' + meson.current_build_dir() / 'shoal.map']
-linked_packages = []
-if static_exe
-  linked_packages = custom_target('linked_packages.h', output: 'linked_packages.h', depfile: 'linked_packages.d',
-    command: [find_program('../../scripts/generate/packages'), '@OUTPUT@', '@DEPFILE@',
-              meson.get_external_property('sys_root', '/'), cc.cmd_array()])
-endif
 shoal_deps = [cmd_dep, archive_dep, cares_dep, crypto_dep, lmdb_dep, nghttp2_dep, nl_dep, sodium_dep, xcrypt_dep, yaml_dep,
                  zlib_dep, zstd_dep, lzma_dep, bzip2_dep]
-shoal_exe = executable('shoal', files('build_info.c', 'main.c'), linked_packages, dependencies: shoal_deps,
-  c_args: cmd_args + (static_exe ? ['-DSHOAL_STATIC'] : []) + [
+shoal_exe = executable('shoal', files('build_info.c', 'main.c'), inventory, dependencies: shoal_deps,
+  c_args: cmd_args + inventory_args + [
                       '-DSHOAL_LIBCAP_VERSION="@0@"'.format(cap_dep.version()),
                       '-DSHOAL_LIBCGROUP_VERSION="@0@"'.format(cgroup_dep.version())],
   link_args: (static_exe ? static_args : []) + (get_option('strip') ? ['-s'] : []), install: true)

@@ -11,3 +11,7 @@ foreach name : ['commands', 'local', 'transport']
     suite: 'unit', timeout: 60)
 endforeach
 test('cmd/libraries', find_program('python3'), args: [run_unittest, files('test_libraries.py')], suite: 'unit', timeout: 60)
+if static_exe and not client_only and not meson.is_cross_build()
+  test('cmd/sbom', find_program('python3'), args: [run_unittest, files('test_sbom.py')], suite: 'unit', timeout: 60,
+    env: {'SHOAL_BINARY': shoal_exe.full_path()}, depends: shoal_exe)
+endif

@@ -95,7 +95,7 @@ class Libraries(unittest.TestCase):
         self.write("var/lib/dpkg/info/libssl-dev.list", str(library))
         self.write("build.ninja", f"""
 rule generate
-  command = '{ROOT}/scripts/generate/packages' $out depfile / true
+  command = '{ROOT}/scripts/generate/inventory' $out depfile --version 1 -- true
   depfile = depfile
   restat = 1
 rule link
