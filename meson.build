@@ -101,19 +101,7 @@ if client_only
     'features', 'model', 'node/image', 'node/http', 'node/registry', 'cli/compose', 'cli', 'cmd',
   ]
 endif
-# A large module lists its sources as `combine ? units : files(...)`. See docs/adr/archive/0150-unity-builds.md.
-combine = get_option('combine_sources')
-generate_unity = find_program('scripts/generate/unity')
 foreach module : modules
-  if combine and fs.read('src' / module / 'meson.build').contains('combine ? units')
-    directory = meson.project_source_root() / 'src' / module
-    names = []
-    foreach index : range(run_command(generate_unity, 'count', directory, check: true).stdout().to_int())
-      names += '@0@-@1@.c'.format(module.underscorify(), index)
-    endforeach
-    units = custom_target(module.underscorify() + '-units', output: names, depfile: module.underscorify() + '-units.d',
-      command: [generate_unity, 'write', directory, '@DEPFILE@', '@OUTPUT@'])
-  endif
   subdir('src' / module)
 endforeach
 subdir('docs')

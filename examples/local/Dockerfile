@@ -7,7 +7,7 @@ WORKDIR /shoal
 COPY scripts scripts
 RUN scripts/deps build
 COPY . .
-RUN meson setup build --buildtype=release -Dstatic_exe=true -Dcombine_sources=true -Dstrip=true \
+RUN meson setup build --buildtype=release -Dstatic_exe=true -Dstrip=true \
     && ninja -C build src/cmd/shoal
 
 FROM $BASE

@@ -140,7 +140,7 @@ build_release() {
     (source "$_shoal_lib/packages.sh" && source "$_shoal_lib/libraries.sh" && libraries_warn_if_stale)
     if [[ ! -f $SHOAL_BUILD_RELEASE/build.ninja ]]; then
         quietly "$SHOAL_BUILD_RELEASE/setup.log" meson setup "$SHOAL_BUILD_RELEASE" "$SHOAL_ROOT" \
-            -Dstatic_exe=true -Dcombine_sources=true --buildtype=release -Dstrip=true "$@"
+            -Dstatic_exe=true --buildtype=release -Dstrip=true "$@"
     fi
     quietly "$SHOAL_BUILD_RELEASE/ninja.log" _ninja_with_progress -C "$SHOAL_BUILD_RELEASE" src/cmd/shoal 3>&2
 }

@@ -6,7 +6,7 @@ agent_options = {
   'c_args': gnu_source + ['-DSHOAL_VERSION="@0@"'.format(meson.project_version())],
 }
 agent_lib = static_library('agent',
-  combine ? units : files(
+  files(
     'agent.c',
     'api_host.c',
     'containers.c',

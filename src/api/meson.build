@@ -5,7 +5,7 @@ api_options = {
   'c_args': gnu_source,
 }
 api_lib = static_library('api',
-  combine ? units : files(
+  files(
     'admin/backup.c',
     'admin/bans.c',
     'admin/blobs.c',

@@ -5,7 +5,7 @@ cli_options = {
   'c_args': gnu_source,
 }
 cli_lib = static_library('cli',
-  combine ? units : files(
+  files(
     'arguments.c',
     'cli.c',
     'command_hints.c',

@@ -1,6 +1,6 @@
 ingress_inc = include_directories('include')
 ingress_lib = static_library('ingress',
-  combine ? units : files(
+  files(
     'feed.c',
     'dns/dns_server.c',
     'dns/dns_tcp.c',

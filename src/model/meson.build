@@ -6,7 +6,7 @@ model_protobuf_schema = custom_target('protobuf_schema',
   command: [find_program('../../scripts/generate/protobuf'), '@INPUT@', '@OUTPUT@'],
   depend_files: files('../../scripts/lib/kubernetes_schema.py'))
 model_lib = static_library('model', model_protobuf_schema, kube_types, feature_sources['model'],
-  combine ? units : files(
+  files(
     'admission/defaults.c',
     'admission/limit_range.c',
     'admission/pod_security.c',

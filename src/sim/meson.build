@@ -1,6 +1,6 @@
 sim_inc = include_directories('include')
 sim_lib = static_library('sim',
-  combine ? units : files(
+  files(
     'events.c',
     'main.c',
     'shrink.c',

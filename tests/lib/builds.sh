@@ -16,8 +16,8 @@ SHOAL_BUILD_FUZZ=${SHOAL_BUILD_FUZZ:-$SHOAL_ROOT/build-fuzz}
 # Line tables are enough for the sanitizers' reports, and are much cheaper than full debugging information.
 sanitizer_options=(-Ddebug=false -Dc_args=-g1 '-Db_sanitize=address,undefined' -Db_lundef=false -Dwerror=true)
 
-# build_sanitize [TARGET...]: builds with ASan and UBSan, one source file at a time, as a plain `meson setup` does. The test
-# programs take several gigabytes. Writing those can stall the disk for a minute, so this waits for it.
+# build_sanitize [TARGET...]: builds with ASan and UBSan. The test programs take several gigabytes. Writing those can stall
+# the disk for a minute, so this waits for it.
 # shellcheck disable=SC2120
 build_sanitize() {
     [[ -f $SHOAL_BUILD_SANITIZE/build.ninja ]] ||
@@ -28,7 +28,7 @@ build_sanitize() {
 # build_fuzz TARGET...: builds with clang, the sanitizers and the coverage counters of libFuzzer.
 build_fuzz() {
     [[ -f $SHOAL_BUILD_FUZZ/build.ninja ]] || CC=clang meson setup "$SHOAL_BUILD_FUZZ" "$SHOAL_ROOT" -Dfuzz=true \
-        -Dcombine_sources=true -Doptimization=1 "${sanitizer_options[@]}" || return
+        -Doptimization=1 "${sanitizer_options[@]}" || return
     ninja -C "$SHOAL_BUILD_FUZZ" -j "$jobs" "$@"
 }
 

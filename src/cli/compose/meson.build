@@ -1,6 +1,6 @@
 compose_inc = include_directories('include')
 compose_lib = static_library('compose',
-  combine ? units : files(
+  files(
     'notes.c',
     'project.c',
     'snapshot.c',

@@ -1,6 +1,6 @@
 controllers_inc = include_directories('include')
 controllers_lib = static_library('controllers',
-  combine ? units : files(
+  files(
     'control.c',
     'admission/hooks.c',
     'admission/reviews.c',

@@ -1,5 +1,5 @@
 membership_inc = include_directories('include')
-membership_lib = static_library('membership', combine ? units : files(
+membership_lib = static_library('membership', files(
     'accusation.c',
     'contact.c',
     'inquiry.c',

@@ -3,7 +3,7 @@ step_options = {
   'dependencies': [base_dep, effect_dep, wire_dep, model_dep, seal_values_dep, membership_dep, gossip_dep, store_dep, register_dep, service_dep, controllers_dep, gateway_dep],
   'c_args': core_args,
 }
-step_lib = static_library('step', combine ? units : files(
+step_lib = static_library('step', files(
     'controllers.c',
     'cluster_controllers.c',
     'inbox.c',

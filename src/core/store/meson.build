@@ -1,6 +1,6 @@
 store_inc = include_directories('include')
 store_lib = static_library('store',
-  combine ? units : files(
+  files(
     'change.c',
     'digest.c',
     'hlc.c',

@@ -6,7 +6,7 @@ if client_only # `shoal image push` needs only references and digests.
   subdir_done()
 endif
 image_lib = static_library('image',
-  combine ? units : files(
+  files(
     'digest.c',
     'files.c',
     'namespace.c',

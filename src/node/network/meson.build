@@ -1,5 +1,5 @@
 network_inc = include_directories('include')
-network_lib = static_library('network', combine ? units : files(
+network_lib = static_library('network', files(
     'acd.c',
     'arp.c',
     'attach.c',

@@ -1,6 +1,6 @@
 repository_inc = include_directories('include')
 repository_libraries = [base_dep, os_dep, dirtree_dep, http_dep, worker_dep, crypto_dep, jansson_dep, sodium_dep, zstd_dep]
-repository_lib = static_library('repository', combine ? units : files(
+repository_lib = static_library('repository', files(
     'archiver.c',
     'backup.c',
     'blobs/index.c',

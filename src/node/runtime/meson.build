@@ -19,7 +19,7 @@ runtime_codecs = custom_target('runtime_codecs',
 
 runtime_lib = static_library('runtime',
   pause_image, runtime_codecs,
-  combine ? units : files(
+  files(
     'runtime.c',
     'cgroup/container.c',
     'cgroup/destroy.c',

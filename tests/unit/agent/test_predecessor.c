@@ -17,8 +17,7 @@
 #define PVC          "persistentvolumeclaims/a/data"
 #define VOLUME(rest) "{\"volumes\":[{\"name\":\"far\",\"claim\":\"" PVC "\"" rest "}]}"
 #define REPLICA      "{\"replicated\":{\"v\":{\"claim\":\"" PVC "\",\"changedMs\":9}}}"
-/* scripts/generate/unity must see the names that belong to the agent: __wrap_peer_get,
- * __wrap_volume_facts_assess, __wrap_jobs_call and __wrap_agent_problem. */
+
 #define WRAP(type, name, ...)                                                                      \
     type __wrap_##name(__VA_ARGS__);                                                               \
     type __wrap_##name(__VA_ARGS__)

@@ -107,9 +107,6 @@ def allowed(symbol, one):
     for modules in exact or prefix:
         if modules is EVERYWHERE or one.module in modules or one.name in modules:
             return True
-        # A unit of a unity build combines several files. Only an ordinary build can tell them apart.
-        if re.search(r"-\d+$", one.name) and any(name.startswith(one.module + "/") for name in modules):
-            return True
     return COMPILER.match(symbol) is not None
 
 
