@@ -1,6 +1,7 @@
 /* shoal wait: polls objects until a condition is met. */
 #include <string.h>
 
+#include "base/json_foreach.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/jsonpath.h"
@@ -71,6 +72,15 @@ static int take_wanted(const char *text, struct waiting *waiting, struct error *
     return result;
 }
 
+/* Ignores case as kubectl does, whose documentation waits for `condition=complete`. */
+static bool has_condition(const json_t *object, const char *type, const char *status)
+{
+    JSON_ARRAY_FOREACH (condition, field_at(object, "status.conditions"))
+        if (strcasecmp(field_text(condition, "type"), type) == 0)
+            return strcasecmp(field_text(condition, "status"), status) == 0;
+    return false;
+}
+
 /* Returns true if the wait is over. `object` is NULL if it does not exist. */
 static bool is_met(const struct waiting *waiting, json_t *object)
 {
@@ -78,7 +88,7 @@ static bool is_met(const struct waiting *waiting, json_t *object)
     if (waiting->wanted == WANTED_DELETED || object == NULL)
         return waiting->wanted == WANTED_DELETED && object == NULL;
     if (waiting->wanted == WANTED_CONDITION)
-        return strcasecmp(field_condition(object, waiting->name), waiting->value) == 0;
+        return has_condition(object, waiting->name, waiting->value);
     if (waiting->wanted == WANTED_CREATED)
         return true;
     json_auto_t *found = jsonpath_find(waiting->path, object);

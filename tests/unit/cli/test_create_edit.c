@@ -82,6 +82,12 @@ START_TEST(test_wait)
     ck_assert_int_eq(run.code, 1);
     EXPECT_HAS(run.err, "configmap/c: condition not met after 0s");
     fake_run_fini(&run);
+    static const struct fake_exchange complete[] = {
+        {.status = 200,
+         .body = "{\"status\":{\"conditions\":[{\"type\":\"Complete\",\"status\":\"True\"}]}}"}};
+    run = FAKE_RUN(complete, "wait", "job/j", "--for", "condition=complete", "--timeout", "0s");
+    ck_assert_str_eq(run.out, "job.batch/j condition met\n");
+    fake_run_fini(&run);
     run = FAKE_RUN_ALONE("wait", "configmap/c", "--for", "rain");
     ck_assert_int_eq(run.code, 2);
     fake_run_fini(&run);
