@@ -19,9 +19,10 @@ base_lib = static_library('base', files(
     'prng.c',
     'ranges.c',
     'rate_limiter.c',
+    'secure_hash.c',
     'share.c',
     'trail.c',
     'utf8.c',
   ),
-  include_directories: base_inc, c_args: core_args)
+  include_directories: base_inc, dependencies: sodium_dep, c_args: core_args)
 base_dep = declare_dependency(link_with: base_lib, include_directories: base_inc)

@@ -3,7 +3,7 @@
 #include "base/share.h"
 
 #include "base/assert.h"
-#include "base/hash.h"
+#include "base/secure_hash.h"
 
 static const struct share_limit share_limits[SHARED_RESOURCES_COUNT] = {
     /* The modules that own these four keep a further part for cluster administrators. */
@@ -49,5 +49,5 @@ bool share_allows(enum shared_resource resource, struct share_usage share, uint6
 
 uint64_t share_tenant(struct bytes name)
 {
-    return hash64(name.data, name.size_bytes, 0) | 1;
+    return secure_hash64(name, 0) | 1;
 }

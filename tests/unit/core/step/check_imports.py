@@ -42,6 +42,7 @@ ALLOWED = [
     ("yaml_*", {"model"}, "libyaml on memory"),
     ("yaml_parser_set_input_file yaml_emitter_set_output_file", set(), "libyaml on files"),
     ("crypto_hash_sha256 sodium_bin2hex", {"model"}, "libsodium on memory; these two need no sodium_init"),
+    ("crypto_hash_sha256_init crypto_hash_sha256_update crypto_hash_sha256_final", {"base/secure_hash"}, "the same hash, in parts"),
     ("msgpack_*", {"wire", "wire_runtime"}, "msgpack-c on memory"),
 ]
 # Symbols that compilers add for 128-bit division, the stack protector, PIC, sanitizers, coverage and fuzzing.
