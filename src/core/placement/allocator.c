@@ -10,11 +10,11 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
-#include "base/share.h"
 #include "base/text.h"
 #include "model/admission/pod_security.h"
 #include "model/pod/gpu_sharing.h"
 #include "src/core/placement/allocator_internal.h"
+#include "src/core/placement/published_hash.h"
 #include "src/core/placement/shortage.h"
 
 TREE_GENERATE_BY_ARRAY(place_entries, place_entry, link, pod_uid)
@@ -94,13 +94,6 @@ static const struct place_device *device_of(const struct place_allocator *alloca
     return NULL;
 }
 
-static uint64_t tenant_of_workload(const struct model_workload *workload)
-{
-    return workload->namespace_name != NULL
-               ? share_tenant(bytes_of_string(workload->namespace_name))
-               : 0;
-}
-
 bool place_allocator_yield_ports(struct place_allocator *allocator,
                                  const uint8_t pod_uid[static 16], bool yields)
 {
@@ -123,16 +116,18 @@ const struct model_host_port *place_conflicting_port(const struct model_host_por
     return NULL;
 }
 
-/* Returns one of the tenant's `ports` that a pod other than `own` has, or NULL. */
+/* Returns one of the namespace's `ports` that a pod other than `own` has, or NULL. */
 static const struct model_host_port *taken_port(const struct place_allocator *allocator,
-                                                const struct place_entry *own, uint64_t tenant,
+                                                const struct place_entry *own,
+                                                const char *namespace_name,
                                                 const struct model_host_port *ports, size_t count)
 {
     struct place_entries entries = allocator->entries;
     const struct model_host_port *port = NULL;
     struct place_entry *entry = NULL;
     RB_FOREACH (entry, place_entries, &entries)
-        if (port == NULL && entry != own && (!entry->yields_ports || entry->tenant == tenant))
+        if (port == NULL && entry != own &&
+            (!entry->yields_ports || string_equal(entry->namespace_name, namespace_name)))
             port = place_conflicting_port(ports, count, entry->host_ports, entry->host_ports_count);
     return port;
 }
@@ -165,14 +160,14 @@ bool place_allocator_fits(const struct place_allocator *allocator,
     for (size_t i = 0; i < requests->extended_count; i++) {
         const struct place_device *device = device_of(allocator, requests->extended[i].name);
         if (string_equal(requests->extended[i].name, MODEL_GPU) &&
-            shared_gpus_have_room(allocator, requests))
+            shared_gpus_have_room(allocator, workload))
             continue;
         if (is_short_of(requests->extended[i].name, AMOUNT_COUNT, requests->extended[i].count,
                         device ? device->used : 0, device ? device->capacity : 0, reason))
             return false;
     }
     const struct model_host_port *port =
-        taken_port(allocator, NULL, tenant_of_workload(workload), workload->host_ports,
+        taken_port(allocator, NULL, string_or_empty(workload->namespace_name), workload->host_ports,
                    workload->host_ports_count);
     if (port != NULL)
         snprintf(reason, PLACE_REASON_BYTES, PLACE_HOST_PORT_PREFIX " %u is in use", port->port);
@@ -186,7 +181,7 @@ static void reserve(struct place_allocator *allocator, struct place_entry *entry
     entry->cpu_milli = requests->cpu_milli;
     entry->memory_bytes = requests->memory_bytes;
     entry->ephemeral_bytes = requests->ephemeral_bytes;
-    entry->tenant = tenant_of_workload(workload);
+    TEXT_FORMAT(entry->namespace_name, "%s", string_or_empty(workload->namespace_name));
     entry->is_batch = place_is_batch(workload);
     allocator->pods++;
     allocator->cpu_milli += entry->cpu_milli;
@@ -309,13 +304,14 @@ bool place_allocator_set_yielding(struct place_allocator *allocator,
 }
 
 void place_allocator_nominate(struct place_allocator *allocator, const uint8_t pod_uid[static 16],
-                              uint64_t files_hash)
+                              const struct model_workload *workload)
 {
     char reason[PLACE_REASON_BYTES];
     place_allocator_release(allocator, pod_uid);
     (void)place_allocator_admit(allocator, pod_uid, &(struct model_workload){.name = NULL}, true,
                                 reason);
-    find(allocator, pod_uid)->fetching_hash = files_hash;
+    find(allocator, pod_uid)->fetching_hash =
+        published_hash(workload->namespace_name, workload->files_hash);
 }
 
 void place_allocator_save_card(const struct place_allocator *allocator,
@@ -354,7 +350,8 @@ bool place_allocator_is_clear(const struct place_allocator *allocator,
     for (size_t i = 0; i < allocator->devices_count; i++)
         if (own->devices[i] > 0 && allocator->devices[i].used > allocator->devices[i].capacity)
             return false;
-    return taken_port(allocator, own, own->tenant, own->host_ports, own->host_ports_count) == NULL;
+    return taken_port(allocator, own, own->namespace_name, own->host_ports,
+                      own->host_ports_count) == NULL;
 }
 
 void place_allocator_validate(const struct place_allocator *allocator)

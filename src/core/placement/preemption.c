@@ -160,6 +160,14 @@ static bool is_first_on_card(const struct place_occupant *occupants, size_t inde
     return occupants[index].gpu_card != 0;
 }
 
+static bool may_join_card(const struct place_occupant *occupants, size_t count, uint64_t card)
+{
+    for (size_t i = 0; i < count; i++)
+        if (occupants[i].gpu_card == card && !occupants[i].is_in_group)
+            return false;
+    return true;
+}
+
 bool place_choose_victims(const struct place_need *need, const uint64_t *capacity,
                           struct place_occupant *occupants, size_t count,
                           struct place_cost *ret_cost)
@@ -174,7 +182,7 @@ bool place_choose_victims(const struct place_need *need, const uint64_t *capacit
             place_card_mib(capacity[need->gpu_memory_at], capacity[need->gpus_at]);
     bool is_found = try_card(need, one_card, 0, occupants, count, ret_cost);
     for (size_t i = 0; i < count; i++) {
-        if (original[i].gpu_group != need->requests->gpu_group || !is_first_on_card(original, i))
+        if (!is_first_on_card(original, i) || !may_join_card(original, count, original[i].gpu_card))
             continue;
         MEM_AUTO struct place_occupant *trial = mem_dup(original, size_bytes);
         struct place_cost cost;

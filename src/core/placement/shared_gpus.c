@@ -4,6 +4,7 @@
 #include "base/text.h"
 #include "model/pod/gpu_sharing.h"
 #include "src/core/placement/allocator_internal.h"
+#include "src/core/placement/published_hash.h"
 
 #define SHARING_FOREACH(entry, allocator)                                                          \
     for (struct place_entry *entry = (allocator)->sharing; entry != NULL;                          \
@@ -43,13 +44,27 @@ static uint64_t free_mib(const struct place_allocator *allocator, uint64_t card)
     return used_mib < size_mib ? size_mib - used_mib : 0;
 }
 
-/* Returns the fullest card of the group that has room, or 0. */
-static uint64_t find_card(const struct place_allocator *allocator, uint64_t group, uint64_t mib)
+/* Returns true if all pods on the card are in the namespace. A tenant can choose a name that gives
+ * its group the number of a neighbor's, so the group alone proves nothing. One pod is no proof
+ * either, because an agent of 0.4.0 may have put both on one card. */
+static bool card_belongs_to(const struct place_allocator *allocator, uint64_t card,
+                            const char *namespace_name)
+{
+    SHARING_FOREACH(entry, allocator)
+    if (entry->gpu_card == card && !string_equal(entry->namespace_name, namespace_name))
+        return false;
+    return true;
+}
+
+/* Returns the fullest card of the namespace's group that has room, or 0. */
+static uint64_t find_card(const struct place_allocator *allocator, const char *namespace_name,
+                          uint64_t group, uint64_t mib)
 {
     uint64_t best = 0, best_mib = UINT64_MAX;
     SHARING_FOREACH(entry, allocator)
     {
-        if (entry->gpu_card == 0 || entry->gpu_group != group)
+        if (entry->gpu_card == 0 || entry->gpu_group != group ||
+            !card_belongs_to(allocator, entry->gpu_card, namespace_name))
             continue;
         const uint64_t left_mib = free_mib(allocator, entry->gpu_card);
         if (mib <= left_mib && left_mib < best_mib) {
@@ -80,10 +95,11 @@ static void enter_card(struct place_allocator *allocator, struct place_entry *en
 
 /* While pods are preempted, the room that they leave is not free for others. */
 bool shared_gpus_have_room(const struct place_allocator *allocator,
-                           const struct model_requests *requests)
+                           const struct model_workload *workload)
 {
+    const struct model_requests *requests = &workload->requests;
     return requests->gpu_group != 0 && !is_overcommitted(allocator) &&
-           find_card(allocator, requests->gpu_group,
+           find_card(allocator, workload->namespace_name, requests->gpu_group,
                      model_requests_count(requests, MODEL_GPU_MEMORY)) != 0;
 }
 
@@ -91,7 +107,9 @@ void shared_gpus_settle(struct place_allocator *allocator)
 {
     SHARING_FOREACH(entry, allocator)
     if (entry->gpu_card == 0)
-        enter_card(allocator, entry, find_card(allocator, entry->gpu_group, entry->gpu_memory_mib));
+        enter_card(
+            allocator, entry,
+            find_card(allocator, entry->namespace_name, entry->gpu_group, entry->gpu_memory_mib));
     SHARING_FOREACH(entry, allocator)
     {
         if (entry->gpu_card != 0 || is_overcommitted(allocator))
@@ -132,13 +150,15 @@ void shared_gpus_remove(struct place_allocator *allocator, struct place_entry *e
 static void report_card(const struct place_allocator *allocator, const struct place_entry *entry,
                         struct wire_node_status *status)
 {
+    if (!card_belongs_to(allocator, entry->gpu_card, entry->namespace_name))
+        return;
+    const uint64_t group = published_hash(entry->namespace_name, entry->gpu_group);
     const uint32_t left_mib = (uint32_t)free_mib(allocator, entry->gpu_card);
     size_t at = 0;
-    while (at < status->shared_gpus_count && status->shared_gpus[at].group != entry->gpu_group)
+    while (at < status->shared_gpus_count && status->shared_gpus[at].group != group)
         at++;
     if (at == status->shared_gpus_count && at < WIRE_NODE_STATUS_SHARED_GPUS_COUNT_MAX)
-        status->shared_gpus[status->shared_gpus_count++] =
-            (struct wire_shared_gpu){.group = entry->gpu_group};
+        status->shared_gpus[status->shared_gpus_count++] = (struct wire_shared_gpu){.group = group};
     if (at < status->shared_gpus_count && left_mib > status->shared_gpus[at].free_mib)
         status->shared_gpus[at].free_mib = left_mib;
 }

@@ -168,7 +168,7 @@ static struct place_seeker seeker_of(const struct control_workload *workload,
 {
     const struct vacancy *vacancy = vacancy_find(workload, ordinal, spec->template_hash);
     return (struct place_seeker){workload->account, vacancy != NULL ? vacancy->entry : 0,
-                                 &spec->requests, spec->claims_count > 0};
+                                 &spec->requests, spec->claims_count > 0, spec->namespace_name};
 }
 
 bool room_is_on_nodes(const struct reconcile_context *ctx, const struct control_workload *workload,
@@ -186,7 +186,8 @@ bool room_is_on_nodes(const struct reconcile_context *ctx, const struct control_
 bool room_is_spare(const struct reconcile_context *ctx, const struct model_workload *spec,
                    uint64_t node)
 {
-    const struct place_seeker seeker = {.requests = &spec->requests};
+    const struct place_seeker seeker = {.requests = &spec->requests,
+                                        .namespace_name = spec->namespace_name};
     ctx->control->run_bytes += room_plan(ctx->control, ctx->view);
     return place_queue_room(ctx->control->queue, &seeker, node).places_count > 0;
 }

@@ -101,7 +101,7 @@ static void nominate(const struct reconcile_context *ctx, struct control_pod *po
 {
     struct wire_assignment assignment = *pod_assignment(ctx, pod);
     pod->files.is_nominated = true;
-    place_allocator_nominate(&ctx->control->allocator, pod->uid, spec->files_hash);
+    place_allocator_nominate(&ctx->control->allocator, pod->uid, spec);
     ctx->control->allocator_changed = ctx->control->capacity_freed = true;
     assignment.requests = (struct wire_resources){.pods = 1};
     if (!pod->files.is_fetching)

@@ -5,6 +5,7 @@
 #include "base/status/pod_texts.h"
 #include "base/text.h"
 #include "controllers/lease_stops.h"
+#include "model/pod/identity.h"
 #include "src/core/controllers/claims/constraints.h"
 #include "src/core/controllers/lifecycle/lease_stops.h"
 #include "src/core/controllers/lifecycle/lifecycle.h"
@@ -21,7 +22,7 @@
 
 /* Builds a minimal spec from an assignment's requests, for the allocator, when the pod's version is
  * unknown. */
-static void spec_of_assignment(const struct wire_assignment *assignment,
+static void spec_of_assignment(const struct wire_assignment *assignment, const char *namespace_name,
                                struct model_resource *extended, struct buf *names,
                                struct model_workload *ret_spec)
 {
@@ -37,6 +38,7 @@ static void spec_of_assignment(const struct wire_assignment *assignment,
         extended[i] = (struct model_resource){.name = (const char *)names->data + offsets[i],
                                               .count = requests->devices[i].count};
     *ret_spec = (struct model_workload){
+        .namespace_name = namespace_name,
         .requests = {.cpu_milli = requests->cpu_milli,
                      .memory_bytes = requests->memory_bytes,
                      .ephemeral_bytes = requests->ephemeral_bytes,
@@ -69,11 +71,13 @@ static struct control_pod *reserve_recovered(const struct reconcile_context *ctx
     struct control_workload *workload = ensure_workload_of(ctx, assignment);
     struct model_resource extended[PLACE_DEVICES_MAX];
     buf_auto_t names = BUF_INIT;
+    struct model_key key = {.namespace_name = ""};
     struct model_workload bare;
     version_auto_t version = {.spec = NULL};
     char reason[PLACE_REASON_BYTES];
     (void)version_of(ctx->view, workload, assignment, &version);
-    spec_of_assignment(assignment, extended, &names, &bare);
+    (void)model_workload_key(assignment->workload_key, &key);
+    spec_of_assignment(assignment, key.namespace_name, extended, &names, &bare);
     struct model_workload sized = version.spec != NULL ? *version.spec : bare;
     if (assignment->has_resize)
         sized.requests = bare.requests;

@@ -12,7 +12,9 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/status/pod_texts.h"
+#include "base/text.h"
 #include "controllers/priority.h"
+#include "model/pod/identity.h"
 #include "placement/preemption.h"
 #include "src/core/controllers/admission/admission.h"
 #include "src/core/controllers/candidates/room.h"
@@ -167,6 +169,15 @@ static void rate_occupant(struct preemptor *preemptor, const struct control_work
             note_obstacle(preemptor, owner, pod, terms.time);
 }
 
+static bool is_in_gpu_group(const struct model_workload *spec,
+                            const struct wire_assignment *assignment)
+{
+    struct model_key key;
+    return assignment->gpu_group != 0 && assignment->gpu_group == spec->requests.gpu_group &&
+           model_workload_key(assignment->workload_key, &key) &&
+           string_equal(key.namespace_name, spec->namespace_name);
+}
+
 /* Collects a possible victim. Terminating pods are skipped, because they free their resources
  * anyway. Only a gang counts them, as its cheapest victims, because it needs all of its places at
  * once. A gang's pod that has succeeded but still holds its resources is the cheapest victim for
@@ -187,10 +198,11 @@ static void add_occupant(struct preemptor *preemptor, const struct wire_assignme
     preemptor->is_provisional |= profile == NULL;
     MEM_GROW(preemptor->occupants, preemptor->count, preemptor->capacity);
     struct place_occupant *occupant = &preemptor->occupants[preemptor->count++];
-    *occupant = (struct place_occupant){.priority = profile != NULL ? profile->priority : INT32_MAX,
-                                        .created_wall_ms = assignment->created_wall_ms,
-                                        .gpu_card = assignment->gpu_card,
-                                        .gpu_group = assignment->gpu_group};
+    *occupant =
+        (struct place_occupant){.priority = profile != NULL ? profile->priority : INT32_MAX,
+                                .created_wall_ms = assignment->created_wall_ms,
+                                .gpu_card = assignment->gpu_card,
+                                .is_in_group = is_in_gpu_group(preemptor->spec, assignment)};
     const struct model_workload *own = preemptor->spec,
                                 *other = profile != NULL ? profile->spec : NULL;
     occupant->conflicts =

@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/integer.h"
 #include "base/memory.h"
+#include "src/core/placement/published_hash.h"
 #include "src/core/placement/queue/queue_internal.h"
 
 static int compare_sets(const struct node_set *a, const struct node_set *b)
@@ -201,15 +202,17 @@ static struct amounts quota_amounts(const struct place_queue *queue,
 uint32_t place_account_add(struct place_account *account, const struct place_demand *demand)
 {
     struct place_queue *queue = account->queue;
+    const char *namespace_name = account->tenant->name;
     ASSERT(demand->count > 0 && demand->nodes_count > 0);
     queue_add_columns(queue, demand->requests);
     struct shape *shape = hold_shape(
-        account, (struct shape){.requests = queue_amounts(queue, demand->requests),
-                                .quota = quota_amounts(queue, demand),
-                                .files_hash = demand->files_hash,
-                                .gpu_group = demand->requests->gpu_group,
-                                .set = ensure_set(queue, demand->nodes, demand->nodes_count),
-                                .traits = demand->traits});
+        account,
+        (struct shape){.requests = queue_amounts(queue, demand->requests),
+                       .quota = quota_amounts(queue, demand),
+                       .files_hash = published_hash(namespace_name, demand->files_hash),
+                       .gpu_group = published_hash(namespace_name, demand->requests->gpu_group),
+                       .set = ensure_set(queue, demand->nodes, demand->nodes_count),
+                       .traits = demand->traits});
     for (uint32_t i = 0; i < account->entries_count; i++) {
         struct entry *entry = account->entries[i];
         if (entry->shape == shape && entry->priority == demand->priority &&

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/bisect.h"
+#include "src/core/placement/published_hash.h"
 #include "src/core/placement/queue/queue_internal.h"
 
 static void note_reported(struct entry *entry)
@@ -103,7 +104,9 @@ struct place_room place_queue_room(const struct place_queue *queue,
         own != NULL && own->shape->lacks_quota && own->plan.outcome.placed_count == 0;
     room.exceeds_quota = room.lacks_quota && shape_exceeds_quota(own->shape);
     memcpy(left.of, queue_row(queue, index, ROW_FREE), queue->columns_count * sizeof(left.of[0]));
-    const uint64_t group = own != NULL ? own->shape->gpu_group : seeker->requests->gpu_group;
+    const uint64_t group =
+        own != NULL ? own->shape->gpu_group
+                    : published_hash(seeker->namespace_name, seeker->requests->gpu_group);
     const bool joins = queue_add_shared_gpu(queue, index, group, &requests, &left);
     if (room.is_fetching || room.lacks_quota || !queue_fits(queue, left.of, &requests))
         return room;

@@ -59,8 +59,8 @@ struct entry {
 struct shape {
     RB_ENTRY(shape) link;
     struct amounts requests;
-    struct amounts quota; /* One more than the namespace may use; 0 for no limit. */
-    uint64_t files_hash, gpu_group;
+    struct amounts quota;           /* One more than the namespace may use; 0 for no limit. */
+    uint64_t files_hash, gpu_group; /* As nodes publish them; see `published_hash`. */
     struct node_set *set;
     struct place_traits traits;
     uint32_t gang_count;

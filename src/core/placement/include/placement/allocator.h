@@ -93,9 +93,10 @@ bool place_allocator_holds(const struct place_allocator *allocator,
 /* Counts a pod as ending although it is no batch pod. Returns true if that is a change. */
 bool place_allocator_set_yielding(struct place_allocator *allocator,
                                   const uint8_t pod_uid[static 16], bool yields);
-/* Replaces a pod's reservation with one of no resources, and reports that it waits for files. */
+/* Replaces a pod's reservation with one of no resources, and reports that it waits for the
+ * workload's files. */
 void place_allocator_nominate(struct place_allocator *allocator, const uint8_t pod_uid[static 16],
-                              uint64_t files_hash);
+                              const struct model_workload *workload);
 /* Copies a pod's shared GPU to its assignment, or after a restart back from there. */
 void place_allocator_save_card(const struct place_allocator *allocator,
                                struct wire_assignment *assignment);

@@ -33,10 +33,11 @@ struct place_occupant {
     int32_t priority;
     uint64_t created_wall_ms;
     uint64_t turn_wall_ms; /* Of a pod that yields, or 0. The earlier one is the cheaper victim. */
-    uint64_t gpu_card, gpu_group; /* See `wire_assignment`. */
-    bool conflicts;    /* The new pod cannot run beside this one, whatever their resources. */
-    bool is_protected; /* Preempting it would violate a PodDisruptionBudget. */
-    bool is_victim;    /* Output: the pod is a victim. */
+    uint64_t gpu_card;     /* See `wire_assignment`. */
+    bool is_in_group;      /* It has the namespace and the GPU group of the new pod. */
+    bool conflicts;        /* The new pod cannot run beside this one, whatever their resources. */
+    bool is_protected;     /* Preempting it would violate a PodDisruptionBudget. */
+    bool is_victim;        /* Output: the pod is a victim. */
 };
 
 /* The cost of a preemption. Fields are compared in order, and lower is better. */

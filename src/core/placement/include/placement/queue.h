@@ -96,7 +96,7 @@ struct place_node {
     struct wire_resources capacity, allocated, ending;
     bool has_pressure;
     struct bytes reserved_for; /* From its status. A change only wakes workloads. */
-    const uint64_t *fetching;  /* See `place_demand.files_hash`. */
+    const uint64_t *fetching;  /* This list and the next are from `place_allocator_report`. */
     size_t fetching_count;
     const struct wire_shared_gpu *shared_gpus;
     size_t shared_gpus_count;
@@ -143,6 +143,7 @@ struct place_seeker {
     uint32_t entry; /* 0 for none. */
     const struct model_requests *requests;
     bool has_volumes;
+    const char *namespace_name;
 };
 /* What a node has for such a pod once the earlier pods have their places. */
 struct place_room {
