@@ -161,9 +161,7 @@ void diagnose_assignments(struct problem_scan *scan)
             break;
         scan->assignment = pods_cursor_at(&assignment);
         if (assignment.state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
-            !model_workload_key(assignment.workload_key, &key) ||
-            (scan->namespace_name[0] != '\0' &&
-             !string_equal(scan->namespace_name, key.namespace_name)))
+            !model_workload_key(assignment.workload_key, &key))
             continue;
         struct finding base = {.kind = model_kind_info(key.kind),
                                .namespace_name = key.namespace_name,

@@ -8,7 +8,7 @@ static uint64_t largest_share(const struct store *store, enum share_kind kind)
 {
     int64_t largest = 0;
     for (size_t i = 0; i < store->shares_count; i++)
-        if (store->shares[i].namespace_hash != 0 && store->shares[i].held[kind] > largest)
+        if (store->shares[i].namespace_name[0] != '\0' && store->shares[i].held[kind] > largest)
             largest = store->shares[i].held[kind];
     return (uint64_t)largest;
 }

@@ -181,7 +181,7 @@ enum share_kind { SHARE_OBJECTS, SHARE_BYTES, SHARE_KINDS_COUNT };
 
 /* The usage of one namespace. Removed when it reaches zero. */
 struct share {
-    uint64_t namespace_hash;
+    char *namespace_name; /* Owned; "" for the objects outside any namespace. */
     int64_t held[SHARE_KINDS_COUNT];
 };
 
@@ -228,7 +228,7 @@ struct store {
     struct deleted_serials deleted;
     struct set_aside set_aside;
     uint64_t versions_count;
-    struct share *shares; /* Sorted by `namespace_hash`. */
+    struct share *shares; /* Sorted by `namespace_name`. */
     size_t shares_count, shares_capacity;
     struct wire_version *quarantined; /* Sorted. */
     size_t quarantined_count;

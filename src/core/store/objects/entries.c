@@ -141,7 +141,7 @@ void entries_fini(struct store *store)
     index_fini(&store->entries_by_version);
     index_fini(&store->tombstones);
     slab_fini(&store->entries);
-    mem_free(store->shares);
+    budgets_release(store);
 }
 
 /* Returns true if `struct version` can represent the whole record. */

@@ -111,6 +111,7 @@ void budgets_count(struct store *store, const char *key, enum share_kind kind, i
 /* Fails with ERROR_LIMIT if the write's namespace has used its share. `current` may be NULL. */
 int budgets_check(const struct store *store, const struct store_request *request,
                   const struct version *current, struct error *error);
+void budgets_release(struct store *store);
 void budgets_validate(const struct store *store);
 
 /* ---- tombstones.c */

@@ -6,42 +6,54 @@
 
 #include "base/assert.h"
 #include "base/bisect.h"
-#include "base/hash.h"
+#include "base/bytes.h"
 #include "base/limit.h"
 #include "base/memory.h"
 
-/* Keys have the form "resource/namespace/name". Returns 0 for a key outside any namespace. */
-static uint64_t namespace_hash(const char *key)
+/* Keys have the form "resource/namespace/name". The result is empty for a key outside any
+ * namespace. */
+static struct bytes namespace_of(const char *key)
 {
     const char *slash = strchr(key, '/');
-    size_t size_bytes = slash != NULL ? strcspn(slash + 1, "/") : 0;
-    return size_bytes > 0 ? hash64(slash + 1, size_bytes, 0) | 1 : 0;
+    const char *name = slash != NULL ? slash + 1 : "";
+    return (struct bytes){(const uint8_t *)name, strcspn(name, "/")};
 }
 
 /* Returns true if the namespace has a share, which is then at `*ret_index`. */
-static bool find(const struct store *store, uint64_t hash, size_t *ret_index)
+static bool find(const struct store *store, struct bytes name, size_t *ret_index)
 {
     size_t at;
-    BISECT(at, store->shares_count, store->shares[at].namespace_hash < hash);
+    BISECT(at, store->shares_count,
+           strncmp(store->shares[at].namespace_name, (const char *)name.data, name.size_bytes) < 0);
     *ret_index = at;
-    return at < store->shares_count && store->shares[at].namespace_hash == hash;
+    return at < store->shares_count && bytes_equal_string(name, store->shares[at].namespace_name);
 }
 
 void budgets_count(struct store *store, const char *key, enum share_kind kind, int64_t amount)
 {
-    uint64_t hash = namespace_hash(key);
+    const struct bytes name = namespace_of(key);
     size_t at = 0;
-    if (!find(store, hash, &at)) {
+    if (!find(store, name, &at)) {
         MEM_GROW(store->shares, store->shares_count, store->shares_capacity);
         memmove(&store->shares[at + 1], &store->shares[at],
                 (store->shares_count++ - at) * sizeof(struct share));
-        store->shares[at] = (struct share){.namespace_hash = hash};
+        store->shares[at] =
+            (struct share){.namespace_name = mem_strndup((const char *)name.data, name.size_bytes)};
     }
     int64_t *held = store->shares[at].held;
     held[kind] += amount;
-    if (held[SHARE_OBJECTS] == 0 && held[SHARE_BYTES] == 0)
-        memmove(&store->shares[at], &store->shares[at + 1],
-                (--store->shares_count - at) * sizeof(struct share));
+    if (held[SHARE_OBJECTS] != 0 || held[SHARE_BYTES] != 0)
+        return;
+    mem_free(store->shares[at].namespace_name);
+    memmove(&store->shares[at], &store->shares[at + 1],
+            (--store->shares_count - at) * sizeof(struct share));
+}
+
+void budgets_release(struct store *store)
+{
+    for (size_t i = 0; i < store->shares_count; i++)
+        mem_free(store->shares[i].namespace_name);
+    mem_free(store->shares);
 }
 
 /* Returns true if a namespace's usage, `own`, exceeds its share. Returns false if the store itself
@@ -78,11 +90,11 @@ static int check_cluster(const struct store *store, const struct store_request *
 int budgets_check(const struct store *store, const struct store_request *request,
                   const struct version *current, struct error *error)
 {
-    uint64_t hash = namespace_hash(request->key);
+    const struct bytes name = namespace_of(request->key);
     size_t at = 0;
     if (check_cluster(store, request, current, error) != 0)
         return -1;
-    if (request->verb == STORE_DELETE || hash == 0 || !find(store, hash, &at))
+    if (request->verb == STORE_DELETE || name.size_bytes == 0 || !find(store, name, &at))
         return 0;
     /* Double the share for writes that do not grow an object and for internal writes, so that a
      * full namespace can still remove finalizers and record progress. */

@@ -183,6 +183,14 @@ const struct store_assignment_brief *store_next_brief(struct store_assignments_w
     return &walk->brief;
 }
 
+/* The indexes know only the hashes of namespaces, which two names can have in common. */
+static bool is_in_namespace(const struct wire_assignment *assignment, const char *namespace_name)
+{
+    struct bytes parts[WORKLOAD_ORDERS_COUNT];
+    return workload_key_split(assignment->workload_key, parts) &&
+           bytes_equal_string(parts[BY_NAMESPACE], namespace_name);
+}
+
 const struct wire_assignment *store_next_pod(struct store_assignments_walk *walk,
                                              const char *namespace_name, bool skips_passive)
 {
@@ -197,17 +205,12 @@ const struct wire_assignment *store_next_pod(struct store_assignments_walk *walk
             walk_seek(walk, &store->assignments_by_slot,
                       (struct record_probe){.workload_uid = workload->uid});
         } else if (!skips_passive || !record_at(store, id)->passive) {
-            return shown(store, id, &walk->assignment);
+            const struct wire_assignment *assignment = shown(store, id, &walk->assignment);
+            if (namespace_name[0] == '\0' || is_in_namespace(assignment, namespace_name))
+                return assignment;
         }
     }
     return NULL;
-}
-
-static bool is_in_namespace(const struct wire_assignment *assignment, const char *namespace_name)
-{
-    struct bytes parts[WORKLOAD_ORDERS_COUNT];
-    return workload_key_split(assignment->workload_key, parts) &&
-           bytes_equal_string(parts[BY_NAMESPACE], namespace_name);
 }
 
 void store_each_assignment_by_name(const struct store *store, const char *namespace_name,

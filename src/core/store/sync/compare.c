@@ -64,8 +64,8 @@ static void want(struct comparison *comparison, const struct item *item)
     wanted->items[wanted->count++] = *item;
 }
 
-/* The items with one key hash, in ascending version order; the newest is compared. There are
- * several only if hashes collide or a list repeats a key. */
+/* The items with one key hash, in ascending version order. There are several only if hashes
+ * collide or a list repeats a key. */
 struct span {
     const struct item *items; /* NULL if empty. */
     size_t count;
@@ -83,10 +83,34 @@ static const struct item *newest(struct span span)
     return span.count > 0 ? &span.items[span.count - 1] : NULL;
 }
 
+/* Exchanges the versions that only one side has. A tenant can give an object the key hash of a
+ * neighbor's record, and a summary does not say which of the two it describes. If only the newest
+ * version were compared, the tenant's would hide the neighbor's from a node that had missed it. */
+static void compare_colliding(struct comparison *comparison, struct span ours, struct span theirs)
+{
+    bool lacks_any = false;
+    for (size_t i = 0, k = 0; i < ours.count || k < theirs.count;) {
+        const int order = k == theirs.count ? -1
+                          : i == ours.count ? 1
+                                            : item_version_order(&ours.items[i], &theirs.items[k]);
+        if (order < 0)
+            send_item(comparison, &ours.items[i]);
+        lacks_any |= order > 0;
+        i += order <= 0;
+        k += order >= 0;
+    }
+    if (lacks_any)
+        want(comparison, newest(theirs));
+}
+
 /* Decides whether to send or request the records of one key hash. */
 static void compare_key(struct comparison *comparison, struct span ours, struct span theirs)
 {
     const struct item *our_newest = newest(ours), *their_newest = newest(theirs);
+    if (theirs.count > 0 && (ours.count > 1 || theirs.count > 1)) {
+        compare_colliding(comparison, ours, theirs);
+        return;
+    }
     if (our_newest == NULL) {
         want(comparison, their_newest);
         return;

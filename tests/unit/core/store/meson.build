@@ -4,7 +4,7 @@ store_test_lib = static_library('store_test', files('lib.c'),
 store_test_dep = declare_dependency(link_with: store_test_lib, dependencies: [store_dep, check_dep],
   include_directories: [include_directories('.'), include_directories('../../../../src/core/store')])
 
-foreach name : ['archive', 'assignments', 'hints', 'hlc', 'index', 'loops', 'objects', 'records', 'write']
+foreach name : ['archive', 'assignments', 'collisions', 'hints', 'hlc', 'index', 'loops', 'objects', 'records', 'write']
   test('core/store/' + name, executable('test_store_' + name, 'test_' + name + '.c', dependencies: store_test_dep),
     suite: 'unit', timeout: 60)
 endforeach

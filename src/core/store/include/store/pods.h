@@ -8,7 +8,7 @@
 #include "store/loops.h"
 
 /* The assignments of a namespace, or of all if it is "", in the order of STORE_ASSIGNMENTS_FOREACH.
- * Namespaces are told apart by a hash, so the body must check the name. `after_` may be NULL. */
+ * `after_` may be NULL. */
 #define STORE_PODS_FOREACH(assignment, store_, namespace_name, after_, skips_passive)              \
     for (struct store_assignments_walk assignment##_walk = {.store = (store_), .after = (after_)}; \
          !assignment##_walk.position.has_begun;)                                                   \
