@@ -218,12 +218,26 @@ static json_t *metadata_of(struct agent *agent, const char *name, const char *ke
     return metadata;
 }
 
+/* Returns true if `name` is the files of a step, and its key holds another image. That key is a
+ * hash which a namespace with a crafted name can make collide. */
+static bool would_displace(struct agent *agent, const char *key, const char *name)
+{
+    const struct store_object *object = core_get(agent->core, key);
+    return object != NULL && string_has_prefix(name, MODEL_FILES_IMAGE) &&
+           !string_equal(KUBE_OF(loaded_image, object)->image, name);
+}
+
 static void write_object(struct announcement *announcement, const struct loaded_image *image)
 {
     struct agent *agent = announcement->agent;
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     char node[17];
     format_key(image->name, key);
+    if (would_displace(agent, key, image->name)) {
+        error_set(&announcement->error, ERROR_CONFLICT,
+                  "cannot announce a step's files: their name collides with that of another image");
+        return;
+    }
     TEXT_FORMAT(node, "%016" PRIx64, agent->identity.id);
     json_auto_t *json = json_pack(
         "{s:s, s:s, s:o, s:s, s:s, s:s, s:s}", "apiVersion", "shoal.dev/v1", "kind", "LoadedImage",

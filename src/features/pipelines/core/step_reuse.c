@@ -4,13 +4,16 @@
 
 #include "base/text.h"
 #include "model/encoding/json_slice.h"
+#include "model/kube/shoal.h"
 #include "model/object/owner.h"
 #include "src/core/controllers/control_internal.h"
 #include "src/features/pipelines/model/pipeline.h"
 
 /* ---- Files */
 
-/* Returns the object for the image that holds the pipeline step's output files, or NULL. */
+/* Returns the object for the image that holds the pipeline step's output files, or NULL. A step can
+ * report any string as its digest, and so reach the key of any image. Its run must not come to own
+ * that image, which would be deleted with it. */
 static const struct store_object *files_of(const struct store *store, const struct model_key *run,
                                            const struct kube_pipeline_step_status *step)
 {
@@ -21,7 +24,8 @@ static const struct store_object *files_of(const struct store *store, const stru
         return NULL;
     model_files_image(run->namespace_name, digest, name);
     model_loaded_image_key(name, &key);
-    return store_object(store, MODEL_KEY_TEXT(&key));
+    const struct store_object *files = store_object(store, MODEL_KEY_TEXT(&key));
+    return files != NULL && string_equal(KUBE_OF(loaded_image, files)->image, name) ? files : NULL;
 }
 
 void reuse_own_files(const struct store *store, const struct object_writer *writer,

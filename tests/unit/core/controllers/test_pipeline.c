@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
@@ -10,6 +11,7 @@
 #include "src/core/controllers/state/members.h"
 #include "src/features/pipelines/model/pipeline.h"
 #include "store/loops.h"
+#include "tests/lib/collisions.h"
 #include "tests/unit/core/controllers/peers.h"
 
 #define KEY    "pipelineruns.shoal.dev/default/r"
@@ -350,17 +352,34 @@ static json_t *owners_of(const char *key)
     return owners;
 }
 
+static void load_image(const char *name, char ret_key[static MODEL_KEY_TEXT_BYTES_MAX])
+{
+    struct model_key parts;
+    buf_auto_t body = BUF_INIT;
+    buf_printf(&body, "{\"image\":\"%s\",\"metadata\":{\"namespace\":\"default\"}}", name);
+    model_loaded_image_key(name, &parts);
+    model_key_format(&parts, ret_key);
+    (void)peers_write(&peers[0], &(struct control_write){
+                                     .key = ret_key, .body = bytes_of_buf(&body), .uid = {9}});
+}
+
+START_TEST(a_forged_digest_does_not_delete_another_image)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    load_image(COLLIDING_FILES_IMAGE, key);
+    apply_reusing(KEY, "", "a");
+    end_step("train", "Complete", "model=m\nfiles=sha256:" COLLIDING_FILES_DIGEST "\n");
+    peers_delete(KEY);
+    peers_pass(SECOND);
+    ck_assert_ptr_nonnull(store_object(peers[1].store, key));
+}
+END_TEST
+
 START_TEST(files_are_deleted_with_their_last_run)
 {
-    static const char body[] = "{\"image\":\"i\",\"metadata\":{\"namespace\":\"default\"}}";
     char name[MODEL_FILES_IMAGE_BYTES_MAX], key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key parts;
     model_files_image("default", DIGEST, name);
-    model_loaded_image_key(name, &parts);
-    model_key_format(&parts, key);
-    (void)peers_write(&peers[0],
-                      &(struct control_write){
-                          .key = key, .body = {(const uint8_t *)body, strlen(body)}, .uid = {9}});
+    load_image(name, key);
     apply_reusing(KEY, "", "a");
     end_step("train", "Complete", "model=m\nfiles=" DIGEST "\n");
     apply_reusing(OTHER, "", "a"); /* Reuses the step. */
@@ -455,6 +474,7 @@ int main(void)
     tcase_add_test(tcase, an_unchanged_step_is_reused);
     tcase_add_test(tcase, failed_or_deleted_steps_are_not_reused);
     tcase_add_test(tcase, files_are_passed_by_digest);
+    tcase_add_test(tcase, a_forged_digest_does_not_delete_another_image);
     tcase_add_test(tcase, files_are_deleted_with_their_last_run);
     tcase_add_test(tcase, a_finished_run_is_sent_to_its_tracking_server);
     tcase_add_test(tcase, a_schedule_starts_runs);
