@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "base/bytes.h"
-#include "base/share.h"
 #include "base/text.h"
 #include "model/kube/shoal.h"
 #include "network/metadata.h"
@@ -33,8 +32,7 @@ void metadata_access_changed(struct agent *agent, const char *key)
         return;
     (void)(is_allowed ? json_object_set_new(allowed, name, json_true())
                       : json_object_del(allowed, name));
-    if (podnet_allow_metadata(agent->podnet, share_tenant(bytes_of_string(name)), is_allowed,
-                              &error) < 0)
+    if (podnet_allow_metadata(agent->podnet, name, is_allowed, &error) < 0)
         agent_warn("cannot change the access of namespace %s to the metadata service: %s", name,
                    error.message);
 }

@@ -8,7 +8,6 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "base/share.h"
 #include "base/text.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/network/floating.h"
@@ -97,7 +96,6 @@ static struct podnet_pod pod_of(const struct agent *agent, const struct runtime_
                                         .protocol = pod->ports[i].protocol};
     const char *namespace_name = pod->namespace_name != NULL ? pod->namespace_name : "";
     return (struct podnet_pod){.id = pod->id,
-                               .tenant = share_tenant(bytes_of_string(namespace_name)),
                                .namespace_name = namespace_name,
                                .is_confined = !port_watch_approves_pods(agent, namespace_name),
                                .ports = ports,

@@ -14,6 +14,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "os/file.h"
 #include "src/node/network/podnet_internal.h"
 
@@ -169,7 +170,8 @@ static struct podnet_attached *remember(struct podnet *podnet, const struct podn
 {
     MEM_GROW(podnet->attached, podnet->attached_count, podnet->attached_capacity);
     struct podnet_attached *pod = &podnet->attached[podnet->attached_count++];
-    *pod = (struct podnet_attached){.ip = ip, .tenant = given->tenant};
+    *pod = (struct podnet_attached){.ip = ip};
+    TEXT_COPY(pod->namespace_name, string_or_empty(given->namespace_name));
     name_link(given->id, pod->link);
     return pod;
 }
@@ -178,10 +180,11 @@ static void forget(struct podnet *podnet, uint32_t ip)
 {
     for (size_t i = 0; i < podnet->attached_count; i++)
         if (podnet->attached[i].ip == ip) {
-            const uint64_t tenant = podnet->attached[i].tenant;
+            const bool was_allowed =
+                podnet_allows_metadata(podnet, podnet->attached[i].namespace_name);
             podnet_unpublish(podnet, ip);
             podnet->attached[i] = podnet->attached[--podnet->attached_count];
-            if (podnet_allows_metadata(podnet, tenant)) /* The next pod must not inherit that. */
+            if (was_allowed) /* The next pod must not inherit that. */
                 (void)podnet_write_metadata_clients(podnet, &ERROR_INIT);
             pool_release(&podnet->pool, ip - podnet->network);
             return;
@@ -193,7 +196,7 @@ static int attach(struct podnet *podnet, int netns_fd, const struct podnet_pod *
 {
     const struct podnet_attached *attached = remember(podnet, pod, ip);
     if (podnet_isolate_pod(podnet, ip, error) == 0 && podnet_publish(podnet, pod, ip, error) == 0 &&
-        (!podnet_allows_metadata(podnet, pod->tenant) ||
+        (!podnet_allows_metadata(podnet, attached->namespace_name) ||
          podnet_write_metadata_clients(podnet, error) == 0) &&
         podnet_wire(podnet, netns_fd, attached, error) == 0)
         return 0;

@@ -50,6 +50,7 @@
 #include "base/address_scope.h"
 #include "base/array.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "network/dns_port.h"
 #include "network/metadata.h"
 #include "src/node/network/nft.h"
@@ -287,24 +288,25 @@ static void put_forward(struct nft *nft)
 
 #define METADATA_CLIENTS "metadata-clients"
 
-static size_t find_allowed(const struct podnet *podnet, uint64_t tenant)
+static size_t find_allowed(const struct podnet *podnet, const char *namespace_name)
 {
     size_t at = 0;
-    while (at < podnet->metadata_tenants_count && podnet->metadata_tenants[at] != tenant)
+    while (at < podnet->metadata_namespaces_count &&
+           !string_equal(podnet->metadata_namespaces[at], namespace_name))
         at++;
     return at;
 }
 
-bool podnet_allows_metadata(const struct podnet *podnet, uint64_t tenant)
+bool podnet_allows_metadata(const struct podnet *podnet, const char *namespace_name)
 {
-    return find_allowed(podnet, tenant) < podnet->metadata_tenants_count;
+    return find_allowed(podnet, namespace_name) < podnet->metadata_namespaces_count;
 }
 
 static void put_metadata_clients(const struct podnet *podnet, struct nft *nft)
 {
     for (size_t i = 0; i < podnet->attached_count; i++) {
         const uint32_t ip = htonl(podnet->attached[i].ip);
-        if (podnet_allows_metadata(podnet, podnet->attached[i].tenant))
+        if (podnet_allows_metadata(podnet, podnet->attached[i].namespace_name))
             nft_element_add(nft, METADATA_CLIENTS,
                             &(struct nft_element){.key = &ip, .key_bytes = sizeof(ip)});
     }
@@ -346,17 +348,20 @@ int podnet_write_metadata_clients(struct podnet *podnet, struct error *error)
     return podnet_commit_elements(podnet, &nft, error);
 }
 
-int podnet_allow_metadata(struct podnet *podnet, uint64_t tenant, bool is_allowed,
+int podnet_allow_metadata(struct podnet *podnet, const char *namespace_name, bool is_allowed,
                           struct error *error)
 {
     pthread_mutex_lock(&podnet->lock);
-    const size_t at = find_allowed(podnet, tenant);
-    if (at < podnet->metadata_tenants_count)
-        podnet->metadata_tenants[at] = podnet->metadata_tenants[--podnet->metadata_tenants_count];
+    const size_t at = find_allowed(podnet, namespace_name);
+    if (at < podnet->metadata_namespaces_count)
+        memmove(podnet->metadata_namespaces[at],
+                podnet->metadata_namespaces[--podnet->metadata_namespaces_count],
+                PODNET_NAMESPACE_BYTES);
     if (is_allowed) {
-        MEM_GROW(podnet->metadata_tenants, podnet->metadata_tenants_count,
-                 podnet->metadata_tenants_capacity);
-        podnet->metadata_tenants[podnet->metadata_tenants_count++] = tenant;
+        MEM_GROW(podnet->metadata_namespaces, podnet->metadata_namespaces_count,
+                 podnet->metadata_namespaces_capacity);
+        TEXT_COPY(podnet->metadata_namespaces[podnet->metadata_namespaces_count], namespace_name);
+        podnet->metadata_namespaces_count++;
     }
     const int result = podnet_write_metadata_clients(podnet, error);
     pthread_mutex_unlock(&podnet->lock);

@@ -70,7 +70,7 @@ void podnet_close(struct podnet *podnet)
     podnet_forget_policies(podnet);
     pool_fini(&podnet->pool);
     mem_free(podnet->attached);
-    mem_free(podnet->metadata_tenants);
+    mem_free(podnet->metadata_namespaces);
     mem_free(podnet->published);
     mem_free(podnet->ports.owners);
     mem_free(podnet->reviewed.owners);

@@ -27,7 +27,7 @@
 
 struct podnet_attached {
     uint32_t ip; /* Host byte order. */
-    uint64_t tenant;
+    char namespace_name[PODNET_NAMESPACE_BYTES];
     char link[IFNAMSIZ];
     bool dirty; /* podnet_repair() must check this interface. */
 };
@@ -138,8 +138,8 @@ struct podnet {
     struct pool pool;
     struct podnet_attached *attached;
     size_t attached_count, attached_capacity;
-    uint64_t *metadata_tenants; /* See network/metadata.h. */
-    size_t metadata_tenants_count, metadata_tenants_capacity;
+    char (*metadata_namespaces)[PODNET_NAMESPACE_BYTES]; /* See network/metadata.h. */
+    size_t metadata_namespaces_count, metadata_namespaces_capacity;
     struct podnet_attached endpoints[PATH_KINDS]; /* The probe endpoints. */
     int endpoint_fds[PATH_KINDS];                 /* Their network namespaces. */
     size_t endpoints_count;
@@ -419,7 +419,7 @@ int podnet_commit_elements(struct podnet *podnet, struct nft *nft, struct error 
 /* Adds the chains that keep pods away from the ports of nodes. Needs the sets of pod_rules.c. */
 void podnet_put_guard(const struct podnet *podnet, struct nft *nft);
 /* The set of the pods that may reach metadata services. */
-bool podnet_allows_metadata(const struct podnet *podnet, uint64_t tenant);
+bool podnet_allows_metadata(const struct podnet *podnet, const char *namespace_name);
 int podnet_write_metadata_clients(struct podnet *podnet, struct error *error);
 /* Fills the sets "gossip" and "gateways" with the addresses of the other agents. */
 void podnet_put_gossip_peers(const struct podnet *podnet, struct nft *nft);

@@ -179,7 +179,7 @@ bool __wrap_podnet_key(struct podnet *podnet, uint8_t ret_key[static PODNET_KEY_
 
 __typeof__(podnet_allow_metadata) __wrap_podnet_allow_metadata;
 
-int __wrap_podnet_allow_metadata(struct podnet *podnet, uint64_t tenant, bool is_allowed,
+int __wrap_podnet_allow_metadata(struct podnet *podnet, const char *namespace_name, bool is_allowed,
                                  struct error *error)
 {
     return 0;

@@ -13,6 +13,7 @@
 #include "base/text.h"
 #include "network/metadata.h"
 #include "network/ports.h"
+#include "tests/lib/collisions.h"
 #include "tests/unit/node/network/netns.h"
 
 struct fixture {
@@ -75,7 +76,7 @@ START_TEST(only_allowed_tenants_reach_the_metadata_service)
     TEXT_FORMAT(command, "ip address add %s dev lo && ip link set lo up", addresses[_i % 2]);
     ck_assert_int_eq(system(command), 0);
     if (host == fixture.world) /* The node is a pod of the world. */
-        ck_assert_int_eq(podnet_allow_metadata(fixture.world_network, 0, true, &error), 0);
+        ck_assert_int_eq(podnet_allow_metadata(fixture.world_network, "", true, &error), 0);
     ck_assert_int_eq(address_parse(addresses[_i % 2], 80, &service, &error), 0);
     (void)netns_listen(host, &service, SOCK_STREAM, 80);
     (void)netns_listen(host, &service, SOCK_STREAM, 53);
@@ -84,23 +85,24 @@ START_TEST(only_allowed_tenants_reach_the_metadata_service)
     ck_assert_int_eq(netns_connect(fixture.pod, &service, 80), ECONNREFUSED);
     ck_assert_int_eq(netns_connect(fixture.pod, &service, 53), 0);
 
-    ck_assert_int_eq(podnet_allow_metadata(fixture.network, 7, true, &error), 0);
+    ck_assert_int_eq(podnet_allow_metadata(fixture.network, "shop", true, &error), 0);
     ck_assert_int_eq(podnet_attach(fixture.network, allowed,
-                                   &(struct podnet_pod){.id = "a", .tenant = 7},
+                                   &(struct podnet_pod){.id = "a", .namespace_name = "shop"},
                                    &(struct address){0}, &allowed_address, &error),
                      0);
     ck_assert_int_eq(netns_connect(allowed, &service, 80), 0);
     ck_assert_int_eq(netns_connect(fixture.pod, &service, 80), ECONNREFUSED);
-    ck_assert_int_eq(podnet_allow_metadata(fixture.network, 7, false, &error), 0);
+    ck_assert_int_eq(podnet_allow_metadata(fixture.network, "shop", false, &error), 0);
     ck_assert_int_eq(netns_connect(allowed, &service, 80), ECONNREFUSED);
-    ck_assert_int_eq(podnet_allow_metadata(fixture.network, 7, true, &error), 0);
+    ck_assert_int_eq(podnet_allow_metadata(fixture.network, "shop", true, &error), 0);
     ck_assert_int_eq(netns_connect(allowed, &service, 80), 0);
 
     podnet_release(fixture.network, &allowed_address);
-    ck_assert_int_eq(podnet_attach(fixture.network, next,
-                                   &(struct podnet_pod){.id = "a", .tenant = 9}, &allowed_address,
-                                   &next_address, &error),
-                     0);
+    ck_assert_int_eq(
+        podnet_attach(fixture.network, next,
+                      &(struct podnet_pod){.id = "a", .namespace_name = COLLIDING_SHOP},
+                      &allowed_address, &next_address, &error),
+        0);
     ck_assert_int_eq(netns_connect(next, &service, 80), ECONNREFUSED);
     tear_down(&fixture);
 }

@@ -5,9 +5,9 @@
 
 #include "network/podnet.h"
 
-/* Lifts or restores that restriction for the current and future pods of a tenant. Open connections
- * continue. */
-int podnet_allow_metadata(struct podnet *podnet, uint64_t tenant, bool is_allowed,
+/* Lifts or restores that restriction for the current and future pods of a namespace. Open
+ * connections continue. */
+int podnet_allow_metadata(struct podnet *podnet, const char *namespace_name, bool is_allowed,
                           struct error *error);
 
 #endif

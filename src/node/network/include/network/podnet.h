@@ -101,7 +101,6 @@ struct podnet_port {
 
 struct podnet_pod {
     const char *id;
-    uint64_t tenant; /* Identifies its namespace (base/share.h). */
     const char *namespace_name;
     bool is_confined; /* It takes no port from another owner, even an idle one. */
     const struct podnet_port *ports;
