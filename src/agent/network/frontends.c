@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/bytes.h"
 #include "base/hash.h"
 #include "base/integer.h"
 #include "base/memory.h"
@@ -11,6 +12,7 @@
 #include "model/admission/pod_security.h"
 #include "model/decode/address_pool.h"
 #include "network/dns_port.h"
+#include "seal/digest.h"
 #include "service/floating.h"
 #include "service/port_requests.h"
 #include "src/agent/agent_internal.h"
@@ -250,10 +252,12 @@ static void put_all_ports(struct frontends *batch, const struct service *service
 }
 
 /* Appends an owner with room for `frontends_max` frontends. Its ID derives from the name, because
- * only that is known after a Service is deleted. */
+ * only that is known after a Service is deleted. The hash is cryptographic, because a Service with
+ * another's ID would replace its frontends. */
 static struct podnet_owner *add_owner(struct frontends *batch, const char *namespace_name,
                                       const char *service_name, size_t frontends_max)
 {
+    uint8_t digest[SEAL_DIGEST_BYTES];
     buf_auto_t name = BUF_INIT;
     MEM_GROW(batch->owners, batch->owners_count, batch->owners_capacity);
     MEM_GROW(batch->names, batch->owners_count, batch->names_capacity);
@@ -263,10 +267,8 @@ static struct podnet_owner *add_owner(struct frontends *batch, const char *names
             (const char *)arena_copy(&batch->arena, namespace_name, strlen(namespace_name)).data,
         .frontends = arena_alloc(&batch->arena, frontends_max + 1, sizeof(owner->frontends[0]))};
     buf_printf(&name, "%s/%s", namespace_name, service_name);
-    for (uint64_t i = 0; i < 2; i++) {
-        uint64_t hash = hash64(name.data, name.size_bytes, i);
-        memcpy(owner->id + 8 * i, &hash, sizeof(hash));
-    }
+    seal_digest(bytes_of_buf(&name), digest);
+    memcpy(owner->id, digest, sizeof(owner->id));
     batch->names[batch->owners_count++] =
         (const char *)arena_copy(&batch->arena, name.data, name.size_bytes).data;
     return owner;

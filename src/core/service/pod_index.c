@@ -9,6 +9,7 @@
 #include "base/bisect.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/secure_hash.h"
 #include "base/text.h"
 #include "model/kube/shoal.h"
 #include "src/core/service/services_internal.h"
@@ -106,14 +107,18 @@ static struct model_pairs own_labels(struct arena *arena,
     return (struct model_pairs){items, count};
 }
 
-static uint64_t hash_template(const struct pod_template *pod_template, uint64_t hash)
+/* Adds the template to the hash of its pods. The last step is cryptographic, because a tenant could
+ * otherwise choose labels that cancel a change of its pods' addresses. The policies of other
+ * namespaces would then keep allowing the old ones. */
+static uint64_t hash_template(const struct pod_template *pod_template, uint64_t pods_hash)
 {
     const struct model_pod_template *spec = &pod_template->spec;
-    hash = hash64(pod_template->filters, spec->labels.count * sizeof(uint64_t), hash);
+    uint64_t hash = hash64(pod_template->filters, spec->labels.count * sizeof(uint64_t), 0);
     for (size_t i = 0; i < spec->ports_count; i++)
         hash = hash64_pair(hash64_string(spec->ports[i].name, hash),
                            (uint64_t)spec->ports[i].protocol << 16 | spec->ports[i].port);
-    return hash64_pair(hash, 2u * (spec->name_label != NULL) + (spec->index_label != NULL));
+    hash = hash64_pair(hash, 2u * (spec->name_label != NULL) + (spec->index_label != NULL));
+    return secure_hash64((struct bytes){(const uint8_t *)&hash, sizeof(hash)}, pods_hash);
 }
 
 /* Writes the template's pods at `pods`, and returns their number. */
