@@ -7,10 +7,10 @@
 
 #include "base/array.h"
 #include "base/bytes.h"
-#include "base/hash.h"
 #include "base/memory.h"
 #include "base/share.h"
 #include "base/text.h"
+#include "base/tree.h"
 #include "http1/request.h"
 #include "http1/response.h"
 #include "seal/digest.h"
@@ -20,8 +20,6 @@
 /* Idle links are closed before most servers would close them. Each holds about 50 kB. */
 #define IDLE_MS        30000
 #define IDLE_LINKS_MAX 32
-/* Servers whose names hash to the same bucket share CALLS_ACTIVE_PER_SERVER_MAX. */
-#define SERVER_BUCKETS 256
 
 struct load {
     size_t count, active_count, size_bytes;
@@ -32,6 +30,13 @@ struct tenant {
     LIST_ENTRY(tenant) entry;
     uint64_t id;
     struct load load;
+};
+
+/* Exists while there are calls to the server. */
+struct server {
+    RB_ENTRY(server) by_authority;
+    char *authority;
+    size_t calls_count, active_count;
 };
 
 struct link {
@@ -47,6 +52,7 @@ struct call {
     TAILQ_ENTRY(call) entry;
     struct api *api;
     struct tenant *tenant; /* May be NULL. */
+    struct server *server;
     struct call_destination destination;
     struct buf label; /* For errors: `Post "URL"`. */
     struct buf request;
@@ -65,20 +71,40 @@ struct calls {
     TAILQ_HEAD(, call) all;  /* Oldest first. */
     TAILQ_HEAD(, link) idle; /* Oldest first. */
     LIST_HEAD(, tenant) tenants;
+    RB_HEAD(servers, server) servers;
     struct load load, tenants_load;
     size_t idle_count;
-    uint16_t active_counts[SERVER_BUCKETS];
     bool may_admit; /* A call has ended since the waiting calls were last examined. */
 };
 
-static uint16_t *server_active_count(const struct call *call)
-{
-    const struct buf *authority = &call->destination.authority;
-    uint64_t hash = hash64(authority->data, authority->size_bytes, 0);
-    return &call->api->calls->active_counts[hash % SERVER_BUCKETS];
-}
+TREE_GENERATE_BY_STRING(servers, server, by_authority, authority)
 
 /* ---- Budgets */
+
+static void server_free(struct server *server)
+{
+    mem_free(server->authority);
+    mem_free(server);
+}
+
+static struct server *server_hold(struct calls *calls, const char *authority)
+{
+    struct server *server = MEM_NEW(struct server);
+    server->authority = mem_strdup(authority);
+    struct server *known = RB_INSERT(servers, &calls->servers, server);
+    if (known != NULL) {
+        server_free(server);
+        server = known;
+    }
+    server->calls_count++;
+    return server;
+}
+
+static void server_release(struct calls *calls, struct server *server)
+{
+    if (--server->calls_count == 0)
+        server_free(RB_REMOVE(servers, &calls->servers, server));
+}
 
 static struct tenant *tenant_of(struct calls *calls, uint64_t id)
 {
@@ -126,7 +152,7 @@ static const char *why_throttle(const struct call *call)
 static bool may_send(const struct call *call)
 {
     const size_t all_count = call->api->calls->load.active_count;
-    const size_t server_count = *server_active_count(call);
+    const size_t server_count = call->server->active_count;
     if (call->tenant == NULL)
         return all_count < CALLS_ACTIVE_MAX && server_count < CALLS_ACTIVE_PER_SERVER_MAX;
     const size_t own_count = call->tenant->load.active_count;
@@ -183,7 +209,7 @@ static void release_link(struct call *call, bool is_reusable)
     call->link = NULL;
     link->call = NULL;
     (is_reusable ? keep_idle : link_free)(link);
-    (*server_active_count(call))--;
+    call->server->active_count--;
     count_load(call, (struct load){.active_count = 1}, false);
     call->api->calls->may_admit = true;
 }
@@ -214,6 +240,7 @@ void call_cancel(struct call *call)
         LIST_REMOVE(call->tenant, entry);
         mem_free(call->tenant);
     }
+    server_release(api->calls, call->server);
     call_destination_fini(&call->destination);
     buf_fini(&call->label);
     buf_fini(&call->request);
@@ -322,7 +349,7 @@ static void send_request(struct call *call, bool may_reuse)
         return;
     }
     call->link->call = call;
-    (*server_active_count(call))++;
+    call->server->active_count++;
     count_load(call, (struct load){.active_count = 1}, true);
     host->https->write(host->context, call->link->stream, bytes_of_buf(&call->request));
 }
@@ -366,6 +393,7 @@ struct call *call_start(struct api *api, const struct call_request *request, cal
     TAILQ_INSERT_TAIL(&api->calls->all, call, entry);
     call->tenant = request->tenant != 0 ? tenant_of(api->calls, request->tenant) : NULL;
     int result = call_destination_init(&call->destination, api, &request->server, &call->error);
+    call->server = server_hold(api->calls, buf_text(&call->destination.authority));
     format_request(call, request);
     const char *excess = result == 0 ? why_throttle(call) : NULL;
     count_load(call, (struct load){.count = 1, .size_bytes = call->request.size_bytes}, true);

@@ -59,6 +59,7 @@ void event_ring_free(struct event_ring *ring)
 static bool repeats(const struct entry *entry, const struct api_object_event *event)
 {
     return entry->kind == event->kind && string_equal(entry->uid, event->uid) &&
+           string_equal(entry->namespace_name, event->namespace_name) &&
            string_equal(entry->reason, event->reason) &&
            string_equal(entry->container, event->container) && entry->warning == event->warning &&
            (event->warning || string_equal(entry->message, event->message));

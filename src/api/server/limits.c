@@ -3,8 +3,10 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/hash.h"
 #include "base/rate_limiter.h"
+#include "base/secure_hash.h"
 #include "base/share.h"
 #include "src/api/auth/authorize.h"
 #include "src/api/server/connection.h"
@@ -154,7 +156,8 @@ const char *limits_admit(const struct api_connection *connection)
         return "this address has sent too many requests without a valid token; try again later";
     if (tenant == 0)
         return NULL;
-    if (!is_within_rate(connection->api, hash64_string(user, tenant), USER_REQUESTS_PER_S))
+    if (!is_within_rate(connection->api, secure_hash64(bytes_of_string(user), tenant),
+                        USER_REQUESTS_PER_S))
         return "this user has sent too many requests; try again later";
     if (!is_within_rate(connection->api, tenant, TENANT_REQUESTS_PER_S))
         return "the users of this namespace have sent too many requests; try again later";

@@ -146,7 +146,8 @@ void changes_watch_closed(struct api *api, const struct model_kind_info *kind)
 uint64_t changes_client(const struct api_request *request)
 {
     const struct buf *program = &request->user_agent;
-    return hash64_string(request->user.name, hash64(buf_text(program), program->size_bytes, 0));
+    /* A client names its own program. The secret seed keeps it from posing as another client. */
+    return hash64_string(request->user.name, note_key_hash(request->api, buf_text(program)));
 }
 
 void changes_shown(struct api *api, const struct model_kind_info *kind, const char *key,

@@ -10,7 +10,6 @@
 #include <string.h>
 
 #include "base/bytes.h"
-#include "base/hash.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/encoding/json_writer.h"
@@ -220,11 +219,6 @@ static bool fits_log(const struct slice *slice, const struct logged_object *obje
                : !is_selected;
 }
 
-static uint64_t dispute_tag(const char *prefix)
-{
-    return hash64_string(prefix, 0);
-}
-
 /* Logs the object's current state, so that the next list fits, and refuses watches from this one.
  * If the log was right, the next list would fit no better, and a client would list forever. */
 static void reconcile(struct slice *slice, const char *key)
@@ -237,13 +231,13 @@ static void reconcile(struct slice *slice, const char *key)
         changes_latest_after(api, slice->path->kind, key, position) == NULL)
         return;
     slice->snapshot->is_disputed = true;
-    change_log_mark(api->change_log,
-                    (struct change_mark){dispute_tag(slice->prefix), position - 1, position});
+    change_log_mark(api->change_log, (struct change_mark){note_key_hash(api, slice->prefix),
+                                                          position - 1, position});
 }
 
 bool snapshot_is_disputed(const struct api *api, const char *prefix, uint64_t position)
 {
-    return change_log_is_marked(api->change_log, dispute_tag(prefix), position);
+    return change_log_is_marked(api->change_log, note_key_hash(api, prefix), position);
 }
 
 /* A computed object can change without a report, as a pod does when its template arrives late. The

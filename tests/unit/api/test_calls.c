@@ -162,7 +162,8 @@ START_TEST(a_server_that_hangs_does_not_delay_others)
     rig_turn(&rig, 2);
     ck_assert_uint_eq(rig.https.open_count, CALLS_ACTIVE_PER_SERVER_MAX);
     reply.raw = OK;
-    expect("{\"url\":\"https://other.example\"}", "200 ok");
+    /* Its name and that of the first server have the same last byte in `hash64`. */
+    expect("{\"url\":\"https://h845.example\"}", "200 ok");
     call_cancel(first);
     rig_turn(&rig, 5);
     ck_assert_uint_eq(done_count, 3); /* The two that waited. */
