@@ -7,8 +7,10 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "base/integer.h"
 #include "base/memory.h"
 #include "base/share.h"
+#include "base/tree.h"
 #include "dns/cache.h"
 #include "src/ingress/dns/dns_tcp.h"
 #include "src/ingress/dns/upstream.h"
@@ -24,8 +26,13 @@
  * ones cannot lock out the rest. Clients are told apart by the last byte of their address, which is
  * exact for the default pod range. */
 #define SHARE_DIVISOR 4
-/* Namespaces are counted by hash. A collision only makes two of them use one share. */
-#define TENANT_BUCKETS_COUNT 4093
+
+/* Exists while the tenant has queries that are waiting. */
+struct tenant {
+    RB_ENTRY(tenant) by_id;
+    uint64_t id;
+    size_t waiting_count;
+};
 
 struct dns_server {
     uv_loop_t *loop;
@@ -46,8 +53,10 @@ struct dns_server {
     struct buf reply; /* The reply to the current query. */
     size_t tcp_clients_max, waiting_max;
     size_t waiting_count, waiting_by_client[UINT8_MAX + 1];
-    uint16_t waiting_by_tenant[TENANT_BUCKETS_COUNT];
+    RB_HEAD(tenants, tenant) tenants;
 };
+
+TREE_GENERATE_BY(tenants, tenant, by_id, compare_u64(a->id, b->id))
 
 /* A query that is waiting for upstream servers. */
 struct waiting {
@@ -56,7 +65,7 @@ struct waiting {
     struct dns_query query;
     struct dns_plan plan;
     size_t bytes_max;
-    uint16_t *tenant_count;
+    struct tenant *tenant;
 };
 
 static const uint8_t *ip_of(const struct dns_requester *requester)
@@ -87,7 +96,8 @@ static void finish(struct waiting *waiting)
         dns_tcp_release(waiting->requester.client);
     dns_server->waiting_count--;
     dns_server->waiting_by_client[ip_of(&waiting->requester)[3]]--;
-    (*waiting->tenant_count)--;
+    if (--waiting->tenant->waiting_count == 0)
+        mem_free(RB_REMOVE(tenants, &dns_server->tenants, waiting->tenant));
     mem_free(waiting);
 }
 
@@ -180,20 +190,24 @@ static void forward_query(struct dns_server *dns_server, const struct dns_reques
 {
     size_t *client_count = &dns_server->waiting_by_client[ip_of(requester)[3]];
     size_t others_count = dns_server->waiting_count - *client_count;
-    uint16_t *tenant_count =
-        &dns_server
-             ->waiting_by_tenant[tenant_of_requester(dns_server, requester) % TENANT_BUCKETS_COUNT];
-    const struct share_usage share = {*tenant_count, dns_server->waiting_count};
+    struct tenant probe = {.id = tenant_of_requester(dns_server, requester)};
+    struct tenant *tenant = RB_FIND(tenants, &dns_server->tenants, &probe);
+    const struct share_usage share = {tenant != NULL ? tenant->waiting_count : 0,
+                                      dns_server->waiting_count};
     if (SHARE_DIVISOR * *client_count >= dns_server->waiting_max - others_count ||
         !share_fits(dns_server->waiting_max, share, 1)) {
         dns_reply_error(query, DNS_CODE_SERVER_FAILED, &dns_server->reply);
         send_reply(dns_server, requester);
         return;
     }
+    if (tenant == NULL) {
+        tenant = mem_dup(&probe, sizeof(probe));
+        RB_INSERT(tenants, &dns_server->tenants, tenant);
+    }
     (*client_count)++;
-    (*tenant_count)++;
+    tenant->waiting_count++;
     struct waiting *waiting = MEM_NEW(struct waiting);
-    *waiting = (struct waiting){dns_server, *requester, *query, *plan, bytes_max, tenant_count};
+    *waiting = (struct waiting){dns_server, *requester, *query, *plan, bytes_max, tenant};
     if (requester->client != NULL)
         dns_tcp_retain(requester->client);
     dns_server->waiting_count++;

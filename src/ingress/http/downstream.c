@@ -126,9 +126,9 @@ static void reject(struct downstream *client, unsigned status)
 /* Generates a request ID of the same length as those of ingress-nginx. */
 static const char *next_id(struct http *http, char text[static 33])
 {
-    uint64_t high = hash64_pair(http->seed, ++http->ids_count);
+    uint64_t high = hash64_pair(http->ids_seed, ++http->ids_count);
     snprintf(text, 33, "%016llx%016llx", (unsigned long long)high,
-             (unsigned long long)hash64_pair(high, http->seed));
+             (unsigned long long)hash64_pair(high, http->ids_seed));
     return text;
 }
 

@@ -2,7 +2,9 @@
 #include "src/ingress/http/http.h"
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
+#include "base/secure_hash.h"
 #include "src/ingress/http/h2_downstream.h"
 #include "src/ingress/http/http_internal.h"
 
@@ -126,6 +128,7 @@ struct http *http_new(uv_loop_t *loop, int plain_fd, int secure_fd, size_t files
     http->loop = loop;
     http->clients_max = clients_limit(files_max);
     http->seed = seed;
+    http->ids_seed = secure_hash64(bytes_of_string("request IDs"), seed);
     http->has_plain = plain_fd >= 0;
     http->has_secure = secure_fd >= 0;
     http->backends = backends_new(loop, seed);

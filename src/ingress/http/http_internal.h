@@ -225,7 +225,9 @@ struct http {
     size_t shed_count; /* Connections closed since the last log line. */
     uint64_t next_log_ms;
     uint32_t requests_count;
-    uint64_t seed, ids_count; /* For generating request IDs. */
+    uint64_t seed; /* It is secret, so that a tenant cannot choose names whose hashes collide. */
+    /* For generating request IDs. A pod can compute `ids_seed` from the IDs that it receives. */
+    uint64_t ids_seed, ids_count;
     struct route_sets *sets;
     struct targets targets;
     /* The first `found_count` are the sorted ordinary routes; the rest are canaries. */
