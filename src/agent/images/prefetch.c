@@ -138,8 +138,7 @@ static void finish_fetch(struct prefetch *prefetch)
     prefetch->stats.failures_count += job->failed;
     for (size_t i = 0; i < prefetch->list.count; i++) {
         struct prefetch_image *image = &prefetch->list.images[i];
-        if (image->namespace_hash == job->image.namespace_hash &&
-            string_equal(image->name, job->image.name) &&
+        if (image->tenant == job->image.tenant && string_equal(image->name, job->image.name) &&
             string_equal(image->digest, job->image.digest))
             note_attempt(job, image);
     }

@@ -6,8 +6,8 @@
 
 #include "base/array.h"
 #include "base/bytes.h"
-#include "base/hash.h"
 #include "base/memory.h"
+#include "base/share.h"
 #include "base/text.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/images/image_scope.h"
@@ -83,11 +83,11 @@ struct scan {
 static struct prefetch_image *find_or_add(struct prefetch_list *list, const char *namespace_name,
                                           const char *name, const char *digest)
 {
-    uint64_t namespace_hash = hash64_string(namespace_name, 0);
+    const uint64_t tenant = share_tenant(bytes_of_string(namespace_name));
     size_t namespace_count = 0;
     for (size_t i = 0; i < list->count; i++) {
         struct prefetch_image *image = &list->images[i];
-        if (image->namespace_hash != namespace_hash)
+        if (image->tenant != tenant)
             continue;
         if (string_equal(image->digest, digest) && string_equal(image->name, name))
             return image;
@@ -98,7 +98,7 @@ static struct prefetch_image *find_or_add(struct prefetch_list *list, const char
     MEM_GROW(list->images, list->count, list->capacity);
     struct prefetch_image *image = &list->images[list->count++];
     *image = (struct prefetch_image){.name = mem_strdup(name),
-                                     .namespace_hash = namespace_hash,
+                                     .tenant = tenant,
                                      .rank = PREFETCH_RANK_NONE,
                                      .next_rank = PREFETCH_RANK_NONE};
     memcpy(image->digest, digest, strlen(digest) + 1);

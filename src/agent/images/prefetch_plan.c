@@ -16,7 +16,7 @@ static void measure_namespaces(struct plan *plan, struct prefetch_space space)
         bool is_first = true;
         for (size_t j = 0; j < plan->count; j++) {
             const struct prefetch_image *other = &plan->images[j];
-            if (other->namespace_hash != plan->images[i].namespace_hash)
+            if (other->tenant != plan->images[i].tenant)
                 continue;
             is_first = is_first && j >= i;
             plan->usage_bytes[i] += other->state == PREFETCH_STORED ? other->size_bytes : 0;
@@ -40,7 +40,7 @@ static bool precedes(const struct plan *plan, size_t a, size_t b)
 static bool may_displace(const struct plan *plan, size_t missing, size_t stored)
 {
     const struct prefetch_image *image = &plan->images[missing], *victim = &plan->images[stored];
-    if (victim->rank == PREFETCH_RANK_NONE || victim->namespace_hash == image->namespace_hash)
+    if (victim->rank == PREFETCH_RANK_NONE || victim->tenant == image->tenant)
         return victim->rank > image->rank;
     return plan->usage_bytes[stored] > plan->share_bytes &&
            plan->usage_bytes[missing] + image->size_bytes <= plan->share_bytes;

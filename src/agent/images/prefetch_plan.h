@@ -27,10 +27,10 @@ struct prefetch_image {
     char digest[IMAGE_DIGEST_BYTES_MAX]; /* The image that the pod runs; "" for an image volume. */
     char *secrets;                       /* See pull_secrets.h. */
     char *workload_key;                  /* One of the workloads that use the image. */
-    uint64_t namespace_hash;
-    uint32_t rank;            /* This node's best position among the successors. */
-    uint32_t next_rank;       /* The same, in the scan that is in progress. */
-    boot_ms_t wanted_boot_ms; /* When a scan last found the image. */
+    uint64_t tenant;                     /* The `share_tenant` of the namespace. */
+    uint32_t rank;                       /* This node's best position among the successors. */
+    uint32_t next_rank;                  /* The same, in the scan that is in progress. */
+    boot_ms_t wanted_boot_ms;            /* When a scan last found the image. */
     enum prefetch_state state;
     char manifest_digest[IMAGE_DIGEST_BYTES_MAX]; /* Set unless the image is missing. */
     uint64_t size_bytes; /* Disk space. For a missing image it is an estimate, or 0 at first. */

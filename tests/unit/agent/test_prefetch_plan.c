@@ -8,7 +8,7 @@
 #define NONE   PREFETCH_RANK_NONE
 
 #define IMAGE(state_, namespace, rank_, size)                                                      \
-    {.state = (state_), .namespace_hash = (namespace), .rank = (rank_), .size_bytes = (size)}
+    {.state = (state_), .tenant = (namespace), .rank = (rank_), .size_bytes = (size)}
 #define STORED(...)  IMAGE(PREFETCH_STORED, __VA_ARGS__)
 #define MISSING(...) IMAGE(PREFETCH_MISSING, __VA_ARGS__)
 
