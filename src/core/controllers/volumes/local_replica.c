@@ -279,6 +279,13 @@ static bool is_refreshing(const struct local_replica *replica)
     return replica->task.number != 0 && replica->task.verb == REPLICA_REFRESH;
 }
 
+/* A group is a hash of a PVC's UID, which another namespace can make collide. */
+static bool is_in_group_of(const struct tracked_volume *volume, const struct tracked_volume *other)
+{
+    return volume->plan.group == other->plan.group &&
+           model_keys_share_namespace(volume->claim.key, other->claim.key);
+}
+
 /* Returns true if another volume of the group is still trying to catch up with this one. A failover
  * would otherwise combine data from times that are far apart. */
 static bool is_ahead(const struct control *control, const struct tracked_volume *own)
@@ -286,9 +293,8 @@ static bool is_ahead(const struct control *control, const struct tracked_volume 
     for (struct tracked_volume *volume = tracked_from(control, ""); volume != NULL;
          volume = tracked_after(volume)) {
         const struct local_replica *other = &volume->replica;
-        if (volume->plan.group == own->plan.group && volume->plan.node == own->plan.node &&
-            other->exists && other->unlisted_boot_ms == 0 &&
-            other->instant_wall_ms < own->replica.instant_wall_ms &&
+        if (is_in_group_of(volume, own) && volume->plan.node == own->plan.node && other->exists &&
+            other->unlisted_boot_ms == 0 && other->instant_wall_ms < own->replica.instant_wall_ms &&
             (is_refreshing(other) || other->failures_count > 0))
             return true;
     }
@@ -323,8 +329,7 @@ static void wake_group(struct control *control, const struct tracked_volume *fir
 {
     for (struct tracked_volume *volume = tracked_from(control, ""); volume != NULL;
          volume = tracked_after(volume))
-        if (volume != first && volume->plan.group == first->plan.group &&
-            volume->replica.task.number == 0) {
+        if (volume != first && is_in_group_of(volume, first) && volume->replica.task.number == 0) {
             volume->replica.refresh_is_due = true;
             tracked_schedule(control, volume, 0);
         }
