@@ -1,4 +1,5 @@
-#include "base/secure_hash.h"
+/* Implements `secure_hash64`. It is apart from hash.c, so that only its users need libsodium. */
+#include "base/hash.h"
 
 #include <sodium.h>
 

@@ -3,7 +3,7 @@
 #include "base/share.h"
 
 #include "base/assert.h"
-#include "base/secure_hash.h"
+#include "base/hash.h"
 
 static const struct share_limit share_limits[SHARED_RESOURCES_COUNT] = {
     /* The modules that own these four keep a further part for cluster administrators. */

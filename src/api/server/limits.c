@@ -6,7 +6,6 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/rate_limiter.h"
-#include "base/secure_hash.h"
 #include "base/share.h"
 #include "src/api/auth/authorize.h"
 #include "src/api/server/connection.h"

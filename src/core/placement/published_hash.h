@@ -3,7 +3,7 @@
 #define SHOAL_PLACEMENT_PUBLISHED_HASH_H
 
 #include "base/bytes.h"
-#include "base/secure_hash.h"
+#include "base/hash.h"
 
 /* Returns the number under which nodes publish a workload's `gpu_group` or `files_hash`, or 0 for
  * 0. A tenant can give those two any value, including a neighbor's, and a status has no room for

@@ -9,7 +9,6 @@
 #include "base/bisect.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "base/secure_hash.h"
 #include "base/text.h"
 #include "model/kube/shoal.h"
 #include "src/core/service/services_internal.h"

@@ -3,8 +3,8 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "base/hash.h"
 #include "base/memory.h"
-#include "base/secure_hash.h"
 #include "src/ingress/http/h2_downstream.h"
 #include "src/ingress/http/http_internal.h"
 

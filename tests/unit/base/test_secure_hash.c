@@ -4,7 +4,6 @@
 
 #include "base/bytes.h"
 #include "base/hash.h"
-#include "base/secure_hash.h"
 #include "base/share.h"
 #include "tests/lib/collisions.h"
 

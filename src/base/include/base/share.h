@@ -54,7 +54,7 @@ bool share_allows(enum shared_resource resource, struct share_usage share, uint6
 bool share_fits(uint64_t all_max, struct share_usage share, uint64_t amount);
 
 /* Returns a number that stands for the tenant with this name. It is never 0, and no choice of
- * a name yields another tenant's number (base/secure_hash.h). Use all of its bits, and only to
+ * a name yields another tenant's number (`secure_hash64`). Use all of its bits, and only to
  * count. */
 uint64_t share_tenant(struct bytes name);
 
