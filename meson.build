@@ -98,7 +98,7 @@ modules = [
 if client_only
   modules = [
     'base', 'base/os', 'format/http1', 'format/websocket', 'format/tar', 'format/dockerfile', 'format/jwt',
-    'features', 'model', 'node/image', 'node/http', 'node/registry', 'cli/compose', 'cli', 'cmd',
+    'features', 'model', 'node/tls', 'node/image', 'node/http', 'node/registry', 'cli/compose', 'cli', 'cmd',
   ]
 endif
 foreach module : modules

@@ -7,13 +7,13 @@
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
 
-#include "base/assert.h"
 #include "base/bisect.h"
 #include "base/memory.h"
 #include "base/tree.h"
 #include "ingress/feed.h"
 #include "routing/routes.h"
 #include "tls/certificate.h"
+#include "tls/policy.h"
 
 /* The host name under which the index lists an owner's default certificates. */
 #define DEFAULT_HOST ":"
@@ -155,9 +155,7 @@ static int on_protocols(SSL *ssl, const unsigned char **ret_chosen, unsigned cha
 
 static SSL_CTX *context_new(void)
 {
-    SSL_CTX *context = SSL_CTX_new(TLS_server_method());
-    ASSERT(context != NULL);
-    (void)SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
+    SSL_CTX *context = tls_policy_context_new(TLS_SERVER);
     (void)SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);
     SSL_CTX_set_alpn_select_cb(context, on_protocols, NULL);
     return context;

@@ -12,7 +12,7 @@ http_lib = static_library('http',
     'tls.c',
   ), http_roots, files(client_only ? 'lookup_system.c' : 'lookup.c'),
   include_directories: http_inc,
-  dependencies: http_deps,
+  dependencies: [http_deps, tls_dep],
   c_args: gnu_source + ['-DSHOAL_VERSION="@0@"'.format(meson.project_version())])
 http_dep = declare_dependency(link_with: http_lib, include_directories: http_inc,
   dependencies: http_deps)

@@ -10,6 +10,7 @@
 #include "base/memory.h"
 #include "src/node/http/connection.h"
 #include "src/node/http/roots.h"
+#include "tls/policy.h"
 
 /* The CA bundle paths of common distributions, as in Go's crypto/x509. */
 static const char *const roots_files[] = {
@@ -114,13 +115,9 @@ static int load_own(struct http_tls *tls, const struct http_tls_options *options
 int http_tls_new(const struct http_tls_options *options, struct http_tls **ret_tls,
                  struct error *error)
 {
-    /* Skip the host's openssl.cnf, which may name modules that a static executable cannot load. */
-    ASSERT(OPENSSL_init_ssl(OPENSSL_INIT_NO_LOAD_CONFIG, NULL) == 1);
     struct http_tls *tls = MEM_NEW(struct http_tls);
     tls->verifies = !options->skip_verify;
-    tls->context = SSL_CTX_new(TLS_client_method());
-    ASSERT(tls->context != NULL);
-    (void)SSL_CTX_set_min_proto_version(tls->context, TLS1_2_VERSION);
+    tls->context = tls_policy_context_new(TLS_CLIENT);
     (void)SSL_CTX_set_mode(tls->context,
                            SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
     SSL_CTX_set_verify(tls->context, tls->verifies ? SSL_VERIFY_PEER : SSL_VERIFY_NONE, NULL);

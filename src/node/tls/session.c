@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "tls/policy.h"
 
 /* Maximum plaintext size of a TLS record. */
 #define RECORD_BYTES 16384
@@ -28,10 +29,7 @@ static struct tls_session *session_new(SSL_CTX *context)
 
 struct tls_session *tls_session_new_client(void)
 {
-    /* A worker cannot read the host's openssl.cnf. */
-    ASSERT(OPENSSL_init_ssl(OPENSSL_INIT_NO_LOAD_CONFIG, NULL) == 1);
-    SSL_CTX *context = SSL_CTX_new(TLS_client_method());
-    ASSERT(context != NULL);
+    SSL_CTX *context = tls_policy_context_new(TLS_CLIENT);
     struct tls_session *session = session_new(context);
     SSL_CTX_free(context); /* The session keeps its own reference to the context. */
     SSL_set_verify(session->ssl, SSL_VERIFY_NONE, NULL);

@@ -1,6 +1,7 @@
 /* Tests node certificates and client sessions against plain OpenSSL. */
 #include "base/array.h"
 #include "tls/authority.h"
+#include "tls/policy.h"
 #include "tls/session.h"
 
 #include <check.h>
@@ -200,6 +201,40 @@ START_TEST(test_data_goes_both_ways_until_the_server_closes)
 }
 END_TEST
 
+/* A tenant chooses the server of a probe or a download. */
+START_TEST(test_a_server_cannot_choose_an_expensive_key_exchange)
+{
+    struct {
+        char group[16];
+        enum tls_state state;
+    } table[] = {{"P-256", TLS_OPEN}, {"P-521", TLS_OPEN}, {"ffdhe8192", TLS_FAILED}};
+    struct tls_authority *authority = tls_authority_new(seed, NOW_S);
+    SSL *server = server_new(authority);
+    struct tls_session *client = tls_session_new_client();
+    enum tls_state state = TLS_WAITING;
+    ck_assert_int_eq(SSL_set1_groups_list(server, table[_i].group), 1);
+    for (int i = 0; i < 10 && (state = tls_session_handshake(client)) == TLS_WAITING; i++) {
+        carry(client, server);
+        (void)SSL_do_handshake(server);
+        carry(client, server);
+    }
+    ck_assert_int_eq(state, table[_i].state);
+    tls_session_free(client);
+    SSL_free(server);
+    tls_authority_free(authority);
+}
+END_TEST
+
+START_TEST(test_a_client_offers_no_dhe_suite)
+{
+    SSL_CTX *context = tls_policy_context_new(TLS_CLIENT);
+    const STACK_OF(SSL_CIPHER) *suites = SSL_CTX_get_ciphers(context);
+    for (int i = 0; i < sk_SSL_CIPHER_num(suites); i++)
+        ck_assert_int_ne(SSL_CIPHER_get_kx_nid(sk_SSL_CIPHER_value(suites, i)), NID_kx_dhe);
+    SSL_CTX_free(context);
+}
+END_TEST
+
 START_TEST(test_non_tls_input_fails_immediately)
 {
     static const char *const texts[] = {"HTTP/1.1 400 Bad Request\r\n\r\n",
@@ -225,6 +260,8 @@ int main(void)
     tcase_add_loop_test(tcase, test_an_authority_from_a_wrong_clock_is_valid, 0, 3);
     tcase_add_test(tcase, test_a_different_seed_gives_a_different_authority);
     tcase_add_test(tcase, test_data_goes_both_ways_until_the_server_closes);
+    tcase_add_loop_test(tcase, test_a_server_cannot_choose_an_expensive_key_exchange, 0, 3);
+    tcase_add_test(tcase, test_a_client_offers_no_dhe_suite);
     tcase_add_test(tcase, test_non_tls_input_fails_immediately);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
