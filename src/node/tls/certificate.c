@@ -5,17 +5,24 @@
 #include <string.h>
 #include <time.h>
 
+#include <openssl/core_names.h>
 #include <openssl/decoder.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
 #include "base/array.h"
+#include "base/text.h"
 
 /* OpenSSL's security level 2, the minimum that the ingress proxy accepts. */
 #define SECURITY_BITS_MIN 112
-/* Maximum key size, as in Go's crypto/tls. Signing with a larger RSA key takes too long. */
-#define KEY_BITS_MAX 8192
+/* Anyone can make a server sign, and the time for that grows with the cube of an RSA key's size.
+ * This is also the limit of Let's Encrypt. */
+#define KEY_BITS_MAX 4096
+/* The time also depends on the key's other numbers. The primes, and the numbers derived from them,
+ * have about half as many bits as the modulus; some generators deviate by an eighth. */
+#define RSA_FACTOR_BITS_MAX   (KEY_BITS_MAX / 16 * 9)
+#define RSA_EXPONENT_BITS_MAX 64
 /* Limits for an issued chain. With its key, it must fit the limits of a TLS Secret. */
 #define ISSUED_BYTES_MAX  ((size_t)30 << 10)
 #define ISSUED_LENGTH_MAX 10
@@ -57,12 +64,51 @@ static EVP_PKEY *decode_key(const char *text, const char *type, int bits)
     return key;
 }
 
+/* Returns false for an EC key on a curve that TLS 1.3 does not have. A client of TLS 1.2 could
+ * still make the server sign with it, which takes long on the binary curves. */
+static bool has_usual_curve(const EVP_PKEY *public_key)
+{
+    char curve[32];
+    return !EVP_PKEY_is_a(public_key, "EC") ||
+           (EVP_PKEY_get_group_name(public_key, curve, sizeof(curve), NULL) == 1 &&
+            STRING_IS_ONE_OF(curve, SN_X9_62_prime256v1, SN_secp384r1, SN_secp521r1));
+}
+
+static int rsa_bits_max(const char *name)
+{
+    if (string_equal(name, OSSL_PKEY_PARAM_RSA_E))
+        return RSA_EXPONENT_BITS_MAX;
+    return STRING_IS_ONE_OF(name, OSSL_PKEY_PARAM_RSA_N, OSSL_PKEY_PARAM_RSA_D)
+               ? KEY_BITS_MAX
+               : RSA_FACTOR_BITS_MAX;
+}
+
+/* Returns false for an RSA key with a number that is too large. Other keys have no such numbers. */
+static bool has_usual_numbers(const EVP_PKEY *key)
+{
+    OSSL_PARAM *numbers = NULL;
+    if (!EVP_PKEY_is_a(key, "RSA") && !EVP_PKEY_is_a(key, "RSA-PSS"))
+        return true;
+    bool is_usual = EVP_PKEY_todata(key, EVP_PKEY_KEYPAIR, &numbers) == 1;
+    for (const OSSL_PARAM *at = numbers; is_usual && at->key != NULL; at++) {
+        BIGNUM *number = NULL;
+        if (at->data_type == OSSL_PARAM_UNSIGNED_INTEGER)
+            is_usual =
+                OSSL_PARAM_get_BN(at, &number) == 1 && BN_num_bits(number) <= rsa_bits_max(at->key);
+        BN_clear_free(number);
+    }
+    OSSL_PARAM_free(numbers);
+    return is_usual;
+}
+
 static const char *key_problem(const X509 *certificate, const char *text, EVP_PKEY **ret_key)
 {
     const EVP_PKEY *public_key = X509_get0_pubkey(certificate);
     const char *type = key_type(public_key);
-    if (type == NULL || EVP_PKEY_get_bits(public_key) > KEY_BITS_MAX)
-        return "the certificate needs an ECDSA, EdDSA or RSA key of at most 8192 bits";
+    if (type == NULL || EVP_PKEY_get_bits(public_key) > KEY_BITS_MAX ||
+        !has_usual_curve(public_key))
+        return "the certificate needs an RSA key of at most 4096 bits, an ECDSA key on P-256, "
+               "P-384 or P-521, or an EdDSA key";
     if (strstr(text, "PRIVATE KEY-----") == NULL)
         return "tls.key contains no PEM private key";
     if (strstr(text, "ENCRYPTED") != NULL)
@@ -72,6 +118,8 @@ static const char *key_problem(const X509 *certificate, const char *text, EVP_PK
         return "tls.key does not match tls.crt";
     if (EVP_PKEY_get_security_bits(*ret_key) < SECURITY_BITS_MIN)
         return "tls.key is too weak; RSA needs 2048 bits";
+    if (!has_usual_numbers(*ret_key))
+        return "tls.key has an unusually large RSA exponent or prime; generate a new key";
     return NULL;
 }
 

@@ -3,6 +3,7 @@
 
 #include <check.h>
 #include <openssl/ec.h>
+#include <openssl/param_build.h>
 #include <openssl/pem.h>
 #include <openssl/rsa.h>
 #include <openssl/x509v3.h>
@@ -102,6 +103,77 @@ START_TEST(reads_traditional_keys_and_rejects_encrypted_ones)
 }
 END_TEST
 
+/* Returns an RSA key whose numbers have the usual sizes, except the one named. The numbers do not
+ * belong together, so the key cannot sign; generating a large key would take minutes. */
+static EVP_PKEY *rsa_with_size(const char *name, int bits)
+{
+    static const char *const names[] = {"n",
+                                        "e",
+                                        "d",
+                                        "rsa-factor1",
+                                        "rsa-factor2",
+                                        "rsa-exponent1",
+                                        "rsa-exponent2",
+                                        "rsa-coefficient1"};
+    static const int usual_bits[] = {4096, 17, 4096, 2048, 2048, 2048, 2048, 2048};
+    BIGNUM *numbers[ARRAY_LENGTH(names)];
+    OSSL_PARAM_BLD *builder = OSSL_PARAM_BLD_new();
+    for (size_t i = 0; i < ARRAY_LENGTH(names); i++) {
+        numbers[i] = BN_new();
+        ck_assert(BN_rand(numbers[i], strcmp(names[i], name) == 0 ? bits : usual_bits[i],
+                          BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ODD) == 1 &&
+                  OSSL_PARAM_BLD_push_BN(builder, names[i], numbers[i]) == 1);
+    }
+    OSSL_PARAM *parameters = OSSL_PARAM_BLD_to_param(builder);
+    EVP_PKEY_CTX *context = EVP_PKEY_CTX_new_from_name(NULL, "RSA", NULL);
+    EVP_PKEY *key = NULL;
+    ck_assert(EVP_PKEY_fromdata_init(context) == 1 &&
+              EVP_PKEY_fromdata(context, &key, EVP_PKEY_KEYPAIR, parameters) == 1);
+    EVP_PKEY_CTX_free(context);
+    OSSL_PARAM_free(parameters);
+    OSSL_PARAM_BLD_free(builder);
+    for (size_t i = 0; i < ARRAY_LENGTH(names); i++)
+        BN_free(numbers[i]);
+    return key;
+}
+
+static const struct {
+    const char *name; /* Of a number in an RSA key, or of a curve if `bits` is 0. */
+    int bits;
+    const char *complaint;
+} key_sizes[] = {{"n", 4096, NULL},
+                 {"n", 4104, "at most 4096 bits"},
+                 {"e", 4000, "unusually large"},
+                 {"d", 6000, "unusually large"},
+                 {"rsa-factor1", 2176, NULL},
+                 {"rsa-factor1", 4000, "unusually large"},
+                 {"rsa-exponent2", 4000, "unusually large"},
+                 {"P-521", 0, NULL},
+                 {"brainpoolP512r1", 0, "P-384 or P-521"}};
+
+/* Anyone can make the proxy sign with a tenant's key. */
+START_TEST(rejects_keys_that_take_long_to_sign_with)
+{
+    struct error error = ERROR_INIT;
+    struct buf text = BUF_INIT;
+    EVP_PKEY *key = key_sizes[_i].bits > 0 ? rsa_with_size(key_sizes[_i].name, key_sizes[_i].bits)
+                                           : EVP_EC_gen(key_sizes[_i].name);
+    X509 *certificate = X509_new();
+    BIO *memory = BIO_new(BIO_s_mem());
+    ck_assert_int_eq(X509_set_pubkey(certificate, key), 1);
+    ck_assert_int_eq(PEM_write_bio_PrivateKey(memory, key, NULL, NULL, 0, NULL, NULL), 1);
+    take(memory, &text);
+    EVP_PKEY *decoded = tls_certificate_read_key(certificate, buf_text(&text), &error);
+    const char *complaint = key_sizes[_i].complaint;
+    ck_assert_msg(complaint == NULL ? decoded != NULL : strstr(error.message, complaint) != NULL,
+                  "%s", error.message);
+    EVP_PKEY_free(decoded);
+    EVP_PKEY_free(key);
+    X509_free(certificate);
+    buf_fini(&text);
+}
+END_TEST
+
 /* Issues the certificate that `csr` requests, and appends it to `chain`. */
 static void issue(const struct buf *csr, EVP_PKEY *authority, struct buf *chain)
 {
@@ -167,6 +239,8 @@ int main(void)
     TCase *tcase = tcase_create("all");
     tcase_add_test(tcase, reports_why_a_certificate_cannot_be_used);
     tcase_add_loop_test(tcase, reads_traditional_keys_and_rejects_encrypted_ones, 0, 2);
+    tcase_add_loop_test(tcase, rejects_keys_that_take_long_to_sign_with, 0,
+                        ARRAY_LENGTH(key_sizes));
     tcase_add_test(tcase, checks_the_key_names_and_chain_of_an_issued_certificate);
     tcase_set_timeout(tcase, 60);
     suite_add_tcase(suite, tcase);

@@ -13,8 +13,9 @@ typedef struct evp_pkey_st EVP_PKEY;
 typedef struct x509_st X509;
 
 /* Parses the certificate's private key (PEM). The caller frees the result. Returns NULL with
- * ERROR_INVALID on failure. Keys that could stall the process are rejected before decoding:
- * encrypted keys, very large keys, and algorithms other than RSA, ECDSA and EdDSA. */
+ * ERROR_INVALID on failure. Rejects keys that take long to decode or to sign with: encrypted keys,
+ * RSA keys above 4096 bits or with oversized parts, ECDSA keys on other curves than P-256, P-384
+ * and P-521, and algorithms other than RSA, ECDSA and EdDSA. */
 EVP_PKEY *tls_certificate_read_key(const X509 *certificate, const char *key, struct error *error);
 
 /* Fails with ERROR_INVALID if a server cannot use this chain and key (PEM), or if the certificate
