@@ -95,13 +95,16 @@ static struct bytes take_line(struct bytes *input)
 }
 
 /* Finds the empty line. Each LF must follow a CR unless `lenient` is set. A bare CR is rejected
- * when its line is parsed. */
+ * when its line is parsed. The search is repeated whenever more input arrives, so it rejects a
+ * request with too many lines before it is complete. */
 static enum http1_verdict find_end(struct bytes input, bool lenient, size_t *ret_size_bytes)
 {
     size_t at = 0;
     if (input.size_bytes == 0)
         return HTTP1_MORE;
-    for (;;) {
+    for (size_t lines_count = 0;; lines_count++) {
+        if (lines_count > 1 + HTTP1_FIELDS_MAX && !lenient)
+            return HTTP1_REJECTED;
         const uint8_t *end = memchr(input.data + at, '\n', input.size_bytes - at);
         if (end == NULL)
             return input.size_bytes > HTTP1_HEAD_BYTES_MAX ? HTTP1_REJECTED : HTTP1_MORE;

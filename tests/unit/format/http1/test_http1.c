@@ -67,6 +67,25 @@ START_TEST(reads_requests)
 }
 END_TEST
 
+/* The parser searches an incomplete head again for each piece, which takes longer with each line.
+ */
+START_TEST(rejects_too_many_fields_before_the_head_is_complete)
+{
+    struct buf text = BUF_INIT;
+    struct http1_head head;
+    unsigned status;
+    buf_append_text(&text, "GET / HTTP/1.1\r\nHost: a\r\n");
+    for (size_t i = 1; i < HTTP1_FIELDS_MAX; i++)
+        buf_append_text(&text, "A: b\r\n");
+    ck_assert_int_eq(http1_read_request((struct bytes){text.data, text.size_bytes}, &head, &status),
+                     HTTP1_MORE);
+    buf_append_text(&text, _i == 0 ? "\r\n" : "A: b\r\n");
+    ck_assert_int_eq(http1_read_request((struct bytes){text.data, text.size_bytes}, &head, &status),
+                     _i == 0 ? HTTP1_COMPLETE : HTTP1_REJECTED);
+    buf_fini(&text);
+}
+END_TEST
+
 START_TEST(rejects_endless_heads)
 {
     struct buf text = BUF_INIT;
@@ -296,6 +315,7 @@ int main(void)
     tcase_add_test(tcase, decodes_chunks_and_trailers);
     tcase_add_loop_test(tcase, reads_responses, 0, ARRAY_LENGTH(responses));
     tcase_add_test(tcase, rejects_endless_heads);
+    tcase_add_loop_test(tcase, rejects_too_many_fields_before_the_head_is_complete, 0, 2);
     tcase_add_test(tcase, forwards_requests);
     tcase_add_loop_test(tcase, trusts_valid_forwarded_fields, 0, ARRAY_LENGTH(proxied));
     tcase_add_test(tcase, forwards_upgrades);
