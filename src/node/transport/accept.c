@@ -3,11 +3,15 @@
  *
  * - The kernel delivers only connections that have sent data (TCP_DEFER_ACCEPT, tcp(7)).
  * - A source with too many unfinished hellos loses its own oldest connection.
- * - Accepts per event loop iteration are limited, so that pings are still served. */
+ * - Accepts per event loop iteration are limited, so that pings are still served.
+ *
+ * Someone who has recorded a hello can send it again, and fails only at the proof. Such connections
+ * are closed whenever another connection needs their place. */
 #include <string.h>
 
 #include <netinet/tcp.h>
 
+#include "base/hash.h"
 #include "os/sockaddr.h"
 #include "src/node/transport/connection_internal.h"
 #include "src/node/transport/net_internal.h"
@@ -17,18 +21,53 @@
 #define ACCEPTS_MAX 64
 /* TCP_DEFER_ACCEPT: how long the kernel waits for a new connection's first bytes. */
 #define DEFER_ACCEPT_S 1
+/* Sources are counted by hash. A collision only makes both look larger. */
+#define SOURCE_BUCKETS_COUNT 1024
 
-/* Returns true for the same IPv4 address or the same IPv6 /64, which is one customer's network (RFC
- * 6177). */
+/* A source is an IPv4 address or an IPv6 /64, which is one customer's network (RFC 6177). */
+static size_t source_bytes(const struct address *address)
+{
+    return address_is_ipv4(address) ? sizeof(address->ip) : 8;
+}
+
 static bool is_same_source(const struct address *a, const struct address *b)
 {
-    return memcmp(a->ip, b->ip, address_is_ipv4(a) ? sizeof(a->ip) : 8) == 0;
+    return memcmp(a->ip, b->ip, source_bytes(a)) == 0;
+}
+
+static bool is_unauthenticated(const struct connection *connection)
+{
+    return !connection->outgoing && connection->state == CONNECTION_HANDSHAKE;
 }
 
 static bool awaits_hello(const struct connection *connection)
 {
-    return !connection->outgoing && connection->state == CONNECTION_HANDSHAKE &&
+    return is_unauthenticated(connection) &&
            connection->handshake->state == SEAL_HANDSHAKE_WAIT_HELLO;
+}
+
+bool accept_make_room(struct net *net)
+{
+    uint32_t counts[SOURCE_BUCKETS_COUNT] = {0}, largest_count = 0;
+    struct connection *connection = NULL;
+    struct connection *victim = NULL;
+    /* From the newest to the oldest, so that the victim is the oldest of its source. */
+    for (connection = TAILQ_LAST(&net->connections, connection_list); connection != NULL;
+         connection = TAILQ_PREV(connection, connection_list, entry)) {
+        if (!is_unauthenticated(connection))
+            continue;
+        const struct address *from = &connection->address;
+        uint32_t *count = &counts[hash64(from->ip, source_bytes(from), 0) % SOURCE_BUCKETS_COUNT];
+        if (++*count >= largest_count) {
+            largest_count = *count;
+            victim = connection;
+        }
+    }
+    if (victim == NULL)
+        return false;
+    net->stats.streams_over_limit++;
+    connection_end(victim, NULL, true);
+    return true;
 }
 
 /* If a handshake limit is reached, closes a connection that has not sent its hello. Picks the
@@ -70,7 +109,7 @@ static void accept_one(struct net *net)
         connection->address = sockaddr_to_address(&sockaddr.sa);
         evict_handshake(net, &connection->address);
     }
-    if (net->connections_count > net->config.connections_max) {
+    if (net->connections_count > net->config.connections_max && !accept_make_room(net)) {
         net->stats.streams_over_limit++;
         accepted = false;
     }

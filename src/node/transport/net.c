@@ -243,7 +243,7 @@ const struct connection_handler *net_handler_of(enum seal_purpose purpose)
 int net_check_capacity(struct net *net, struct error *error)
 {
     ASSERT(!net->closing);
-    if (net->connections_count < net->config.connections_max)
+    if (net->connections_count < net->config.connections_max || accept_make_room(net))
         return 0;
     return error_set(error, ERROR_LIMIT, "this node has too many open connections (%zu)",
                      net->connections_count);

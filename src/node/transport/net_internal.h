@@ -57,10 +57,13 @@ int udp_fd(const struct net *net);
 /* accept.c. Call accept_tune() after listen(), and accept_ready() when a connection is pending. */
 void accept_tune(struct net *net);
 void accept_ready(struct net *net);
+/* Closes an accepted connection that has not finished its handshake: the oldest one of the source
+ * that has the most. Returns false if there is none. O(connections). */
+bool accept_make_room(struct net *net);
 
 /* net.c */
 void net_handle_closed(struct net *net);
-/* Fails with ERROR_LIMIT if the connection limit is reached. */
+/* Fails with ERROR_LIMIT if the connection limit is reached, and `accept_make_room` cannot help. */
 int net_check_capacity(struct net *net, struct error *error);
 
 /* message.c, tunnel.c, watch.c: the handler for each connection purpose. */

@@ -285,6 +285,35 @@ START_TEST(incomplete_handshakes_expire_and_block_no_peer)
 }
 END_TEST
 
+/* An eavesdropper can repeat a valid hello, and then withhold the proof. */
+START_TEST(replayed_hellos_block_no_peer)
+{
+    enum { CONNECTIONS = 8 };
+    struct seal_handshake handshake;
+    uint8_t hello[SEAL_HANDSHAKE_HELLO_BYTES], response[SEAL_HANDSHAKE_RESPONSE_BYTES];
+    struct rogue replays[CONNECTIONS];
+    node_open(&alice, 1, NULL);
+    node_open(&bob, 1, &(struct net_config){.connections_max = CONNECTIONS});
+    const struct seal_handshake_config config = {
+        .cluster = &alice.cluster, .identity = &alice.identity, .purpose = SEAL_PURPOSE_GOSSIP};
+    seal_handshake_init_initiator(&handshake, &config, (const uint8_t[32]){0x70}, hello);
+    for (size_t i = 0; i < CONNECTIONS; i++) {
+        replays[i].fd = raw_connect(&bob.address);
+        ck_assert(rogue_write(&replays[i], hello, sizeof(hello)));
+        ck_assert(rogue_read(&replays[i], response, sizeof(response)));
+    }
+    struct node *from = _i == 0 ? &alice : &bob, *to = _i == 0 ? &bob : &alice;
+    send_text(from, to->identity.id, &to->address, "let me through");
+    run_until(to->messages_count + from->failures_count == 1);
+    ck_assert_uint_eq(to->messages_count, 1);
+    ck_assert_uint_eq(stats_of(&bob)->connections_count, CONNECTIONS);
+    ck_assert(!rogue_read(&replays[0], response, 1));
+    for (size_t i = 0; i < CONNECTIONS; i++)
+        close(replays[i].fd);
+    close_both();
+}
+END_TEST
+
 /* Traffic from a blocked subnet reaches neither socket. */
 START_TEST(a_subnet_is_blocked)
 {
@@ -419,6 +448,7 @@ int main(void)
     tcase_add_test(cases, an_idle_connection_closes_cleanly);
     tcase_add_test(cases, a_forgotten_peer_is_disconnected_silently);
     tcase_add_test(cases, incomplete_handshakes_expire_and_block_no_peer);
+    tcase_add_loop_test(cases, replayed_hellos_block_no_peer, 0, 2);
     ADD_PRIVILEGED_TEST(cases, a_subnet_is_blocked); /* Some kernels restrict socket filters. */
     tcase_add_test(cases, noise_on_the_stream_port_is_counted_and_closed);
     tcase_add_test(cases, too_many_connections_are_rejected_on_both_sides);
