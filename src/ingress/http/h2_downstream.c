@@ -6,6 +6,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "src/ingress/http/h2_internal.h"
+#include "src/ingress/scheduler/read_scheduler.h"
 
 /* Maximum concurrent requests per connection; a common limit that is enough for browsers. */
 #define REQUESTS_MAX 128
@@ -98,7 +99,7 @@ static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame
 }
 
 /* Collects a header field and counts its decoded size, because HPACK can expand a few bytes into a
- * large head. */
+ * large head. Trailers are discarded, but count too, because nghttp2 validates each of them. */
 static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const uint8_t *name,
                      size_t name_bytes, const uint8_t *value, size_t value_bytes, uint8_t flags,
                      void *user)
@@ -106,8 +107,8 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
     struct h2_request *request = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
     struct h2 *h2 = user;
     size_t field_bytes = name_bytes + value_bytes + 4;
-    if (request == NULL || frame->headers.cat != NGHTTP2_HCAT_REQUEST)
-        return 0; /* Trailers are ignored. */
+    if (request == NULL)
+        return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
     stream_note_traffic(field_bytes);
     request->head_bytes += field_bytes;
     h2->heads_bytes += field_bytes;
@@ -116,9 +117,12 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
                                         NGHTTP2_REFUSED_STREAM);
     if (request->head_bytes > HTTP1_HEAD_BYTES_MAX || h2->heads_bytes > HEADS_BYTES_MAX)
         return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
-    h2_request_add_field(request, (struct bytes){name, name_bytes},
-                         (struct bytes){value, value_bytes});
-    return 0;
+    if (frame->headers.cat == NGHTTP2_HCAT_REQUEST)
+        h2_request_add_field(request, (struct bytes){name, name_bytes},
+                             (struct bytes){value, value_bytes});
+    /* One read can hold thousands of requests, and routing each can take milliseconds. */
+    h2->is_interrupted = read_scheduler_is_overdue();
+    return h2->is_interrupted ? NGHTTP2_ERR_PAUSE : 0;
 }
 
 static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *user)
@@ -190,12 +194,17 @@ static void on_received(void *user, struct bytes data)
 {
     struct h2 *h2 = user;
     h2->receiving = true;
+    h2->is_interrupted = false;
     ssize_t taken_bytes = nghttp2_session_mem_recv(h2->session, data.data, data.size_bytes);
     h2->receiving = false;
-    if (taken_bytes < 0 || h2->provoked_count > RESETS_BURST)
+    if (taken_bytes < 0 || h2->provoked_count > RESETS_BURST) {
         close_connection(h2);
-    else
-        (void)flush_or_close(h2);
+        return;
+    }
+    if (h2->is_interrupted)
+        stream_interrupt(h2->stream, (struct bytes){data.data + taken_bytes,
+                                                    data.size_bytes - (size_t)taken_bytes});
+    (void)flush_or_close(h2);
 }
 
 static void on_drained(void *user)

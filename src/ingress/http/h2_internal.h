@@ -44,6 +44,7 @@ struct h2 {
     size_t heads_bytes, provoked_count;
     struct upload_pool uploads;
     bool secure, receiving, sending;
+    bool is_interrupted; /* nghttp2 has been told to stop in the middle of its input. */
     char address[46];
     uint16_t port;
     uint64_t idle_since_ms;

@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "src/ingress/http/h2_downstream.h"
 #include "src/ingress/http/http_internal.h"
+#include "src/ingress/scheduler/read_scheduler.h"
 
 #define BACKLOG  4096
 #define SWEEP_MS 1000
@@ -139,6 +140,7 @@ struct http *http_new(uv_loop_t *loop, int plain_fd, int secure_fd, size_t files
     TAILQ_INIT(&http->ready);
     TAILQ_INIT(&http->idle);
     RB_INIT(&http->challenges);
+    read_scheduler_init(loop);
     targets_init(http);
     holding_init(http);
     tickets_init(http);

@@ -1,8 +1,10 @@
 #include "src/ingress/http/stream.h"
 
 #include <arpa/inet.h>
+#include <errno.h>
 #include <netinet/in.h>
 #include <string.h>
+#include <unistd.h>
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>
@@ -44,6 +46,7 @@ static void on_closed(uv_handle_t *handle)
     if (--stream->handles_count > 0)
         return;
     SSL_free(stream->ssl);
+    buf_fini(&stream->postponed);
     mem_free(stream);
 }
 
@@ -53,6 +56,7 @@ void stream_close(struct stream *stream)
         return;
     stream_uncork(stream);
     stream->closed = true;
+    read_scheduler_cancel(&stream->reader);
     if (stream->accepted)
         stream_untrack(stream);
     if (stream->part == NULL && stream->owner != NULL)
@@ -211,13 +215,36 @@ static void on_linger(uv_timer_t *timer)
 
 /* ---- Input */
 
-static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_buffer)
+static uv_buf_t read_buffer(const struct stream *stream)
 {
-    const struct stream *stream = handle->data;
     size_t size_bytes = stream->read_bytes_max > 0 ? stream->read_bytes_max : READ_BYTES;
     if (uses_small_reads && size_bytes > SMALL_READ_BYTES)
         size_bytes = SMALL_READ_BYTES;
-    *ret_buffer = uv_buf_init(read_bytes, (unsigned)size_bytes);
+    return uv_buf_init(read_bytes, (unsigned)size_bytes);
+}
+
+/* Without a buffer, libuv reads nothing and reports UV_ENOBUFS. */
+static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_buffer)
+{
+    const struct stream *stream = handle->data;
+    const bool must_wait = stream->accepted && !read_scheduler_admits();
+    *ret_buffer = must_wait ? uv_buf_init(NULL, 0) : read_buffer(stream);
+}
+
+/* Authenticated clients may share their address with an attacker, so they wait separately. */
+static void await_scheduler(struct stream *stream)
+{
+    const bool is_preferred = stream->owner != NULL && stream->owner->is_preferred;
+    uv_read_stop((uv_stream_t *)&stream->tcp);
+    read_scheduler_wait(&stream->reader, stream->address_hash + is_preferred);
+}
+
+void stream_interrupt(struct stream *stream, struct bytes rest)
+{
+    ASSERT(stream->accepted && !stream->closed && !stream->is_interrupted);
+    stream->is_interrupted = true;
+    buf_append_bytes(&stream->postponed, rest);
+    await_scheduler(stream);
 }
 
 static void notify_end(struct stream *stream)
@@ -242,10 +269,11 @@ static void receive_tls(struct stream *stream, const char *data, size_t size_byt
     int64_t before_bytes = tls_memory_bytes();
     ERR_clear_error();
     (void)BIO_write(SSL_get_rbio(stream->ssl), data, (int)size_bytes);
+    size_bytes = BIO_ctrl_pending(SSL_get_rbio(stream->ssl)); /* Also what an interruption left. */
     while (SSL_read_ex(stream->ssl, plain, sizeof(plain), &plain_bytes) == 1) {
         charge_tls(stream, before_bytes);
         notify_data(stream, plain, plain_bytes);
-        if (stream->closed)
+        if (stream->closed || stream->is_interrupted)
             return;
         before_bytes = tls_memory_bytes();
     }
@@ -263,7 +291,9 @@ static void on_read(uv_stream_t *handle, ssize_t count, const uv_buf_t *buffer)
     struct stream *stream = handle->data;
     if (stream->closed || count == 0)
         return;
-    if (count < 0) {
+    if (count == UV_ENOBUFS) {
+        await_scheduler(stream);
+    } else if (count < 0) {
         uv_read_stop(handle);
         notify_end(stream);
     } else if (stream->ssl != NULL) {
@@ -272,6 +302,34 @@ static void on_read(uv_stream_t *handle, ssize_t count, const uv_buf_t *buffer)
         notify_data(stream, buffer->base, (size_t)count);
     }
     stream_check_traffic();
+}
+
+static void deliver_postponed(struct stream *stream)
+{
+    buf_auto_t postponed = stream->postponed;
+    stream->postponed = BUF_INIT;
+    stream->is_interrupted = false;
+    notify_data(stream, buf_text(&postponed), postponed.size_bytes);
+    if (stream->ssl != NULL && !stream->closed && !stream->is_interrupted)
+        receive_tls(stream, "", 0);
+    stream_check_traffic();
+}
+
+/* Reads without libuv, so that the scheduler can measure the time that the input takes. */
+static void on_scheduled(void *user)
+{
+    struct stream *stream = user;
+    const uv_buf_t buffer = read_buffer(stream);
+    int fd;
+    if (!stream->paused)
+        (void)uv_read_start((uv_stream_t *)&stream->tcp, on_alloc, on_read);
+    if (stream->is_interrupted) {
+        deliver_postponed(stream);
+    } else if (!stream->paused && uv_fileno((uv_handle_t *)&stream->tcp, &fd) == 0) {
+        const ssize_t count = read(fd, buffer.base, buffer.len);
+        if (count >= 0 || (errno != EAGAIN && errno != EINTR))
+            on_read((uv_stream_t *)&stream->tcp, count > 0 ? count : UV_EOF, &buffer);
+    }
 }
 
 void stream_pause(struct stream *stream)
@@ -364,6 +422,7 @@ struct stream *stream_accept(uv_stream_t *listener, const struct stream_events *
         stream_close(stream);
         return NULL;
     }
+    stream->reader = (struct reader){.read = on_scheduled, .user = stream};
     stream_track(stream);
     stream_set_options(stream);
     ASSERT(uv_read_start((uv_stream_t *)&stream->tcp, on_alloc, on_read) == 0);

@@ -26,7 +26,7 @@ struct stream_events {
     void (*ended)(void *user);   /* End of input, or an error. */
 };
 
-/* Accepts the next connection, or returns NULL. */
+/* Accepts the next connection, or returns NULL. read_scheduler.h decides when it is read. */
 struct stream *stream_accept(uv_stream_t *listener, const struct stream_events *events);
 /* Takes ownership of `ssl`, a server session or NULL for plain TCP, and receives `data` again
  * through it. Unlike the other functions, this calls the callbacks unless `data` is empty. */
@@ -51,6 +51,9 @@ size_t stream_sending_count(void);
 /* Stops reading until `stream_resume`. Data that was already read may still be delivered. */
 void stream_pause(struct stream *stream);
 void stream_resume(struct stream *stream);
+/* Lets other clients run before an accepted stream gets more input. Call it from `received`, with
+ * the data that remains. `received` is later called with that data, even if it is empty. */
+void stream_interrupt(struct stream *stream, struct bytes rest);
 
 /* Flushes the output and then closes. Data that the peer does not read in time is dropped. */
 void stream_finish(struct stream *stream);

@@ -5,6 +5,7 @@
 #include <bsd/sys/queue.h>
 
 #include "src/ingress/http/stream.h"
+#include "src/ingress/scheduler/read_scheduler.h"
 
 /* Maximum memory of a TLS session that counts toward BUDGET_STATE. The rest counts toward
  * BUDGET_BUFFERS. An idle session of OpenSSL 3.5 takes up to 26 KiB. */
@@ -34,6 +35,9 @@ struct stream {
     LIST_ENTRY(stream) entry;
     uint64_t progress_ms, address_hash;
     struct budget_usage *usage;
+    struct reader reader;
+    bool is_interrupted;
+    struct buf postponed; /* The input that `stream_interrupt` has returned. */
     bool is_probed, was_full, paused, finishing, closed;
 };
 

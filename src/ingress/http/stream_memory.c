@@ -54,7 +54,7 @@ size_t stream_buffered_bytes(const struct stream *stream)
                    : 0;
     size_t tls_bytes = stream->tls_bytes > 0 ? (size_t)stream->tls_bytes : 0;
     return stream->unsent_bytes + stream->writes_count * sizeof(struct stream_write) + tls_bytes -
-           tls_state_bytes(stream);
+           tls_state_bytes(stream) + stream->postponed.capacity_bytes;
 }
 
 void stream_note_progress(struct stream *stream)

@@ -86,11 +86,12 @@ def frame2(kind, flags, stream, payload=b""):
     return len(payload).to_bytes(3, "big") + bytes([kind, flags]) + stream.to_bytes(4, "big") + payload
 
 
-def make_certificate(name):
-    """Returns a certificate chain and its key."""
+def make_certificate(name, kind="ec", curve="P-256"):
+    """Returns a certificate chain and its key. `kind` is "ec" or, for example, "rsa:2048"."""
+    options = ["-pkeyopt", f"ec_paramgen_curve:{curve}"] if kind == "ec" else []
     with tempfile.TemporaryDirectory() as directory:
         chain, key = (pathlib.Path(directory) / end for end in ("chain", "key"))
-        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes",
+        subprocess.run(["openssl", "req", "-x509", "-newkey", kind, *options, "-nodes",
                         "-subj", f"/CN={name}", "-out", chain, "-keyout", key], check=True, capture_output=True)
         return chain.read_text(), key.read_text()
 
@@ -121,6 +122,21 @@ def same_port():
             return udp, listen(udp.getsockname()[1])
         except OSError:
             udp.close()
+
+
+def start_api_proxy(exe, pair):
+    """Starts the API proxy as the agent does, with a result of `make_certificate`. Returns its process, control socket and port."""
+    control, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
+    with theirs, listen() as listener:
+
+        def place():
+            sources = [theirs.fileno(), listener.fileno(), os.open("/dev/null", os.O_RDONLY)]
+            for index, number in enumerate([os.dup2(fd, 900 + i) for i, fd in enumerate(sources)]):
+                os.dup2(number, 3 + index)
+
+        process = subprocess.Popen([exe, "api-proxy"], preexec_fn=place, pass_fds=(3, 4, 5))
+        control.send(b"\3" + b"".join(map(text, pair)))
+        return process, control, listener.getsockname()[1]
 
 
 class Edge:

@@ -2,7 +2,6 @@
 """The API proxy (src/ingress/process/api_process.c) in front of a fake agent that records every byte it is sent."""
 
 import contextlib
-import os
 import queue
 import resource
 import select
@@ -17,10 +16,11 @@ import threading
 import time
 import unittest
 
-from rig import listen, make_certificate, text
+from hostile import hello
+from rig import make_certificate, start_api_proxy
 
 EXE = sys.argv.pop(1)
-ASK, CHANNEL, CERTIFICATE = b"\1", b"\2", b"\3"
+ASK, CHANNEL = b"\1", b"\2"
 TOKEN = b"Authorization: Bearer good\r\n"
 CONTINUE = b"HTTP/1.1 100 Continue\r\n\r\n"
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
@@ -53,21 +53,10 @@ def h2_requests(count):
 class ApiProxy(unittest.TestCase):
     def setUp(self):
         resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-        self.certificate = b"".join(map(text, make_certificate("x")))
         self.context = ssl._create_unverified_context()
-        self.control, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
         self.channels, self.busy = queue.Queue(), False
-        with theirs, listen() as listener:
-            self.port = listener.getsockname()[1]
-
-            def place():
-                sources = [theirs.fileno(), listener.fileno(), os.open("/dev/null", os.O_RDONLY)]
-                for index, number in enumerate([os.dup2(fd, 5000 + i) for i, fd in enumerate(sources)]):
-                    os.dup2(number, 3 + index)
-
-            self.process = subprocess.Popen([EXE, "api-proxy"], preexec_fn=place, pass_fds=(3, 4, 5))
+        self.process, self.control, self.port = start_api_proxy(EXE, make_certificate("x"))
         self.addCleanup(self.process.kill)
-        self.control.send(CERTIFICATE + self.certificate)
         self.agent = threading.Thread(target=self.give_channels)
         self.agent.start()
 
@@ -239,6 +228,30 @@ class ApiProxy(unittest.TestCase):
         self.assertLess(len(poll.poll(0)), len(flood), "the pool shrinks before connections time out")
         self.authenticate(known)
         self.authenticate(self.connect("127.0.0.2"))
+
+    def test_no_waiting_state_of_anonymous_clients_locks_out_a_user(self):
+        """The flood comes from the user's own address, as behind a load balancer."""
+        known = self.connect()
+        self.authenticate(known)
+        no_window = PREFACE + h2_frame(4, 0, 0, struct.pack(">HI", 4, 0))
+        states = [(False, hello("x")[:20]), (False, hello("x")), (True, b"GET / HTTP/1.1\r\n"),
+                  (True, no_window + h2_frame(1, 0, 1, b"\x82")), (True, request(b"/a", b"Content-Length: 9\r\n", b"POST")),
+                  (True, no_window + h2_frame(1, 5, 1, b"\x82\x87\x84\x01\x01x"))]
+        for index, (tls, data) in enumerate(states):
+            flood = [self.connect(tls=tls) for _ in range(200 if tls else 1100)]
+            for link in flood:
+                with contextlib.suppress(OSError):
+                    link.sendall(data)
+            for link in known, self.connect():
+                link.sendall(request(b"/api", TOKEN))
+                # The agent decides each request as soon as it has the head.
+                while TOKEN not in (accepted := self.accept())[1]:
+                    with contextlib.suppress(OSError):
+                        accepted[0].sendall(response(401, bytes(20000)))
+                accepted[0].sendall(CONTINUE + response(200, headers=b"Connection: close\r\n"))
+                self.assertIn(b" 200 ", read_head(link), index)
+            for link in flood:
+                link.close()
 
     def test_a_full_backlog_does_not_delay_or_displace_a_handshake(self):
         self.authenticate(self.connect())

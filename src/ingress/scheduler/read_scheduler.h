@@ -1,0 +1,41 @@
+/* Divides the event loop's time among the addresses of clients.
+ *
+ * A few bytes of input can cause milliseconds of work: a TLS hello needs a signature, and an HTTP/2
+ * head can refer to kilobytes of earlier fields. The scheduler does not need to know the kinds of
+ * work, because it measures time. Clients are read as their input arrives, until that has taken one
+ * time slice in an iteration of the loop. Further connections then wait, with their input in the
+ * kernel, so that the loop can serve pods and DNS queries. The addresses that wait get equal parts
+ * of the following slices, by deficit round robin (Shreedhar and Varghese, 1995).
+ *
+ * A process has one scheduler, as it has one event loop. */
+#ifndef SHOAL_INGRESS_SCHEDULER_READ_SCHEDULER_H
+#define SHOAL_INGRESS_SCHEDULER_READ_SCHEDULER_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include <bsd/sys/queue.h>
+#include <uv.h>
+
+/* Embedded in the caller's connection. Set `read` and `user`, and zero the rest. */
+struct reader {
+    void (*read)(void *user); /* Handles some input. It may wait again, or close any connection. */
+    void *user;
+    struct reader_group *group; /* NULL unless the reader is waiting. */
+    TAILQ_ENTRY(reader) entry;
+};
+
+void read_scheduler_init(uv_loop_t *loop);
+
+/* Returns true if a connection may be read now. Otherwise, it must wait. */
+bool read_scheduler_admits(void);
+/* Returns true if the current time slice is over, so that long work should be interrupted. */
+bool read_scheduler_is_overdue(void);
+
+/* Calls `reader->read` once, from a later iteration of the loop. Readers with the same
+ * `address_hash` are called in order. Does nothing if the reader is waiting already. */
+void read_scheduler_wait(struct reader *reader, uint64_t address_hash);
+/* Does nothing unless the reader is waiting. */
+void read_scheduler_cancel(struct reader *reader);
+
+#endif

@@ -1,0 +1,135 @@
+#!/usr/bin/env python3
+"""Anonymous clients cannot choose expensive work on a TLS port, or keep the event loop from others (docs/reference/open-ports.md)."""
+
+import os
+import select
+import signal
+import socket
+import ssl
+import struct
+import subprocess
+import sys
+import unittest
+
+from hostile import ACCEPTED_GROUPS, GROUPS, hello, is_answered, survives_key_updates
+from rig import (BEGIN, DOMAIN, END, Edge, access, backend, certificate, frame, frame2, listen, make_certificate, name, routes,
+                 start_api_proxy, text)
+
+EXE = sys.argv.pop(1)
+PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame2(4, 0, 0)
+GET = b"\x82\x86\x84\x01\x01"  # GET, http, /, and an authority of one letter
+LARGE_FIELD = b"\x40\x01x\x7f\xbd\x1d" + b"a" * 3900  # becomes entry 62 of the HPACK table
+
+
+def read_frame(reader):
+    """Returns the type, stream and payload of an HTTP/2 frame."""
+    head = reader.read(9)
+    return head[3], int.from_bytes(head[5:], "big"), reader.read(int.from_bytes(head[:3], "big"))
+
+
+class TlsPort:
+    """The tests of every TLS port. `start` returns the port and process of a server with a certificate for "a"."""
+
+    def connect(self, port, source="127.0.0.1"):
+        return self.enterContext(socket.create_connection(("127.0.0.1", port), 60, (source, 0)))
+
+    def handshake(self, port, version=ssl.TLSVersion.TLSv1_3):
+        context = ssl._create_unverified_context()
+        context.maximum_version = version
+        return self.enterContext(context.wrap_socket(self.connect(port), server_hostname="a"))
+
+    def test_only_cheap_groups_are_accepted(self):
+        port, _ = self.start("ec")
+        self.assertEqual(tuple(group for group in GROUPS if is_answered(port, hello("a", group))), ACCEPTED_GROUPS)
+        self.assertFalse(is_answered(port, hello("a", "ffdhe8192", has_share=False)))
+
+    def test_tls_1_2_has_no_dhe_and_no_renegotiation(self):
+        port, _ = self.start("rsa:2048")
+        self.assertTrue(is_answered(port, hello("a", suites=b"\xc0\x2f", versions=b"\3\3")))
+        self.assertFalse(is_answered(port, hello("a", "ffdhe8192", suites=b"\x00\x9e\x00\x9f\xcc\xaa\x00\x33", versions=b"\3\3")))
+        with subprocess.Popen(["openssl", "s_client", "-tls1_2", "-connect", f"127.0.0.1:{port}"], stdin=subprocess.PIPE,
+                              stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as client:
+            os.write(client.stdin.fileno(), b"R\n")
+            self.assertIn(b"no renegotiation", client.stderr.read())
+
+    def test_key_updates_are_limited(self):
+        port, _ = self.start("ec")
+        self.assertTrue(survives_key_updates(port, 100))
+        self.assertFalse(survives_key_updates(port, 200))
+
+    def test_ordinary_clients_work_with_each_curve_of_a_certificate(self):
+        for curve in "P-256", "P-384", "P-521":
+            port, _ = self.start("ec", curve)
+            for version in ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3:
+                self.handshake(port, version)
+
+    def test_a_flood_of_hellos_does_not_delay_another_address(self):
+        port, process = self.start("rsa:4096")
+        flood, other = [self.connect(port, "127.0.0.2") for _ in range(400)], self.connect(port, "127.0.0.3")
+        self.handshake(port)  # The proxy accepts in order.
+        process.send_signal(signal.SIGSTOP)
+        for link in *flood, other:
+            link.sendall(hello("a"))
+        process.send_signal(signal.SIGCONT)
+        self.assertEqual(other.recv(1), b"\x16")
+        self.expect_other_work()
+        self.assertLess(len(select.select(flood, [], [], 0)[0]), len(flood) * 3 // 4)
+        self.assertEqual({link.recv(1) for link in flood}, {b"\x16"})
+
+
+class ApiPort(TlsPort, unittest.TestCase):
+    def start(self, *key):
+        process, control, port = start_api_proxy(EXE, make_certificate("a", *key))
+        self.addCleanup(process.wait, 30)
+        self.addCleanup(control.close)
+        return port, process
+
+    def expect_other_work(self):
+        """This process serves nothing but its port."""
+
+
+class IngressPort(TlsPort, unittest.TestCase):
+    def start(self, *key):
+        self.edge = Edge(EXE)
+        self.addCleanup(self.edge.close)
+        self.pod = self.enterContext(listen())
+        # A request for "p" takes long, because it searches the whole file for its user.
+        self.edge.feed(frame(BEGIN), frame(DOMAIN, b"", text("cluster.local")), certificate("c", *make_certificate("a", *key), "a"),
+                       backend("a", self.pod.getsockname()), routes("a", ("a", "/", False, "a")),
+                       routes("p", ("p", "/", False, "a"), rules_of_access=access(users="\n" * 200000)), frame(END))
+        return self.edge.https, self.edge.process
+
+    def expect_other_work(self):
+        with socket.socket(type=socket.SOCK_DGRAM) as resolver:
+            resolver.settimeout(60)
+            query = struct.pack(">6H", 1, 256, 1, 0, 0, 0) + name("a.x.svc.cluster.local") + b"\0\1\0\1"
+            resolver.sendto(query, ("127.0.0.1", self.edge.port))
+            resolver.recv(512)
+
+    def test_expensive_http2_requests_are_interrupted_and_resumed(self):
+        port, _ = self.start("ec")
+        login = b"\x57\x0aBasic YTpi"  # An authorization field, which becomes entry 62 of the HPACK table.
+        for link in self.connect(self.edge.http), self.handshake(port):
+            heads = [frame2(1, 5, 2 * i + 1, GET + b"p" + (b"\xbe" if i else login)) for i in range(120)]
+            link.sendall(PREFACE + b"".join(heads) + frame2(6, 0, 0, bytes(8)))
+            reader, streams = self.enterContext(link.makefile("rb")), []
+            while len(streams) < len(heads) + 1:
+                kind, stream, _ = read_frame(reader)
+                streams += [stream] if kind in (1, 6) else []
+            self.assertEqual(sorted(streams), [0, *range(1, 240, 2)])
+            # nghttp2 sends the reply to a PING first, unless the proxy has stopped reading before it.
+            self.assertNotEqual(streams[0], 0)
+
+    def test_http2_trailers_have_the_limit_of_a_head(self):
+        self.start("ec")
+        link = self.connect(self.edge.http)
+        link.sendall(PREFACE + frame2(1, 4, 1, GET + b"a" + LARGE_FIELD) + frame2(1, 5, 1, b"\xbe") +
+                     frame2(1, 4, 3, GET + b"a") + frame2(1, 5, 3, b"\xbe" * 16000))
+        link.settimeout(20)
+        reader = self.enterContext(link.makefile("rb"))
+        while (reply := read_frame(reader))[0] != 3:
+            continue
+        self.assertEqual(reply[1], 3)
+
+
+unittest.main()
