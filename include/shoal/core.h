@@ -193,7 +193,8 @@ enum core_verb {
     /* Merges the coordinator's version of `key` into this node's store. The reply has no payload,
      * and is a success even if the coordinator does not respond in time. With
      * CORE_COMMIT_PREFER_COORDINATED, it waits long enough for a failed one to be replaced, and
-     * fails with ERROR_LIMIT if too many requests are waiting. */
+     * fails with ERROR_LIMIT if too many requests are waiting. So does one with CORE_COMMIT_QUORUM,
+     * which merges the versions of a quorum of the voters, or fails with ERROR_UNAVAILABLE. */
     CORE_FETCH,
     CORE_VOLUME, /* Runs the operation `volume` on the PVC `key`. */
 };

@@ -36,6 +36,11 @@ static void fail_to_store(struct core *core, struct commit *commit, struct error
     finish(core, commit, error);
 }
 
+bool commit_is_optional(const struct commit *commit)
+{
+    return commit->request.verb == CORE_FETCH && commit->request.commit != CORE_COMMIT_QUORUM;
+}
+
 void commit_give_up(struct core *core, struct commit *commit)
 {
     ASSERT(commit->phase < COMMIT_DECIDED);
@@ -48,6 +53,9 @@ void commit_give_up(struct core *core, struct commit *commit)
     else if (commit->request.verb != CORE_FETCH)
         error_set(&error, ERROR_UNAVAILABLE,
                   "the nodes that decide writes of %s are not responding; try again", commit->key);
+    else if (!commit_is_optional(commit))
+        error_set(&error, ERROR_UNAVAILABLE,
+                  "a majority of the voters did not respond; try again, or use another node");
     if (commit->phase == COMMIT_REPLICATING) {
         commit->decision = error;
         commit_enter(commit, COMMIT_DECIDED);
@@ -462,7 +470,9 @@ static void follow_members(struct core *core, struct commit *commit)
 
 static void start(struct core *core, struct commit *commit)
 {
-    if (coordinator_may_be_new(core))
+    if (commit->request.verb == CORE_FETCH && commit->request.commit == CORE_COMMIT_QUORUM)
+        commit_begin_round(core, commit, COMMIT_FETCHING, 0, true);
+    else if (coordinator_may_be_new(core))
         commit_begin_handover(core, commit);
     else if (commit->request.verb == CORE_FETCH)
         fetch_from_coordinator(core, commit);

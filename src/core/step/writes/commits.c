@@ -170,7 +170,7 @@ void commits_fetch(struct core *core, const struct core_request *request)
     if (is_needed && core->commits->count < COMMITS_MAX / 2 &&
         commits_begin(core, request, &error) == 0)
         return;
-    const bool fails = is_needed && request->commit == CORE_COMMIT_PREFER_COORDINATED;
+    const bool fails = is_needed && request->commit != CORE_COMMIT_LOCAL;
     effects_reply(core->effects, request->id, fails ? ERROR_LIMIT : ERROR_NONE,
                   (struct bytes){.data = NULL}, "%s",
                   fails ? "too many requests are waiting for other nodes; try again" : "");
@@ -233,7 +233,7 @@ void commit_announce_here(struct core *core, const struct commit *commit)
 
 static bool is_impatient(const struct core *core, const struct commit *commit)
 {
-    return commit->request.verb == CORE_FETCH ||
+    return commit_is_optional(commit) ||
            (commit->request.commit == CORE_COMMIT_PREFER_COORDINATED && majority_is_lost(core));
 }
 
@@ -359,7 +359,7 @@ static bool lacks_majority(const struct core *core, const struct commit *commit)
 {
     if (commit->is_resumed) /* A resumed deletion may have been rejected long ago. */
         return majority_is_lost(core);
-    return commit->request.verb != CORE_FETCH && !commit->request.allows_minority &&
+    return !commit_is_optional(commit) && !commit->request.allows_minority &&
            majority_rejects_writes(core);
 }
 

@@ -158,6 +158,8 @@ void commit_take_result(struct core *core, struct commit *commit,
 void commit_advance(struct core *core, struct commit *commit);
 /* Returns true if the write deletes its object, as far as is known. */
 bool commit_deletes(const struct commit *commit);
+/* Returns true for a fetch that succeeds even if no other node responds. */
+bool commit_is_optional(const struct commit *commit);
 /* Decides the write on this node, without waiting for any other. */
 void commit_decide_locally(struct core *core, struct commit *commit);
 /* Stops waiting, and tells the client whether the write may have taken effect. */

@@ -1060,6 +1060,23 @@ START_TEST(a_new_minority_completes_no_write_that_needs_a_quorum)
 }
 END_TEST
 
+/* Each node misses a write in turn, so that it is also the key's coordinator once. */
+START_TEST(a_fetch_from_a_quorum_fails_or_has_what_the_majority_wrote)
+{
+    const struct core_request fetch = {.verb = CORE_FETCH, .commit = CORE_COMMIT_QUORUM};
+    const size_t stale = (size_t)_i % 3, writer = (stale + 1) % 3;
+    isolate(stale, true);
+    cluster_write(&c, writer, CORE_APPLY, KEY, "{}", CORE_ACK_LOCAL, 0);
+    cluster_run(&c, 500);
+    const bool heals = _i < 3;
+    isolate(stale, !heals);
+    ck_assert_uint_eq(version_at(stale), 0);
+    ck_assert_int_eq(await(send_request(stale, fetch, ""), heals ? 20 : 6000),
+                     heals ? ERROR_NONE : ERROR_UNAVAILABLE);
+    ck_assert_uint_eq(version_at(stale), heals ? version_at(writer) : 0);
+}
+END_TEST
+
 static bool append_body(void *context, const struct store_object *object, bool lost)
 {
     buf_append_bytes(context, object->body);
@@ -1155,6 +1172,7 @@ int main(void)
                         2);
     tcase_add_test(tcase, a_restarted_node_admits_no_charge_until_it_is_synchronized);
     tcase_add_loop_test(tcase, a_new_minority_completes_no_write_that_needs_a_quorum, 0, 8);
+    tcase_add_loop_test(tcase, a_fetch_from_a_quorum_fails_or_has_what_the_majority_wrote, 0, 6);
     tcase_add_test(tcase, only_permits_stay_in_the_history_of_a_job);
     tcase_add_loop_test(tcase, the_history_has_small_configmaps_but_no_secrets, 0, 2);
     suite_add_tcase(suite, tcase);
