@@ -370,10 +370,13 @@ static int stop_waiting(const char *data_dir, struct buf *report, struct error *
         disk_batch_delete(changes, DISK_META, bytes_of_string(CORE_UNSYNCHRONIZED_KEY));
         disk_batch_delete(changes, DISK_META, bytes_of_string(CORE_LOST_OBJECTS_KEY));
         buf_append_text(
-            report, "This node no longer waits for its lost objects. A lost policy, quota, "
-                    "webhook or namespace label no longer restricts anyone, a Job may run "
-                    "again, and the volume of a lost PVC must be adopted. To apply the objects "
-                    "again before any pod or rule changes, start the agent with --safe-mode.\n");
+            report,
+            "This node no longer waits for its lost objects. A lost policy, quota, "
+            "webhook or namespace label no longer restricts anyone, a Job may run "
+            "again, and the volume of a lost PVC must be adopted. A revoked credential or a "
+            "deleted role binding may be valid again: check `shoal access list` and the "
+            "bindings, and revoke it again. To apply the objects "
+            "again before any pod or rule changes, start the agent with --safe-mode.\n");
     }
     if (has_record(disk, DISK_REGISTERS, bytes_of_string(REGISTER_LOSS_KEY))) {
         put_mark(changes, DISK_REGISTERS, REGISTER_LOSS_KEY, REGISTER_LOSS_ACCEPTED);

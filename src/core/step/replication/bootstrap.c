@@ -102,9 +102,9 @@ const char *core_unsynchronized_message(const struct core *core)
     const bool is_unanswered = bootstrap->replied_boot_ms == 0 ||
                                core->now.boot_ms >= bootstrap->replied_boot_ms + SOURCE_MS;
     if (core_awaits_administrator(core))
-        return "state.mdb was damaged, and may have lost a policy. Only local root is served, "
-               "and no pod changes. Apply what is missing, stop the agent, run `shoal admin state "
-               "repair --accept-loss`, and start it again";
+        return "state.mdb was damaged, and may have lost a policy or a revocation. Only local root "
+               "is served, and no pod changes. Repeat what is missing, stop the agent, run `shoal "
+               "admin state repair --accept-loss`, and start it again";
     if (is_unanswered && core->damage.has_lost_objects)
         return "this node's state file was damaged, and no node that has the lost records "
                "responds. Its pods keep running. If there is no such node, stop its agent, run "
