@@ -69,6 +69,10 @@ void credentials_delete(struct api_request *request);
 void credentials_restore(struct api_request *request); /* See entries.h. */
 void servers_handle(struct api_request *request);
 
+/* ---- revocations.c */
+void revocations_check(struct api_request *request);
+void revocations_local(struct api_request *request);
+
 /* ---- reviews.c */
 void access_review_handle(struct api_request *request);
 void subject_review_handle(struct api_request *request);

@@ -545,11 +545,14 @@ void access_authenticate(struct api_request *request)
 #define RECHECK_PAUSE_MS 500
 
 /* A request is authenticated when its headers arrive, and its body can follow hours later. Logging
- * out and using a login link end the request's own token, and still need a response. */
+ * out and using a login link end the request's own token, and still need a response. So may a
+ * revocation, which is the only deletion on a route for administrators. */
 static bool is_revocable(const struct api_request *request)
 {
     const struct route *route = request->route;
-    return request->state < REQUEST_RESPONDED && request->client.needs_auth &&
+    const bool is_revoking = request->state == REQUEST_RUNNING && request->rule == RULE_ADMIN &&
+                             request->method == HTTP1_DELETE;
+    return request->state < REQUEST_RESPONDED && request->client.needs_auth && !is_revoking &&
            (route == NULL || (route->handle != session_create && route->handle != session_delete));
 }
 

@@ -58,6 +58,21 @@ void oidc_users_add_ids(struct api *api, struct keyset *ids)
         keyset_set(ids, user_of_record(object).id, true);
 }
 
+bool oidc_users_add_keys(struct api *api, const struct access_creators *creators, json_t *keys)
+{
+    char key[OIDC_USER_KEY_BYTES];
+    const size_t before_count = json_object_size(keys);
+    for (size_t i = 0; i < creators->count; i++)
+        if ((creators->ids[i] & OIDC_USER_FIRST_BIT) != 0)
+            json_object_set_new(keys, user_record_key(creators->ids[i], key), json_true());
+    CORE_OBJECTS_FOREACH (object, api->host.core, OIDC_USER_PREFIX) {
+        const struct access_creators current = {.ids = {user_of_record(object).id}, .count = 1};
+        if (creators_overlap(creators, &current))
+            json_object_set_new(keys, object->key, json_true());
+    }
+    return json_object_size(keys) > before_count;
+}
+
 void oidc_user_revoke(struct api_request *request, const char *name, json_t *response)
 {
     struct api *api = request->api;

@@ -24,6 +24,9 @@ struct oidc_user oidc_user_find(struct api *api, const char *name);
 bool oidc_user_is_unrevoked(struct api *api, uint64_t id);
 /* Adds the current IDs of all revoked users. */
 void oidc_users_add_ids(struct api *api, struct keyset *ids);
+/* Adds to the set `keys` those of the records that would revoke one of the creators. Returns false
+ * if none of them is a user of the provider. */
+bool oidc_users_add_keys(struct api *api, const struct access_creators *creators, json_t *keys);
 /* Revokes the user, and responds with `response`, of which it takes ownership. */
 void oidc_user_revoke(struct api_request *request, const char *name, json_t *response);
 

@@ -162,6 +162,18 @@ bool rbac_may_grant(struct api *api, const struct access_user *user, const char 
                            (struct rbac_reach){namespace_name, by_name, by_name || is_own});
 }
 
+void rbac_add_sources(struct api *api, const struct access_user *user, const char *namespace_name,
+                      json_t *keys)
+{
+    struct rbac_identity identity;
+    rbac_identity_init(&identity, user);
+    rbac_index_add_sources(api, rbac_subjects_of(&identity, true), "", keys);
+    if (namespace_name[0] != '\0')
+        rbac_index_add_sources(api, rbac_subjects_of(&identity, true), namespace_name, keys);
+    if (user->role >= ACCESS_VIEW)
+        clusterroles_add_sources(api, access_role_name(user->role), keys);
+}
+
 /* ---- Bindings in other namespaces */
 
 json_t *rbac_namespaces(struct api *api, const struct access_user *user)

@@ -22,6 +22,10 @@ bool rbac_permits(struct api *api, const struct access_user *user,
  * do, because the same limit applies to the recipient. */
 bool rbac_may_grant(struct api *api, const struct access_user *user, const char *namespace_name,
                     const struct access_attrs *attrs);
+/* Adds to the set `keys` those of the bindings that apply to the user in the cluster scope or in
+ * the namespace, which may be "", and those of the roles from which their rules come. */
+void rbac_add_sources(struct api *api, const struct access_user *user, const char *namespace_name,
+                      json_t *keys);
 /* Returns a new array of the user's own namespace and those in which a RoleBinding applies to the
  * user. */
 json_t *rbac_namespaces(struct api *api, const struct access_user *user);

@@ -407,6 +407,30 @@ bool rbac_index_any_role(struct api *api, struct rbac_subjects subjects, const c
     return false;
 }
 
+static void rbac_add_binding_sources(struct api *api, const struct rbac_entry *binding,
+                                     json_t *keys)
+{
+    json_object_set_new(keys, binding->key, json_true());
+    if (binding->role_key == NULL)
+        return;
+    if (string_has_prefix(binding->role_key, RBAC_CLUSTER_ROLES))
+        clusterroles_add_sources(api, binding->role_key + strlen(RBAC_CLUSTER_ROLES), keys);
+    else
+        json_object_set_new(keys, binding->role_key, json_true());
+}
+
+void rbac_index_add_sources(struct api *api, struct rbac_subjects subjects,
+                            const char *namespace_name, json_t *keys)
+{
+    struct rbac_index *index = api->rbac;
+    rbac_index_refresh(api);
+    for (size_t i = 0; i < subjects.count; i++)
+        for (struct rbac_link *link = rbac_link_seek(index, subjects.items[i], namespace_name, "");
+             link != NULL && string_equal(link->binding->namespace_name, namespace_name);
+             link = rbac_link_next(index, link))
+            rbac_add_binding_sources(api, link->binding, keys);
+}
+
 /* A missing role gives nothing, or deleting that of a grant would make its namespace trusted.
  * Creating a ClusterRole checks its bindings again. */
 static enum rules_power rbac_bound_power(struct api *api, struct rbac_entry *binding)

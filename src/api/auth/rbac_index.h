@@ -55,6 +55,10 @@ struct rbac_role {
  * "". Returns true as soon as `visit` does. */
 bool rbac_index_any_role(struct api *api, struct rbac_subjects subjects, const char *namespace_name,
                          bool (*visit)(void *context, const struct rbac_role *role), void *context);
+/* Adds to the set `keys` those of the same bindings, and of the roles that their rules come from.
+ */
+void rbac_index_add_sources(struct api *api, struct rbac_subjects subjects,
+                            const char *namespace_name, json_t *keys);
 /* Returns a ClusterRole, or NULL. It is valid until an object changes. */
 const struct rbac_role *rbac_index_cluster_role(struct api *api, const char *name);
 /* Returns the key of a binding that gives rights outside its namespace to a service account, or

@@ -127,6 +127,17 @@ bool session_find_user(struct api *api, const struct api_request *request, const
     return found;
 }
 
+void session_unwrap(struct api *api, struct buf *token, json_t *keys)
+{
+    struct session session;
+    if (session_open(api, buf_text(token), &session)) {
+        json_object_set_new(keys, session.key, json_true());
+        buf_clear(token);
+        buf_append_bytes(token, bytes_of_buf(&session.original));
+    }
+    session_fini(&session);
+}
+
 /* ---- Choosing a slot */
 
 struct choice {

@@ -17,6 +17,10 @@
 bool session_find_user(struct api *api, const struct api_request *request, const char *token,
                        struct access_user *ret_user);
 
+/* If `token` is that of an open session, adds the key of its slot to the set `keys`, and replaces
+ * it with the token that the user logged in with, which is empty for root. */
+void session_unwrap(struct api *api, struct buf *token, json_t *keys);
+
 /* Describes the caller: name, role, namespaces and the time at which the token expires. */
 void session_get(struct api_request *request);
 /* Starts a session. With ?link=true, the token is short-lived and can only start a session, once.

@@ -20,6 +20,8 @@
 #define AGGREGATE_TO GROUP "/aggregate-to-"
 /* The key in `api->rights` of the computed rules, by role name. */
 #define COMPUTED "computed"
+/* Likewise, of the keys of the roles from which those rules come. */
+#define SOURCES "sources"
 
 /* ---- Built-in roles */
 
@@ -218,9 +220,43 @@ static json_t *computed_rules(struct api *api)
     return json_object_get(api->rights, COMPUTED);
 }
 
+/* Returns a new set of the keys of the stored roles from which a role gets its rules. */
+static json_t *find_sources(struct api *api, const char *name)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    const size_t builtin = builtin_find(name);
+    const struct store_object *object =
+        lookup_get(api->host.core, &model_kind_clusterrole, "", name);
+    json_auto_t *role = builtin < BUILTINS_COUNT ? builtin_new(builtin)
+                        : object != NULL         ? json_incref(clusterrole_parsed(api, object))
+                                                 : NULL;
+    json_auto_t *roles = json_object_get(role, "aggregationRule") != NULL
+                             ? follow_selectors(api, role, false)
+                             : json_pack("[O*]", role);
+    json_t *keys = json_object();
+    JSON_ARRAY_FOREACH (source, roles) {
+        TEXT_FORMAT(key, PREFIX "%s", field_text(source, "metadata.name"));
+        if (!clusterroles_is_builtin(field_text(source, "metadata.name")))
+            json_object_set_new(keys, key, json_true());
+    }
+    return keys;
+}
+
+/* Many bindings can refer to one aggregated role, so its sources are computed only once. */
+void clusterroles_add_sources(struct api *api, const char *name, json_t *keys)
+{
+    if (json_object_get(rights_of(api), SOURCES) == NULL)
+        json_object_set_new(api->rights, SOURCES, json_object());
+    json_t *sources = json_object_get(api->rights, SOURCES);
+    if (json_object_get(sources, name) == NULL)
+        json_object_set_new(sources, name, find_sources(api, name));
+    json_object_update(keys, json_object_get(sources, name));
+}
+
 void clusterroles_forget(struct api *api, const char *key)
 {
     json_object_del(api->rights, key);
+    json_object_del(api->rights, SOURCES);
     json_object_del(api->rights, COMPUTED);
 }
 

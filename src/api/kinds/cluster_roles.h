@@ -17,6 +17,9 @@ bool clusterroles_resolve(struct api *api, const char *name, struct role *ret_ro
  * or NULL, and to an array of it and the roles that aggregate it. */
 json_t *clusterroles_rules(struct api *api, json_t *role);
 json_t *clusterroles_including(struct api *api, json_t *role);
+/* Adds to the set `keys` those of the ClusterRole and of the roles that it aggregates, except for
+ * built-in ones. */
+void clusterroles_add_sources(struct api *api, const char *name, json_t *keys);
 /* Discards the computed rules. Call it when the ClusterRole `key` changes. */
 void clusterroles_forget(struct api *api, const char *key);
 

@@ -28,7 +28,7 @@ static void objects_serve(struct api_request *request, const struct resource_pat
     else if (method == HTTP1_DELETE && path->name != NULL)
         delete_object(request, path);
     else if (method == HTTP1_DELETE)
-        delete_collection(request, path);
+        delete_collection(request);
     else if (path->kind->is_custom && (method == HTTP1_PUT || method == HTTP1_PATCH))
         respond_failure(request, 400, "BadRequest", NULL, "name must be provided");
     else

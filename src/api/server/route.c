@@ -23,6 +23,7 @@
 #include "src/api/hooks.h"
 #include "src/api/kinds/kinds.h"
 #include "src/api/leases/leases.h"
+#include "src/api/majority/confirmation.h"
 #include "src/api/metrics/metrics.h"
 #include "src/api/openapi/openapi.h"
 #include "src/api/problems/problems.h"
@@ -129,6 +130,8 @@ static const struct route routes[] = {
     {HTTP1_GET, "/shoal/v1/queue", queue_handle, NULL, RULE_AUTHENTICATED},
     {HTTP1_GET, "/shoal/v1/requests", requests_list, NULL, RULE_QUERY_INGRESSES},
     {HTTP1_GET, "/shoal/v1/requests/here", requests_local, NULL, RULE_CLUSTER_VIEWER_OR_NODE},
+    {HTTP1_GET, "/shoal/v1/revocations", revocations_check, NULL, RULE_ADMIN},
+    {HTTP1_GET, "/shoal/v1/revocations/here", revocations_local, NULL, RULE_OWNER_OR_NODE},
     {HTTP1_GET, "/shoal/v1/roster/reset", roster_reset_plan, NULL, RULE_OWNER},
     {HTTP1_POST, "/shoal/v1/roster/reset", roster_reset_handle, NULL, RULE_OWNER},
     {HTTP1_GET, "/shoal/v1/servers", servers_handle, NULL, RULE_VIEWER},
@@ -480,27 +483,49 @@ static bool demands_table(const struct api_request *request)
 }
 
 /* These routes store settings, credentials and image names without a coordinator, so that a
- * revocation on any node prevails (docs/adr/0269). Apart from revocations, they need a majority
- * like other writes. */
-static void serve_route(struct api_request *request)
+ * revocation on any node prevails (docs/adr/0269). They need a majority like other writes. */
+static bool route_needs_majority(const struct api_request *request)
 {
     static void (*const writers[])(struct api_request *) = {
         bans_delete,         credentials_add_token,  credentials_create,
         credentials_restore, entry_restore_provider, oidc_put,
         quarantines_release, set_aside_restore,      images_remove,
         session_create};
-    struct error error = ERROR_INIT;
-    bool writes = false;
     HOOKS_FOREACH (table, features_api, needs_majority)
-        writes = writes || (*table)->needs_majority(request);
+        if ((*table)->needs_majority(request))
+            return true;
     for (size_t i = 0; i < ARRAY_LENGTH(writers); i++)
-        writes = writes || request->route->handle == writers[i];
+        if (request->route->handle == writers[i])
+            return true;
+    return false;
+}
+
+/* These routes lock someone out, or take over the vote, so they must work without a majority. That
+ * is only for root on the node. A token may have been revoked, and its holder could otherwise lock
+ * out the other administrators, or make this node a majority of its own. */
+static bool route_is_emergency(const struct api_request *request)
+{
+    static void (*const handlers[])(struct api_request *) = {
+        bans_put, credentials_delete, keys_step, oidc_delete, roster_reset_handle};
+    for (size_t i = 0; i < ARRAY_LENGTH(handlers); i++)
+        if (request->route->handle == handlers[i])
+            return true;
+    return false;
+}
+
+static void serve_route(struct api_request *request)
+{
+    const bool needs_root = route_is_emergency(request) && !request->client.local;
     /* Requests that any pod may send could flood the log, so their handlers decide. */
     if (request->method != HTTP1_GET && request->rule != RULE_RESOURCE &&
         request->rule != RULE_AUTHENTICATED && !request->user.is_node)
         access_log(request, http1_method_str(request->method), request->path);
-    if (writes && core_require_majority(request->api->host.core, &error) < 0)
-        respond_error(request, error.code, error.message);
+    if (needs_root && core_require_majority(request->api->host.core, &ERROR_INIT) < 0)
+        respond_error(request, ERROR_UNAVAILABLE,
+                      "this node does not reach a majority of the voters, so it cannot confirm "
+                      "your access; use another node, or run the command as root on this one");
+    else if (needs_root || route_needs_majority(request))
+        confirm_access(request, request->route->handle);
     else
         request->route->handle(request);
 }

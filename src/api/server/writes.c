@@ -15,6 +15,7 @@
 #include "src/api/backends/backend.h"
 #include "src/api/custom/conversion.h"
 #include "src/api/custom/definitions.h"
+#include "src/api/majority/confirmation.h"
 #include "src/api/request/pending.h"
 #include "src/api/status/status.h"
 #include "src/api/write/quota_coordinator.h"
@@ -62,6 +63,7 @@ static void take_answer(struct write_wait *wait, json_t *answer)
     wait->conversion = NULL;
     write->request->began_boot_ms += api_now(write->api).boot_ms - wait->since_boot_ms;
     write_answer(write, answer);
+    write->is_confirmed = false; /* A slow webhook must not let a write outlast a revocation. */
     if (json_object_size(write->answers) <= ANSWERS_MAX)
         request_restart(write->request);
     else
@@ -137,6 +139,12 @@ static void poll_quota_turn(void *state)
         write->request->pending.due_boot_ms = api_now(write->api).boot_ms + QUOTA_POLL_MS;
     else
         request_restart(write->request);
+}
+
+static void on_confirmed(struct api_request *request)
+{
+    request->write->is_confirmed = true;
+    request_restart(request);
 }
 
 /* ---- The commit */
@@ -220,6 +228,9 @@ static void step(struct write *write)
                       (struct pending){.times_out = true,
                                        .due = poll_quota_turn,
                                        .due_boot_ms = api_now(write->api).boot_ms + QUOTA_POLL_MS});
+        break;
+    case WRITE_NEEDS_CONFIRMATION:
+        confirm_access(write->request, on_confirmed);
         break;
     case WRITE_NEEDS_TRUST:
         trust_store(write->request);

@@ -79,7 +79,6 @@ static bool wide_group_admits(struct api_request *request, const struct model_ob
         respond_warning(request, "all users and the pods of all namespaces gain these permissions");
     if (!subject_is_all_accounts(subject))
         return true;
-    trust_require_majority(request);
     CORE_OBJECTS_FOREACH (stored, request->api->host.core, "namespaces/") {
         const char *name = model_key_name(stored->key);
         const enum trust_usage usage = trust_parse(stored->body).usage;
@@ -125,8 +124,6 @@ bool subjects_admit(struct api_request *request, const struct model_object *obje
                                request, home, object,
                                "it gives service accounts permissions outside their namespace"))
             return false;
-        if (needs_trust)
-            trust_require_majority(request);
         if (power == RULES_WRITE && account_may_be_held(request->api, subject, binding))
             trust_note_holder(request, scope);
         if (is_foreign && !needs_trust && warning.size_bytes == 0)

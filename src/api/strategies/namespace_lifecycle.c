@@ -110,7 +110,10 @@ static bool keep_host_ports(struct api_request *request, struct model_object *ob
         model_annotate(json, MODEL_ANNOTATION_HOST_PORTS, slice_parse(was));
         return grant_reload(request, json, object);
     }
-    if (is.size_bytes == 0 || slice_equal(is, was) || access_is_owner(&request->user))
+    if (is.size_bytes == 0 || slice_equal(is, was))
+        return true;
+    trust_require_majority(request);
+    if (access_is_owner(&request->user))
         return true;
     respond_failure(
         request, 403, "Forbidden", NULL,

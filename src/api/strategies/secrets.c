@@ -129,12 +129,17 @@ bool grant_reload(struct api_request *request, json_t *json, struct model_object
     return is_valid;
 }
 
+bool secret_is_token(struct bytes body)
+{
+    char type[sizeof(TYPE)];
+    return slice_text(slice_member(body, "type"), type, sizeof(type)) && string_equal(type, TYPE);
+}
+
 bool secret_grant(struct api_request *request, const struct resource_path *path,
                   struct model_object *object)
 {
     const struct bytes body = model_object_body(object);
-    char type[sizeof(TYPE)];
-    if (!slice_text(slice_member(body, "type"), type, sizeof(type)) || !string_equal(type, TYPE))
+    if (!secret_is_token(body))
         return true;
     json_auto_t *secret = model_body_parse(body);
     json_auto_t *before = path->name != NULL ? object_find(request->api, path) : NULL;

@@ -14,6 +14,11 @@
 #include "src/api/write/pod_writes.h"
 #include "src/api/write/write.h"
 
+static bool always(struct bytes body)
+{
+    return true;
+}
+
 static const struct strategy strategies[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_POD] = {.write_generated = pods_write, .choose = pod_choose},
     [MODEL_KIND_DAEMONSET] = {.finish = daemonset_count_templates},
@@ -24,10 +29,12 @@ static const struct strategy strategies[MODEL_KINDS_COUNT] = {
                               .grant = namespace_keep_trust,
                               .admit = namespace_admit},
     [MODEL_KIND_CONFIGMAP] = {.choose = root_ca_choose, .grant = compose_revision_mark},
-    [MODEL_KIND_CLUSTERROLE] = {.admit = escalation_allows_role},
-    [MODEL_KIND_ROLE] = {.admit = escalation_allows_role},
-    [MODEL_KIND_ROLEBINDING] = {.choose = subjects_choose, .admit = escalation_allows_binding},
-    [MODEL_KIND_CLUSTERROLEBINDING] = {.admit = escalation_allows_binding},
+    [MODEL_KIND_CLUSTERROLE] = {.gives_access = always, .admit = escalation_allows_role},
+    [MODEL_KIND_ROLE] = {.gives_access = always, .admit = escalation_allows_role},
+    [MODEL_KIND_ROLEBINDING] = {.gives_access = always,
+                                .choose = subjects_choose,
+                                .admit = escalation_allows_binding},
+    [MODEL_KIND_CLUSTERROLEBINDING] = {.gives_access = always, .admit = escalation_allows_binding},
     [MODEL_KIND_ADDRESSPOOL] = {.admit = addresspool_admit},
     [MODEL_KIND_CUSTOMRESOURCEDEFINITION] = {.finish = definition_finish,
                                              .admit = definition_admit},
@@ -37,7 +44,7 @@ static const struct strategy strategies[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_CERTIFICATESIGNINGREQUEST] = {.choose = certificate_request_choose,
                                               .check_status = certificate_request_check_status},
     [MODEL_KIND_LIMITRANGE] = {.choose = limitrange_choose},
-    [MODEL_KIND_SECRET] = {.grant = secret_grant},
+    [MODEL_KIND_SECRET] = {.gives_access = secret_is_token, .grant = secret_grant},
     [MODEL_KIND_SERVICE] = {.choose = service_choose, .record = exposure_record_service},
     [MODEL_KIND_INGRESS] = {.record = exposure_record_ingress},
     [MODEL_KIND_PERSISTENTVOLUMECLAIM] = {.choose = pvc_choose, .admit = pvc_admit},

@@ -7,6 +7,9 @@
 #include "src/api/write/stages.h"
 
 struct strategy {
+    /* Optional. Returns true if the object with this body gives someone access to the API. Every
+     * write that changes or deletes such an object needs a majority (majority/confirmation.h). */
+    bool (*gives_access)(struct bytes body);
     /* Optional. A stage that admits and submits the validated write of such an object, or of one
      * that was stored that way. It does nothing for any other object. */
     bool (*write_generated)(struct write *write);
@@ -56,6 +59,7 @@ bool escalation_allows_role(struct api_request *request, const struct model_obje
 /* Replaces `object` with `json`, to which a `grant` hook has added something. Validates it again,
  * because the additions count toward its limits. Responds and returns false if it is invalid. */
 bool grant_reload(struct api_request *request, json_t *json, struct model_object *object);
+bool secret_is_token(struct bytes body);
 bool secret_grant(struct api_request *request, const struct resource_path *path,
                   struct model_object *object);
 

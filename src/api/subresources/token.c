@@ -9,6 +9,7 @@
 #include "src/api/auth/authorize.h"
 #include "src/api/auth/trust.h"
 #include "src/api/kinds/kinds.h"
+#include "src/api/majority/confirmation.h"
 #include "src/api/subresources/subresources.h"
 #include "src/api/write/managers.h"
 
@@ -152,7 +153,7 @@ static bool grant_token_request(struct write *write)
                                      field_at(write->current, "metadata.name"), "uid",
                                      field_at(write->current, "metadata.uid"), "creationTimestamp",
                                      present_time(write->request->arrived_wall_ms)));
-    if (!admit_objects(write, ADMISSION_VALIDATE, &write->body, NULL))
+    if (!admit_objects(write, ADMISSION_VALIDATE, &write->body, NULL) || !confirm_writer(write))
         return false;
     trust_note_token(write->request, write->path.namespace_name, write->path.name);
     if (trust_is_pending(write->request))

@@ -29,5 +29,5 @@ void delete_show_started(struct api *api, const struct model_kind_info *kind, ui
                          json_t *object);
 
 /* ---- delete_collection.c */
-void delete_collection(struct api_request *request, const struct resource_path *path);
+void delete_collection(struct api_request *request); /* Deletes from the request's subject. */
 #endif

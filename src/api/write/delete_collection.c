@@ -10,7 +10,9 @@
 #include "src/api/backends/backend.h"
 #include "src/api/changes/changes.h"
 #include "src/api/custom/conversion.h"
+#include "src/api/majority/confirmation.h"
 #include "src/api/resource/resource.h"
+#include "src/api/strategies/strategies.h"
 #include "src/api/write/delete.h"
 #include "src/api/write/write.h"
 
@@ -272,8 +274,9 @@ static void on_converted(void *state, const char *failure)
     finish(collection);
 }
 
-void delete_collection(struct api_request *request, const struct resource_path *path)
+static void begin_collection(struct api_request *request)
 {
+    const struct resource_path *path = &request->subject;
     struct core_request core_request = {.verb = CORE_DELETE};
     struct delete_options options;
     struct view view;
@@ -303,4 +306,13 @@ void delete_collection(struct api_request *request, const struct resource_path *
     if (!collection->options.dry_run)
         access_log(request, "DELETE", path->kind->plural);
     proceed(collection);
+}
+
+/* Each deletion is announced to a majority of the voters, so only the user remains to confirm. */
+void delete_collection(struct api_request *request)
+{
+    if (strategy_of(request->subject.kind)->gives_access != NULL)
+        confirm_access(request, begin_collection);
+    else
+        begin_collection(request);
 }

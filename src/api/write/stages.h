@@ -28,14 +28,15 @@ enum write_state {
 
 enum write_need {
     WRITE_NEEDS_NOTHING,
-    WRITE_NEEDS_COPY,       /* The version of the URL's object that its coordinator has. */
-    WRITE_NEEDS_ADMISSION,  /* The admission chain's answer to `question`. */
-    WRITE_NEEDS_CONVERSION, /* A conversion webhook's answer to `question`. */
-    WRITE_NEEDS_FORWARDING, /* To `quota_coordinator`, which then responds. */
-    WRITE_NEEDS_QUOTA_TURN, /* The end of earlier writes that use the quotas of `key`. */
-    WRITE_NEEDS_TRUST,      /* A Namespace that records the usage in `request->trust`. */
-    WRITE_NEEDS_COMMIT,     /* The `outcome` of `core_request`. */
-    WRITE_NEEDS_REREAD,     /* Only time on the event loop, to read the object again. */
+    WRITE_NEEDS_COPY,         /* The version of the URL's object that its coordinator has. */
+    WRITE_NEEDS_ADMISSION,    /* The admission chain's answer to `question`. */
+    WRITE_NEEDS_CONVERSION,   /* A conversion webhook's answer to `question`. */
+    WRITE_NEEDS_FORWARDING,   /* To `quota_coordinator`, which then responds. */
+    WRITE_NEEDS_QUOTA_TURN,   /* The end of earlier writes that use the quotas of `key`. */
+    WRITE_NEEDS_CONFIRMATION, /* Of the user's access, by a majority of the voters. */
+    WRITE_NEEDS_TRUST,        /* A Namespace that records the usage in `request->trust`. */
+    WRITE_NEEDS_COMMIT,       /* The `outcome` of `core_request`. */
+    WRITE_NEEDS_REREAD,       /* Only time on the event loop, to read the object again. */
 };
 
 struct write;
@@ -101,6 +102,7 @@ struct write {
     boot_ms_t answers_deadline_boot_ms;
     bool has_fetched;   /* The coordinator's copy was requested. */
     bool has_forwarded; /* It was forwarded. If it runs again, that node has not responded. */
+    bool is_confirmed;  /* The voters have confirmed the user's access since the last answer. */
     bool has_committed; /* The first of two commits has succeeded. */
 
     /* These last until the write returns to WRITE_READING. */

@@ -21,9 +21,11 @@
 #include "src/api/kinds/implicit.h"
 #include "src/api/kinds/kinds.h"
 #include "src/api/lookup/lookup.h"
+#include "src/api/majority/confirmation.h"
 #include "src/api/request/failures.h"
 #include "src/api/request/media_types.h"
 #include "src/api/status/status.h"
+#include "src/api/strategies/strategies.h"
 #include "src/api/watch/flush.h"
 #include "src/api/write/delete.h"
 #include "src/api/write/quarantine.h"
@@ -302,14 +304,61 @@ static bool conclude_write(struct write *write)
     return is_done;
 }
 
+/* ---- The review */
+
+/* Returns true if the write would store exactly `stored`. */
+static bool keeps_body(struct write *write, struct bytes stored)
+{
+    const struct bytes body = write->core_request.body;
+    buf_auto_t sealed = BUF_INIT;
+    if (!write->path.kind->sealed || body.size_bytes == 0)
+        return bytes_equal(body, stored);
+    if (vault_seal(&write->api->host, write->key, body, &sealed, &ERROR_INIT) < 0)
+        return false;
+    keep_reseal_mark(write, &sealed);
+    return bytes_equal(bytes_of_buf(&sealed), stored);
+}
+
+/* A manifest whose roles and bindings are as they were can still be applied on any node. If the
+ * coordinator turns out to have another version, the write reads that and comes here again. */
+static bool changes_access(struct write *write)
+{
+    bool (*const gives_access)(struct bytes) = strategy_of(write->path.kind)->gives_access;
+    struct store_object stored;
+    if (gives_access == NULL)
+        return false;
+    if (!core_raw_object(write->api->host.core, write->key, &stored))
+        return gives_access(write->core_request.body);
+    return (gives_access(stored.body) || gives_access(write->core_request.body)) &&
+           !keeps_body(write, stored.body);
+}
+
+/* Every verb and subresource passes this stage. It precedes forwarding, because a peer takes this
+ * node's word for who the user is. */
+static bool confirm_majority(struct write *write)
+{
+    const struct core_request *request = &write->core_request;
+    if (request->dry_run)
+        return true;
+    if (changes_access(write))
+        trust_require_majority(write->request);
+    const bool records_trust = write->request->trust.namespace_name[0] != '\0';
+    return (request->commit != CORE_COMMIT_QUORUM && !records_trust) || confirm_writer(write);
+}
+
 static bool record_trust(struct write *write)
 {
     return !trust_is_pending(write->request) || write_needs(write, WRITE_NEEDS_TRUST);
 }
 
 const struct write_stage write_submit_stages[] = {
-    {WRITE_REVIEWING, admit_submission}, {WRITE_REVIEWING, quota_coordinator_admits},
-    {WRITE_REVIEWING, record_trust},     {WRITE_COMMITTING, seal_body},
-    {WRITE_COMMITTING, record_base},     {WRITE_COMMITTING, commit},
-    {WRITE_RESPONDING, conclude_write},  WRITE_STAGES_END,
+    {WRITE_REVIEWING, confirm_majority},
+    {WRITE_REVIEWING, admit_submission},
+    {WRITE_REVIEWING, quota_coordinator_admits},
+    {WRITE_REVIEWING, record_trust},
+    {WRITE_COMMITTING, seal_body},
+    {WRITE_COMMITTING, record_base},
+    {WRITE_COMMITTING, commit},
+    {WRITE_RESPONDING, conclude_write},
+    WRITE_STAGES_END,
 };

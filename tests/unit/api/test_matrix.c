@@ -143,6 +143,8 @@ static const struct {
     {"DELETE /shoal/v1/quarantines/{name}", OWNER},
     {"GET /shoal/v1/requests", CLUSTER}, /* Without a namespace parameter. */
     {"GET /shoal/v1/requests/here", CLUSTER "p"},
+    {"GET /shoal/v1/revocations", "aO"},
+    {"GET /shoal/v1/revocations/here", OWNER "p"},
     {"GET /shoal/v1/roster/reset", OWNER},
     {"POST /shoal/v1/roster/reset", OWNER},
     {"GET /shoal/v1/servers", "vea" CLUSTER},

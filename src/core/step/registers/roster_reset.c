@@ -213,7 +213,7 @@ int core_require_majority(const struct core *core, struct error *error)
     return error_set(
         error, ERROR_UNAVAILABLE,
         "this node does not reach a majority of the voters, so it accepts only a plain "
-        "apply, and none of a terminating object or a Job without retries; use another "
-        "node, or bring the voters back%s",
+        "apply, and none that changes a role, a binding, a token, a terminating object or a Job "
+        "without retries; use another node, or bring the voters back%s",
         buf_text(&advice));
 }
