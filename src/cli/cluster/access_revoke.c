@@ -10,6 +10,11 @@
 #include "src/cli/cluster/access.h"
 #include "src/cli/output/table.h"
 
+/* How long the command waits for all nodes to confirm. Gossip reaches them within two seconds. */
+#define CONFIRM_WAIT_MS 3000
+#define CONFIRM_POLL_MS 200
+#define CHECK_HINT      "To ask again, run `shoal access revoke %s --check`.\n"
+
 static void add_leftover(struct table *table, const char *namespace_name, const char *title,
                          const char *reason, const char *user)
 {
@@ -90,6 +95,72 @@ static void print_names(struct cli *cli, const char *heading, const json_t *name
         cli_print(cli, buf_text(&text));
 }
 
+/* ---- Confirmation */
+
+/* Asks the nodes until all have confirmed the revocation, or the wait is over. */
+static int await_confirmation(struct client *client, const char *name, json_t **ret_state,
+                              struct error *error)
+{
+    const uint64_t until_ms = client_now_ms(client) + CONFIRM_WAIT_MS;
+    buf_auto_t path = BUF_INIT;
+    percent_append(&path, "/shoal/v1/revocations?name=", name);
+    for (;;) {
+        json_auto_t *state = NULL;
+        if (client_get(client, buf_text(&path), &state, error) < 0)
+            return -1;
+        if (json_array_size(field_at(state, "unconfirmed")) == 0 ||
+            client_now_ms(client) >= until_ms) {
+            *ret_state = json_incref(state);
+            return 0;
+        }
+        client_sleep(client, CONFIRM_POLL_MS);
+    }
+}
+
+/* A node without a majority must not advise banning the others, which may be the majority. */
+static void print_unconfirmed(FILE *out, const char *name, const json_t *state)
+{
+    buf_auto_t names = BUF_INIT;
+    json_list_join(field_at(state, "unconfirmed"), NULL, ", ", &names);
+    fprintf(out,
+            "These nodes have not confirmed the revocation: %s\n"
+            "Until they have it, they accept the user's reads and plain applies, and pass those\n"
+            "writes on when they reconnect.\n",
+            buf_text(&names));
+    if (field_true(state, "hasMajority")) {
+        fputs("If the user is hostile, ban them now, and reinstall them before they return:\n",
+              out);
+        JSON_ARRAY_FOREACH (node, field_at(state, "unconfirmed"))
+            fprintf(out, "  shoal node ban %s\n", json_text(node));
+    } else {
+        fputs("They include a majority of the voters, so the user may still have full access.\n"
+              "Revoke the user on one of them too. If the user is hostile, ban the nodes that\n"
+              "it names.\n",
+              out);
+    }
+    fprintf(out, CHECK_HINT, name);
+}
+
+/* Prints which nodes have not confirmed the revocation. Returns true if all have. */
+static bool report_confirmation(struct cli *cli, struct client *client, const char *name)
+{
+    struct error error = ERROR_INIT;
+    json_auto_t *state = NULL;
+    if (await_confirmation(client, name, &state, &error) < 0) {
+        fprintf(cli->io.out, "Cannot tell which nodes have the revocation: %s\n" CHECK_HINT,
+                error.message, name);
+        return false;
+    }
+    const bool is_complete = json_array_size(field_at(state, "unconfirmed")) == 0;
+    if (is_complete)
+        cli_print(cli, "All nodes have confirmed the revocation.");
+    else
+        print_unconfirmed(cli->io.out, name, state);
+    return is_complete;
+}
+
+/* ---- The command */
+
 /* Lists first, because the revocation may end the client's own token. A failed list must not
  * prevent the revocation. */
 static int run_revoke(struct cli *cli, const struct cli_arguments *arguments)
@@ -111,6 +182,8 @@ static int run_revoke(struct cli *cli, const struct cli_arguments *arguments)
     buf_append_text(&path, buf_text(&query));
     if (cli_connect(cli, arguments, &client, &error) < 0)
         return cli_fail(cli, &error);
+    if (cli_flag(arguments, "check", false))
+        return report_confirmation(cli, client, name) ? CLI_OK : CLI_FAILURE;
     TABLE_COLUMNS(&table, "NAMESPACE", "LEFT BEHIND", "REASON");
     if (client_get(client, buf_text(&plan_path), &plan, &listing) == 0)
         (void)find_leftovers(client, plan, &table, &listing);
@@ -118,8 +191,10 @@ static int run_revoke(struct cli *cli, const struct cli_arguments *arguments)
     if (!is_dry_run &&
         client_call_json(client, "DELETE", buf_text(&path), NULL, &reply, &error) < 0)
         return cli_fail(cli, &error);
-    if (!is_dry_run)
-        cli_print(cli, "revoked; all nodes will reject it within a few seconds");
+    if (!is_dry_run) {
+        cli_print(cli, "revoked");
+        (void)report_confirmation(cli, client, name);
+    }
     if (field_at(plan, "user") != NULL)
         fprintf(cli->io.out,
                 "This applies to the identity provider's user %s. Check the spelling, and "
@@ -140,6 +215,7 @@ static int run_revoke(struct cli *cli, const struct cli_arguments *arguments)
 }
 
 static const struct cli_option revoke_options[] = {
+    {.name = "check", .help = "Only ask the nodes again, and fail unless all have the revocation"},
     {.name = "dry-run", .help = "Only show what would end, and what would be left behind"},
     {.name = NULL},
 };
@@ -150,9 +226,10 @@ const struct cli_command command_access_revoke = {
     .summary = "Remove a user, and list what they leave behind",
     .description =
         "Revokes the credential, and all credentials and service account tokens that were created\n"
-        "with it. Open requests, including watches, are aborted. A partitioned node applies the\n"
-        "revocation when it reconnects. Workloads and role bindings are listed, but not changed.\n"
-        "NAME can also be a user of the identity provider.",
+        "with it. Open requests, including watches, are aborted. Workloads and role bindings are\n"
+        "listed, but not changed. NAME can also be a user of the identity provider.\n"
+        "The command names the nodes that have not confirmed the revocation after three seconds.\n"
+        "They still accept the user's plain applies, so ban them if the user is hostile.",
     .options = revoke_options,
     .operands = CLI_OPERANDS_OTHER,
     .remote = true,
