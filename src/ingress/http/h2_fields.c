@@ -22,6 +22,8 @@ static bool is_connection_specific(struct bytes name)
 
 static void add_lower(struct h2_fields *fields, struct bytes name, struct bytes value)
 {
+    if (is_connection_specific(name))
+        return;
     /* The name is in a writable buffer, so the cast is safe. */
     uint8_t *letters = (uint8_t *)(uintptr_t)name.data;
     for (size_t i = 0; i < name.size_bytes; i++)
@@ -32,13 +34,12 @@ static void add_lower(struct h2_fields *fields, struct bytes name, struct bytes 
 void h2_add_head(struct h2_fields *fields, const struct http1_head *head)
 {
     for (size_t i = 0; i < head->fields_count; i++)
-        if (!is_connection_specific(head->fields[i].name))
-            add_lower(fields, head->fields[i].name, head->fields[i].value);
+        add_lower(fields, head->fields[i].name, head->fields[i].value);
 }
 
-void h2_add_lines(struct h2_fields *fields, struct buf *lines)
+void h2_add_lines(struct h2_fields *fields, struct bytes lines)
 {
-    const uint8_t *at = lines->data, *end = lines->data + lines->size_bytes;
+    const uint8_t *at = lines.data, *end = lines.data + lines.size_bytes;
     while (at < end && fields->count < H2_FIELDS_MAX) {
         const uint8_t *line_end = memchr(at, '\r', (size_t)(end - at));
         const uint8_t *colon = memchr(at, ':', (size_t)(end - at));

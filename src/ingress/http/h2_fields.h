@@ -8,8 +8,9 @@
 
 #include "http1/head.h"
 
-/* The fields of a head plus those that HTTP/2 adds. */
-#define H2_FIELDS_MAX (HTTP1_FIELDS_MAX + 8)
+/* The fields of a pod's response, the cookies from the server of an auth-url, and the few fields
+ * that the proxy and HTTP/2 add. */
+#define H2_FIELDS_MAX (2 * HTTP1_FIELDS_MAX + 8)
 /* The windows of the streams limit the memory, so that of the connection only has to be larger. */
 #define H2_CONNECTION_WINDOW_BYTES (16 << 20)
 
@@ -23,8 +24,7 @@ struct h2_fields {
 void h2_add_field(struct h2_fields *fields, struct bytes name, struct bytes value);
 /* Adds all fields except Host and the hop-by-hop ones. Lowercases their names in place. */
 void h2_add_head(struct h2_fields *fields, const struct http1_head *head);
-/* Adds CRLF-terminated "name: value" lines, as in chunked trailers. Lowercases the names in
- * place. */
-void h2_add_lines(struct h2_fields *fields, struct buf *lines);
+/* Does the same for CRLF-terminated "name: value" lines, up to the first empty one. */
+void h2_add_lines(struct h2_fields *fields, struct bytes lines);
 
 #endif

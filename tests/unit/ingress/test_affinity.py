@@ -3,11 +3,12 @@
 
 import http.client
 import struct
+import subprocess
 import sys
 import unittest
 
 from access_rig import Pod
-from rig import BEGIN, END, LIMIT, PEERS, Edge, backend, frame, routes, sized
+from rig import BEGIN, END, LIMIT, PEERS, Edge, backend, frame, listen, routes, sized
 
 EXE = sys.argv.pop(1)
 
@@ -44,6 +45,19 @@ class Affinity(unittest.TestCase):
         for edge in self.edge, self.start(self.backend("web", "cba")):
             for name in "aaabbb":
                 self.assertEqual(self.browse(cookies[name], edge), (name, None))
+
+    def test_the_largest_head_reaches_an_http2_client_with_the_cookie(self):
+        pod = self.enterContext(listen())
+        pod.settimeout(30)
+        self.edge.feed(backend("web", pod.getsockname()))
+        for fields in [b"x: 1\r\n"] * 127, [b"x: " + b"1" * 32700 + b"\r\n"]:
+            command = ["curl", "-si", "-m20", "--http2-prior-knowledge", f"127.0.0.1:{self.edge.http}/ui"]
+            with subprocess.Popen(command, stdout=subprocess.PIPE) as curl, pod.accept()[0] as connection:
+                connection.recv(4096)
+                connection.sendall(b"HTTP/1.0 200 OK\r\n" + b"".join(fields) + b"Content-Length: 2\r\n\r\nok")
+                response = curl.stdout.read()
+            self.assertIn(b"".join(fields) + b"content-length: 2\r\nset-cookie: route=", response)
+            self.assertTrue(response.endswith(b"\r\n\r\nok"))
 
     def test_a_client_moves_once_if_its_pod_is_gone(self):
         cookies = dict(self.browse() for _ in range(2))
