@@ -26,8 +26,6 @@ static const struct share_limit share_limits[SHARED_RESOURCES_COUNT] = {
     /* Each takes tens of MiB of memory and most of a CPU. */
     [SHARED_SNAPSHOTS] = {"Snapshots being stored or restored", 8, 2},
     [SHARED_EXPORTS] = {"Exports to MLflow", 16, 8},
-    [SHARED_PASSWORD_CHECKS] = {"Waiting password checks of Ingresses", 8192, 1024},
-    [SHARED_MIRRORED_BYTES] = {"Mirrored requests of Ingresses", 8 << 20, 4 << 20},
 };
 
 const struct share_limit *share_limit(enum shared_resource resource)

@@ -77,11 +77,7 @@ static bool authenticate(struct downstream *client, const struct route *route,
     }
     if (logins_is_known(logins, &attempt))
         return true;
-    client->login = logins_add(logins, &attempt, route->owner, ip, client);
-    if (client->login == NULL) {
-        access_control_give_up(client);
-        return false;
-    }
+    client->login = logins_add(logins, &attempt, client->charge->account, ip, client);
     client->realm = mem_strdup(route->access->realm);
     await_login(client);
     return true;
@@ -147,6 +143,9 @@ bool access_control_begin(struct downstream *client, const struct route *route,
 void access_control_end(struct downstream *client)
 {
     end_login(client);
+    buf_fini(&client->clearance.hidden_fields);
+    buf_fini(&client->clearance.identity);
+    buf_fini(&client->clearance.cookies);
     if (client->rate != NULL)
         rate_limiter_end(client->http->limiter, client->rate);
     client->rate = NULL;

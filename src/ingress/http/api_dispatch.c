@@ -40,16 +40,18 @@ struct dispatch {
     size_t pending_count;    /* Requests for a channel that the agent has not replied to. */
     size_t unverified_count; /* Unauthenticated requests that the agent is handling. */
     bool pooled_is_next;
-    /* Supplies the size and time limits of API requests. The agent enforces its own. */
+    /* Supplies the size and time limits of API requests. The agent enforces its own. Its
+     * account has the authenticated requests. All others stay in the listener's. */
     struct target target;
 };
 
 struct dispatch *dispatch_new(struct http *http, int control_fd)
 {
     struct dispatch *dispatch = MEM_NEW(struct dispatch);
-    size_t half = http->clients_max / 2;
+    size_t half = http->slots_max / 2;
     dispatch->http = http;
     dispatch->control_fd = control_fd;
+    dispatch->target.account = budget_hold_account(http->budget, "");
     dispatch->target.body_bytes_max = UINT64_MAX;
     /* No idle timeout, because a watch may be silent for days. */
     dispatch->target.timeout_ms = UINT64_MAX / 2;
@@ -170,10 +172,12 @@ void dispatch_begin(struct downstream *client, const struct http1_head *head)
     client->channel_user = channel_user_of(stream_owner(client->stream), head);
     struct stream *channel = idle_channels_take(&dispatch->idle, &client->channel_user);
     client->unverified = channel == NULL;
-    if (channel != NULL)
-        exchange_attach(client, channel);
-    else
+    if (channel == NULL) {
         enqueue(client);
+        return;
+    }
+    charge_move(client->charge, dispatch->target.account, client->charge->address);
+    exchange_attach(client, channel);
 }
 
 /* Picks the next request, alternating between the queues, so that authenticated clients do not
@@ -214,9 +218,12 @@ void dispatch_verified(struct downstream *client, bool authenticated)
     leave_slot(client);
     if (!authenticated) {
         connection->member.was_served = true;
-    } else if (connection->member.weight > 0) {
+        return;
+    }
+    charge_move(client->charge, client->target->account, client->charge->address);
+    if (connection->member.weight > 0) {
         anon_pool_remove(&connection->dispatch->pool, &connection->member);
-        connection->owner.is_preferred = true;
+        stream_charge(connection->stream)->is_preferred = true;
         stream_set_timeout(connection->stream, UNREAD_MS_MAX);
     }
 }

@@ -74,15 +74,17 @@ TREE_GENERATE_BY_STRING(backend_tree, backend, node, key)
 
 struct backends {
     uv_loop_t *loop;
+    struct account *idle_account;
     struct pods pods;
     struct backend_tree all;
     size_t first; /* The round-robin position at which new backends start. */
 };
 
-struct backends *backends_new(uv_loop_t *loop, uint64_t seed)
+struct backends *backends_new(uv_loop_t *loop, struct account *idle_account, uint64_t seed)
 {
     struct backends *backends = MEM_NEW(struct backends);
     backends->loop = loop;
+    backends->idle_account = idle_account;
     backends->first = (size_t)seed;
     RB_INIT(&backends->pods);
     RB_INIT(&backends->all);
@@ -97,6 +99,7 @@ static struct stream *forget_idle(struct idle *idle)
     TAILQ_REMOVE(&idle->pod->idle, idle, entry);
     idle->pod->idle_count--;
     mem_free(idle);
+    stream_close_charge(stream);
     return stream;
 }
 
@@ -131,6 +134,7 @@ void pod_keep_idle(struct backends *backends, struct pod *pod, struct stream *st
     TAILQ_INSERT_HEAD(&pod->idle, idle, entry);
     pod->idle_count++;
     stream_set_events(stream, &events);
+    stream_open_charge(stream, backends->idle_account, (struct charge_address){{0}});
     stream_resume(stream);
 }
 

@@ -12,8 +12,9 @@ struct backends;
 struct backend;
 struct pod;
 
-/* `seed` randomizes the first pod, so that nodes do not all start with the same pod. */
-struct backends *backends_new(uv_loop_t *loop, uint64_t seed);
+/* `seed` randomizes the first pod, so that nodes do not all start with the same pod. Idle
+ * connections are charged to `idle_account`. */
+struct backends *backends_new(uv_loop_t *loop, struct account *idle_account, uint64_t seed);
 /* Applies an INGRESS_BACKEND entry. An empty value means no pods. */
 bool backends_set(struct backends *backends, struct bytes key, struct bytes value);
 /* Returns the backend for `key`, whose pods may be added later. It is kept until

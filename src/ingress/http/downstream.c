@@ -28,21 +28,26 @@ static uint64_t now_ms(const struct downstream *client)
     return uv_now(client->http->loop);
 }
 
-static void set_idle(struct downstream *client, bool idle)
+void downstream_note_progress(const struct downstream *client)
 {
-    if (client->is_idle)
-        TAILQ_REMOVE(&client->http->idle, client, in_idle);
-    if (idle)
-        TAILQ_INSERT_TAIL(&client->http->idle, client, in_idle);
-    client->is_idle = idle;
-    client->idle_since_ms = now_ms(client);
+    client->charge->progress_ms = now_ms(client);
+    if (client->charge->carrier != NULL)
+        client->charge->carrier->progress_ms = now_ms(client);
+}
+
+/* Call this before releasing the stream, because that may free the charge. */
+static void leave_charge(struct downstream *client)
+{
+    if (client->charge != NULL && client->charge->request == client)
+        client->charge->request = NULL;
+    client->charge = NULL;
 }
 
 void downstream_free(struct downstream *client)
 {
-    set_idle(client, false);
     downstream_unready(client);
     exchange_end(client, false);
+    leave_charge(client);
     stream_close(client->stream);
     LIST_REMOVE(client, entry);
     client->http->clients_count--;
@@ -55,6 +60,7 @@ void downstream_free(struct downstream *client)
 static void finish(struct downstream *client)
 {
     stream_resume(client->stream); /* Discard any body that an HTTP/2 client is still sending. */
+    leave_charge(client);
     stream_finish(client->stream);
     client->stream = NULL;
     downstream_free(client);
@@ -155,7 +161,10 @@ static void note_request(struct downstream *client, const struct http1_head *hea
 {
     buf_auto_t target = BUF_INIT;
     const struct target *options = route != NULL ? route->target : NULL;
-    from.hidden_fields = access_hidden_fields(route != NULL ? route->access : NULL);
+    const char *hidden_fields = access_hidden_fields(route != NULL ? route->access : NULL);
+    if (hidden_fields != NULL)
+        buf_printf(&client->clearance.hidden_fields, "%s,", hidden_fields);
+    from.hidden_fields = buf_text(&client->clearance.hidden_fields);
     client->is_1_0 = head->is_1_0;
     client->head_only = http1_equals_nocase(head->method, "HEAD");
     client->idempotent = is_idempotent(head->method);
@@ -252,6 +261,8 @@ static void await_more_body(struct downstream *client)
 void downstream_admit(struct downstream *client)
 {
     if (!models_begin_scan(client)) {
+        http1_add_fields(&client->sent, bytes_of_buf(&client->clearance.identity));
+        buf_fini(&client->clearance.identity);
         exchange_begin(client);
         return;
     }
@@ -274,6 +285,21 @@ static const struct route *choose_model(struct downstream *client, const struct 
     return route;
 }
 
+/* Moves the request's charge to the namespace of its route. Returns false if it gets no slot. */
+static bool charge_namespace(struct downstream *client, const struct http1_client *from)
+{
+    struct account *account = client->target->account;
+    if (client->charge->account == account)
+        return true; /* A request for a model is routed twice. */
+    const struct charge_address address = forwarding_charged_address(client, from);
+    if (!account_admits(account, address)) {
+        client->http->shedding.for_slots_count++;
+        return false;
+    }
+    charge_move(client->charge, account, address);
+    return true;
+}
+
 static void follow_route(struct downstream *client, const struct route *route,
                          const struct http1_head *head, const struct http1_client *from,
                          struct bytes normal)
@@ -284,7 +310,9 @@ static void follow_route(struct downstream *client, const struct route *route,
     client->target = target;
     client->affinity = affinity_read(target, head);
     exchange_choose(client, target);
-    if (!from->secure && needs_https(client, route, head)) {
+    if (!charge_namespace(client, from)) {
+        downstream_respond(client, 503, "This namespace has too many open requests.");
+    } else if (!from->secure && needs_https(client, route, head)) {
         redirect(client, from->host, head->target);
     } else if (target->filters.status != 0) {
         struct buf response = BUF_INIT;
@@ -303,7 +331,7 @@ static void follow_route(struct downstream *client, const struct route *route,
     } else if (access_control_begin(client, route, head, from)) {
         exchange_choose(client, choose_version(client, route, head));
         if (client->state != CLIENT_LOGIN)
-            exchange_begin(client);
+            downstream_admit(client);
     }
 }
 
@@ -405,8 +433,7 @@ void downstream_take_request(struct downstream *client)
         reject(client, status);
     if (verdict != HTTP1_COMPLETE)
         return;
-    set_idle(client, false);
-    stream_note_progress(client->connection);
+    downstream_note_progress(client);
     buf_auto_t input = client->input; /* Keep the old buffer, because `head` points into it. */
     buf_init(&client->input, CLIENT_INPUT_BYTES_MAX);
     if (input.size_bytes > head.size_bytes)
@@ -422,6 +449,13 @@ void downstream_resume(struct downstream *client)
         stream_resume(client->stream);
 }
 
+/* Charges a connection to the listener again, once the client has taken its last response. */
+static void charge_listener(struct downstream *client)
+{
+    if (!stream_is_full(client->stream))
+        charge_move(client->charge, budget_listener(client->http->budget), client->charge->address);
+}
+
 void downstream_next(struct downstream *client)
 {
     if (client->closes) {
@@ -429,7 +463,8 @@ void downstream_next(struct downstream *client)
         return;
     }
     client->state = CLIENT_HEAD;
-    set_idle(client, true);
+    client->idle_since_ms = now_ms(client);
+    charge_listener(client);
     client->deadline_ms = now_ms(client) + (client->input.size_bytes > 0 ? HEAD_MS : IDLE_MS);
     buf_fini(&client->sent);
     buf_fini(&client->response);
@@ -493,10 +528,13 @@ static void on_received(void *user, struct bytes data)
 static void on_drained(void *user)
 {
     struct downstream *client = user;
-    stream_note_progress(client->connection);
+    downstream_note_progress(client);
     if (client->state != CLIENT_HEAD) {
         exchange_drained(client);
-    } else if (client->input.size_bytes > 0) {
+        return;
+    }
+    charge_listener(client);
+    if (client->input.size_bytes > 0) {
         client->deadline_ms = now_ms(client) + HEAD_MS;
         downstream_ready(client);
     }
@@ -506,28 +544,29 @@ static void on_ended(void *user)
 {
     struct downstream *client = user;
     if (client->state == CLIENT_TUNNEL && client->upstream != NULL) {
+        /* The connection to the pod outlives the client until it has delivered its data. */
+        stream_open_charge(client->upstream, client->charge->account, client->charge->address);
         stream_finish(client->upstream);
         client->upstream = NULL;
     }
     downstream_free(client);
 }
 
-struct downstream *downstream_begin(struct http *http, struct stream *stream, bool secure,
-                                    const char *address)
+struct downstream *downstream_begin(struct http *http, struct stream *stream, struct charge *charge,
+                                    bool secure, const char *address)
 {
+    ASSERT(charge->account != NULL);
     if (http->dispatch != NULL)
         dispatch_admit(http->dispatch, stream, address);
-    /* At the client limit, close the longest-idle connection to make room. */
-    if (http->clients_count >= http->clients_max && !TAILQ_EMPTY(&http->idle))
-        downstream_free(TAILQ_FIRST(&http->idle));
-    if (http->clients_count >= http->clients_max)
-        return NULL;
     struct downstream *client = MEM_NEW(struct downstream);
     const struct stream_events events = {
         .user = client, .received = on_received, .drained = on_drained, .ended = on_ended};
     client->stream = stream;
     stream_set_events(stream, &events);
     client->http = http;
+    client->charge = charge;
+    if (charge->request == NULL) /* Otherwise this is the subrequest of that request. */
+        charge->request = client;
     client->state = CLIENT_HEAD;
     client->secure = secure;
     client->request_body.done = true;
@@ -543,19 +582,13 @@ void downstream_accept(struct http *http, uv_stream_t *listener, bool secure)
 {
     static const struct stream_events none = {.user = NULL};
     char address[46];
-    struct stream *stream = stream_accept(listener, &none);
+    struct stream *stream = stream_accept(listener, budget_listener(http->budget), &none);
     if (stream == NULL)
         return;
     stream_peer(stream, address);
-    if (http->clients_count >= http->clients_max && TAILQ_EMPTY(&http->idle))
-        h2_close_idle(http);
-    struct downstream *client = downstream_begin(http, stream, secure, address);
-    if (client == NULL) {
-        stream_close(stream);
-        return;
-    }
+    struct downstream *client =
+        downstream_begin(http, stream, stream_charge(stream), secure, address);
     client->connection = stream;
-    set_idle(client, true);
     if (forwarding_expects_header(http, address))
         client->state = CLIENT_PROXY_HEADER;
     else if (secure)
@@ -566,7 +599,7 @@ static bool is_late(const struct downstream *client, uint64_t time_ms)
 {
     if (client->state == CLIENT_EXCHANGE && exchange_is_too_slow(client))
         return true;
-    if (client->http->stopping && client->is_idle && client->request != 0 &&
+    if (client->http->stopping && client->state == CLIENT_HEAD && client->request != 0 &&
         client->input.size_bytes == 0)
         return time_ms >= client->idle_since_ms + STOPPING_IDLE_MS;
     return time_ms >= client->deadline_ms;

@@ -156,7 +156,6 @@ void exchange_invite_body(struct downstream *client)
 static void send_body(struct downstream *client)
 {
     exchange_invite_body(client);
-    models_release_body(client);
     downstream_resume(client);
     if (!client->request_body.done && client->input.size_bytes > 0)
         send_input(client);
@@ -306,7 +305,7 @@ void exchange_send(struct downstream *client, struct bytes data)
         if (data.size_bytes > size_bytes)
             buf_append(&client->input, data.data + size_bytes, data.size_bytes - size_bytes);
     }
-    stream_note_progress(client->connection);
+    downstream_note_progress(client);
     stream_write(client->upstream, (struct bytes){data.data, size_bytes});
     if (stream_is_full(client->upstream))
         stream_pause(client->stream);
@@ -330,7 +329,7 @@ void exchange_drained(struct downstream *client)
 
 static void forward(struct downstream *client, struct bytes data)
 {
-    stream_note_progress(client->connection);
+    downstream_note_progress(client);
     stream_write(client->stream, data);
     /* An unauthenticated client must not hold one of the agent's channels by reading slowly. Its
      * response is at most a file of the dashboard, which load_shedding.c accounts for. */
@@ -400,8 +399,7 @@ static bool write_response_head(const struct downstream *client, const struct ht
                                             : HTTP1_PERSIST,
                            out);
     affinity_set_cookie(client, out);
-    if (client->subrequest != NULL)
-        http1_add_fields(out, bytes_of_buf(&client->subrequest->cookies));
+    http1_add_fields(out, bytes_of_buf(&client->clearance.cookies));
     return edits == NULL || http1_edit_fields(out, edits);
 }
 

@@ -2,6 +2,7 @@
  * use-proxy-protocol and use-forwarded-headers (docs/adr/0096). */
 #include <stdio.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "http1/proxy_protocol.h"
@@ -37,7 +38,8 @@ void forwarding_take_header(struct downstream *client)
         client->secure ? certificates_session(client->http->certificates, client->stream) : NULL;
     if (header.has_addresses) {
         TEXT_FORMAT(client->address, "%.45s", address_format_ip(header.source.ip, text));
-        stream_set_client(client->stream, header.source.ip);
+        ARRAY_COPY(client->charge->address.ip, header.source.ip);
+        charge_move(client->charge, client->charge->account, client->charge->address);
         /* Plain HTTP for port 443 comes from a load balancer that terminates TLS. */
         client->secure = client->secure || header.destination.port == HTTPS_PORT;
         client->port = header.destination.port;
@@ -64,4 +66,15 @@ void forwarding_describe(const struct downstream *client, const struct http1_hea
     access_find_client(head, trusted, peer.ip);
     ret_from->address = address_format_ip(peer.ip, space);
     http1_trust_forwarded(head, ret_from);
+}
+
+struct charge_address forwarding_charged_address(const struct downstream *client,
+                                                 const struct http1_client *from)
+{
+    struct charge_address charged = client->charge->address;
+    struct address address;
+    struct error ignored = ERROR_INIT;
+    if (from->is_proxied && address_parse(from->address, 0, &address, &ignored) == 0)
+        ARRAY_COPY(charged.ip, address.ip);
+    return charged;
 }

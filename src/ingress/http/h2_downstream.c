@@ -1,10 +1,13 @@
 /* HTTP/2 connections from clients: their sessions, limits and timeouts. */
+#include <malloc.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/array.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "src/ingress/http/h2_internal.h"
 #include "src/ingress/scheduler/read_scheduler.h"
 
@@ -13,9 +16,9 @@
 /* Limit for the decoded heads of a connection's open requests: 8 KiB each. Further requests get
  * REFUSED_STREAM, which tells the client to retry them (CVE-2016-6581). */
 #define HEADS_BYTES_MAX ((size_t)1 << 20)
-/* The memory that nghttp2 allocates for a session, with full HPACK tables. */
+/* The memory that nghttp2 allocates for an idle session, with full HPACK tables. The rest counts
+ * toward BUDGET_BUFFERS. */
 #define SESSION_BYTES ((size_t)48 << 10)
-#define FRAME_BYTES   192 /* Allocated for each queued frame. */
 /* Keep-alive timeout, as in downstream.c. */
 #define IDLE_MS 75000
 /* A finished response that the client does not read is dropped after this time. */
@@ -169,6 +172,51 @@ static int on_stream_close(nghttp2_session *session, int32_t id, uint32_t code, 
     return 0; /* After a normal close, downstream.c releases the stream shortly. */
 }
 
+/* nghttp2 drops a head that is too large to send, and would leave its stream open. */
+static int on_frame_dropped(nghttp2_session *session, const nghttp2_frame *frame, int error,
+                            void *user)
+{
+    if (error == NGHTTP2_ERR_FRAME_SIZE_ERROR)
+        (void)nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, frame->hd.stream_id,
+                                        NGHTTP2_INTERNAL_ERROR);
+    return 0;
+}
+
+/* ---- nghttp2's heap. It is measured, because the client decides how much it holds: queued frames
+ * that the client does not read, or a field whose length it has only announced. */
+
+static void *heap_note(struct h2 *h2, void *pointer)
+{
+    h2->session_bytes += malloc_usable_size(pointer);
+    stream_note_traffic(malloc_usable_size(pointer));
+    return pointer;
+}
+
+static void *heap_allocate(size_t size_bytes, void *h2)
+{
+    return heap_note(h2, malloc(size_bytes));
+}
+
+static void *heap_allocate_zeroed(size_t count, size_t size_bytes, void *h2)
+{
+    return heap_note(h2, calloc(count, size_bytes));
+}
+
+static void heap_release(void *pointer, void *h2)
+{
+    ((struct h2 *)h2)->session_bytes -= malloc_usable_size(pointer);
+    free(pointer);
+}
+
+static void *heap_resize(void *pointer, size_t size_bytes, void *h2)
+{
+    const size_t old_bytes = malloc_usable_size(pointer);
+    void *resized = realloc(pointer, size_bytes);
+    if (resized != NULL || size_bytes == 0)
+        ((struct h2 *)h2)->session_bytes -= old_bytes;
+    return heap_note(h2, resized);
+}
+
 /* ---- The connection */
 
 /* Flushes output. Returns false if the connection has ended. */
@@ -228,12 +276,15 @@ static nghttp2_session *session_new(struct h2 *h2)
     nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, on_frame);
     nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, on_data);
     nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, on_stream_close);
+    nghttp2_session_callbacks_set_on_frame_not_send_callback(callbacks, on_frame_dropped);
     nghttp2_option_set_no_auto_window_update(option, 1);
+    nghttp2_option_set_no_closed_streams(option, 1); /* They serve only stream priorities. */
     nghttp2_option_set_stream_reset_rate_limit(option, RESETS_BURST, RESETS_PER_SECOND);
     nghttp2_option_set_max_continuations(option, CONTINUATIONS_MAX);
     /* Go's clients send values with spaces around them. The HTTP/1 parser removes those later. */
     nghttp2_option_set_no_rfc9113_leading_and_trailing_ws_validation(option, 1);
-    ASSERT(nghttp2_session_server_new2(&session, callbacks, h2, option) == 0);
+    nghttp2_mem heap = {h2, heap_allocate, heap_release, heap_allocate_zeroed, heap_resize};
+    ASSERT(nghttp2_session_server_new3(&session, callbacks, h2, option, &heap) == 0);
     nghttp2_session_callbacks_del(callbacks);
     nghttp2_option_del(option);
     const nghttp2_settings_entry settings[] = {
@@ -259,7 +310,6 @@ void h2_open(struct downstream *client)
     ARRAY_COPY(h2->address, client->address);
     h2->idle_since_ms = h2_now_ms(h2);
     h2->session = session_new(h2);
-    stream_note_traffic(SESSION_BYTES);
     ASSERT(uv_timer_init(h2->http->loop, &h2->later) == 0);
     h2->later.data = h2;
     LIST_INIT(&h2->requests);
@@ -306,26 +356,13 @@ void h2_check_time(struct http *http)
 void h2_measure(struct http *http)
 {
     const struct h2 *h2;
-    const struct h2_request *request;
+    struct h2_request *request;
     LIST_FOREACH (h2, &http->h2s, entry) {
-        size_t *bytes = stream_usage(h2->stream)->bytes;
+        size_t *bytes = stream_charge(h2->stream)->bytes;
         bytes[BUDGET_STATE] += sizeof(*h2) + SESSION_BYTES;
-        bytes[BUDGET_BUFFERS] += nghttp2_session_get_outbound_queue_size(h2->session) * FRAME_BYTES;
+        bytes[BUDGET_BUFFERS] += h2->session_bytes - min_u64(h2->session_bytes, SESSION_BYTES);
         LIST_FOREACH (request, &h2->requests, entry)
-            bytes[BUDGET_BUFFERS] += h2_request_bytes(request);
-    }
-}
-
-void h2_close_idle(struct http *http)
-{
-    for (int i = 0; i < 2; i++) {
-        struct h2 *h2, *oldest = NULL;
-        LIST_FOREACH (h2, &http->h2s, entry)
-            if (LIST_EMPTY(&h2->requests) &&
-                (oldest == NULL || h2->idle_since_ms <= oldest->idle_since_ms))
-                oldest = h2;
-        if (oldest != NULL)
-            on_ended(oldest);
+            request->charge.bytes[BUDGET_BUFFERS] += h2_request_bytes(request);
     }
 }
 

@@ -14,10 +14,7 @@
 void h2_open(struct downstream *client);
 /* Closes idle connections and resets unread responses. Call it once a second. */
 void h2_check_time(struct http *http);
-/* Closes up to two idle connections, to make space for a new one and its request.
- * O(connections). */
-void h2_close_idle(struct http *http);
-/* Adds each connection's memory to its `stream_usage`. */
+/* Adds the memory of each session and request to its charge. */
 void h2_measure(struct http *http);
 /* Sends GOAWAY on all connections. Requests in flight are completed. */
 void h2_stop(struct http *http);

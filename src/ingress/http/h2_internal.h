@@ -5,17 +5,14 @@
 #include "src/ingress/http/h2_downstream.h"
 #include "src/ingress/http/h2_fields.h"
 
-/* The memory that nghttp2 allocates for a stream. */
-#define H2_STREAM_BYTES 512
-
 struct h2_request {
     LIST_ENTRY(h2_request) entry;
     struct h2 *h2;
     int32_t id;
-    struct stream *stream;           /* NULL once downstream.c has released it. */
-    const struct downstream *client; /* Valid while `stream` is not NULL. */
-    bool gone;                       /* nghttp2 has closed the stream. */
-    uint64_t progress_ms;            /* When the client last read data. */
+    struct charge charge;  /* From the first byte of the head until the response has been read. */
+    struct stream *stream; /* NULL once downstream.c has released it. */
+    bool gone;             /* nghttp2 has closed the stream. */
+    uint64_t progress_ms;  /* When the client last read data. */
 
     /* From the client: */
     struct buf method, target, host, cookies, fields;
@@ -24,10 +21,10 @@ struct h2_request {
     TAILQ_HEAD(h2_blocks, h2_block) waiting; /* Body data not yet delivered. */
     size_t waiting_bytes;
     struct upload_window window;
+    struct account *window_account; /* Has the pool of `window`. NULL before the body begins. */
 
     /* To the client: */
-    struct buf response;   /* The response head, until it is complete. */
-    size_t response_bytes; /* Size of the head, which nghttp2 may have copied. */
+    struct buf response; /* The response head, until it is complete. */
     struct http1_framing body;
     bool responded, ended, was_full;
     struct buf out, trailers;
@@ -42,6 +39,7 @@ struct h2 {
     uv_timer_t later; /* Delivers pending data. */
     struct request_list requests;
     size_t heads_bytes, provoked_count;
+    size_t session_bytes; /* What nghttp2 has allocated. */
     struct upload_pool uploads;
     bool secure, receiving, sending;
     bool is_interrupted; /* nghttp2 has been told to stop in the middle of its input. */

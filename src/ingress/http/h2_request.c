@@ -17,12 +17,36 @@ struct h2_block {
 
 /* ---- Lifecycle */
 
+/* Frees the request at once. nghttp2 closes its stream only when the client reads the reset. */
+static void on_evicted(struct charge *charge)
+{
+    struct h2_request *request = (void *)((char *)charge - offsetof(struct h2_request, charge));
+    struct h2 *h2 = request->h2;
+    if (!request->gone) {
+        (void)nghttp2_submit_rst_stream(h2->session, NGHTTP2_FLAG_NONE, request->id,
+                                        NGHTTP2_ENHANCE_YOUR_CALM);
+        (void)nghttp2_session_set_stream_user_data(h2->session, request->id, NULL);
+    }
+    request->gone = true;
+    if (request->stream != NULL)
+        stream_part_ended(request->stream); /* Releases the stream, which frees the request. */
+    else
+        h2_request_free(request);
+    h2_flush(h2);
+}
+
 struct h2_request *h2_request_new(struct h2 *h2, int32_t id)
 {
     struct h2_request *request = MEM_NEW(struct h2_request);
-    stream_note_traffic(sizeof(*request) + H2_STREAM_BYTES);
+    stream_note_traffic(sizeof(*request));
     request->h2 = h2;
     request->id = id;
+    struct charge *carrier = stream_charge(h2->stream);
+    request->charge = (struct charge){.evict = on_evicted,
+                                      .address = carrier->address,
+                                      .carrier = carrier,
+                                      .progress_ms = h2_now_ms(h2)};
+    charge_open(&request->charge, budget_listener(h2->http->budget));
     /* Start the timeout now, because the rest of the head may arrive later. */
     request->progress_ms = h2_now_ms(h2);
     TAILQ_INIT(&request->waiting);
@@ -56,6 +80,8 @@ void h2_request_free(struct h2_request *request)
     while (!TAILQ_EMPTY(&request->waiting))
         block_free(take_block(request));
     upload_window_release(&request->window);
+    account_release(request->window_account);
+    charge_close(&request->charge);
     h2->heads_bytes -= request->head_bytes;
     LIST_REMOVE(request, entry);
     mem_free(request);
@@ -69,7 +95,7 @@ size_t h2_request_bytes(const struct h2_request *request)
                                      &request->cookies, &request->fields,  &request->response,
                                      &request->out,     &request->trailers};
     const struct h2_block *block;
-    size_t size_bytes = sizeof(*request) + H2_STREAM_BYTES + request->response_bytes;
+    size_t size_bytes = sizeof(*request);
     for (size_t i = 0; i < ARRAY_LENGTH(all); i++)
         size_bytes += all[i]->capacity_bytes;
     TAILQ_FOREACH (block, &request->waiting, entry)
@@ -122,12 +148,14 @@ static void reopen_window(struct h2_request *request)
     struct h2 *h2 = request->h2;
     struct upload_pool *pools[UPLOAD_LEVELS_COUNT] = {
         [UPLOAD_CONNECTION] = &h2->uploads, [UPLOAD_TOTAL] = &h2->http->uploads};
-    const struct target *target = request->stream != NULL ? request->client->target : NULL;
     int32_t open_bytes = nghttp2_session_get_stream_local_window_size(h2->session, request->id);
     if (request->gone || open_bytes < 0)
         return;
-    pools[UPLOAD_NAMESPACE] =
-        &h2->http->uploads_by_owner[target != NULL ? target->owner_hash % OWNER_BUCKETS_COUNT : 0];
+    if (request->window_account == NULL) {
+        request->window_account = request->charge.account;
+        account_hold(request->window_account);
+    }
+    pools[UPLOAD_NAMESPACE] = &request->window_account->uploads;
     size_t size_bytes =
         upload_window_refill(&request->window, pools, (size_t)open_bytes + request->waiting_bytes);
     if (size_bytes > 0)
@@ -226,14 +254,9 @@ void h2_request_begin(struct h2_request *request, bool has_body)
     request->stream = stream_new_part(h2->http->loop, &part, request);
     stream_set_owner(request->stream, stream_owner(h2->stream));
     struct downstream *client =
-        downstream_begin(h2->http, request->stream, h2->secure, h2->address);
-    if (client == NULL) {
-        stream_close(request->stream);
-        return;
-    }
+        downstream_begin(h2->http, request->stream, &request->charge, h2->secure, h2->address);
     client->connection = h2->stream;
     client->port = h2->port;
-    request->client = client;
     put_head(request, has_body, &head);
     buf_fini(&request->target);
     buf_fini(&request->host);

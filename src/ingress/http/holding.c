@@ -11,12 +11,6 @@
 #include "ingress/feed.h"
 #include "src/ingress/http/http_internal.h"
 
-/* Requests that one namespace may have waiting on this node. All namespaces together may use half
- * of the clients. */
-#define HELD_PER_OWNER_MAX 2048
-/* Beyond that half, this fraction of the clients is divided equally, so that a few namespaces
- * cannot keep all others from waiting. */
-#define RESERVE_DIVISOR 4
 /* A request waits for as long as its route waits for a response, but no longer than this. */
 #define HELD_MS_MAX 600000
 /* Twice the longest backoff of a model. */
@@ -114,11 +108,6 @@ const char *holding_failure(const struct target *target)
 
 /* ---- Queues */
 
-static uint32_t *owner_count(struct http *http, const struct target *target)
-{
-    return &http->holding.count_by_owner[target->owner_hash % OWNER_BUCKETS_COUNT];
-}
-
 /* A replaced process gets no more table updates, so it would wait in vain. */
 static bool may_hold(const struct http *http, const struct target *target)
 {
@@ -151,35 +140,12 @@ static bool is_empty(const struct hold_queue *queue)
     return queue->waiting_count + queue->released_count == 0;
 }
 
-bool holding_reserve(struct http *http, const struct target *target)
+static void open_queue(struct http *http, struct target *target)
 {
-    const size_t owner_max = http->holding.count < http->clients_max / 2
-                                 ? HELD_PER_OWNER_MAX
-                                 : http->clients_max / RESERVE_DIVISOR / OWNER_BUCKETS_COUNT;
-    if (*owner_count(http, target) >= owner_max)
-        return false;
-    (*owner_count(http, target))++;
-    http->holding.count++;
-    return true;
-}
-
-void holding_unreserve(struct http *http, const struct target *target)
-{
-    (*owner_count(http, target))--;
-    http->holding.count--;
-}
-
-static bool admit(struct http *http, struct target *target)
-{
-    if (!holding_reserve(http, target))
-        return false;
-    if (is_empty(&target->held)) {
-        TAILQ_INIT(&target->held.waiting);
-        TAILQ_INIT(&target->held.released);
-        target->held.window = WINDOW_INITIAL;
-        TAILQ_INSERT_TAIL(&http->holding.targets, target, held.entry);
-    }
-    return true;
+    TAILQ_INIT(&target->held.waiting);
+    TAILQ_INIT(&target->held.released);
+    target->held.window = WINDOW_INITIAL;
+    TAILQ_INSERT_TAIL(&http->holding.targets, target, held.entry);
 }
 
 static void on_tick(uv_timer_t *timer);
@@ -209,9 +175,10 @@ static bool enqueue(struct downstream *client)
     struct target *target = client->target;
     const bool is_mirrored = client->connection == NULL;
     if (!may_hold(http, target) || client->was_sent || is_mirrored ||
-        uv_now(http->loop) >= held_until_ms(client) ||
-        (client->held_in == NULL && !admit(http, target)))
+        uv_now(http->loop) >= held_until_ms(client))
         return false;
+    if (is_empty(&target->held))
+        open_queue(http, target);
     move(client, &target->held.waiting);
     holding_suspend(client);
     return true;
@@ -257,7 +224,6 @@ void holding_end(struct downstream *client)
     if (client->held_in == NULL)
         return;
     move(client, NULL);
-    holding_unreserve(http, target);
     target->held.has_progressed = true;
     if (is_empty(&target->held))
         TAILQ_REMOVE(&http->holding.targets, target, held.entry);

@@ -13,11 +13,10 @@
 #define SWEEP_MS 1000
 /* Maximum connections accepted per loop iteration. Accepting this many takes a few milliseconds. */
 #define ACCEPT_BATCH_MAX 64
-/* Descriptors reserved for the proxy itself. Each client may need two of the rest. */
+/* Descriptors reserved for the proxy itself. Each slot of the budget may need two of the rest. */
 #define FILES_KEPT 256
-/* Maximum clients, which bounds the time to scan them all. Memory has its own budget
- * (load_shedding.c). */
-#define CLIENTS_MAX 32768
+/* Maximum connections and requests, which bounds the time to scan them all. */
+#define SLOTS_MAX 32768
 
 /* ---- Clients with pipelined requests */
 
@@ -36,6 +35,7 @@ static void on_ready(uv_idle_t *idle)
         downstream_find_model(client);
     else
         downstream_take_request(client);
+    shed_surplus(http);
 }
 
 void downstream_ready(struct downstream *client)
@@ -63,7 +63,8 @@ static void on_sweep(uv_timer_t *timer)
     h2_check_time(http);
     backends_sweep(http->backends);
     rate_limiter_sweep(http->limiter, uv_now(http->loop));
-    shed_connections(http);
+    shed_surplus(http);
+    shed_memory(http);
 }
 
 /* All listeners of the API proxy use TLS. */
@@ -72,6 +73,7 @@ static void accept_client(struct listener *listener)
     struct http *http = listener->tcp.data;
     downstream_accept(http, (uv_stream_t *)&listener->tcp,
                       listener == &http->secure || http->dispatch != NULL);
+    shed_surplus(http);
 }
 
 static void accept_deferred(uv_idle_t *idle)
@@ -100,10 +102,10 @@ static void close_listener(struct listener *listener)
     uv_close((uv_handle_t *)&listener->tcp, NULL);
 }
 
-static size_t clients_limit(size_t files_max)
+static size_t slots_limit(size_t files_max)
 {
     size_t count = files_max > 2 * FILES_KEPT ? (files_max - FILES_KEPT) / 2 : 1;
-    return count < CLIENTS_MAX ? count : CLIENTS_MAX;
+    return count < SLOTS_MAX ? count : SLOTS_MAX;
 }
 
 static void open_listener(struct http *http, struct listener *listener, int fd)
@@ -127,18 +129,18 @@ struct http *http_new(uv_loop_t *loop, int plain_fd, int secure_fd, size_t files
 {
     struct http *http = MEM_NEW(struct http);
     http->loop = loop;
-    http->clients_max = clients_limit(files_max);
+    http->slots_max = slots_limit(files_max);
+    shedding_init(http);
     http->seed = seed;
     http->ids_seed = secure_hash64(bytes_of_string("request IDs"), seed);
     http->has_plain = plain_fd >= 0;
     http->has_secure = secure_fd >= 0;
-    http->backends = backends_new(loop, seed);
+    http->backends = backends_new(loop, budget_listener(http->budget), seed);
     http->certificates = certificates_new(owner_of, http);
     http->limiter = rate_limiter_new();
     LIST_INIT(&http->clients);
     LIST_INIT(&http->h2s);
     TAILQ_INIT(&http->ready);
-    TAILQ_INIT(&http->idle);
     RB_INIT(&http->challenges);
     read_scheduler_init(loop);
     targets_init(http);
@@ -161,7 +163,6 @@ void http_start(struct http *http)
         return;
     http->started = true;
     tickets_start(http);
-    shed_connections(http);
     if (http->has_plain)
         ASSERT(uv_listen((uv_stream_t *)&http->plain.tcp, BACKLOG, on_connection) == 0);
     if (http->has_secure)

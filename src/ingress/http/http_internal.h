@@ -5,7 +5,10 @@
  *                                      MODEL     HELD
  *
  * A client has a pod if and only if it is in CONNECT, EXCHANGE or TUNNEL. The request is kept in
- * `sent` until the pod responds, unless it is too large. */
+ * `sent` until the pod responds, unless it is too large.
+ *
+ * A client cannot be created without a charge (routing/budget.h), and has it in every state. A new
+ * state therefore needs no limit of its own. Only its buffers must be added to load_shedding.c. */
 #ifndef SHOAL_INGRESS_HTTP_INTERNAL_H
 #define SHOAL_INGRESS_HTTP_INTERNAL_H
 
@@ -29,9 +32,6 @@
 
 /* A held request is no longer read once this much of its body is buffered. */
 #define HELD_INPUT_BYTES ((size_t)8 << 10)
-
-/* Namespaces whose hashes fall in one bucket share a budget for upload windows. */
-#define OWNER_BUCKETS_COUNT 256
 
 TAILQ_HEAD(client_queue, downstream);
 
@@ -57,8 +57,6 @@ struct holding {
     TAILQ_HEAD(, target) targets;
     uv_timer_t tick;
     uv_idle_t soon;
-    size_t count;
-    uint32_t count_by_owner[OWNER_BUCKETS_COUNT];
 };
 
 /* What a route does besides forwarding (filters.c). A zeroed struct does nothing. */
@@ -78,8 +76,8 @@ struct target {
     RB_ENTRY(target) node;
     struct backend *backend;
     size_t references;
-    uint64_t owner_hash; /* Hash of the namespace. */
-    char *replacement;   /* Path rewrite (routing/routes.h), or NULL. */
+    struct account *account; /* Of the route's namespace. NULL if it belongs to no route. */
+    char *replacement;       /* Path rewrite (routing/routes.h), or NULL. */
     bool replaces_all;
     struct buf folded_path; /* See `struct route`. */
     enum ingress_redirect redirect;
@@ -121,7 +119,16 @@ struct subrequest {
     char *response_fields;     /* See `struct forward_auth`. */
     struct buf signin;
     struct buf response; /* The head of the server's response. */
-    struct buf cookies;  /* Its Set-Cookie lines, for the client. */
+};
+
+/* What the access rules that a request has met require of it. A request for a model meets two sets
+ * of rules, those of the endpoint and those of the model. */
+struct clearance {
+    /* The names of the client's fields that pods must not get, each followed by a comma. */
+    struct buf hidden_fields;
+    /* Lines from the last server of an auth-url that was asked: */
+    struct buf identity; /* For the pod. */
+    struct buf cookies;  /* For the client. */
 };
 
 struct downstream {
@@ -131,12 +138,13 @@ struct downstream {
     /* The TCP connection: `stream` itself, or its HTTP/2 connection. NULL for a mirrored
      * request. */
     struct stream *connection;
+    /* Belongs to what is behind `stream`, which exists before the client and may outlive it: the
+     * connection, the HTTP/2 stream or the mirror. A subrequest shares that of its request. */
+    struct charge *charge;
     enum client_state state;
     TAILQ_ENTRY(downstream) in_ready;
     bool is_ready;
-    TAILQ_ENTRY(downstream) in_idle;
-    bool is_idle; /* No request is in progress, or only part of a head has arrived. */
-    uint64_t idle_since_ms;
+    uint64_t idle_since_ms; /* When the last request ended. */
     /* The client's end of the connection. Behind a load balancer, they are from its PROXY header.
      */
     bool secure;
@@ -180,6 +188,7 @@ struct downstream {
     uint64_t rate_zone;            /* Of the limits that `rate` belongs to. */
     uint64_t affinity;             /* The hash of the pod that the request's cookie names, or 0. */
     struct model_lookup *lookup;   /* NULL unless the route names a model. */
+    struct clearance clearance;
 
     /* Only in the API proxy (api_dispatch.h), where `upstream` is a channel and there is no pod. */
     struct channel_user channel_user;
@@ -203,6 +212,12 @@ struct owned_ranges {
     void *memory;
 };
 
+struct shedding {
+    uint64_t measure_at_bytes; /* The `stream_traffic_bytes` at which memory is measured again. */
+    size_t for_slots_count, for_memory_count; /* Dropped since the last log line. */
+    uint64_t next_log_ms;
+};
+
 struct http {
     uv_loop_t *loop;
     struct listener plain, secure;
@@ -211,7 +226,6 @@ struct http {
     uv_timer_t limits;         /* Active while a request may have a time limit. */
     uv_idle_t next;            /* Active while `ready` is not empty. */
     struct client_queue ready; /* Clients with a pipelined request waiting. */
-    struct client_queue idle;  /* Longest idle first. */
     struct dispatch *dispatch; /* The API proxy's state; NULL in the ingress proxy. */
     struct backends *backends;
     struct certificates *certificates;
@@ -219,11 +233,10 @@ struct http {
     struct clients clients;
     /* HTTP/2 connections. Each request on them has its own entry in `clients`. */
     struct h2_list h2s;
-    size_t clients_count, clients_max;
-    size_t mirrors_bytes, mirrors_bytes_by_owner[OWNER_BUCKETS_COUNT];
-    size_t spooled_bytes, spooled_bytes_by_owner[OWNER_BUCKETS_COUNT]; /* See models.c. */
-    size_t shed_count; /* Connections closed since the last log line. */
-    uint64_t next_log_ms;
+    size_t clients_count; /* The entries of both lists. */
+    struct budget *budget;
+    size_t slots_max;
+    struct shedding shedding;
     uint32_t requests_count;
     uint64_t seed; /* It is secret, so that a tenant cannot choose names whose hashes collide. */
     /* For generating request IDs. A pod can compute `ids_seed` from the IDs that it receives. */
@@ -239,7 +252,7 @@ struct http {
     /* Proxies whose X-Forwarded-* fields are trusted, and load balancers that send a PROXY header.
      */
     struct owned_ranges trusted, balancers;
-    struct upload_pool uploads, uploads_by_owner[OWNER_BUCKETS_COUNT];
+    struct upload_pool uploads;
     bool has_access_rules; /* Some route has them. */
     struct rate_limiter *limiter;
     struct logins *logins; /* NULL in the API proxy. */
@@ -283,9 +296,6 @@ void holding_end(struct downstream *client);
 void holding_retry(struct http *http);
 /* Returns true if the request's route has no ready pod. */
 bool holding_awaits_start(const struct downstream *client);
-/* Counts a waiting request against its namespace's limit. Returns false if that is reached. */
-bool holding_reserve(struct http *http, const struct target *target);
-void holding_unreserve(struct http *http, const struct target *target);
 void holding_suspend(struct downstream *client); /* Enters CLIENT_HELD. */
 
 /* limits/tickets.c */
@@ -295,7 +305,7 @@ void tickets_stop(struct http *http);
 /* Checks the waiting requests against the table in the next loop iteration. */
 void tickets_review(void *http);
 /* Returns false if the backend has no limit or no pod to wait for. Otherwise the request waits for
- * `exchange_connect`, or has been rejected, and the client may be freed. */
+ * `exchange_connect`. */
 bool ticket_begin(struct downstream *client);
 /* Gives up the request's place in the queue or at its pod, if it has one. */
 void ticket_end(struct downstream *client);
@@ -326,8 +336,8 @@ struct rejection models_scan(struct downstream *client, struct buf *ret_head);
  * if the proxy responds itself, with `ret_status` and what it has appended to `json`. */
 const struct route *models_choose(const struct downstream *client, const struct route *first,
                                   size_t count, unsigned *ret_status, struct buf *json);
-/* Stops counting the buffered body toward its namespace's share. */
-void models_release_body(struct downstream *client);
+/* Returns the memory of the lookup, apart from the body in `input`. */
+size_t models_buffered_bytes(const struct downstream *client);
 void models_end(struct downstream *client);
 
 /* http.c: schedules `downstream_take_request`, `subrequest_conclude` in CLIENT_LOGIN, or
@@ -336,9 +346,12 @@ void models_end(struct downstream *client);
 void downstream_ready(struct downstream *client);
 void downstream_unready(struct downstream *client);
 
-/* load_shedding.c: closes connections until the memory budget is met. `context` is the `struct
- * http`. Call it only as an event loop callback. */
-void shed_connections(void *context);
+/* load_shedding.c */
+void shedding_init(struct http *http); /* Creates the budget, with `slots_max`. */
+/* These drop connections and requests until the slots, or the memory, are within the budget. They
+ * can free any client, so call them only at the end of an event loop callback. */
+void shed_surplus(struct http *http);
+void shed_memory(struct http *http);
 
 /* downstream.c */
 /* Parses and starts the next request, if its head is complete. */
@@ -348,9 +361,11 @@ void downstream_find_model(struct downstream *client);
 /* Continues a request that has passed its route's access rules. May free the client. */
 void downstream_admit(struct downstream *client);
 void downstream_accept(struct http *http, uv_stream_t *listener, bool secure);
-/* Creates a client on the stream. Returns NULL if there are too many. */
-struct downstream *downstream_begin(struct http *http, struct stream *stream, bool secure,
-                                    const char *address);
+/* Creates a client on the stream. `charge` must stay open until the client releases the stream. */
+struct downstream *downstream_begin(struct http *http, struct stream *stream, struct charge *charge,
+                                    bool secure, const char *address);
+/* Records that part of the request or response was transferred. */
+void downstream_note_progress(const struct downstream *client);
 /* Returns the next request number, which is never 0 (routing/balance.h). */
 uint32_t downstream_next_number(struct http *http);
 /* Resumes reading from the client, unless too much input is buffered. */
@@ -381,6 +396,9 @@ bool forwarding_expects_header(const struct http *http, const char *address);
 /* Applies that header once it is complete in `input`, and moves on to CLIENT_HEAD. May free the
  * client. */
 void forwarding_take_header(struct downstream *client);
+/* Returns the address to which a request from there is charged. */
+struct charge_address forwarding_charged_address(const struct downstream *client,
+                                                 const struct http1_client *from);
 /* Describes who sent the request, and how. `ret_from` points into `head`, `client` and `space`. */
 void forwarding_describe(const struct downstream *client, const struct http1_head *head,
                          char space[static ADDRESS_TEXT_BYTES_MAX], struct http1_client *ret_from);

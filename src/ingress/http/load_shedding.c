@@ -1,19 +1,15 @@
-/* Keeps the memory that the proxy holds for clients within a budget (routing/budget.h). Buffers are
- * measured periodically instead of being counted at each allocation, so the count cannot drift.
- * Memory grows only with traffic, so it is measured after every fixed amount of traffic. */
+/* Enforces the proxy's budget (routing/budget.h). Slots are counted as charges open and close.
+ * Memory is measured periodically instead of being counted at each allocation, so the count cannot
+ * drift. It grows only with traffic, so it is measured after every fixed amount of traffic. */
 #include <stdio.h>
 
-#include "base/memory.h"
 #include "src/ingress/http/h2_downstream.h"
 #include "src/ingress/http/http_internal.h"
 
-static const struct budget budget = {
-    /* Leaves room for 128 HTTP/2 uploads with full flow control windows, which take 12 MiB. */
-    .connection_bytes_max = (size_t)16 << 20,
-    /* The state budget allows about 15,000 TLS connections. Both budgets are well below the
-     * process's memory limit. */
-    .total_bytes_max = {[BUDGET_BUFFERS] = (size_t)48 << 20, [BUDGET_STATE] = (size_t)384 << 20},
-};
+/* The state budget allows about 15,000 TLS connections. Both budgets are well below the process's
+ * memory limit. */
+#define BUFFERS_BYTES_MAX ((size_t)48 << 20)
+#define STATE_BYTES_MAX   ((size_t)384 << 20)
 
 /* Bytes of traffic between two memory measurements. The amount grows with the number of clients, so
  * that measuring has a constant cost per byte. */
@@ -21,53 +17,95 @@ static const struct budget budget = {
 #define TRAFFIC_BYTES_PER_CLIENT 256
 #define LOG_MS                   60000
 
+static void on_read_done(void *context)
+{
+    struct http *http = context;
+    shed_surplus(http);
+    if (stream_traffic_bytes() >= http->shedding.measure_at_bytes)
+        shed_memory(http);
+}
+
+void shedding_init(struct http *http)
+{
+    http->budget = budget_new(&(struct budget_limits){
+        .slots_max = http->slots_max,
+        .bytes_max = {[BUDGET_BUFFERS] = BUFFERS_BYTES_MAX, [BUDGET_STATE] = STATE_BYTES_MAX}});
+    stream_after_each_read(on_read_done, http);
+}
+
+void shed_surplus(struct http *http)
+{
+    struct charge *charge;
+    while ((charge = budget_surplus(http->budget)) != NULL) {
+        http->shedding.for_slots_count++;
+        charge->evict(charge);
+    }
+}
+
 static void measure_client(const struct downstream *client)
 {
-    if (client->connection == NULL)
-        return; /* A mirrored request; mirror.c has its own budget. */
-    size_t *bytes = stream_usage(client->connection)->bytes;
+    size_t *bytes = client->charge->bytes;
     bytes[BUDGET_STATE] += sizeof(*client);
-    bytes[BUDGET_BUFFERS] += client->input.capacity_bytes + client->sent.capacity_bytes +
-                             client->response.capacity_bytes;
-    if (client->lookup != NULL) /* The lookup has a copy of the request's head. */
-        bytes[BUDGET_BUFFERS] += client->sent.capacity_bytes;
+    bytes[BUDGET_BUFFERS] +=
+        client->input.capacity_bytes + client->sent.capacity_bytes +
+        client->response.capacity_bytes + client->clearance.hidden_fields.capacity_bytes +
+        client->clearance.identity.capacity_bytes + client->clearance.cookies.capacity_bytes;
+    if (client->lookup != NULL)
+        bytes[BUDGET_BUFFERS] += models_buffered_bytes(client);
     if (client->subrequest != NULL)
-        bytes[BUDGET_BUFFERS] += client->subrequest->signin.capacity_bytes +
-                                 client->subrequest->response.capacity_bytes +
-                                 client->subrequest->cookies.capacity_bytes;
+        bytes[BUDGET_BUFFERS] +=
+            client->subrequest->signin.capacity_bytes + client->subrequest->response.capacity_bytes;
     if (client->upstream != NULL)
         bytes[BUDGET_BUFFERS] += stream_buffered_bytes(client->upstream);
 }
 
-static void report(struct http *http, size_t shed_count)
+/* Frees the memory of this kind that exceeds its limit. Returns the total before. */
+static size_t shed_kind(struct http *http, enum budget_kind kind)
 {
-    uint64_t now_ms = uv_now(http->loop);
-    http->shed_count += shed_count;
-    if (http->shed_count == 0 || now_ms < http->next_log_ms)
-        return;
-    fprintf(stderr, "ingress proxy: closed %zu connections that held too much memory\n",
-            http->shed_count);
-    http->shed_count = 0;
-    http->next_log_ms = now_ms + LOG_MS;
+    const size_t total_bytes = budget_choose(http->budget, kind, uv_now(http->loop));
+    struct charge *charge;
+    while ((charge = budget_take_chosen(http->budget)) != NULL) {
+        struct downstream *client = charge->request;
+        http->shedding.for_memory_count++;
+        /* An error frees the buffers of a request too, and tells the client to retry. */
+        if (kind == BUDGET_BUFFERS && client != NULL && client->target != NULL &&
+            !client->responded) {
+            client->closes = true;
+            downstream_respond(client, 503, "The proxy has no memory left for this request.");
+        } else {
+            charge->evict(charge);
+        }
+    }
+    return total_bytes;
 }
 
-void shed_connections(void *context)
+static void report(struct http *http)
 {
-    struct http *http = context;
+    struct shedding *shedding = &http->shedding;
+    uint64_t now_ms = uv_now(http->loop);
+    if (shedding->for_slots_count + shedding->for_memory_count == 0 ||
+        now_ms < shedding->next_log_ms)
+        return;
+    fprintf(stderr,
+            "ingress proxy: dropped %zu connections and requests at the limit of %zu, "
+            "and %zu that held too much memory\n",
+            shedding->for_slots_count, http->slots_max, shedding->for_memory_count);
+    shedding->for_slots_count = shedding->for_memory_count = 0;
+    shedding->next_log_ms = now_ms + LOG_MS;
+}
+
+void shed_memory(struct http *http)
+{
     const struct downstream *client;
-    size_t count, buffered_bytes = 0;
-    MEM_AUTO struct budget_usage *usages = stream_measure_begin(&count);
+    budget_clear_bytes(http->budget);
+    stream_measure();
     LIST_FOREACH (client, &http->clients, entry)
         measure_client(client);
     h2_measure(http);
-    for (size_t i = 0; i < count; i++)
-        buffered_bytes += usages[i].bytes[BUDGET_BUFFERS];
-    size_t shed_count = budget_choose(&budget, usages, count);
-    for (size_t i = 0; i < shed_count; i++)
-        stream_abort(usages[i].connection);
-    report(http, shed_count);
     /* Under memory pressure, use smaller reads, so that more slow downloads fit in the budget. */
-    stream_set_small_reads(buffered_bytes > budget.total_bytes_max[BUDGET_BUFFERS] / 4);
-    stream_after_traffic(TRAFFIC_BYTES + TRAFFIC_BYTES_PER_CLIENT * http->clients_count,
-                         shed_connections, http);
+    stream_set_small_reads(shed_kind(http, BUDGET_BUFFERS) > BUFFERS_BYTES_MAX / 4);
+    (void)shed_kind(http, BUDGET_STATE);
+    report(http);
+    http->shedding.measure_at_bytes =
+        stream_traffic_bytes() + TRAFFIC_BYTES + TRAFFIC_BYTES_PER_CLIENT * http->clients_count;
 }

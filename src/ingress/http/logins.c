@@ -8,11 +8,8 @@
 #include "base/array.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "base/share.h"
 
-/* An address may send the 128 concurrent requests of an HTTP/2 connection. */
-#define ADDRESS_WAITING_MAX 128
-/* Namespaces and addresses are counted by hash. A collision only makes two share their turn. */
+/* Addresses take turns by a keyed hash. A collision only makes two share their turn. */
 #define GROUPS_COUNT 1024
 /* The cache of correct passwords is set-associative. */
 #define CACHE_SETS 1024
@@ -23,16 +20,11 @@ struct fingerprint {
     uint8_t bytes[SHA256_DIGEST_LENGTH];
 };
 
-struct login_group {
-    uint64_t last_turn;
-    uint32_t waiting_count;
-};
-
 struct login {
     LIST_ENTRY(login) entry;
     struct password_attempt attempt;
     struct fingerprint fingerprint;
-    struct login_group *of_namespace, *of_address;
+    uint64_t *namespace_turn, *address_turn; /* Their last turns. */
     void *user;
 };
 LIST_HEAD(login_list, login);
@@ -42,11 +34,10 @@ struct logins {
     void (*done)(void *user, bool matches);
     uint64_t seed;
     struct login_list waiting; /* Newest first. */
-    size_t waiting_count;
     bool is_busy;
     struct fingerprint current; /* What the worker is verifying. */
     uint64_t turns_count;
-    struct login_group namespaces[GROUPS_COUNT], addresses[GROUPS_COUNT];
+    uint64_t address_turns[GROUPS_COUNT];
     struct fingerprint cache[CACHE_SETS][CACHE_WAYS]; /* Most recently used first. */
 };
 
@@ -96,9 +87,9 @@ bool logins_is_known(struct logins *logins, const struct password_attempt *attem
 
 static bool has_waited_longer(const struct login *a, const struct login *b)
 {
-    if (a->of_namespace->last_turn != b->of_namespace->last_turn)
-        return a->of_namespace->last_turn < b->of_namespace->last_turn;
-    return a->of_address->last_turn <= b->of_address->last_turn;
+    if (*a->namespace_turn != *b->namespace_turn)
+        return *a->namespace_turn < *b->namespace_turn;
+    return *a->address_turn <= *b->address_turn;
 }
 
 static void verify_next(struct logins *logins)
@@ -109,7 +100,7 @@ static void verify_next(struct logins *logins)
     LIST_FOREACH (login, &logins->waiting, entry)
         if (has_waited_longer(login, next))
             next = login;
-    next->of_namespace->last_turn = next->of_address->last_turn = ++logins->turns_count;
+    *next->namespace_turn = *next->address_turn = ++logins->turns_count;
     logins->is_busy = true;
     logins->current = next->fingerprint;
     password_worker_verify(logins->worker, &next->attempt);
@@ -118,9 +109,6 @@ static void verify_next(struct logins *logins)
 void logins_cancel(struct logins *logins, struct login *login)
 {
     LIST_REMOVE(login, entry);
-    logins->waiting_count--;
-    login->of_namespace->waiting_count--;
-    login->of_address->waiting_count--;
     explicit_bzero(login, sizeof(*login));
     mem_free(login);
 }
@@ -150,29 +138,20 @@ static void on_verified(void *context, bool matches)
 }
 
 struct login *logins_add(struct logins *logins, const struct password_attempt *attempt,
-                         const char *namespace_name, const uint8_t ip[static 16], void *user)
+                         struct account *account, const uint8_t ip[static 16], void *user)
 {
     struct in6_addr address;
     memcpy(&address, ip, sizeof(address));
-    uint64_t hash = hash64_string(namespace_name, logins->seed);
-    struct login_group *of_namespace = &logins->namespaces[hash % GROUPS_COUNT];
     /* An IPv6 /64 counts as one address. */
-    hash = hash64(ip, IN6_IS_ADDR_V4MAPPED(&address) ? 16 : 8, hash);
-    struct login_group *of_address = &logins->addresses[hash % GROUPS_COUNT];
-    const struct share_usage share = {of_namespace->waiting_count, logins->waiting_count};
-    if (!share_allows(SHARED_PASSWORD_CHECKS, share, 1) ||
-        of_address->waiting_count >= ADDRESS_WAITING_MAX)
-        return NULL;
+    const uint64_t hash = hash64(ip, IN6_IS_ADDR_V4MAPPED(&address) ? 16 : 8,
+                                 hash64_pair(logins->seed, (uintptr_t)account));
     struct login *login = MEM_NEW(struct login);
     *login = (struct login){.attempt = *attempt,
                             .fingerprint = fingerprint_of(logins, attempt),
-                            .of_namespace = of_namespace,
-                            .of_address = of_address,
+                            .namespace_turn = &account->password_turn,
+                            .address_turn = &logins->address_turns[hash % GROUPS_COUNT],
                             .user = user};
     LIST_INSERT_HEAD(&logins->waiting, login, entry);
-    logins->waiting_count++;
-    of_namespace->waiting_count++;
-    of_address->waiting_count++;
     verify_next(logins);
     return login;
 }

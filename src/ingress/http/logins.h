@@ -4,6 +4,7 @@
 #ifndef SHOAL_INGRESS_HTTP_LOGINS_H
 #define SHOAL_INGRESS_HTTP_LOGINS_H
 
+#include "routing/budget.h"
 #include "src/ingress/http/password_worker.h"
 
 struct logins;
@@ -16,9 +17,9 @@ struct logins *logins_new(struct password_worker *worker, uv_loop_t *loop, uint6
 
 /* Returns true if the same attempt has succeeded recently. */
 bool logins_is_known(struct logins *logins, const struct password_attempt *attempt);
-/* Queues the attempt. Returns NULL if the namespace or the address has too many waiting. */
+/* Queues the attempt. The account of its namespace must outlive the login. */
 struct login *logins_add(struct logins *logins, const struct password_attempt *attempt,
-                         const char *namespace_name, const uint8_t ip[static 16], void *user);
+                         struct account *account, const uint8_t ip[static 16], void *user);
 void logins_cancel(struct logins *logins, struct login *login);
 
 #endif

@@ -1,18 +1,7 @@
 /* Traffic mirroring. Each copy of a request is a separate client whose stream discards the
  * response. */
 #include "base/memory.h"
-#include "base/minmax.h"
-#include "base/share.h"
 #include "src/ingress/http/http_internal.h"
-
-/* A small request counts as this much, which also bounds their number. */
-#define MIRROR_BYTES_MIN (16 << 10)
-
-struct mirror {
-    struct http *http;
-    size_t *owner_bytes;
-    size_t size_bytes;
-};
 
 static void drop(void *user, struct bytes data)
 {
@@ -20,10 +9,13 @@ static void drop(void *user, struct bytes data)
 
 static void on_end(void *user)
 {
-    struct mirror *mirror = user;
-    *mirror->owner_bytes -= mirror->size_bytes;
-    mirror->http->mirrors_bytes -= mirror->size_bytes;
-    mem_free(mirror);
+    charge_close(user);
+    mem_free(user);
+}
+
+static void on_evicted(struct charge *charge)
+{
+    downstream_free(charge->request);
 }
 
 static const struct stream_part part = {.write = drop, .finish = on_end, .close = on_end};
@@ -31,23 +23,15 @@ static const struct stream_part part = {.write = drop, .finish = on_end, .close 
 void mirror_request(const struct downstream *client, struct target *version)
 {
     struct http *http = client->http;
-    size_t *owner_bytes = &http->mirrors_bytes_by_owner[version->owner_hash % OWNER_BUCKETS_COUNT];
-    const size_t size_bytes = max_u64(client->sent.size_bytes, MIRROR_BYTES_MIN);
-    /* A copy must not displace a client, which the caller may be about to visit. */
-    if (http->stopping || http->clients_count >= http->clients_max ||
-        !share_allows(SHARED_MIRRORED_BYTES,
-                      (struct share_usage){*owner_bytes, http->mirrors_bytes}, size_bytes))
-        return;
-    struct mirror *mirror = MEM_NEW(struct mirror);
-    *mirror = (struct mirror){http, owner_bytes, size_bytes};
-    struct stream *stream = stream_new_part(http->loop, &part, mirror);
-    http->mirrors_bytes += mirror->size_bytes;
-    *owner_bytes += size_bytes;
-    struct downstream *copy = downstream_begin(http, stream, client->secure, client->address);
-    if (copy == NULL) {
-        stream_close(stream);
-        return;
-    }
+    if (http->stopping || !budget_has_room(http->budget))
+        return; /* A copy is not worth displacing a request. */
+    /* The copies of a namespace count as one client. If they pile up, they are evicted first. */
+    struct charge *charge = MEM_NEW(struct charge);
+    *charge = (struct charge){.evict = on_evicted, .progress_ms = uv_now(http->loop)};
+    charge_open(charge, client->target->account);
+    struct stream *stream = stream_new_part(http->loop, &part, charge);
+    struct downstream *copy =
+        downstream_begin(http, stream, charge, client->secure, client->address);
     copy->idempotent = client->idempotent;
     copy->head_only = client->head_only;
     buf_append(&copy->sent, client->sent.data, client->sent.size_bytes);

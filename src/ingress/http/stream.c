@@ -23,10 +23,8 @@
 #define BIO_KEPT_BYTES 2048
 /* How long a finished stream waits for the peer to close. */
 #define LINGER_MS 3000
-/* How long a finished stream waits for a slow reader to drain its output. Such streams no longer
- * count as clients, so their number is limited. */
-#define FLUSH_MS          60000
-#define SENDING_COUNT_MAX 1024
+/* How long a finished stream waits for a slow reader to drain its output. */
+#define FLUSH_MS 60000
 
 /* One buffer serves all reads, because data is consumed immediately. */
 static char read_bytes[READ_BYTES];
@@ -57,8 +55,7 @@ void stream_close(struct stream *stream)
     stream_uncork(stream);
     stream->closed = true;
     read_scheduler_cancel(&stream->reader);
-    if (stream->accepted)
-        stream_untrack(stream);
+    stream_close_charge(stream);
     if (stream->part == NULL && stream->owner != NULL)
         stream->owner->closed(stream->owner);
     stream->owner = NULL;
@@ -234,9 +231,8 @@ static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_
 /* Authenticated clients may share their address with an attacker, so they wait separately. */
 static void await_scheduler(struct stream *stream)
 {
-    const bool is_preferred = stream->owner != NULL && stream->owner->is_preferred;
     uv_read_stop((uv_stream_t *)&stream->tcp);
-    read_scheduler_wait(&stream->reader, stream->address_hash + is_preferred);
+    read_scheduler_wait(&stream->reader, stream_client_hash(stream) + stream->charge.is_preferred);
 }
 
 void stream_interrupt(struct stream *stream, struct bytes rest)
@@ -301,7 +297,7 @@ static void on_read(uv_stream_t *handle, ssize_t count, const uv_buf_t *buffer)
     } else {
         notify_data(stream, buffer->base, (size_t)count);
     }
-    stream_check_traffic();
+    stream_end_read();
 }
 
 static void deliver_postponed(struct stream *stream)
@@ -312,7 +308,7 @@ static void deliver_postponed(struct stream *stream)
     notify_data(stream, buf_text(&postponed), postponed.size_bytes);
     if (stream->ssl != NULL && !stream->closed && !stream->is_interrupted)
         receive_tls(stream, "", 0);
-    stream_check_traffic();
+    stream_end_read();
 }
 
 /* Reads without libuv, so that the scheduler can measure the time that the input takes. */
@@ -378,8 +374,7 @@ void stream_finish(struct stream *stream)
         flush_tls(stream);
     }
     stream_resume(stream);
-    uv_timer_start(&stream->linger, on_linger,
-                   sending_count <= SENDING_COUNT_MAX ? FLUSH_MS : LINGER_MS, 0);
+    uv_timer_start(&stream->linger, on_linger, FLUSH_MS, 0);
     stream->shutdown.data = stream;
     if (uv_shutdown(&stream->shutdown, (uv_stream_t *)&stream->tcp, on_shut_down) < 0)
         stream_close(stream);
@@ -415,15 +410,19 @@ void stream_restart(struct stream *stream, SSL *ssl, struct bytes data)
         notify_data(stream, data.data, data.size_bytes);
 }
 
-struct stream *stream_accept(uv_stream_t *listener, const struct stream_events *events)
+struct stream *stream_accept(uv_stream_t *listener, struct account *account,
+                             const struct stream_events *events)
 {
+    struct charge_address address;
     struct stream *stream = stream_new(listener->loop, events);
     if (uv_accept(listener, (uv_stream_t *)&stream->tcp) < 0) {
         stream_close(stream);
         return NULL;
     }
     stream->reader = (struct reader){.read = on_scheduled, .user = stream};
-    stream_track(stream);
+    stream->accepted = true;
+    stream_peer_ip(stream, address.ip);
+    stream_open_charge(stream, account, address);
     stream_set_options(stream);
     ASSERT(uv_read_start((uv_stream_t *)&stream->tcp, on_alloc, on_read) == 0);
     return stream;
@@ -518,7 +517,29 @@ void stream_part_ended(struct stream *stream)
         notify_end(stream);
 }
 
-/* ---- Memory */
+/* ---- The budget */
+
+/* An idle connection is closed normally, so that the kernel still delivers its last response. */
+static void on_evicted(struct charge *charge)
+{
+    struct stream *stream = (void *)((char *)charge - offsetof(struct stream, charge));
+    if (charge_is_routed(charge) || stream_buffered_bytes(stream) > 0)
+        stream_abort(stream);
+    else
+        notify_end(stream);
+    ASSERT(stream->closed);
+}
+
+void stream_open_charge(struct stream *stream, struct account *account,
+                        struct charge_address address)
+{
+    if (stream->part != NULL)
+        return;
+    stream->charge = (struct charge){
+        .evict = on_evicted, .address = address, .progress_ms = uv_now(stream->linger.loop)};
+    charge_open(&stream->charge, account);
+    stream_track(stream);
+}
 
 void stream_limit_reads(struct stream *stream, size_t size_bytes)
 {

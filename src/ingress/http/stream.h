@@ -26,8 +26,10 @@ struct stream_events {
     void (*ended)(void *user);   /* End of input, or an error. */
 };
 
-/* Accepts the next connection, or returns NULL. read_scheduler.h decides when it is read. */
-struct stream *stream_accept(uv_stream_t *listener, const struct stream_events *events);
+/* Accepts the next connection and charges it to `account`, or returns NULL. read_scheduler.h
+ * decides when it is read. */
+struct stream *stream_accept(uv_stream_t *listener, struct account *account,
+                             const struct stream_events *events);
 /* Takes ownership of `ssl`, a server session or NULL for plain TCP, and receives `data` again
  * through it. Unlike the other functions, this calls the callbacks unless `data` is empty. */
 void stream_restart(struct stream *stream, SSL *ssl, struct bytes data);
@@ -96,33 +98,34 @@ struct stream_owner {
     /* Called by `stream_close`, except for virtual streams. */
     void (*closed)(struct stream_owner *owner);
     void (*sent)(struct stream_owner *owner); /* Called when TLS has sent data. */
-    bool is_preferred;                        /* See `struct budget_usage`. */
 };
 void stream_set_owner(struct stream *stream, struct stream_owner *owner);
 /* Returns NULL if none was set. */
 struct stream_owner *stream_owner(const struct stream *stream);
 
-/* ---- Memory (load_shedding.c) */
+/* ---- The budget (load_shedding.c) */
 
-/* Counts the memory of an accepted stream toward this address instead of the peer's. */
-void stream_set_client(struct stream *stream, const uint8_t ip[static 16]);
+/* Charges a connection to a pod that no request pays for any longer. The charge ends with the
+ * stream, or with `stream_close_charge`. Evicting it calls `ended`. Ignores virtual streams. */
+void stream_open_charge(struct stream *stream, struct account *account,
+                        struct charge_address address);
+void stream_close_charge(struct stream *stream);
+/* Returns the charge of an accepted stream. */
+struct charge *stream_charge(struct stream *stream);
 /* Returns the size of the stream's buffers. */
 size_t stream_buffered_bytes(const struct stream *stream);
 /* Limits each read from this stream to `size_bytes`. 0 restores the default. */
 void stream_limit_reads(struct stream *stream, size_t size_bytes);
 /* While set, all streams use small reads. */
 void stream_set_small_reads(bool small_reads);
-/* Records that an accepted stream has transferred part of a request or response. Accepts NULL. */
-void stream_note_progress(struct stream *stream);
-/* Calls `due` once, between two reads, after streams have carried another `size_bytes`. */
-void stream_after_traffic(size_t size_bytes, void (*due)(void *context), void *context);
+/* Sets a function to call between two reads, where it may close any stream. */
+void stream_after_each_read(void (*done)(void *context), void *context);
+/* Returns the bytes that all streams have carried so far. */
+uint64_t stream_traffic_bytes(void);
 /* Counts bytes that no stream carried, such as decompressed headers, as traffic. */
 void stream_note_traffic(size_t size_bytes);
-/* Returns the memory usage of each open accepted stream, in an array that the caller frees.
- * `stream_usage` returns one stream's element, to which callers may add; it is valid until the
- * array is reordered. */
-struct budget_usage *stream_measure_begin(size_t *ret_count);
-struct budget_usage *stream_usage(const struct stream *stream);
+/* Adds the memory of each charged stream to its charge. */
+void stream_measure(void);
 /* Terminates an accepted stream as if it had failed. Unlike the other functions, it calls
  * `ended`. */
 void stream_abort(struct stream *stream);

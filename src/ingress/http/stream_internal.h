@@ -29,12 +29,11 @@ struct stream {
     bool is_corked;
     struct buf corked; /* Output that waits for `stream_uncork`. */
     size_t unsent_bytes, writes_count, read_bytes_max;
+    struct charge charge;     /* Closed for a virtual stream, and while a request pays for it. */
+    LIST_ENTRY(stream) entry; /* Linked while the charge is open. */
     /* Only for accepted streams: */
     bool accepted, has_destination;
     uint32_t destination_ip;
-    LIST_ENTRY(stream) entry;
-    uint64_t progress_ms, address_hash;
-    struct budget_usage *usage;
     struct reader reader;
     bool is_interrupted;
     struct buf postponed; /* The input that `stream_interrupt` has returned. */
@@ -50,11 +49,12 @@ struct stream_write {
 
 /* ---- stream_memory.c */
 
-/* Includes a newly accepted stream in measurements, until `stream_untrack`. */
+/* Includes a newly charged stream in measurements, until `stream_close_charge`. */
 void stream_track(struct stream *stream);
-void stream_untrack(struct stream *stream);
-/* Calls the callback of `stream_after_traffic` if it is due. */
-void stream_check_traffic(void);
+/* Returns a hash of the address of an accepted stream's client. */
+uint64_t stream_client_hash(const struct stream *stream);
+/* Calls the function of `stream_after_each_read`. */
+void stream_end_read(void);
 
 /* ---- stream_socket.c */
 

@@ -4,40 +4,39 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
-#include "base/memory.h"
 #include "src/ingress/http/stream_internal.h"
 
-static LIST_HEAD(, stream) accepted;
-static size_t accepted_count;
+static LIST_HEAD(, stream) charged;
+static uint64_t traffic_bytes;
 static struct {
-    size_t left_bytes;
-    void (*due)(void *context); /* NULL if no callback is pending. */
+    void (*done)(void *context); /* May be NULL. */
     void *context;
-} traffic;
+} after_read;
 
 /* Only the /64 of an IPv6 address counts, because a client controls that prefix. */
-void stream_set_client(struct stream *stream, const uint8_t ip[static 16])
+uint64_t stream_client_hash(const struct stream *stream)
 {
-    struct in6_addr v6;
-    memcpy(&v6, ip, sizeof(v6));
-    stream->address_hash = hash64(ip, IN6_IS_ADDR_V4MAPPED(&v6) ? 16 : 8, 0);
+    struct in6_addr ip;
+    memcpy(&ip, stream->charge.address.ip, sizeof(ip));
+    return hash64(&ip, IN6_IS_ADDR_V4MAPPED(&ip) ? 16 : 8, 0);
 }
 
 void stream_track(struct stream *stream)
 {
-    uint8_t ip[16];
-    stream->accepted = true;
-    stream_peer_ip(stream, ip);
-    stream_set_client(stream, ip);
-    stream_note_progress(stream);
-    LIST_INSERT_HEAD(&accepted, stream, entry);
-    accepted_count++;
+    LIST_INSERT_HEAD(&charged, stream, entry);
 }
 
-void stream_untrack(struct stream *stream)
+void stream_close_charge(struct stream *stream)
 {
-    LIST_REMOVE(stream, entry);
-    accepted_count--;
+    if (stream->charge.account != NULL)
+        LIST_REMOVE(stream, entry);
+    charge_close(&stream->charge);
+}
+
+struct charge *stream_charge(struct stream *stream)
+{
+    ASSERT(stream->charge.account != NULL);
+    return &stream->charge;
 }
 
 static size_t tls_state_bytes(const struct stream *stream)
@@ -57,54 +56,33 @@ size_t stream_buffered_bytes(const struct stream *stream)
            tls_state_bytes(stream) + stream->postponed.capacity_bytes;
 }
 
-void stream_note_progress(struct stream *stream)
+void stream_after_each_read(void (*done)(void *context), void *context)
 {
-    if (stream != NULL)
-        stream->progress_ms = uv_now(stream->linger.loop);
+    after_read.done = done;
+    after_read.context = context;
 }
 
-void stream_after_traffic(size_t size_bytes, void (*due)(void *context), void *context)
+void stream_end_read(void)
 {
-    traffic.left_bytes = size_bytes;
-    traffic.due = due;
-    traffic.context = context;
+    if (after_read.done != NULL)
+        after_read.done(after_read.context);
 }
 
 void stream_note_traffic(size_t size_bytes)
 {
-    traffic.left_bytes -= size_bytes < traffic.left_bytes ? size_bytes : traffic.left_bytes;
+    traffic_bytes += size_bytes;
 }
 
-void stream_check_traffic(void)
+uint64_t stream_traffic_bytes(void)
 {
-    void (*due)(void *context) = traffic.due;
-    if (due != NULL && traffic.left_bytes == 0) {
-        traffic.due = NULL;
-        due(traffic.context);
-    }
+    return traffic_bytes;
 }
 
-struct budget_usage *stream_measure_begin(size_t *ret_count)
+void stream_measure(void)
 {
-    struct budget_usage *usages = MEM_NEW_ARRAY(struct budget_usage, accepted_count);
     struct stream *stream;
-    size_t count = 0;
-    LIST_FOREACH (stream, &accepted, entry) {
-        stream->usage = &usages[count++];
-        *stream->usage = (struct budget_usage){
-            .bytes = {[BUDGET_BUFFERS] = stream_buffered_bytes(stream),
-                      [BUDGET_STATE] = sizeof(*stream) + tls_state_bytes(stream)},
-            .stalled_ms = uv_now(stream->linger.loop) - stream->progress_ms,
-            .address_hash = stream->address_hash,
-            .is_preferred = stream->owner != NULL && stream->owner->is_preferred,
-            .connection = stream};
+    LIST_FOREACH (stream, &charged, entry) {
+        stream->charge.bytes[BUDGET_BUFFERS] += stream_buffered_bytes(stream);
+        stream->charge.bytes[BUDGET_STATE] += sizeof(*stream) + tls_state_bytes(stream);
     }
-    *ret_count = count;
-    return usages;
-}
-
-struct budget_usage *stream_usage(const struct stream *stream)
-{
-    ASSERT(stream->accepted && !stream->closed);
-    return stream->usage;
 }

@@ -41,10 +41,7 @@ static struct target *find_server(struct downstream *client, const struct route 
     const struct forward_auth *auth = &route->access->forward;
     if (auth->backend[0] != '\0') {
         buf_append_text(path, auth->path);
-        struct target *server =
-            target_new_unlisted(http, auth->backend, client->target->timeout_ms);
-        server->owner_hash = client->target->owner_hash;
-        return server;
+        return target_new_unlisted(http, auth->backend, client->target->timeout_ms);
     }
     size_t count = http->found_count;
     const struct route *routes = routes_at(http->routes, &count, route->ip);
@@ -71,16 +68,14 @@ bool subrequest_begin(struct downstream *client, const struct route *route,
     buf_init(&subrequest->signin, SIGNIN_BYTES_MAX);
     forward_auth_write_signin(auth, head, from->secure, &subrequest->signin);
     struct stream *stream = stream_new_part(http->loop, &subrequest_part, subrequest);
-    struct downstream *sender = downstream_begin(http, stream, client->secure, client->address);
+    /* The request has no pod while it waits, so its slot also covers the subrequest. */
+    struct downstream *sender =
+        downstream_begin(http, stream, client->charge, client->secure, client->address);
     subrequest->sender = sender;
-    if (sender == NULL) {
-        stream_close(stream);
-        return false;
-    }
     struct target *server = find_server(client, route, head->host, &path);
     if (server == NULL)
         return false;
-    sender->connection = client->connection; /* Its memory counts toward the client's. */
+    sender->connection = client->connection;
     sender->idempotent = true;
     sender->head_only = string_equal(auth->method, "HEAD");
     forward_auth_write_request(auth, head, from, bytes_of_buf(&path), &sender->sent);
@@ -107,7 +102,6 @@ void subrequest_free(struct subrequest *subrequest)
     mem_free(subrequest->response_fields);
     buf_fini(&subrequest->signin);
     buf_fini(&subrequest->response);
-    buf_fini(&subrequest->cookies);
     mem_free(subrequest);
 }
 
@@ -133,7 +127,7 @@ void subrequest_conclude(struct downstream *client)
 {
     static struct http1_head head; /* Static because it is large; never used reentrantly. */
     struct subrequest *subrequest = client->subrequest;
-    buf_auto_t fields = BUF_INIT;
+    struct clearance *clearance = &client->clearance;
     cancel_subrequest(subrequest);
     const bool has_head = http1_read_response(bytes_of_buf(&subrequest->response),
                                               bytes_of_string("HEAD"), &head) == HTTP1_COMPLETE;
@@ -141,9 +135,11 @@ void subrequest_conclude(struct downstream *client)
         deny_request(client, has_head ? head.status : 0, &head);
         return;
     }
-    forward_auth_copy_fields(&head, subrequest->response_fields, &fields);
-    forward_auth_copy_fields(&head, "set-cookie", &subrequest->cookies);
-    http1_add_fields(&client->sent, bytes_of_buf(&fields));
+    /* If the endpoint's server was asked before, the model's own server overrides it. */
+    buf_clear(&clearance->identity);
+    buf_clear(&clearance->cookies);
+    forward_auth_copy_fields(&head, subrequest->response_fields, &clearance->identity);
+    forward_auth_copy_fields(&head, "set-cookie", &clearance->cookies);
     buf_fini(&subrequest->signin);
     buf_fini(&subrequest->response);
     downstream_admit(client);

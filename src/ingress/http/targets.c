@@ -161,6 +161,7 @@ void target_release(struct http *http, struct target *target)
         }
         struct target *mirror = clear_filters(&target->filters);
         backend_release(http->backends, target->backend);
+        account_release(target->account);
         mem_free(target->replacement);
         mem_free(target->backoff.reason);
         affinity_configure(target, "", "", "");
@@ -195,7 +196,6 @@ static void take_filters(struct http *http, struct target *target, struct ingres
     filters->mirror = target_new_unlisted(http, mirror_key, target->timeout_ms);
     filters->mirror->references++;
     filters->mirror->pods_speak_h2 = mirror_speaks_h2;
-    filters->mirror->owner_hash = target->owner_hash;
 }
 
 static void take_options(struct http *http, struct route *route, struct ingress_reader *reader)
@@ -240,7 +240,9 @@ static struct route take_route(struct http *http, const char *set, struct route 
     target->replaces_all = replaces_all;
     target->redirect = redirect;
     holding_configure(http, target, set, backend_key);
-    target->owner_hash = shared->owner_hash;
+    account_hold(shared->account);
+    account_release(target->account);
+    target->account = shared->account;
     target->pods_speak_h2 = shared->pods_speak_h2;
     target->speaks_openai = shared->speaks_openai;
     target->body_bytes_max = shared->body_bytes_max;
@@ -315,7 +317,7 @@ static void take_set(struct http *http, struct route_set *set)
     options.body_bytes_max = ingress_take_number(&reader, 8);
     options.timeout_ms = ingress_take_number(&reader, 8);
     const char *owner = ingress_take_string(&reader);
-    options.owner_hash = hash64_string(owner, http->seed);
+    options.account = budget_hold_account(http->budget, owner);
     set->canary.weight_total = (uint32_t)ingress_take_number(&reader, 4);
     set->canary.weight = (uint32_t)ingress_take_number(&reader, 4);
     set->canary.mirrors = ingress_take_number(&reader, 1) != 0;
@@ -342,6 +344,7 @@ static void take_set(struct http *http, struct route_set *set)
         MEM_GROW(http->routes, http->routes_count, http->routes_capacity);
         http->routes[http->routes_count++] = route;
     }
+    account_release(options.account);
 }
 
 static void note_change(struct http *http, struct route_set *set)

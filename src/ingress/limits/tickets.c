@@ -12,8 +12,6 @@
 #include "src/ingress/http/http_internal.h"
 #include "src/ingress/limits/proxy_links.h"
 
-/* Half of what a namespace may have waiting (holding.c). */
-#define WAITING_PER_BACKEND_MAX 1024
 /* The coordinator knows only this many of a backend's oldest waiting requests. */
 #define ANNOUNCED_COUNT 16
 /* A replaced process gets no table updates, so its requests stop waiting after this time. */
@@ -27,7 +25,6 @@ struct ticket {
     uint64_t id;
     uint64_t announced_hash; /* Of the limit and the pods. */
     uint32_t ip;             /* The pod, or 0 while the request waits. */
-    bool is_counted;         /* By `holding_reserve`. */
 };
 TAILQ_HEAD(ticket_list, ticket);
 
@@ -40,7 +37,6 @@ struct pod_limit {
     struct link_choice coordinator;
     bool had_coordinator;
     struct ticket_list waiting, running; /* The former has the oldest first. */
-    size_t waiting_count;
 };
 
 struct tickets {
@@ -154,7 +150,6 @@ static void add_waiting(struct pod_limit *limit, struct ticket *ticket)
         TAILQ_INSERT_AFTER(&limit->waiting, before, ticket, entry);
     else
         TAILQ_INSERT_HEAD(&limit->waiting, ticket, entry);
-    limit->waiting_count++;
     ticket->client->version->queued_count++;
 }
 
@@ -166,15 +161,8 @@ bool ticket_begin(struct downstream *client)
     buf_auto_t pods = BUF_INIT;
     if (!list_candidates(client, limit, &pods))
         return false;
-    /* A request that has waited before keeps its place. */
-    const bool is_new = client->held_in == NULL && client->tries == 0;
-    if (is_new && (limit->waiting_count >= WAITING_PER_BACKEND_MAX ||
-                   !holding_reserve(client->http, client->target))) {
-        downstream_respond(client, 503, "Too many requests are waiting for a pod.");
-        return true;
-    }
     client->ticket = MEM_NEW(struct ticket);
-    *client->ticket = (struct ticket){.client = client, .limit = limit, .is_counted = is_new};
+    *client->ticket = (struct ticket){.client = client, .limit = limit};
     add_waiting(limit, client->ticket);
     holding_suspend(client);
     review_soon(client->http->tickets, limit);
@@ -185,10 +173,7 @@ static void stop_waiting(struct ticket *ticket)
 {
     struct downstream *client = ticket->client;
     TAILQ_REMOVE(&ticket->limit->waiting, ticket, entry);
-    ticket->limit->waiting_count--;
     client->version->queued_count--;
-    if (ticket->is_counted)
-        holding_unreserve(client->http, client->target);
     client->held_ms = uv_now(client->http->loop) - client->started_ms;
     review_soon(client->http->tickets, ticket->limit);
 }

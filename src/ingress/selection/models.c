@@ -10,55 +10,40 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
-#include "base/share.h"
 #include "base/text.h"
 #include "routing/openai.h"
 #include "src/ingress/http/http_internal.h"
 
 /* OpenAI's Python client sends the model after the messages, which can contain images. With one
- * more read, the buffer still takes only half of a connection's budget (load_shedding.c). */
+ * more read, the buffer still takes only a sixth of the proxy's budget (load_shedding.c). */
 #define SPOOL_BYTES_MAX ((size_t)7 << 20)
 /* A body up to this size is checked completely, so that a malformed one wakes no model. */
 #define CHECKED_BYTES_MIN ((size_t)64 << 10)
-/* The budget for buffered bodies. One namespace gets half. Small bodies do not count, so that the
- * requests that wait for one model cannot block those for another. */
-#define SPOOLED_BYTES_MAX   ((size_t)40 << 20)
-#define UNCOUNTED_BYTES_MAX (2 * HELD_INPUT_BYTES)
 
 struct model_lookup {
     struct buf head; /* As received. Empty once the model is known. */
     struct http1_framing framing;
     struct openai_request request;
     size_t scanned_bytes; /* Of the client's `input`. */
-    size_t counted_bytes, *owner_bytes;
 };
 
 void models_prepare(struct downstream *client, const struct http1_head *head)
 {
-    struct http *http = client->http;
     struct model_lookup *lookup = client->lookup = MEM_NEW(struct model_lookup);
     buf_append(&lookup->head, head->method.data, head->size_bytes);
     http1_framing_init(&lookup->framing, head);
     openai_request_init(&lookup->request, head);
-    lookup->owner_bytes =
-        &http->spooled_bytes_by_owner[client->target->owner_hash % OWNER_BUCKETS_COUNT];
 }
 
-void models_release_body(struct downstream *client)
+size_t models_buffered_bytes(const struct downstream *client)
 {
-    struct model_lookup *lookup = client->lookup;
-    if (lookup == NULL)
-        return;
-    *lookup->owner_bytes -= lookup->counted_bytes;
-    client->http->spooled_bytes -= lookup->counted_bytes;
-    lookup->counted_bytes = 0;
+    return sizeof(*client->lookup) + client->lookup->head.capacity_bytes;
 }
 
 void models_end(struct downstream *client)
 {
     if (client->lookup == NULL)
         return;
-    models_release_body(client);
     buf_fini(&client->lookup->head);
     mem_free(client->lookup);
     client->lookup = NULL;
@@ -72,25 +57,6 @@ bool models_begin_scan(struct downstream *client)
         return false;
     if (!client->request_body.done)
         client->input.limit_bytes = SPOOL_BYTES_MAX + CLIENT_INPUT_BYTES_MAX;
-    return true;
-}
-
-/* Returns false if the namespace has used up its share. */
-static bool count_body(struct downstream *client)
-{
-    struct http *http = client->http;
-    struct model_lookup *lookup = client->lookup;
-    const size_t size_bytes = client->input.capacity_bytes;
-    models_release_body(client);
-    if (size_bytes <= UNCOUNTED_BYTES_MAX)
-        return true;
-    /* The rule compares what is held with what stays free. */
-    const struct share_usage usage = {*lookup->owner_bytes, http->spooled_bytes + size_bytes};
-    if (!share_fits(SPOOLED_BYTES_MAX, usage, size_bytes))
-        return false;
-    lookup->counted_bytes = size_bytes;
-    *lookup->owner_bytes += size_bytes;
-    http->spooled_bytes += size_bytes;
     return true;
 }
 
@@ -115,8 +81,6 @@ struct rejection models_scan(struct downstream *client, struct buf *ret_head)
     if (!scan_input(lookup, bytes_of_buf(&client->input)))
         return (struct rejection){
             400, "The request body is not a JSON object or a form with one model."};
-    if (!count_body(client))
-        return (struct rejection){503, "Too many large requests are waiting."};
     if (lookup->framing.done ||
         (lookup->request.has_name && lookup->scanned_bytes >= CHECKED_BYTES_MIN)) {
         *ret_head = lookup->head;

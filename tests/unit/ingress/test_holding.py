@@ -16,7 +16,7 @@ from rig import BEGIN, END, ON_DEMAND, Edge, access, backend, counts, frame, rou
 EXE = sys.argv.pop(1)
 GET = b"GET / HTTP/1.1\r\nHost: a\r\n\r\n"
 OK = b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
-PER_NAMESPACE = 2048
+SLOTS, ROUTED_MAX = 256, 224
 Load = collections.namedtuple("Load", "admitted open waiting")
 
 
@@ -52,10 +52,7 @@ class Holding(unittest.TestCase):
     def feed(self, on_demand=b"b/red/web", **options):
         self.edge.feed(frame(BEGIN), frame(ON_DEMAND, on_demand, b"1"), frame(ON_DEMAND, b"r/blue/b", b"1"),
                        routes("red/a", ("a", "/", False, "red/web:80"), owner="red", **options),
-                       routes("blue/b", ("b", "/", False, "blue/web:80"), owner="blue"),
-                       frame(ON_DEMAND, b"r/green/c", b"1"), frame(ON_DEMAND, b"r/gray/d", b"1"),
-                       routes("green/c", ("c", "/", False, "green/web:80"), owner="green"),
-                       routes("gray/d", ("d", "/", False, "gray/web:80"), owner="gray"), frame(END))
+                       routes("blue/b", ("b", "/", False, "blue/web:80"), owner="blue"), frame(END))
 
     def add_pod(self):
         self.edge.feed(backend("red/web:80", self.pod.getsockname()))
@@ -75,15 +72,6 @@ class Holding(unittest.TestCase):
             if load == expected:
                 return
             self.assertLess(time.monotonic(), deadline, load)
-
-    def expect_only_others_to_wait(self):
-        """Namespaces share a limit if their hashes collide, so one of three is enough."""
-        others = [self.send(1, GET.replace(b"Host: a", b"Host: " + host))[0] for host in (b"b", b"c", b"d")]
-        self.assertEqual(statuses(self.send()), {503: 1})
-        self.pod.listen()
-        threading.Thread(target=serve, args=(self.pod,), daemon=True).start()
-        self.edge.feed(*(backend(f"{name}/web:80", self.pod.getsockname()) for name in ("blue", "green", "gray")))
-        self.assertIn(200, statuses(others))
 
     def test_a_burst_reaches_a_server_that_listens_late_and_has_a_short_queue(self):
         self.feed()
@@ -192,23 +180,23 @@ class Holding(unittest.TestCase):
         self.add_pod()
         self.assertEqual(statuses(clients), {200: 5})
 
-    def test_a_namespace_has_a_limit(self):
+    def test_another_namespace_can_wait_when_one_has_taken_all_slots(self):
+        self.setUp(files_max=(256 + 2 * SLOTS) * 4 // 3)  # A quarter is for DNS.
         self.feed()
-        clients = self.send(PER_NAMESPACE)
-        self.await_load(PER_NAMESPACE, PER_NAMESPACE, PER_NAMESPACE)
+        clients = self.send(ROUTED_MAX)
+        self.await_load(ROUTED_MAX, ROUTED_MAX, ROUTED_MAX)
         self.assertEqual(statuses(self.send()), {503: 1})
-        self.expect_only_others_to_wait()
+        others = self.send(1, GET.replace(b"Host: a", b"Host: b"))
+        self.await_load(ROUTED_MAX, ROUTED_MAX - 1, ROUTED_MAX - 1)
+        self.pod.listen()
+        threading.Thread(target=serve, args=(self.pod,), daemon=True).start()
+        self.edge.feed(backend("blue/web:80", self.pod.getsockname()))
+        self.assertEqual(statuses(others), {200: 1})
         for client in clients:
             client.close()
-        self.await_load(PER_NAMESPACE + 2, 0, 0)
+        self.await_load(ROUTED_MAX, 0, 0)
         self.send()
-        self.await_load(PER_NAMESPACE + 3, 1, 1)
-
-    def test_other_namespaces_can_wait_when_the_total_is_reached(self):
-        self.setUp(files_max=4096)
-        self.feed()
-        self.assertEqual(statuses(self.send(1000)[-1:]), {503: 1})
-        self.expect_only_others_to_wait()
+        self.await_load(ROUTED_MAX + 1, 1, 1)
 
     def test_clients_that_give_up_do_not_flood_the_agent(self):
         self.feed()

@@ -252,7 +252,7 @@ class Http(unittest.TestCase):
             mute.bind(("127.0.0.1", 0))
             mute.listen()
             self.feed(backend("one", one.address), backend("two", mute.getsockname()), routes("a", ("", "/", False, "one")), canary)
-            for _ in range(400):  # exceeds the limit on mirrored requests
+            for _ in range(400):  # No response waits for its copy.
                 self.assertEqual(self.ask("/x")[0], 200)
         self.assertEqual(two.requests, 22)
 
@@ -370,7 +370,7 @@ class Http(unittest.TestCase):
         self.edge = Edge(EXE, files_max=(256 + 2 * 500) * 4 // 3)
         self.feed_web()
         with contextlib.ExitStack() as stack:
-            clients = [self.connect(stack) for _ in range(501)]
+            clients = [self.connect(stack) for _ in range(499)]  # The idle connections to both pods take a slot too.
             self.assertEqual(clients[0].sock.recv(1), b"")
             for client in (clients[1], clients[-1]):
                 client.request("GET", "/")

@@ -215,12 +215,14 @@ class Limits(unittest.TestCase):
         finish(0)
 
     def test_a_full_queue_does_not_affect_another(self):
+        self.edges[0] = self.keep(Edge(EXE, files_max=(256 + 2 * 1024) * 4 // 3))  # 896 of its 1,024 slots are for requests.
+        self.table[1] = peers(*(edge.port for edge in self.edges))
         self.feed(*self.table, limit(1, "blue/web:80"), self.backend(1, key="blue/web:80"),
                   routes("blue/b", ("b", "/", False, "blue/web:80"), owner="blue"))
         self.occupy(1, 1)
-        for _ in range(1024):
+        for _ in range(896):
             self.send(0)
-        self.await_load(0, 1024, 1024, 0)
+        self.await_load(0, 896, 896, 0)
         self.assertEqual(status(self.send(0)), 503)
         self.send(0, host="b")
         self.receive(pod=1)

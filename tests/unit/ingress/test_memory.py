@@ -47,6 +47,10 @@ def is_reset(client):
     return bool(poll.poll(0))
 
 
+def has_reset_stream(client):
+    return frame2(3, 0, 1, struct.pack(">I", 11)) in client.recv(4096, socket.MSG_PEEK)  # ENHANCE_YOUR_CALM
+
+
 class Memory(unittest.TestCase):
     def setUp(self):
         resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
@@ -90,10 +94,10 @@ class Memory(unittest.TestCase):
             clients.append(client)
         return clients
 
-    def expect_shed(self, clients, count):
+    def expect_shed(self, clients, count, is_shed=is_reset):
         """The deadline is shorter than any timeout that would close them too."""
         deadline = time.monotonic() + 8
-        while sum(map(is_reset, clients)) < count:
+        while sum(map(is_shed, clients)) < count:
             self.assertLess(time.monotonic(), deadline)
             self.expect_served()
 
@@ -106,7 +110,11 @@ class Memory(unittest.TestCase):
 
     def test_unfinished_http2_heads(self):
         self.expect_shed(self.attack(1900, PREFACE + NO_WINDOW + frame2(1, 0, 1, GET + b"n" + LARGE_FIELD + b"\xbe" * 7) +
-                                     frame2(9, 0, 1, b"\x0f\x11\x01a")), 1)
+                                     frame2(9, 0, 1, b"\x0f\x11\x01a")), 1, has_reset_stream)
+
+    def test_http2_fields_that_are_only_announced(self):
+        """nghttp2 allocates 128 KiB for a Huffman-coded value of 65,535 bytes before any of it has arrived."""
+        self.expect_shed(self.attack(600, PREFACE + NO_WINDOW + frame2(1, 0, 1, GET + b"n\x00\x01x\xff\x80\xff\x03a")), 100)
 
     def test_unread_http2_responses(self):
         requests = b"".join(frame2(1, 5, 2 * i + 1, GET + b"l") for i in range(100))

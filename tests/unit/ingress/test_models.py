@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
 """The ingress proxy routes OpenAI requests by the model that they name."""
 
+import contextlib
 import http.client
 import json
+import select
 import socket
 import subprocess
 import sys
@@ -128,12 +130,27 @@ class Models(unittest.TestCase):
         self.assertEqual(client.getresponse().read().split()[0], b"other")
 
     def test_waiting_bodies_have_a_budget(self):
-        clients = [self.send(chat("asleep", 6 * MIB)) for _ in range(2)]
-        self.assertEqual(self.error(chat("asleep", 6 * MIB)), (503, None))
+        """Each takes a buffer of 8 MiB, so the sixth exceeds the budget."""
+        clients = [self.send(chat("asleep", 6 * MIB)) for _ in range(6)]
+        self.assertTrue(select.select([client.sock for client in clients], [], [], 30)[0])
         self.assertEqual(self.ask(chat("chat"))[0], 200)
         self.edge.feed(backend("asleep", self.pods["other"].server_address))
-        self.assertEqual([client.getresponse().status for client in clients], [200, 200])
+        self.assertEqual(sorted(client.getresponse().status for client in clients), [200] * 5 + [503])
         self.assertEqual(self.ask(chat("asleep", 6 * MIB))[0], 200)
+
+    def test_stalled_uploads_do_not_block_a_protected_model(self):
+        self.edge.feed(model("open", 0, "other", access()))
+        for kib in [4100] * 8 + [2100, 1100, 520, 260, 130, 65, 33, 17] * 2:
+            client = self.enterContext(socket.create_connection(("127.0.0.1", self.edge.http), 30))
+            with contextlib.suppress(ConnectionError):
+                client.sendall(b'POST / HTTP/1.1\r\nHost: llm\r\nContent-Length: 7300000\r\n\r\n{"a":"' + b"a" * (kib << 10))
+            self.assertEqual(self.ask(chat("chat", 20_000))[0], 200)
+        self.assertEqual(self.ask(chat("chat", MIB))[0], 200)
+
+    def test_a_model_that_inherits_a_password_does_not_get_it(self):
+        self.edge.feed(model("plain", 9, "other", access()), model("limited", 9, "other", access(rps=100)))
+        for name in "plain", "limited":
+            self.assertEqual(self.ask(chat(name)), (200, f"other {len(chat(name))} None"))
 
     def test_a_model_keeps_its_own_rules(self):
         self.edge.feed(model("open", 0, "other", access()))
