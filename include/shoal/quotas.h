@@ -25,6 +25,10 @@ bool core_quota_check(struct core *core, const json_t *implicit, const char *key
 /* Returns a new map from the quota's resources to their usage in thousandths, or NULL if the
  * namespace is too large to check. */
 json_t *core_quota_usage(struct core *core, const json_t *implicit, json_t *quota);
+/* Appends to `rejection` why a Job that the canonical `body` is or creates could never fit the
+ * quotas, unless that is already true of the stored object. Reads no other workload. */
+void core_quota_check_jobs(const struct core *core, const char *key, struct bytes body,
+                           struct buf *rejection);
 /* Measures the limits on quotas, replicas and autoscalers. O(unfinished workloads). */
 void core_measure_workload_limits(const struct core *core, struct limits *limits);
 

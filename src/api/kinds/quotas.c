@@ -38,6 +38,9 @@ bool quotas_allow(struct api_request *request, const char *key, const struct mod
     json_auto_t *implicit = list_implicit(api, object->key.namespace_name);
     if (core_quota_check(api->host.core, implicit, key, body, &rejection))
         request->write->core_request.charges_quota = !request->write->core_request.dry_run;
+    /* The steps of a pipeline come here too, but only the pipeline has an earlier version. */
+    if (rejection.size_bytes == 0 && info == request->write->path.kind)
+        core_quota_check_jobs(api->host.core, key, body, &rejection);
     bool allowed = rejection.size_bytes == 0;
     if (!allowed)
         respond_failure(request, 403, "Forbidden", NULL, "%s \"%s\" is forbidden: %s", info->plural,

@@ -250,6 +250,12 @@ json_t *core_quota_usage(struct core *core, const json_t *implicit, json_t *quot
     return control_quota_status(core->control, &view, implicit, quota);
 }
 
+void core_quota_check_jobs(const struct core *core, const char *key, struct bytes body,
+                           struct buf *rejection)
+{
+    control_quota_check_jobs(core->store, key, body, rejection);
+}
+
 bool core_quota_check(struct core *core, const json_t *implicit, const char *key, struct bytes body,
                       struct buf *rejection)
 {

@@ -9,6 +9,7 @@
 #include "base/json_foreach.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
+#include "model/object/job.h"
 #include "model/pod/huge_pages.h"
 #include "src/model/admission/resource_amounts.h"
 #include "src/model/decode/template_tree.h"
@@ -135,6 +136,23 @@ uint32_t model_quota_pods(const struct model_kind_info *info, const json_t *obje
     if (parallelism >= 0)
         return (uint32_t)(completions < parallelism ? completions : parallelism);
     return nodes_count;
+}
+
+json_t *model_quota_jobs(const struct model_kind_info *info, json_t *object)
+{
+    if (object == NULL || field_true(object, "spec.suspend"))
+        return json_array();
+    if (info->jobs != NULL)
+        return info->jobs(object);
+    return json_pack("[O?]",
+                     info->has_indirect_pods ? field_at(object, "spec.jobTemplate") : object);
+}
+
+struct model_quota_object model_quota_first_pods(json_t *job)
+{
+    return (struct model_quota_object){.info = &model_kind_pod,
+                                       .json = field_at(job, "spec.template"),
+                                       .pods_count = model_job_pods_to_start(job)};
 }
 
 static uint64_t service_usage(const json_t *service, const char *resource)

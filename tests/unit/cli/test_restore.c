@@ -27,7 +27,7 @@ static const struct {
     {"configmaps/shop/owned", OWNED, false, false},
     {"deployments.apps/shop/web", "{\"metadata\":{\"name\":\"web\"}}", false, false},
     {"jobprogresses.shoal.dev/shop/x", "{\"metadata\":{}}", true, false},
-    {"jobs.batch/shop/migrate", "{\"metadata\":{}}", false, false},
+    {"jobs.batch/shop/migrate", "{\"metadata\":{},\"spec\":{}}", false, false},
     {"namespaces//other", "{\"metadata\":{}}", false, false},
     {"namespaces//shop", "{\"metadata\":{}}", false, false},
     {"persistentvolumeclaims/shop/data", "{\"metadata\":{}}", false, false},
@@ -148,6 +148,22 @@ START_TEST(restore_skips_objects_that_would_rerun_or_be_empty)
     EXPECT_HAS(run.out, "persistentvolumeclaim/data in shop skipped: a backup has no volume data");
     EXPECT_HAS(run.out, "deployment.apps/web in shop restored\n");
     EXPECT_HAS(run.out, "job.batch/migrate in shop skipped: it would run again");
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(a_job_that_can_never_fit_its_quota_is_restored_as_suspended)
+{
+    static const struct fake_exchange script[] = {
+        {.request = "GET /version", .status = 200, .body = "{}"},
+        {.request = "GET " NAMESPACE, .status = 200, .body = "{}"},
+        {.request = "GET /apis/batch/v1/namespaces/shop/jobs/migrate", .status = 404, .body = "{}"},
+        {.status = 403, .body = "{\"kind\":\"Status\",\"message\":\"the Job could never start\"}"},
+        {.contains = "\"suspend\":true", .status = 201, .body = "{}"},
+    };
+    struct fake_run run = FAKE_RUN(script, "restore", "file", "-n", "shop", "job/migrate");
+    ck_assert_int_eq(run.code, 0);
+    EXPECT_HAS(run.err, "as suspended: the Job could never start");
     fake_run_fini(&run);
 }
 END_TEST
@@ -382,6 +398,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, NULL);
     tcase_add_test(tcase, a_listing_needs_no_agent);
     tcase_add_test(tcase, restore_skips_objects_that_would_rerun_or_be_empty);
+    tcase_add_test(tcase, a_job_that_can_never_fit_its_quota_is_restored_as_suspended);
     tcase_add_test(tcase, a_stateful_set_is_restored_only_with_its_claims);
     tcase_add_loop_test(tcase, an_existing_object_is_replaced_only_on_request, 0, 2);
     tcase_add_test(tcase, a_csi_volume_is_restored_unbound_and_without_the_nodes_of_its_driver);

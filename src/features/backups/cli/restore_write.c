@@ -120,6 +120,24 @@ static int write_once(const struct restore *restore, const struct backup_object 
     return send_document(restore, request, &path, json, kind->is_custom, ret_changed, error);
 }
 
+/* A Job or CronJob can be older than a quota that it does not fit. The cluster accepts it only if
+ * it is suspended, which loses nothing, because it could not start anyway. */
+static int create_once(const struct restore *restore, const struct backup_object *object,
+                       json_t *json, bool dry_run, bool *ret_changed, struct error *error)
+{
+    if (write_once(restore, object, json, false, dry_run, ret_changed, error) == 0)
+        return 0;
+    if (strstr(error->message, ERROR_TEXT_QUOTA_NEVER) == NULL)
+        return -1;
+    json_object_set_new(json_object_get(json, "spec"), "suspend", json_true());
+    if (write_once(restore, object, json, false, dry_run, ret_changed, &ERROR_INIT) < 0)
+        return -1;
+    error_prefix(error, "restoring the object as suspended");
+    output_warning(restore->cli, error->message);
+    *error = ERROR_INIT;
+    return 0;
+}
+
 /* Returns true if that changes `current`. */
 static bool copy_saved_annotation(const struct backup_object *object, const char *name,
                                   json_t *current)
@@ -184,7 +202,7 @@ int restore_write(const struct restore *restore, const struct backup_object *obj
         model_claim_lacks_class(json) && keep_builtin_class(restore, object, json, error) < 0)
         return -1;
     if (current == NULL)
-        return write_once(restore, object, json, false, dry_run, ret_changed, error);
+        return create_once(restore, object, json, dry_run, ret_changed, error);
     json_object_set_new(metadata, "uid", json_string(field_text(current, "metadata.uid")));
     if (!restore->overwrite) /* Who wrote a field makes no difference. */
         json_object_del(metadata, "managedFields");

@@ -78,6 +78,18 @@ static bool is_gang(const json_t *metadata)
     return value != NULL && string_equal(value, "true");
 }
 
+uint32_t model_job_pods_to_start(const json_t *job)
+{
+    const int64_t parallelism = field_number(job, "spec.parallelism", 1),
+                  completions = field_number(job, "spec.completions", parallelism);
+    const uint32_t count = (uint32_t)(completions < parallelism ? completions : parallelism);
+    if (field_true(job, "spec.suspend") || model_job_is_external(json_object_get(job, "spec")))
+        return 0;
+    const bool is_whole = is_gang(json_object_get(job, "metadata")) ||
+                          is_gang(field_at(job, "spec.template.metadata"));
+    return is_whole || count == 0 ? count : 1;
+}
+
 /* Validates a gang-scheduled Job. Its pods find the first pod through a Service named after the
  * Job. */
 static void check_gang(struct model_checker *checker, json_t *object, const struct model_path *path)

@@ -14,6 +14,8 @@
 /* The field that is invalid if an update must have a version. */
 #define ERROR_TEXT_VERSION_FIELD "metadata.resourceVersion"
 
+/* A Job exceeds a whole quota. Its object would be accepted if it were suspended. */
+#define ERROR_TEXT_QUOTA_NEVER "the Job could never start"
 /* An image archive omits data that the node does not have. Sending all of it would help. */
 #define ERROR_TEXT_MISSING " is missing"
 /* A session cannot attach, because the container or its pod has exited. */

@@ -4,10 +4,13 @@
 
 #include "controllers/control.h"
 
-/* These implement `core_quota_check` and `core_quota_usage` (shoal/quotas.h). */
+/* These implement `core_quota_check`, `core_quota_check_jobs` and `core_quota_usage`
+ * (shoal/quotas.h). */
 bool control_quota_check(const struct control *control, const struct control_view *view,
                          const json_t *implicit, const char *key, struct bytes body,
                          struct buf *rejection);
+void control_quota_check_jobs(const struct store *store, const char *key, struct bytes body,
+                              struct buf *rejection);
 json_t *control_quota_status(const struct control *control, const struct control_view *view,
                              const json_t *implicit, json_t *quota);
 

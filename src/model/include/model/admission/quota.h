@@ -33,6 +33,11 @@ const json_t *model_quota_pod_spec(const struct model_kind_info *info, json_t *o
  * `nodes_count`. Returns 0 for other kinds. */
 uint32_t model_quota_pods(const struct model_kind_info *info, const json_t *object,
                           uint32_t nodes_count);
+/* Returns a new list of the Jobs that `object` is or creates. Its kind must be Job or have such
+ * templates. The list is empty if the object is NULL or suspended. */
+json_t *model_quota_jobs(const struct model_kind_info *info, json_t *object);
+/* Returns the pods that must fit at once for one of those Jobs to start. They borrow from it. */
+struct model_quota_object model_quota_first_pods(json_t *job);
 
 /* Returns true if quotas support `resource`, such as "requests.cpu", "pods" or
  * "count/jobs.batch". */
