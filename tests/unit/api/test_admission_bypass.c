@@ -685,7 +685,6 @@ START_TEST(parallel_steps_of_a_pipeline_take_turns)
 }
 END_TEST
 
-/* The plan does not know the last of these. */
 static const char *const job_quotas[] = {"'hard':{'pods':'2'}",
                                          "'hard':{'count/pods':'2'}",
                                          "'hard':{'cpu':'20m'}",
@@ -710,10 +709,79 @@ START_TEST(jobs_beyond_a_quota_wait)
     ck_assert_uint_eq(count_of(RUNNING_PODS), 2);
     send_as(tenant, "DELETE", JOBS "/j0", "{'propagationPolicy':'Background'}", 200);
     settle();
-    if (strstr(job_quotas[_i], "scopes") != NULL)
-        wait_minutes(1);
     ck_assert_uint_eq(count_of(RUNNING_PODS), 2);
     ck_assert_ptr_nonnull(strstr(response.text, "j2-"));
+}
+END_TEST
+
+#define BATCH(plural) "/apis/batch/v1/namespaces/default/" plural
+#define SHOAL(plural) "/apis/shoal.dev/v1/namespaces/default/" plural
+#define LARGE         "'template':{" SPEC("'restartPolicy':'Never',", "200m") "}"
+#define GANG          "'annotations':{'shoal.dev/gang':'true'}"
+#define RANKS         "'completionMode':'Indexed','completions':11,'parallelism':11,'template':{" NEVER "}"
+#define CRON          "'schedule':'0 0 1 1 *','jobTemplate':"
+#define LARGE_STEP    "'steps':[{'name':'a','template':{" SPEC("", "200m") "}}]"
+
+/* None of these fits a quota of 100m. The spec has a place for one more field. */
+static const struct {
+    const char *url, *format, *reason;
+} unfit[] = {
+    {JOBS, "{'metadata':{'name':'%s'},'spec':{%s" LARGE "}}", "one pod needs cpu=200m"},
+    {JOBS, "{'metadata':{'name':'%s'," GANG "},'spec':{%s" RANKS "}}", "11 pods must start"},
+    {BATCH("cronjobs"), "{'metadata':{'name':'%s'},'spec':{%s" CRON "{'spec':{" LARGE "}}}}",
+     "one pod"},
+    {BATCH("cronjobs"),
+     "{'metadata':{'name':'%s'},'spec':{%s" CRON "{'metadata':{" GANG "},'spec':{" RANKS "}}}}",
+     "cpu=110m, but the limit is 100m"},
+    {SHOAL("pipelines"),
+     "{'metadata':{'name':'%s'},'spec':{%s'schedule':'0 0 1 1 *'," LARGE_STEP "}}", "one pod"},
+};
+
+static void create_unfit(int index, const char *name, const char *field, int status)
+{
+    buf_auto_t body = BUF_INIT;
+    const char *format = unfit[index].format, *first = strstr(format, "%s"),
+               *second = strstr(first + 2, "%s");
+    buf_printf(&body, "%.*s%s%.*s%s%s", (int)(first - format), format, name,
+               (int)(second - first - 2), first + 2, field, second + 2);
+    send_as(tenant, "POST", unfit[index].url, buf_text(&body), status);
+}
+
+START_TEST(a_job_that_can_never_fit_is_rejected)
+{
+    char url[128];
+    TEXT_FORMAT(url, "%s/old", unfit[_i].url);
+    create_unfit(_i, "old", "", 201);
+    send_as(NULL, "POST", QUOTAS, "{'metadata':{'name':'q'},'spec':{'hard':{'cpu':'100m'}}}", 201);
+    create_unfit(_i, "new", "", 403);
+    ck_assert_msg(strstr(response.text, unfit[_i].reason) != NULL, "%s", response.text);
+    create_unfit(_i, "new", "'suspend':true,", 201);
+    /* An object that is older than the quota can be edited, but not resumed. */
+    send_as(tenant, "PATCH", url, "{'metadata':{'labels':{'a':'b'}}}", 200);
+    if (_i == 0)
+        send_as(tenant, "PATCH", url, "{'spec':{'parallelism':2}}", 200);
+    send_as(tenant, "PATCH", url, "{'spec':{'suspend':true}}", 200);
+    send_as(tenant, "PATCH", url, "{'spec':{'suspend':false}}", 403);
+    if (strstr(url, "pipelines") != NULL)
+        send_as(tenant, "POST", SHOAL("pipelineruns"),
+                "{'metadata':{'name':'r'},'spec':{'pipeline':'old'}}", 403);
+    send_as(tenant, "DELETE", url, NULL, 200);
+}
+END_TEST
+
+START_TEST(a_quota_rejects_only_the_jobs_in_its_scope)
+{
+    send_as(NULL, "POST", QUOTAS,
+            "{'metadata':{'name':'q'},'spec':{'hard':{'pods':'0'},'scopeSelector':{"
+            "'matchExpressions':[{'scopeName':'PriorityClass','operator':'Exists'}]}}}",
+            201);
+    send_as(tenant, "POST", JOBS, "{'metadata':{'name':'a'},'spec':{" RANKS "}}", 201);
+    send_as(tenant, "POST", JOBS,
+            "{'metadata':{'name':'b'},'spec':{'parallelism':0,'template':{" SPEC(
+                "'restartPolicy':'Never','priorityClassName':'shoal-preemptible',", "1m") "}}}",
+            201);
+    send_as(tenant, "PATCH", JOBS "/b", "{'spec':{'parallelism':1}}", 403);
+    ck_assert_ptr_nonnull(strstr(response.text, "priorityClassName"));
 }
 END_TEST
 
@@ -1140,6 +1208,8 @@ int main(void)
     tcase_add_loop_test(tcase, a_rollback_is_admitted_in_advance, 0, 2);
     tcase_add_loop_test(tcase, only_its_author_changes_the_metadata_that_a_privileged_pod_reads, 0,
                         3);
+    tcase_add_loop_test(tcase, a_job_that_can_never_fit_is_rejected, 0, ARRAY_LENGTH(unfit));
+    tcase_add_test(tcase, a_quota_rejects_only_the_jobs_in_its_scope);
     tcase_add_loop_test(tcase, jobs_beyond_a_quota_wait, 0, ARRAY_LENGTH(job_quotas));
     tcase_add_test(tcase, overlapping_runs_of_a_cron_job_stay_within_the_quota);
     tcase_add_test(tcase, parallel_steps_of_a_pipeline_take_turns);

@@ -235,7 +235,7 @@ START_TEST(a_terminating_pod_holds_the_quota_that_it_grew_into)
     request("DELETE", pod_url, NULL, 200);
     request("POST", PODS, POD("x", MAIN(CPU("1"))), 201);
     request("GET", PODS "/x", NULL, 200);
-    ck_assert_str_eq(at(&response, "status.reason"), "ExceededQuota");
+    ck_assert_ptr_nonnull(strstr(response.text, "ResourceQuota q is used up"));
     ck_assert_uint_eq(starts_count, 1);
 }
 END_TEST

@@ -120,6 +120,10 @@ void preference_list_fini(struct preferences *preferences);
 #define preferences_auto_t __attribute__((cleanup(preference_list_fini))) struct preferences
 bool slot_has_declines(const struct reconcile_context *ctx, const struct control_workload *workload,
                        uint32_t ordinal, uint64_t template_hash);
+/* Returns true if a node has declined the slot without having had its pod. */
+bool slot_was_turned_down(const struct reconcile_context *ctx,
+                          const struct control_workload *workload, uint32_t ordinal,
+                          uint64_t template_hash);
 /* Returns true if `node` has a valid decline or refusal of the slot at the current generation. */
 bool slot_declined(const struct reconcile_context *ctx, const struct control_workload *workload,
                    uint32_t ordinal, uint64_t node);

@@ -92,6 +92,15 @@ bool slot_has_declines(const struct reconcile_context *ctx, const struct control
     return decliners.count > 0;
 }
 
+bool slot_was_turned_down(const struct reconcile_context *ctx,
+                          const struct control_workload *workload, uint32_t ordinal,
+                          uint64_t template_hash)
+{
+    struct decliners decliners = decliners_of(ctx, workload, ordinal, template_hash, false);
+    mem_free(decliners.nodes);
+    return decliners.count > decliners.rejections_count;
+}
+
 static void move_to_front(struct preferences *preferences, uint64_t node)
 {
     for (size_t i = 1; i < preferences->count; i++) {

@@ -84,6 +84,9 @@ struct place_workload room_workload(const struct control_view *view,
                                                       : object != NULL ? object->created_wall_ms
                                                                        : 0,
                                    .hlc = workload->hlc,
+                                   .written_wall_ms = workload->written_wall_ms,
+                                   .priority = workload->priority,
+                                   .missing_count = workload->vacancies_count,
                                    .is_batch = place_is_batch(spec),
                                    .requests = &spec->requests};
 }
@@ -110,25 +113,44 @@ static bool has_outgrown(const struct control_workload *workload, const struct m
             size.cpu_milli / 2 > old.cpu_milli || size.memory_bytes / 2 > old.memory_bytes);
 }
 
-/* Returns true if an update could give the slot more than it had: the size that it had is unknown,
- * or its old pod keeps its devices. A tenant could stall such an update. */
-static bool may_gain_by_update(const struct store *store, const struct control_workload *workload,
-                               const struct model_workload *spec, uint32_t ordinal)
+static bool has_requests_of(const struct wire_resources *held, const struct model_requests *wanted)
 {
-    const struct wire_slot slot = workload_slot(workload, ordinal);
-    if (!workload->settled_size.is_known)
-        return true;
-    if (place_requests_devices(&spec->requests))
-        STORE_BRIEFS_FOREACH (pod, store, .slot = &slot)
-            if (pod->template_hash != spec->template_hash && !pod->awaited &&
-                pod->state != WIRE_ASSIGNMENT_STATE_STOPPING)
-                return true;
-    return false;
+    bool is_same = held->cpu_milli == wanted->cpu_milli &&
+                   held->memory_bytes == wanted->memory_bytes &&
+                   held->ephemeral_bytes == wanted->ephemeral_bytes &&
+                   held->devices_count == wanted->extended_count;
+    for (size_t i = 0; i < held->devices_count && is_same; i++)
+        is_same = bytes_equal_string(held->devices[i].name, wanted->extended[i].name) &&
+                  held->devices[i].count == wanted->extended[i].count;
+    return is_same;
 }
 
-/* Returns the pod's class in the queue. Replacements for lost pods, DaemonSet pods and models with
- * waiting requests go first. In a namespace with tenants, only true replacements go ahead of other
- * namespaces, because a tenant can create the other two at will. */
+bool room_replaces_lost_pod(const struct store *store, const struct control_workload *workload,
+                            const struct model_workload *spec, uint32_t ordinal)
+{
+    const struct wire_slot slot = workload_slot(workload, ordinal);
+    struct wire_assignment space;
+    wall_ms_t newest_wall_ms = 0;
+    bool is_alike = false;
+    if (workload->controller->per_node)
+        return false;
+    STORE_BRIEFS_FOREACH (pod, store, .slot = &slot)
+        if (pod->state != WIRE_ASSIGNMENT_STATE_INTENT)
+            return false;
+    STORE_BRIEFS_FOREACH (pod, store, .slot = &slot, .is_stale = true) {
+        if (pod->state == WIRE_ASSIGNMENT_STATE_INTENT || pod->created_wall_ms < newest_wall_ms)
+            continue;
+        newest_wall_ms = pod->created_wall_ms;
+        is_alike = has_requests_of(&store_assignment_of_brief(store, pod, &space)->requests,
+                                   &spec->requests);
+    }
+    return is_alike;
+}
+
+/* Returns the pod's class in the queue. Replacements, DaemonSet pods and models with waiting
+ * requests go first. A tenant can create all of these at will, for example by updating a workload
+ * or deleting a pod. Its pods therefore go ahead of other namespaces only if their node was lost.
+ */
 static enum place_standing standing_in_queue(const struct control_view *view,
                                              const struct control_workload *workload,
                                              const struct model_workload *spec, uint32_t ordinal)
@@ -136,14 +158,14 @@ static enum place_standing standing_in_queue(const struct control_view *view,
     const bool is_requested = workload->yielding.requested_wall_ms != 0;
     const bool was_running = !place_is_batch(spec) && workload->slots[ordinal].was_assigned &&
                              !has_outgrown(workload, spec);
-    if (!is_requested && !was_running && !workload->controller->per_node)
-        return PLACE_NEW;
     if (!key_has_tenants(view->store, workload->key))
-        return PLACE_LOST;
+        return is_requested || was_running || workload->controller->per_node ? PLACE_LOST
+                                                                             : PLACE_NEW;
     if (is_requested)
         return PLACE_AWAITED;
-    return was_running && !may_gain_by_update(view->store, workload, spec, ordinal) ? PLACE_LOST
-                                                                                    : PLACE_NEW;
+    if (!place_is_batch(spec) && room_replaces_lost_pod(view->store, workload, spec, ordinal))
+        return PLACE_LOST;
+    return was_running ? PLACE_AWAITED : PLACE_NEW;
 }
 
 struct place_demand room_demand(const struct control_view *view,
@@ -160,7 +182,9 @@ struct place_demand room_demand(const struct control_view *view,
         .count = 1,
         .priority = priority.value,
         .standing = standing_in_queue(view, workload, spec, ordinal),
-        .traits = {.has_volumes = spec->claims_count > 0, .may_preempt = priority.preempts}};
+        .traits = {.has_volumes = spec->claims_count > 0,
+                   .may_preempt = priority.preempts,
+                   .is_charged = !workload->controller->runs_to_completion}};
 }
 
 static struct place_seeker seeker_of(const struct control_workload *workload,
@@ -331,8 +355,9 @@ bool room_explain(const struct control *control, const struct control_view *view
     }
     const struct place_node node = read_node(&reader, (size_t)(member - view->members));
     if (room.lacks_quota)
-        snprintf(ret_reason, PLACE_REASON_BYTES, "the namespace's ResourceQuota is %s",
-                 room.exceeds_quota ? "too small for the Job" : "used up");
+        snprintf(ret_reason, PLACE_REASON_BYTES, "ResourceQuota %.60s is %s (%.50s)",
+                 room.quota_name, room.exceeds_quota ? "too small for the Job" : "used up",
+                 room.quota_resource);
     else if (room.is_fetching)
         snprintf(ret_reason, PLACE_REASON_BYTES,
                  "the node is still downloading the same files for an earlier pod");

@@ -15,7 +15,12 @@ size_t room_plan(const struct control *control, const struct control_view *view)
  * of a tenant. */
 bool room_is_ignored(const struct control_view *view, const struct control_workload *workload,
                      const struct model_workload *spec);
-/* These describe a workload and one missing pod of it to the queue, except for the nodes. */
+/* Returns true if the slot's last pod was lost with its node, and had the requests of `spec`. The
+ * templates can differ, because a rollout also updates vacant slots. */
+bool room_replaces_lost_pod(const struct store *store, const struct control_workload *workload,
+                            const struct model_workload *spec, uint32_t ordinal);
+/* These describe a workload and one missing pod of it to the queue, except for the nodes and the
+ * quotas. */
 struct place_workload room_workload(const struct control_view *view,
                                     const struct control_workload *workload,
                                     const struct model_workload *spec);

@@ -12,6 +12,7 @@
 #include "base/text.h"
 #include "src/core/controllers/admission/admission.h"
 #include "src/core/controllers/candidates/candidates.h"
+#include "src/core/controllers/candidates/quota_meter.h"
 #include "src/core/controllers/candidates/room.h"
 #include "src/core/controllers/claims/constraints.h"
 #include "src/core/controllers/claims/external.h"
@@ -98,15 +99,28 @@ static bool reserve(const struct reconcile_context *ctx, const struct model_work
     return true;
 }
 
+/* The plan has applied the same rule, but an offer can be ahead of it, and some pods skip it. */
+static bool fits_quotas(const struct reconcile_context *ctx,
+                        const struct control_workload *workload, const struct version *version,
+                        uint32_t ordinal, char ret_reason[static PLACE_REASON_BYTES])
+{
+    quota_meter_auto_t meter = quota_meter_of(ctx, workload);
+    if (!quota_meter_want_slot(&meter, version->spec, version->body, ordinal))
+        return true;
+    quota_meter_add_namespace(&meter, NULL, NULL);
+    return quota_meter_allows(&meter, ret_reason, PLACE_REASON_BYTES);
+}
+
 /* Returns 0 if the pod may run here, as far as replicated state shows. Otherwise returns how long
  * to decline it, with a reason. The other inter-pod rules are left to the preference list, because
  * a proposer knows of its own offers. */
 static uint32_t objection_ms(const struct reconcile_context *ctx, struct control_workload *workload,
-                             const struct model_workload *spec, uint32_t ordinal,
+                             const struct version *version, uint32_t ordinal,
                              const struct assign_options *options,
                              char ret_reason[static PLACE_REASON_BYTES])
 {
     const struct control_member *self = member_of(ctx->view, ctx->control->config.node);
+    const struct model_workload *spec = version->spec;
     struct volume_constraints place;
     size_t count = 0;
     if (self == NULL)
@@ -130,6 +144,10 @@ static uint32_t objection_ms(const struct reconcile_context *ctx, struct control
         snprintf(ret_reason, PLACE_REASON_BYTES, "the node has no room");
         return REFUSAL_HOLD_MS;
     }
+    /* A rank that keeps its place between attempts also keeps its quota. */
+    if ((options->is_queued || options->preempts) &&
+        !fits_quotas(ctx, workload, version, ordinal, ret_reason))
+        return SHORT_HOLD_MS;
     MEM_AUTO struct external_claim *claims =
         place.drivers_count > 0 ? externals_list(ctx->view, spec, ordinal, &count) : NULL;
     return count == 0 || externals_fit(ctx, claims, count, ret_reason) ? 0 : DECLINE_HOLD_MS;
@@ -236,7 +254,7 @@ static bool assign(const struct reconcile_context *ctx, struct control_workload 
         workload_schedule(control, workload, ctx->view->now.boot_ms + NAME_RETRY_MS);
         return false;
     }
-    const uint32_t hold_ms = objection_ms(ctx, workload, spec, ordinal, options, reason);
+    const uint32_t hold_ms = objection_ms(ctx, workload, version, ordinal, options, reason);
     const bool may_run = hold_ms == 0;
     const bool fits =
         may_run && reserve(ctx, spec, ordinal, assignment.pod_uid, options->preempts, reason);

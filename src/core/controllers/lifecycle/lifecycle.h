@@ -117,8 +117,6 @@ uint64_t pod_stop_ms_max(const struct reconcile_context *ctx, const struct contr
  * instead. */
 void pod_expel(const struct reconcile_context *ctx, struct control_pod *pod, const char *cause,
                const char *reason);
-/* Returns true for a rank that has succeeded, and keeps its resources for its gang. */
-bool assignment_keeps_resources(const struct wire_assignment *assignment);
 /* Releases the resources of a pod that succeeded or failed permanently, unless it keeps them. */
 void pod_finish(const struct reconcile_context *ctx, struct control_pod *pod,
                 const struct wire_assignment *assignment);

@@ -123,12 +123,6 @@ void pod_expel(const struct reconcile_context *ctx, struct control_pod *pod, con
     pod_evict(ctx, pod, cause, reason);
 }
 
-bool assignment_keeps_resources(const struct wire_assignment *assignment)
-{
-    return assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED && assignment->attempt > 0 &&
-           assignment->has_requests;
-}
-
 void pod_release_kept(const struct reconcile_context *ctx, const struct control_pod *pod)
 {
     const struct wire_assignment *now = pod_assignment(ctx, pod);

@@ -1,9 +1,6 @@
-/* Delays a pod's start or growth while pods that admission does not count use the ResourceQuota
- * that it needs.
- *
- * Admission counts the pods that workloads specify. That leaves out terminating pods, and the
- * amount by which the old pods of a rollout exceed its new template. Only these make a pod wait,
- * and a rollout does not wait for its own old pods, so it can surge in a full quota. */
+/* What remains to be decided about ResourceQuotas outside the queue (proto/queue.md 2). A pod that
+ * lacks quota has no place in the plan, and no node admits it. These functions take one lookup in a
+ * namespace without quotas, and otherwise O(workloads + pods of the namespace). */
 #ifndef SHOAL_CONTROLLERS_PODS_QUOTA_WAIT_H
 #define SHOAL_CONTROLLERS_PODS_QUOTA_WAIT_H
 
@@ -13,13 +10,18 @@
 
 struct reconcile_context;
 struct control_pod;
+struct control_workload;
 
-/* Returns true if the pod may start. Otherwise publishes the reason and postpones the start. One
- * lookup in a namespace without quotas; otherwise O(workloads + pods of the namespace). */
+/* Returns true if the pod may start. Two nodes can give the last of a quota to two Jobs at once, so
+ * a Job's pod first waits to hear of the other. The later one is released. */
 bool quota_allows_start(const struct reconcile_context *ctx, struct control_pod *pod);
 /* Returns true if the pod may get the sizes of the Pod `resized`. Otherwise writes the reason, and
  * schedules the pod's workload for another attempt. */
 bool quota_allows_resize(const struct reconcile_context *ctx, const struct control_pod *pod,
                          struct bytes resized, char *ret_reason, size_t reason_bytes);
+/* A service with devices was charged when it was written, so the namespace's Jobs of lower priority
+ * only borrow its quota. If it waits for that quota, this deletes one of their pods. Call it after
+ * `queue_update`. */
+void quota_reclaim(const struct reconcile_context *ctx, struct control_workload *workload);
 
 #endif

@@ -1,7 +1,7 @@
 /* Decides which objects a change concerns, and which controllers they have. */
 #include "src/core/controllers/reconcile/objects.h"
 #include "src/core/controllers/candidates/configs.h"
-#include "src/core/controllers/candidates/quota_limits.h"
+#include "src/core/controllers/candidates/quota_meter.h"
 
 #include <string.h>
 
@@ -192,7 +192,7 @@ void control_object_written(struct control *control, const struct store *store, 
     if (model_key_kind(key) == object_controller_autoscaler.kind)
         autoscaler_changed(control, key, now.boot_ms);
     configs_changed(control, key, now.boot_ms);
-    quota_limits_changed(control, key, now.boot_ms);
+    quota_meter_key_changed(control, key, now.boot_ms);
     if (model_decision_target(key, target)) {
         workloads_rescaled(control, target, now.boot_ms);
         mark_key(&marking, target);

@@ -317,6 +317,7 @@ static void reconcile_slots(const struct reconcile_context *ctx, struct control_
     for (uint32_t i = 0; i < workload->slots_count && !controller->per_node; i++)
         rejection_move(ctx, workload, &candidates, &slots[i]);
     placement_run(ctx, workload, &candidates, slots);
+    quota_reclaim(ctx, workload);
     if (job_volumes_attract(ctx, workload, &candidates))
         workload->awaits_capacity = true;
     respread_check(ctx, workload);

@@ -9,10 +9,11 @@
 #include "base/integer.h"
 #include "base/memory.h"
 #include "src/core/controllers/admission/admission.h"
-#include "src/core/controllers/candidates/quota_limits.h"
+#include "src/core/controllers/candidates/quota_meter.h"
 #include "src/core/controllers/candidates/room.h"
 #include "src/core/controllers/scheduling/scheduling.h"
 #include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/tenants.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
 #include "src/core/controllers/workload/attempts.h"
@@ -32,13 +33,15 @@ struct queue_pass {
     struct control_workload *workload;
     const struct workload_view *view;
     struct candidates *candidates;
+    struct quota_meter *meter;
     size_t lookups_count, run_bytes;
-    bool has_lost_pods, awaits_model;
+    bool has_stale_pods, has_lost_pods, awaits_model;
     bool is_atomic;
     /* The vacancies in the order in which they get places. The last `group_count` of them are
      * alike, and have not been added yet. */
     struct vacancy **order;
     uint32_t count, group_count;
+    bool group_is_lost; /* See `room_replaces_lost_pod`. */
 };
 
 /* Applies a podAntiAffinity among the pods of a gang by allowing one pod per node, unless a node
@@ -146,6 +149,16 @@ static void describe_rights(const struct reconcile_context *ctx, struct control_
         traits->may_reserve = false;
 }
 
+/* Returns the version of the workload that has the template of the candidates. */
+static struct bytes body_of(const struct queue_pass *pass, const struct candidates *candidates)
+{
+    if (candidates->old_version != NULL)
+        return candidates->old_version->body;
+    const struct store_object *object =
+        store_object_by_uid(pass->ctx->view->store, pass->workload->uid);
+    return object != NULL ? object->body : (struct bytes){.data = NULL};
+}
+
 /* Returns the entry of the current group, or 0 if its pods need none or no node may run them. */
 static uint32_t add_demand(struct queue_pass *pass, struct candidates *candidates,
                            struct vacancy **group)
@@ -159,7 +172,9 @@ static uint32_t add_demand(struct queue_pass *pass, struct candidates *candidate
     workload->awaits_capacity |= list.retry_boot_ms != BOOT_MS_NEVER;
     if (list.count == 0 || room_is_ignored(ctx->view, workload, own.spec))
         return 0;
-    if (has_ample_room(pass, own.spec, ordinal, &list)) {
+    const bool needs_quota =
+        quota_meter_want_slot(pass->meter, own.spec, body_of(pass, candidates), ordinal);
+    if (!needs_quota && has_ample_room(pass, own.spec, ordinal, &list)) {
         for (uint32_t i = 0; i < pass->group_count; i++)
             group[i]->may_preempt = false;
         return 0;
@@ -175,12 +190,8 @@ static uint32_t add_demand(struct queue_pass *pass, struct candidates *candidate
     demand.count = pass->group_count;
     demand.standing = pass->has_lost_pods ? PLACE_LOST : demand.standing;
     demand.files_hash = place_requests_devices(demand.requests) ? own.spec->files_hash : 0;
-    struct quota_limits quota;
-    if (workload->controller->runs_to_completion &&
-        quota_limits_find(ctx->view->store, own.spec, &quota)) {
-        demand.quota = &quota.requests;
-        demand.quota_pods_count = quota.pods_count;
-    }
+    demand.limits = pass->meter->limits;
+    demand.limits_count = pass->meter->count;
     describe_rights(ctx, workload, &demand);
     if (workload->is_gang)
         describe_gang(pass, &candidates->affinity, &demand);
@@ -248,13 +259,18 @@ static void add_vacancies(struct queue_pass *pass, bool are_old)
             continue;
         const struct vacancy *last = pass->group_count > 0 ? pass->order[pass->count - 1] : vacancy;
         const bool stands_alone = is_distinct(pass, candidates, vacancy);
-        if (stands_alone || last->template_hash != vacancy->template_hash ||
+        const bool is_lost =
+            pass->has_stale_pods && room_replaces_lost_pod(pass->ctx->view->store, workload,
+                                                           candidates->spec, vacancy->ordinal);
+        if (stands_alone || is_lost != pass->group_is_lost ||
+            last->template_hash != vacancy->template_hash ||
             workload->slots[last->ordinal].was_assigned !=
                 workload->slots[vacancy->ordinal].was_assigned)
             add_group(pass);
         ASSERT(pass->count < workload->vacancies_count);
         pass->order[pass->count++] = vacancy;
         pass->group_count++;
+        pass->group_is_lost = is_lost;
         if (stands_alone)
             add_group(pass);
     }
@@ -320,45 +336,34 @@ static void yield_kept_places(const struct queue_pass *pass)
     workload_schedule(ctx->control, pass->workload, *until_boot_ms);
 }
 
-/* Charges the pods of old templates to the namespace at their actual requests. Otherwise an edit
- * that is not rolled out would change the namespace's share. */
-static void charge_old_pods(const struct store *store, const struct control_workload *workload)
-{
-    struct wire_assignment space;
-    STORE_BRIEFS_FOREACH (pod, store, .workload_uid = workload->uid)
-        if (pod->template_hash != workload->template_hash && state_is_active(pod->state))
-            place_account_charge(workload->account,
-                                 &store_assignment_of_brief(store, pod, &space)->requests);
-}
-
 void queue_update(const struct reconcile_context *ctx, struct control_workload *workload,
                   const struct workload_view *view, struct candidates *candidates)
 {
     MEM_AUTO struct vacancy **order = MEM_NEW_ARRAY(struct vacancy *, workload->vacancies_count);
+    quota_meter_auto_t meter = quota_meter_of(ctx, workload);
     struct queue_pass pass = {ctx,
                               workload,
                               view,
                               candidates,
+                              &meter,
                               .run_bytes = ctx->control->run_bytes,
                               .is_atomic = workload->is_gang && view->pods.active == 0,
                               .order = order};
-    struct place_workload own = room_workload(ctx->view, workload, workload->spec);
-    own.running_count = view->pods.updated - view->adopted.pods.updated;
     if (view->pods.active > 0 && view->pods.updated == view->pods.active &&
         workload->vacancies_count == 0)
         workload->settled_size = room_size(workload->spec);
-    /* A node that started after the loss has never seen the slots assigned. */
-    if (workload->vacancies_count > 0 && !own.is_batch && !workload->settled_size.is_known)
+    if (workload->vacancies_count > 0 && !place_is_batch(workload->spec))
         STORE_BRIEFS_FOREACH (assignment, ctx->view->store, .workload_uid = workload->uid,
                               .is_stale = true) {
-            pass.has_lost_pods = true;
+            pass.has_stale_pods = true;
             break;
         }
+    /* A node that started after the loss has never seen the slots assigned. */
+    pass.has_lost_pods = pass.has_stale_pods && !workload->settled_size.is_known &&
+                         !key_has_tenants(ctx->view->store, workload->key);
     pass.awaits_model = workload->yielding.obstacle.time == YIELD_WHEN_IDLE;
     workload->yielding.obstacle.time = YIELD_NOW;
-    place_account_reset(ctx->control->queue, &workload->account, &own);
-    if (own.running_count < view->pods.active - view->adopted.pods.active)
-        charge_old_pods(ctx->view->store, workload);
+    usage_record(&meter, workload, room_workload(ctx->view, workload, workload->spec));
     /* Lost old pods go first, unless the workload was edited since; see `open_time`. */
     add_vacancies(&pass, workload->old_pods_first);
     add_vacancies(&pass, !workload->old_pods_first);
@@ -371,10 +376,18 @@ void queue_update(const struct reconcile_context *ctx, struct control_workload *
 
 void queue_leave(const struct reconcile_context *ctx, struct control_workload *workload)
 {
-    if (workload->account != NULL)
-        queue_schedule(ctx->control, ctx->view->now.boot_ms);
-    place_account_close(&workload->account);
+    const bool had_account = workload->account != NULL;
     workload->vacancies_count = 0;
+    if (!had_account && workload->is_mirror)
+        return;
+    /* The pods of a deleted workload count until they have terminated. */
+    quota_meter_auto_t meter = quota_meter_of(ctx, workload);
+    usage_record(
+        &meter, workload,
+        (struct place_workload){.uid = workload->uid, .namespace_name = meter.key.namespace_name});
+    place_account_commit(&workload->account);
+    if (had_account || workload->account != NULL)
+        queue_schedule(ctx->control, ctx->view->now.boot_ms);
 }
 
 static void wake_workload(void *context, const uint8_t *uid, bool is_urgent)

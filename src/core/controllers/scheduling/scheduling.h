@@ -24,12 +24,20 @@ bool workload_may_overlap(const struct control_workload *workload);
 bool workload_wakes_here(const struct control *control, const struct control_workload *workload,
                          uint32_t ordinal);
 
+/* ---- usage.c */
+struct quota_meter;
+/* Begins an update of the workload's account, and charges it with what its pods hold. `own` lacks
+ * only the facts about those pods. Its `requests` are NULL if the workload has no current template.
+ * `meter` must be new, and receives the workload's usage. */
+void usage_record(struct quota_meter *meter, struct control_workload *workload,
+                  struct place_workload own);
+
 /* ---- queue.c */
 /* Replaces the workload's entries in the queue, and notes which vacancies have a place. Call this
  * right after `demand_update`. */
 void queue_update(const struct reconcile_context *ctx, struct control_workload *workload,
                   const struct workload_view *view, struct candidates *candidates);
-/* Removes a workload that has no slots, and its vacancies. */
+/* Removes the vacancies of a workload that has no slots. Its remaining pods still count. */
 void queue_leave(const struct reconcile_context *ctx, struct control_workload *workload);
 /* Schedules the workloads that have gained or lost a place, if that is due. */
 void queue_run(struct reconcile_context ctx);

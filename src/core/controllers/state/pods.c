@@ -100,6 +100,12 @@ struct control_pod *workload_pods_after(const struct control_workload *workload,
     return uid_after(uid, key.uid) ? RB_NFIND(control_workload_pods, &pods, &key) : NULL;
 }
 
+bool assignment_keeps_resources(const struct wire_assignment *assignment)
+{
+    return assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED && assignment->attempt > 0 &&
+           assignment->has_requests;
+}
+
 uint64_t pods_stopping_grace_ms(const struct reconcile_context *ctx)
 {
     uint64_t grace_ms = 0;

@@ -148,6 +148,8 @@ struct control_pod *workload_pods_after(const struct control_workload *workload,
 /* Returns the pod's published assignment, or NULL. It is valid until the store changes. */
 const struct wire_assignment *pod_assignment(const struct reconcile_context *ctx,
                                              const struct control_pod *pod);
+/* Returns true for a rank that has succeeded, and keeps its resources for its gang. */
+bool assignment_keeps_resources(const struct wire_assignment *assignment);
 /* Returns the longest grace period of the stopping pods that hold resources, or 0. O(pods). */
 uint64_t pods_stopping_grace_ms(const struct reconcile_context *ctx);
 void pod_generate_uid(struct control *control, uint8_t ret_uid[static 16]);

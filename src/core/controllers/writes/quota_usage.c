@@ -114,7 +114,7 @@ static uint32_t pods_count(const struct tally *tally, const struct store_object 
     buf_auto_t target = BUF_INIT;
     if (tally->info->has_indirect_pods)
         return 0;
-    if (tally->info->runs_to_completion) /* Its other pods wait; see candidates/quota_limits.h. */
+    if (tally->info->runs_to_completion) /* Its other pods wait; see candidates/quota_meter.h. */
         return count_started(tally->view->store, stored);
     uint32_t count = model_quota_pods(tally->info, json, (uint32_t)tally->view->members_count);
     if (count == 0 || counts_toward_owner(tally, object, stored))

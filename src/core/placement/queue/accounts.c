@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/integer.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "src/core/placement/published_hash.h"
 #include "src/core/placement/queue/queue_internal.h"
 
@@ -25,13 +26,12 @@ static int compare_shapes(const struct shape *a, const struct shape *b)
     if (order == 0)
         order = compare_u64(a->gpu_group, b->gpu_group);
     if (order == 0)
-        order = memcmp(&a->quota, &b->quota, sizeof(a->quota));
+        order = needs_compare(a->needs, b->needs);
     return order != 0 || a->set == b->set ? order : compare_sets(a->set, b->set);
 }
 
 TREE_GENERATE(node_sets, node_set, link, compare_sets)
 TREE_GENERATE(shapes, shape, link, compare_shapes)
-TREE_GENERATE(jobs, place_account, in_jobs, compare_ages)
 TREE_GENERATE_BY_STRING(tenants, tenant, by_name, name)
 
 struct place_queue *place_queue_new(void)
@@ -77,6 +77,7 @@ static struct shape *hold_shape(const struct place_account *account, struct shap
     if (shape == NULL) {
         shape = mem_dup(&probe, sizeof(probe));
         shape->users_count = 0;
+        shape->needs = needs_copy(probe.needs);
         RB_INIT(&shape->entries);
         shape->set->users_count++;
         RB_INSERT(shapes, &account->tenant->shapes, shape);
@@ -96,6 +97,7 @@ static void release_shape(const struct place_account *account, struct shape *sha
         RB_REMOVE(node_sets, &account->queue->sets, shape->set);
         mem_free(shape->set);
     }
+    needs_free(account->tenant, shape->needs);
     mem_free(shape);
 }
 
@@ -128,21 +130,11 @@ static struct place_account *open_account(struct place_queue *queue, const char 
                    sizeof(struct place_account));
 }
 
-static void set_in_jobs(struct place_account *account, bool is_in_jobs)
-{
-    struct tenant *tenant = account->tenant;
-    if (account->is_in_jobs)
-        RB_REMOVE(jobs, &tenant->jobs, account);
-    account->is_in_jobs = is_in_jobs && RB_INSERT(jobs, &tenant->jobs, account) == NULL;
-    tenant->oldest_job = RB_MIN(jobs, &tenant->jobs);
-}
-
 static void set_usage(struct place_account *account, const struct usage *usage)
 {
     struct usage *total = &account->tenant->usage;
-    for (size_t i = 0; i < AMOUNTS_COUNT; i++)
+    for (size_t i = 0; i < COLUMNS_MAX; i++)
         total->of[i] += usage->of[i] - account->usage.of[i];
-    set_in_jobs(account, account->is_batch && usage->of[COLUMN_PODS] > 0);
     account->queue->has_plan &= memcmp(usage, &account->usage, sizeof(*usage)) == 0;
     account->usage = *usage;
 }
@@ -159,44 +151,55 @@ static void remove_entries(struct place_account *account)
     }
 }
 
+/* Notes that the workload has a new pod, while the account still has the entries that it had. */
+static void note_assigned(struct place_account *account, const struct place_workload *workload)
+{
+    struct tenant *tenant = account->tenant;
+    account->assigned_wall_ms = workload->assigned_wall_ms;
+    reservation_spend(account, workload->priority);
+    /* A pod that has not waited was in nobody's way, and costs its namespace no turn. */
+    if (!account->has_waited)
+        return;
+    tenant->served_wall_ms = max_u64(tenant->served_wall_ms, workload->assigned_wall_ms);
+    account->queue->has_plan = false;
+}
+
 void place_account_reset(struct place_queue *queue, struct place_account **account,
                          const struct place_workload *workload)
 {
     struct usage usage = {.of = {0}};
     if (*account == NULL)
         *account = open_account(queue, workload->namespace_name);
-    remove_entries(*account);
-    memcpy((*account)->uid, workload->uid, sizeof((*account)->uid));
-    (*account)->created_wall_ms = workload->created_wall_ms;
-    (*account)->hlc = workload->hlc;
-    (*account)->is_offer = workload->is_offer;
-    (*account)->is_batch = workload->is_batch;
-    if (workload->running_count > 0)
+    struct place_account *own = *account;
+    /* The account's age orders its entries, so it must not change while they are queued. */
+    for (uint32_t i = 0; i < own->entries_count; i++)
+        entry_set_queued(own->entries[i], false);
+    memcpy(own->uid, workload->uid, sizeof(own->uid));
+    own->hlc = workload->hlc;
+    own->written_wall_ms = workload->written_wall_ms;
+    own->created_wall_ms = workload->created_wall_ms;
+    own->is_offer = workload->is_offer;
+    own->is_batch = workload->is_batch;
+    own->missing_count = workload->missing_count;
+    if (workload->assigned_wall_ms > own->assigned_wall_ms)
+        note_assigned(own, workload);
+    remove_entries(own);
+    account_clear_charges(own);
+    if (workload->running_count > 0) {
         queue_add_columns(queue, workload->requests);
-    const struct amounts requests = queue_amounts(queue, workload->requests);
-    usage_add(&usage, &requests, workload->running_count);
-    set_usage(*account, &usage);
+        const struct amounts requests = queue_amounts(queue, workload->requests);
+        usage_add(&usage, &requests, workload->running_count);
+    }
+    set_usage(own, &usage);
 }
 
 void place_account_charge(struct place_account *account, const struct wire_resources *requests)
 {
-    const struct amounts amounts = queue_admitted_amounts(account->queue, requests);
+    struct amounts amounts = queue_admitted_amounts(account->queue, requests);
+    amounts.of[COLUMN_PODS] = 1;
     struct usage usage = account->usage;
     usage_add(&usage, &amounts, 1);
     set_usage(account, &usage);
-}
-
-static struct amounts quota_amounts(const struct place_queue *queue,
-                                    const struct place_demand *demand)
-{
-    if (demand->quota == NULL)
-        return (struct amounts){.of = {0}};
-    struct amounts quota = queue_amounts(queue, demand->quota);
-    const struct amounts requests = queue_amounts(queue, demand->requests);
-    quota.of[COLUMN_PODS] = saturate_u32(demand->quota_pods_count);
-    for (size_t i = 0; i < AMOUNTS_COUNT; i++)
-        quota.of[i] = requests.of[i] > 0 ? quota.of[i] + 1 : 0;
-    return quota;
 }
 
 uint32_t place_account_add(struct place_account *account, const struct place_demand *demand)
@@ -205,14 +208,16 @@ uint32_t place_account_add(struct place_account *account, const struct place_dem
     const char *namespace_name = account->tenant->name;
     ASSERT(demand->count > 0 && demand->nodes_count > 0);
     queue_add_columns(queue, demand->requests);
+    const struct needs needs = needs_of_demand(account->tenant, demand);
     struct shape *shape = hold_shape(
         account,
         (struct shape){.requests = queue_amounts(queue, demand->requests),
-                       .quota = quota_amounts(queue, demand),
+                       .needs = needs,
                        .files_hash = published_hash(namespace_name, demand->files_hash),
                        .gpu_group = published_hash(namespace_name, demand->requests->gpu_group),
                        .set = ensure_set(queue, demand->nodes, demand->nodes_count),
                        .traits = demand->traits});
+    needs_free(account->tenant, needs);
     for (uint32_t i = 0; i < account->entries_count; i++) {
         struct entry *entry = account->entries[i];
         if (entry->shape == shape && entry->priority == demand->priority &&
@@ -257,12 +262,15 @@ void place_account_commit(struct place_account **account)
     own->has_waited &= own->entries_count > 0;
     if (own->entries_count > 0 || own->usage.of[COLUMN_PODS] > 0)
         return;
-    ASSERT(!own->is_in_jobs && tenant->accounts_count > 0);
+    ASSERT(tenant->accounts_count > 0);
+    account_clear_charges(own);
     if (--tenant->accounts_count == 0) {
-        ASSERT(RB_EMPTY(&tenant->shapes) && RB_EMPTY(&tenant->jobs) && RB_EMPTY(&tenant->heads));
+        ASSERT(RB_EMPTY(&tenant->shapes) && RB_EMPTY(&tenant->counters) &&
+               RB_EMPTY(&tenant->heads));
         RB_REMOVE(tenants, &own->queue->tenants, tenant);
         mem_free(tenant);
     }
+    mem_free(own->charges);
     mem_free(own->entries);
     mem_free(own);
     *account = NULL;
@@ -285,6 +293,8 @@ void place_account_take(struct place_account *account, uint32_t entry_number)
     ASSERT(entry->count > 0);
     usage_add(&usage, &entry->shape->requests, 1);
     set_usage(account, &usage);
+    account_charge_pod(account, entry->shape);
+    account->missing_count -= account->missing_count > 0;
     entry_set_queued(entry, false);
     entry->count--;
     if (entry->shape->traits.is_gang) {

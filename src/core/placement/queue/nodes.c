@@ -56,8 +56,6 @@ struct amounts queue_amounts(const struct place_queue *queue, const struct model
 {
     struct amounts amounts = {{1, bounded(requests->cpu_milli), bounded(requests->memory_bytes),
                                bounded(requests->ephemeral_bytes)}};
-    amounts.of[AMOUNT_CPU_LIMIT] = bounded(requests->cpu_limit_milli);
-    amounts.of[AMOUNT_MEMORY_LIMIT] = bounded(requests->memory_limit_bytes);
     for (size_t i = 0; i < requests->extended_count; i++) {
         const size_t column = column_of(queue, bytes_of_string(requests->extended[i].name));
         if (column < queue->columns_count)
@@ -119,24 +117,6 @@ uint32_t queue_free_devices(const struct place_queue *queue, const int64_t *row,
         if (queue->is_device[i] && requests->of[i] > 0 && row[i] > 0)
             count += (uint64_t)row[i];
     return saturate_u32(count);
-}
-
-uint32_t shape_quota_places(const struct shape *shape, const struct usage *usage)
-{
-    uint64_t count = UINT32_MAX;
-    for (size_t i = 0; i < AMOUNTS_COUNT; i++) {
-        if (shape->quota.of[i] == 0 || shape->requests.of[i] == 0)
-            continue;
-        const uint64_t limit = (uint64_t)shape->quota.of[i] - 1;
-        count = min_u64(count,
-                        (limit - min_u64(limit, usage->of[i])) / (uint64_t)shape->requests.of[i]);
-    }
-    return (uint32_t)count;
-}
-
-bool shape_exceeds_quota(const struct shape *shape)
-{
-    return shape_quota_places(shape, &(struct usage){.of = {0}}) < max_u64(shape->gang_count, 1);
 }
 
 bool queue_add_shared_gpu(const struct place_queue *queue, size_t node, uint64_t group,

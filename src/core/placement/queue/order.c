@@ -16,9 +16,7 @@ int compare_ages(const struct place_account *a, const struct place_account *b)
     return order != 0 ? order : b->is_offer - a->is_offer;
 }
 
-/* Returns the ticket that ranks the entry against other namespaces, or 0. A ticket does not reorder
- * its own namespace, so the entries ahead of its holder share it. */
-static uint64_t ticket_of(const struct entry *entry)
+uint64_t entry_ticket(const struct entry *entry)
 {
     const struct reservation *reservation = &entry->account->tenant->reservation;
     const bool is_covered =
@@ -31,7 +29,7 @@ static uint64_t ticket_of(const struct entry *entry)
 /* Returns the standing that counts between namespaces. */
 static enum place_standing standing_of(const struct entry *entry)
 {
-    if (ticket_of(entry) != 0)
+    if (entry_ticket(entry) != 0)
         return PLACE_BEGUN;
     return entry->standing == PLACE_AWAITED ? PLACE_NEW : entry->standing;
 }
@@ -46,13 +44,24 @@ static int compare_entries(const struct entry *a, const struct entry *b)
     return order != 0 ? order : compare_u64(a->number, b->number);
 }
 
+/* Returns since when the namespace has waited for its next pod. The age of a workload would not do:
+ * a tenant could create Jobs in advance, and win every tie for as long as its stock lasts. */
+static wall_ms_t waiting_since(const struct tenant *tenant)
+{
+    const struct place_account *account = tenant->walk.entry->account;
+    return max_u64(tenant->served_wall_ms,
+                   max_u64(account->created_wall_ms, account->written_wall_ms));
+}
+
 static int compare_tenants(const struct tenant *left, const struct tenant *right)
 {
     const struct entry *a = left->walk.entry, *b = right->walk.entry;
     int order = compare_u64(standing_of(a), standing_of(b));
     if (order == 0)
-        order = standing_of(a) == PLACE_BEGUN ? compare_u64(ticket_of(a), ticket_of(b))
+        order = standing_of(a) == PLACE_BEGUN ? compare_u64(entry_ticket(a), entry_ticket(b))
                                               : compare_u64(left->walk.share, right->walk.share);
+    if (order == 0 && standing_of(a) == PLACE_NEW)
+        order = compare_u64(waiting_since(left), waiting_since(right));
     if (order == 0 && standing_of(a) == PLACE_NEW)
         order = compare_ages(a->account, b->account);
     return order != 0 && a->priority == b->priority ? order : compare_entries(a, b);
@@ -82,22 +91,14 @@ void entry_set_queued(struct entry *entry, bool is_queued)
         ASSERT(RB_INSERT(heads, &tenant->heads, RB_MIN(shape_entries, entries)) == NULL);
     if (RB_EMPTY(&tenant->heads))
         LIST_REMOVE(tenant, in_waiting);
-    if (entry->account->is_batch)
-        tenant->batch_entries_count += is_queued ? 1 : (size_t)-1;
     entry->is_queued = is_queued;
     queue->has_plan = false;
 }
 
 void usage_add(struct usage *usage, const struct amounts *requests, uint32_t count)
 {
-    for (size_t i = 0; i < AMOUNTS_COUNT; i++)
+    for (size_t i = 0; i < COLUMNS_MAX; i++)
         usage->of[i] += (uint64_t)requests->of[i] * count;
-}
-
-static bool precedes_running_jobs(const struct tenant *tenant)
-{
-    return tenant->walk.oldest_job == NULL ||
-           compare_ages(tenant->walk.entry->account, tenant->walk.oldest_job) < 0;
 }
 
 /* The result can exceed the whole, while the pods of lost nodes keep their slots. */
@@ -108,14 +109,11 @@ static uint64_t fraction_of(uint64_t amount, uint64_t total)
 }
 
 /* Returns the largest fraction of any resource that the namespace uses, in units of 2^-32 (Dominant
- * Resource Fairness). The result is 0 until the namespace's oldest Job runs. Its services or later
- * Jobs could otherwise keep that Job behind other namespaces forever. */
+ * Resource Fairness). */
 static uint64_t dominant_share(const struct place_queue *queue, const struct tenant *tenant)
 {
     const struct usage *usage = &tenant->walk.usage;
     uint64_t share = 0;
-    if (tenant->batch_entries_count > 0 && precedes_running_jobs(tenant))
-        return 0;
     for (size_t i = 0; i < queue->columns_count; i++) {
         const uint64_t total = queue->capacity.of[i];
         if (total > 0)
@@ -131,8 +129,6 @@ static struct entry *advance_tenant(struct tenant *tenant, uint32_t count)
     struct entry *entry = tenant->walk.entry, *next = NULL;
     if (count > 0) {
         usage_add(&tenant->walk.usage, &entry->shape->requests, count);
-        if (entry->account->is_batch && precedes_running_jobs(tenant))
-            tenant->walk.oldest_job = entry->account;
         tenant->walk.placed_count += count;
         if (tenant->walk.placed_count < entry->count)
             return NULL;
@@ -155,7 +151,6 @@ void queue_walk(struct place_queue *queue, queue_step step, void *context)
         memset(&tenant->walk, 0, sizeof(tenant->walk));
         tenant->walk.entry = RB_MIN(heads, &tenant->heads);
         tenant->walk.usage = tenant->usage;
-        tenant->walk.oldest_job = tenant->oldest_job;
         tenant->walk.share = dominant_share(queue, tenant);
         RB_INSERT(walkers, &walkers, tenant);
     }
@@ -238,7 +233,7 @@ bool place_account_awaits_turn(const struct place_account *account, uint32_t ent
     ASSERT(entry_number >= 1 && entry_number <= account->entries_count);
     const struct entry *entry = account->entries[entry_number - 1];
     return (account->is_batch || entry->shape->traits.takes_turns) &&
-           !shape_exceeds_quota(entry->shape) &&
+           entry_exceeded_limit(entry) == NULL &&
            (entry != RB_MIN(shape_entries, &entry->shape->entries) ||
             place_account_will_fit(account, entry_number));
 }

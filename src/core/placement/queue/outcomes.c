@@ -84,6 +84,16 @@ static uint32_t count_strandable_kinds(const struct place_queue *queue, const in
     return requests->of[COLUMN_CPU] > 0 || requests->of[COLUMN_MEMORY] > 0 ? count : 0;
 }
 
+static void note_lack_of_quota(const struct entry *entry, struct place_room *room)
+{
+    const struct counter *exceeded = entry_exceeded_limit(entry),
+                         *limit = exceeded != NULL ? exceeded : entry->shape->lacking;
+    room->lacks_quota = true;
+    room->exceeds_quota = exceeded != NULL;
+    room->quota_name = limit->quota_name;
+    room->quota_resource = limit->resource;
+}
+
 struct place_room place_queue_room(const struct place_queue *queue,
                                    const struct place_seeker *seeker, uint64_t node)
 {
@@ -100,9 +110,8 @@ struct place_room place_queue_room(const struct place_queue *queue,
     if (index == SIZE_MAX || (queue->nodes[index].has_pressure && !seeker->has_volumes))
         return room;
     room.is_fetching = own != NULL && queue_node_is_fetching(&queue->nodes[index], own->shape);
-    room.lacks_quota =
-        own != NULL && own->shape->lacks_quota && own->plan.outcome.placed_count == 0;
-    room.exceeds_quota = room.lacks_quota && shape_exceeds_quota(own->shape);
+    if (own != NULL && own->shape->lacking != NULL && own->plan.outcome.placed_count == 0)
+        note_lack_of_quota(own, &room);
     memcpy(left.of, queue_row(queue, index, ROW_FREE), queue->columns_count * sizeof(left.of[0]));
     const uint64_t group =
         own != NULL ? own->shape->gpu_group

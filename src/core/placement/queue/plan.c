@@ -264,6 +264,17 @@ static void reserve_places(struct planner *planner, struct entry *entry, uint32_
     planner->reservations_count++;
 }
 
+/* Returns how many pods must fit the quota for the entry to get any place. The ranks of a gang can
+ * be in several entries. */
+static uint32_t quota_pods_needed(const struct entry *entry)
+{
+    const struct place_account *account = entry->account;
+    uint32_t count = entry->shape->traits.is_gang ? account->missing_count : 1;
+    for (uint32_t i = 0; i < account->entries_count && count > 1; i++)
+        count -= (uint32_t)min_u64(account->entries[i]->plan.outcome.placed_count, count - 1);
+    return count > 0 ? count : 1;
+}
+
 static uint32_t plan_step(void *context, struct entry *entry, uint32_t placed_count)
 {
     ASSERT(entry->is_queued && placed_count < entry->count);
@@ -279,11 +290,13 @@ static uint32_t plan_step(void *context, struct entry *entry, uint32_t placed_co
     entry->is_visited = true;
     entry->plan.horizon = queue->allotments_count + 1;
     entry->plan.position = ++planner->steps_count;
-    const uint32_t allowed_count =
-        shape_quota_places(entry->shape, &entry->account->tenant->walk.usage);
-    entry->shape->lacks_quota = allowed_count < (traits->is_gang ? missing_count : 1);
-    if (entry->shape->lacks_quota)
+    const struct counter *tightest = NULL;
+    const uint32_t allowed_count = shape_quota_places(entry->shape, &tightest);
+    entry->shape->lacking = allowed_count < quota_pods_needed(entry) ? tightest : NULL;
+    if (entry->shape->lacking != NULL) {
+        shape_plan_quota(entry->shape, 0, missing_count);
         return 0;
+    }
     const bool reserves = may_reserve(planner, entry);
     planner->nodes_count = 0;
     if (reserves || entry->shape->gpu_group != 0 ||
@@ -294,6 +307,7 @@ static uint32_t plan_step(void *context, struct entry *entry, uint32_t placed_co
                         : (uint32_t)min_u64(place_pod(planner, entry, placed_count), allowed_count);
     entry->plan.outcome = (struct place_outcome){placed_count + count, .is_next = count == 0};
     planner->has_placed |= count > 0;
+    shape_plan_quota(entry->shape, count, 0);
     if (count == 0)
         blame_reservations(planner, entry, traits->is_atomic ? missing_count : 1);
     if (count == 0 && reserves)
@@ -306,6 +320,9 @@ static size_t plan_once(struct place_queue *queue, boot_ms_t now_boot_ms)
     MEM_AUTO uint32_t *nodes = MEM_NEW_ARRAY(uint32_t, queue->nodes_count);
     struct planner planner = {queue, now_boot_ms, .nodes = nodes};
     struct entry *entry = NULL;
+    struct tenant *tenant = NULL;
+    LIST_FOREACH (tenant, &queue->waiting, in_waiting)
+        tenant_begin_plan(tenant);
     LIST_FOREACH (entry, &queue->visited, in_visited)
         entry->plan = (struct entry_plan){.horizon = 0};
     queue->allotments_count = 0;

@@ -15,14 +15,10 @@ enum {
     COLUMN_MEMORY,
     COLUMN_EPHEMERAL,
     COLUMN_EXTENDED,
-    COLUMNS_MAX = 16,
-    /* Quotas have these too, but nodes do not. */
-    AMOUNT_CPU_LIMIT = COLUMNS_MAX,
-    AMOUNT_MEMORY_LIMIT,
-    AMOUNTS_COUNT
+    COLUMNS_MAX = 16
 };
 struct amounts {
-    int64_t of[AMOUNTS_COUNT];
+    int64_t of[COLUMNS_MAX];
 };
 
 /* Shapes that allow the same nodes share the list. */
@@ -56,15 +52,42 @@ struct entry {
     uint64_t reported_epoch;
 };
 
+/* What a namespace uses of one limit of a quota. */
+struct counter {
+    struct place_quota_usage usage;
+    struct place_quota_usage planned; /* Also by the pods that the plan has placed so far. */
+    place_quota_sum_t
+        awaited; /* What the charged pods that it has visited so far are waiting for. */
+    RB_ENTRY(counter) link;
+    const char *quota_name, *resource;
+    size_t users_count; /* Charges and needs. */
+    char text[];
+};
+
+struct charge {
+    struct place_quota_usage usage;
+    struct counter *counter;
+};
+
+/* The limits that concern a pod. The members of a need are as in `struct place_quota_limit`. */
+struct needs {
+    struct need {
+        place_quota_sum_t own_outdated;
+        struct counter *counter;
+        uint64_t hard, wanted;
+    } *items;
+    size_t count;
+};
+
 struct shape {
     RB_ENTRY(shape) link;
     struct amounts requests;
-    struct amounts quota;           /* One more than the namespace may use; 0 for no limit. */
+    struct needs needs;             /* Owned. */
     uint64_t files_hash, gpu_group; /* As nodes publish them; see `published_hash`. */
     struct node_set *set;
     struct place_traits traits;
     uint32_t gang_count;
-    bool lacks_quota; /* The last plan stopped at one of its pods for that reason. */
+    const struct counter *lacking; /* The limit that stopped its pods in the last plan; or NULL. */
     size_t users_count;
     RB_HEAD(shape_entries, entry) entries;
 };
@@ -83,17 +106,17 @@ struct reservation {
 
 /* The sums may wrap around, which can only misjudge that namespace's share. */
 struct usage {
-    uint64_t of[AMOUNTS_COUNT];
+    uint64_t of[COLUMNS_MAX];
 };
 
 struct tenant {
     RB_ENTRY(tenant) by_name, in_walk;
     LIST_ENTRY(tenant) in_waiting;
     const char *name;
-    size_t accounts_count, batch_entries_count;
+    size_t accounts_count;
     struct usage usage;
-    RB_HEAD(jobs, place_account) jobs; /* The batch workloads that have pods, by age. */
-    const struct place_account *oldest_job;
+    wall_ms_t served_wall_ms; /* When a pod that had waited was last assigned; or 0. */
+    RB_HEAD(counters, counter) counters;
     RB_HEAD(shapes, shape) shapes;
     RB_HEAD(heads, entry) heads; /* The first entry of each shape. */
     struct reservation reservation;
@@ -101,7 +124,6 @@ struct tenant {
         struct entry *entry;
         uint32_t placed_count;
         struct usage usage;
-        const struct place_account *oldest_job;
         uint64_t share;
         bool has_reserved;
     } walk;
@@ -109,15 +131,17 @@ struct tenant {
 };
 
 struct place_account {
-    RB_ENTRY(place_account) in_jobs;
     struct place_queue *queue;
     struct tenant *tenant;
     uint8_t uid[16];
-    wall_ms_t created_wall_ms;
+    wall_ms_t created_wall_ms, written_wall_ms, assigned_wall_ms;
     uint64_t hlc;
-    bool is_batch, is_in_jobs, is_offer;
+    bool is_batch, is_offer;
     bool has_waited; /* One of its entries has lacked a place. */
     struct usage usage;
+    struct charge *charges;
+    uint32_t charges_count, charges_capacity;
+    uint32_t missing_count;
     struct entry **entries;
     uint32_t entries_count, entries_capacity;
 };
@@ -188,9 +212,6 @@ uint32_t queue_places(const struct place_queue *queue, const int64_t *row,
                       const struct amounts *requests);
 uint32_t queue_free_devices(const struct place_queue *queue, const int64_t *row,
                             const struct amounts *requests);
-/* Returns how many pods of the shape its quota allows beside `usage`. */
-uint32_t shape_quota_places(const struct shape *shape, const struct usage *usage);
-bool shape_exceeds_quota(const struct shape *shape);
 /* If the pod can join a shared GPU of the node, adds that to `row` as a free one and returns true.
  */
 bool queue_add_shared_gpu(const struct place_queue *queue, size_t node, uint64_t group,
@@ -202,8 +223,31 @@ size_t queue_find_node(const struct place_queue *queue, uint64_t id);
 /* Reads the nodes that are stale, and discards the plan if one has changed. */
 void queue_read_nodes(struct place_queue *queue, const struct place_cluster *cluster);
 
+/* ---- quotas.c */
+void account_clear_charges(struct place_account *account);
+/* Charges the account for one more pod of the shape. */
+void account_charge_pod(struct place_account *account, const struct shape *shape);
+/* The results of these two hold their counters until `needs_free`. */
+struct needs needs_of_demand(struct tenant *tenant, const struct place_demand *demand);
+struct needs needs_copy(struct needs needs);
+void needs_free(struct tenant *tenant, struct needs needs);
+int needs_compare(struct needs left, struct needs right);
+/* Forgets the pods that the last plan has counted toward the namespace's quotas. */
+void tenant_begin_plan(struct tenant *tenant);
+/* Returns how many pods of the shape the quotas allow at this point of the plan, and the limit that
+ * allows the fewest. That is NULL if no limit concerns them. */
+uint32_t shape_quota_places(const struct shape *shape, const struct counter **ret_tightest);
+/* Counts pods that have a place, and pods that wait for quota. The latter hold no capacity. If they
+ * are charged, they do keep later Jobs of their own namespace from taking that quota. */
+void shape_plan_quota(const struct shape *shape, uint32_t placed_count, uint32_t waiting_count);
+/* Returns a limit that the entry would exceed even in an empty namespace, or NULL. */
+const struct counter *entry_exceeded_limit(const struct entry *entry);
+
 /* ---- order.c */
 int compare_ages(const struct place_account *a, const struct place_account *b);
+/* Returns the ticket that ranks the entry against other namespaces, or 0. A ticket does not reorder
+ * its own namespace, so the entries ahead of its holder share it. */
+uint64_t entry_ticket(const struct entry *entry);
 void usage_add(struct usage *usage, const struct amounts *requests, uint32_t count);
 /* Accepts an entry that is already in that state. */
 void entry_set_queued(struct entry *entry, bool is_queued);
@@ -217,6 +261,8 @@ void queue_walk(struct place_queue *queue, queue_step step, void *context);
 /* ---- reservations.c */
 /* Gives the entry the ticket of its namespace's reservation, if that is its own. */
 bool reservation_adopt(struct entry *entry);
+/* Ends the ticket of the namespace if it covers the account, which has just been given a pod. */
+void reservation_spend(const struct place_account *account, int32_t priority);
 /* Ends the reservations that have lapsed. */
 void reservations_expire(struct place_queue *queue, boot_ms_t now_boot_ms);
 /* Records the new plan's reservations and their progress. Returns true if the order has changed. */

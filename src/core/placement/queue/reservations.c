@@ -28,6 +28,24 @@ static void release_ticket(struct reservation *reservation)
     reservation->account = NULL;
 }
 
+/* A ticket is one turn ahead of the shares. If it outlasted the start of a pod that it covers, a
+ * namespace could pass any number of older Jobs through the capacity that it keeps idle. */
+void reservation_spend(const struct place_account *account, int32_t priority)
+{
+    struct reservation *reservation = &account->tenant->reservation;
+    if (reservation->account == NULL || reservation->account == account ||
+        reservation->priority != priority)
+        return;
+    bool is_covered = account->is_batch && compare_ages(account, reservation->account) < 0;
+    for (uint32_t i = 0; i < account->entries_count; i++)
+        is_covered |= entry_ticket(account->entries[i]) != 0;
+    if (!is_covered)
+        return;
+    release_ticket(reservation);
+    reservation->until_boot_ms = 0;
+    account->queue->has_plan = false;
+}
+
 void reservations_expire(struct place_queue *queue, boot_ms_t now_boot_ms)
 {
     struct tenant *tenant = NULL;

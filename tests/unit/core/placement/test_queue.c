@@ -22,6 +22,8 @@ struct job {
     uint32_t gpus, waiting, running;
     int32_t priority;
     bool is_gang, is_service, is_lost;
+    wall_ms_t written_wall_ms, assigned_wall_ms;
+    uint64_t quota; /* The GPUs that the namespace may have; 0 if the pods are outside its scope. */
 };
 
 static void set(uint16_t number, struct job job)
@@ -30,16 +32,31 @@ static void set(uint16_t number, struct job job)
     const uint8_t uid[16] = {(uint8_t)number, (uint8_t)(number >> 8)};
     const struct model_resource gpus = {"gpu", job.gpus};
     const struct model_requests requests = {.extended = &gpus, .extended_count = 1};
+    const uint64_t held = (uint64_t)job.running * job.gpus;
+    const struct place_quota_limit limit = {
+        "q", "gpu", job.quota, job.gpus, .usage = {held, .uncharged = job.is_service ? 0 : held}};
     place_account_reset(queue, &accounts[number],
-                        &(struct place_workload){uid, job.tenant, number, 0, !job.is_service,
-                                                 &requests, job.running, false});
-    const struct place_demand demand = {.requests = &requests,
-                                        .nodes = nodes,
-                                        .nodes_count = NODES_COUNT,
-                                        .count = job.waiting,
-                                        .priority = job.priority,
-                                        .standing = job.is_lost ? PLACE_LOST : PLACE_NEW,
-                                        .traits = {job.is_gang, job.is_gang, .may_reserve = true}};
+                        &(struct place_workload){.uid = uid,
+                                                 .namespace_name = job.tenant,
+                                                 .created_wall_ms = number,
+                                                 .written_wall_ms = job.written_wall_ms,
+                                                 .assigned_wall_ms = job.assigned_wall_ms,
+                                                 .priority = job.priority,
+                                                 .is_batch = !job.is_service,
+                                                 .requests = &requests,
+                                                 .running_count = job.running,
+                                                 .missing_count = job.waiting});
+    place_account_charge_quotas(accounts[number], &limit, job.quota > 0);
+    const struct place_demand demand = {
+        .requests = &requests,
+        .nodes = nodes,
+        .nodes_count = NODES_COUNT,
+        .count = job.waiting,
+        .priority = job.priority,
+        .standing = job.is_lost ? PLACE_LOST : PLACE_NEW,
+        .traits = {job.is_gang, job.is_gang, .may_reserve = true, .is_charged = job.is_service},
+        .limits = &limit,
+        .limits_count = job.quota > 0};
     if (job.waiting > 0)
         (void)place_account_add(accounts[number], &demand);
     place_account_commit(&accounts[number]);
@@ -136,12 +153,12 @@ START_TEST(priority_comes_before_lost_replicas_shares_and_age)
 }
 END_TEST
 
-START_TEST(services_count_toward_the_share_but_the_first_job_is_free)
+START_TEST(services_count_toward_the_share)
 {
     set(0, (struct job){"a", 1, .running = 6, .is_service = true});
     for (uint16_t i = 1; i <= 4; i++)
         submit(i, i <= 2 ? "a" : "b", 1);
-    ck_assert_str_eq(order(), "1342");
+    ck_assert_str_eq(order(), "3412");
 }
 END_TEST
 
@@ -226,13 +243,80 @@ START_TEST(a_ticket_takes_no_place_from_an_earlier_pod)
 }
 END_TEST
 
-START_TEST(later_jobs_do_not_count_against_the_oldest)
+START_TEST(an_older_job_has_the_share_of_its_namespace)
 {
     set(0, (struct job){"b", 1, .running = 1});
     set(4, (struct job){"a", 1, .running = 6});
     for (uint16_t i = 1; i <= 3; i++)
         submit(i, i <= 2 ? "a" : "b", 1);
-    ck_assert_str_eq(order(), "132");
+    ck_assert_str_eq(order(), "312");
+}
+END_TEST
+
+START_TEST(a_stock_of_old_jobs_wins_no_tie)
+{
+    submit(1, "a", 1);
+    submit(2, "a", 1);
+    submit(3, "b", 1);
+    ck_assert(placed(1) == 0 && strcmp(order(), "132") == 0);
+    set(1, (struct job){"a", 1, .running = 1, .assigned_wall_ms = 10});
+    set(1, (struct job){"a", 1, .assigned_wall_ms = 10});
+    ck_assert_str_eq(order(), "32");
+    /* A Job that is resumed has waited only since then. */
+    set(0, (struct job){"c", 1, .waiting = 1, .written_wall_ms = 11});
+    ck_assert_str_eq(order(), "320");
+}
+END_TEST
+
+START_TEST(a_ticket_lets_only_one_older_job_go_ahead)
+{
+    set(9, (struct job){"a", 1, .running = 10});
+    submit(3, "a", GPUS);
+    submit(4, "a", 1);
+    use(2, GPUS, GPUS);
+    ck_assert_str_eq(order(), "3*4");
+    submit(5, "b", 1);
+    submit(2, "a", 1);
+    ck_assert(placed(2) == 1 && placed(5) == 0);
+    set(2, (struct job){"a", 1, .running = 1, .assigned_wall_ms = 10});
+    use(3, GPUS, GPUS);
+    submit(1, "a", 1);
+    ck_assert(placed(1) == 0 && placed(5) == 1);
+}
+END_TEST
+
+/* In the second run, a gang of three would need one more GPU than the quota has. */
+START_TEST(a_job_that_lacks_quota_has_no_place_and_reserves_nothing)
+{
+    set(0, (struct job){"a", 1, .running = _i == 0, .quota = 2});
+    set(1, (struct job){"a", _i == 0 ? 2 : 1, _i == 0 ? 1 : 3, .priority = 1, .is_gang = _i,
+                        .quota = 2});
+    set(2, (struct job){"b", 1, .waiting = 9});
+    for (uint32_t free_count = 1; free_count <= GPUS; free_count++) {
+        use(GPUS - free_count, GPUS, GPUS);
+        ck_assert(placed(1) == 0 && placed(2) == free_count);
+    }
+    ck_assert(room(1, 1).lacks_quota && room(1, 1).exceeds_quota == _i);
+}
+END_TEST
+
+START_TEST(placed_pods_use_the_quota_only_within_its_scope)
+{
+    set(1, (struct job){"a", 1, .waiting = 2});
+    set(2, (struct job){"a", 1, .waiting = 2, .quota = 3});
+    set(3, (struct job){"a", 1, .waiting = 2, .quota = 3});
+    use(0, 0, 0);
+    ck_assert(placed(1) == 2 && placed(2) == 2 && placed(3) == 1);
+}
+END_TEST
+
+START_TEST(a_service_waits_only_for_uncharged_pods_and_keeps_its_quota_from_later_jobs)
+{
+    set(0, (struct job){"a", 1, .running = 1, .is_service = _i, .quota = 2});
+    set(1, (struct job){"a", 2, .waiting = 1, .is_service = true, .quota = 2});
+    set(2, (struct job){"a", 1, .waiting = 1, .quota = 2});
+    use(1, 0, 0);
+    ck_assert(placed(1) == (uint32_t)_i && placed(2) == 0);
 }
 END_TEST
 
@@ -329,14 +413,20 @@ int main(void)
     tcase_add_checked_fixture(tests, setup, teardown);
     tcase_set_timeout(tests, 60);
     tcase_add_test(tests, priority_comes_before_lost_replicas_shares_and_age);
-    tcase_add_test(tests, services_count_toward_the_share_but_the_first_job_is_free);
+    tcase_add_test(tests, services_count_toward_the_share);
     tcase_add_test(tests, shares_above_the_capacity_still_differ);
     tcase_add_test(tests, the_pods_of_two_sweeps_alternate);
     tcase_add_test(tests, a_free_place_wakes_one_job_and_its_cost_ignores_the_others);
     tcase_add_test(tests, devices_go_to_the_fullest_node);
     tcase_add_test(tests, a_large_pod_reserves_one_node_even_against_a_smaller_share);
     tcase_add_test(tests, a_ticket_takes_no_place_from_an_earlier_pod);
-    tcase_add_test(tests, later_jobs_do_not_count_against_the_oldest);
+    tcase_add_test(tests, an_older_job_has_the_share_of_its_namespace);
+    tcase_add_test(tests, a_stock_of_old_jobs_wins_no_tie);
+    tcase_add_test(tests, a_ticket_lets_only_one_older_job_go_ahead);
+    tcase_add_loop_test(tests, a_job_that_lacks_quota_has_no_place_and_reserves_nothing, 0, 2);
+    tcase_add_test(tests, placed_pods_use_the_quota_only_within_its_scope);
+    tcase_add_loop_test(
+        tests, a_service_waits_only_for_uncharged_pods_and_keeps_its_quota_from_later_jobs, 0, 2);
     tcase_add_test(tests, a_reservation_behind_another_gets_no_ticket);
     tcase_add_test(tests, work_that_cannot_fit_blocks_nobody);
     tcase_add_test(tests, a_gang_reserves_all_of_its_places);

@@ -597,7 +597,6 @@ START_TEST(a_displaced_gang_frees_its_other_gpu)
 }
 END_TEST
 
-/* The plan knows the first quota, and only the check before a start knows the second. */
 START_TEST(jobs_wait_for_their_quota)
 {
     cluster_fini(&c);
@@ -615,7 +614,7 @@ START_TEST(jobs_wait_for_their_quota)
     put_job('k', "");
     delete_object("jobs.batch/default/i");
     (void)survey(20000, false);
-    ck_assert(count_starts() == 2 && (_i == 1 || runs("jobs.batch/default/j")));
+    ck_assert(count_starts() == 2 && runs("jobs.batch/default/j"));
     delete_object("resourcequotas/default/q");
     (void)survey(20000, false);
     ck_assert_uint_eq(count_starts(), 3);
@@ -643,13 +642,153 @@ START_TEST(a_model_takes_its_quota_back_from_a_lower_priority)
 }
 END_TEST
 
+/* Returns true if the neighbor's Job gets the GPU, and the other workload never has a pod. */
+static bool neighbor_goes_first(const char *other_key)
+{
+    for (int ms = 0; ms < 5000; ms += TICK_MS) {
+        (void)survey(TICK_MS, false);
+        if (pod_of(other_key) != NULL)
+            return false;
+    }
+    return runs("jobs.batch/tb/n");
+}
+
+static void put_neighbor(void)
+{
+    enter_tenant('b');
+    put_job('n', "");
+    space = "ta";
+}
+
+/* The Job of the higher class fits none of these, but is older than the quota. */
+static const char *const forbidding[] = {
+    "'hard':{'pods':'0'},'scopeSelector':{'matchExpressions':[{'scopeName':'PriorityClass',"
+    "'operator':'In','values':['u']}]}",
+    "'hard':{'count/pods':'0'},'scopes':['Terminating']",
+    "'hard':{'limits.cpu':'1m'},'scopes':['NotBestEffort']",
+    "'hard':{'limits.ephemeral-storage':'1'}"};
+
+START_TEST(a_job_that_a_quota_forbids_never_has_a_place)
+{
+    char text[400];
+    put_job('i', "");
+    space = "";
+    put("priorityclasses.scheduling.k8s.io", 'u',
+        "{'apiVersion':'scheduling.k8s.io/v1','kind':'PriorityClass','metadata':{'name':'u'},"
+        "'value':1,'preemptionPolicy':'Never'}");
+    enter_tenant('a');
+    put_job('j', "'priorityClassName':'u','activeDeadlineSeconds':999,'initContainers':[{"
+                 "'name':'i','image':'i','resources':{'limits':{'ephemeral-storage':'2'},"
+                 "'requests':{'ephemeral-storage':'0'}}}],");
+    TEXT_FORMAT(text,
+                "{'apiVersion':'v1','kind':'ResourceQuota','metadata':{'name':'q'},'spec':{%s}}",
+                forbidding[_i]);
+    put("resourcequotas", 'q', text);
+    put_neighbor();
+    delete_object("jobs.batch/default/i");
+    ck_assert(neighbor_goes_first("jobs.batch/ta/j"));
+}
+END_TEST
+
+/* A terminating pod has the quota that a Job or a Deployment needs. It has no GPU. */
+START_TEST(a_pod_that_waits_for_a_terminating_one_holds_no_gpu)
+{
+    const char *key = _i == 0 ? "jobs.batch/ta/w" : "deployments.apps/ta/w";
+    enter_tenant('a');
+    put("resourcequotas", 'q',
+        "{'apiVersion':'v1','kind':'ResourceQuota','metadata':{'name':'q'},'spec':{"
+        "'hard':{'pods':'1'}}}");
+    put_server('s', "", "cpu", 1);
+    c.pods_linger = true;
+    delete_object("deployments.apps/ta/s");
+    if (_i == 0)
+        put_job('w', "");
+    else
+        put_server('w', "", "example.com/gpu", 1);
+    put_neighbor();
+    ck_assert(neighbor_goes_first(key));
+    expect_why(key, "reason", "ResourceQuota q is used up (pods)");
+}
+END_TEST
+
+/* The tenant has deleted its Job, whose pod keeps the first GPU. Then a node gets a second one. */
+START_TEST(a_terminating_pod_counts_toward_the_share)
+{
+    enter_tenant('a');
+    put_job('h', "");
+    (void)survey(1000, false);
+    put_job('j', "");
+    put_neighbor();
+    c.pods_linger = true;
+    delete_object("jobs.batch/ta/h");
+    (void)survey(1000, false);
+    cluster_kill(&c, 1);
+    c.peers[1].has_gpu = true;
+    cluster_start(&c, 1);
+    cluster_agree(&c, 10000);
+    ck_assert(neighbor_goes_first("jobs.batch/ta/j"));
+}
+END_TEST
+
+START_TEST(a_tenant_that_updates_its_pod_waits_for_its_turn)
+{
+    enter_tenant('a');
+    put_server('a', RECREATE, "example.com/gpu", 1);
+    (void)survey(2000, false);
+    put_neighbor();
+    put_server('a', RECREATE, "example.com/gpu", 2);
+    (void)survey(10000, false);
+    ck_assert(runs("jobs.batch/tb/n"));
+}
+END_TEST
+
+START_TEST(the_replica_that_a_tenant_lost_with_its_node_goes_first)
+{
+    cluster_fini(&c);
+    start_cluster(true);
+    put_job('i', "'nodeName':'p0',");
+    enter_tenant('a');
+    put_server('a', "", "example.com/gpu", 1);
+    put_neighbor();
+    put_server('a', "'minReadySeconds':1,", "example.com/gpu", 1); /* It now loses a tie. */
+    cluster_kill(&c, 1);
+    (void)survey(30000, false);
+    delete_object("jobs.batch/default/i");
+    (void)survey(5000, false);
+    ck_assert(pod_of("jobs.batch/tb/n") == NULL && runs("deployments.apps/ta/a"));
+}
+END_TEST
+
+/* The GPU's node declines the tenant's Job, because another pod has its host port. */
+START_TEST(a_declined_pod_counts_toward_the_share)
+{
+#define ON_PORT_80                                                                                 \
+    "'nodeName':'p0','hostNetwork':true,'restartPolicy':'Never','containers':[{'name':'c','image'" \
+    ":'i','ports':[{'containerPort':80}]"
+    put("pods", 'p',
+        "{'apiVersion':'v1','kind':'Pod','metadata':{'name':'p'},'spec':{" ON_PORT_80 "}]}}");
+    enter_tenant('a');
+    put("jobs.batch", 'j',
+        "{'apiVersion':'batch/"
+        "v1','kind':'Job','metadata':{'name':'j'},'spec':{'template':{'spec':{" ON_PORT_80
+        ",'resources':{'limits':{'example.com/gpu':'1'}}}]}}}}");
+    space = "default";
+    put_job('i', "");
+    enter_tenant('a');
+    put_job('k', "");
+    put_neighbor();
+    delete_object("jobs.batch/default/i");
+    ck_assert(neighbor_goes_first("jobs.batch/ta/k"));
+}
+END_TEST
+
 START_TEST(a_job_that_exceeds_its_quota_says_so)
 {
     put("resourcequotas", 'q',
         "{'apiVersion':'v1','kind':'ResourceQuota','metadata':{'name':'q'},'spec':{"
         "'hard':{'limits.cpu':'5m'}}}");
     put_job('j', "");
-    expect_why("jobs.batch/default/j", "reason", "ResourceQuota is too small for the Job");
+    expect_why("jobs.batch/default/j", "reason", "ResourceQuota q is too small for the Job");
     ck_assert(!awaits_turn("jobs.batch/default/j"));
 }
 END_TEST
@@ -754,6 +893,12 @@ int main(void)
     tcase_add_loop_test(tcase, a_tenant_does_not_skip_the_queue, 0, 3);
     tcase_add_loop_test(tcase, jobs_wait_for_their_quota, 0, 2);
     tcase_add_loop_test(tcase, a_model_takes_its_quota_back_from_a_lower_priority, 0, 3);
+    tcase_add_loop_test(tcase, a_job_that_a_quota_forbids_never_has_a_place, 0, 4);
+    tcase_add_loop_test(tcase, a_pod_that_waits_for_a_terminating_one_holds_no_gpu, 0, 2);
+    tcase_add_test(tcase, a_terminating_pod_counts_toward_the_share);
+    tcase_add_test(tcase, a_tenant_that_updates_its_pod_waits_for_its_turn);
+    tcase_add_test(tcase, the_replica_that_a_tenant_lost_with_its_node_goes_first);
+    tcase_add_test(tcase, a_declined_pod_counts_toward_the_share);
     tcase_add_test(tcase, a_job_that_exceeds_its_quota_says_so);
     tcase_add_loop_test(tcase, the_volume_of_a_displaced_job_moves_to_a_free_gpu, 0, 3);
     tcase_add_test(tcase, a_job_that_cannot_start_yields_to_equal_priority);

@@ -10,6 +10,7 @@
 
 #include "base/time.h"
 #include "model/types.h"
+#include "placement/quota.h"
 #include "wire/wire.h"
 
 /* How many namespaces can reserve capacity at once. Each does so for one pod or gang. */
@@ -27,8 +28,8 @@ struct place_account;
 enum place_standing {
     PLACE_LOST,    /* A replica of a service that has had a pod. */
     PLACE_BEGUN,   /* A gang that has some of its nodes, or a pod for which capacity stays idle. */
-    PLACE_AWAITED, /* Requests wait for it. It is new, but precedes the rest of its namespace. */
-    PLACE_NEW,     /* By the namespace's dominant share (Ghodsi et al., NSDI 2011), then by age. */
+    PLACE_AWAITED, /* It precedes the rest of its namespace, but is new to other namespaces. */
+    PLACE_NEW,     /* By the namespace's dominant share (Ghodsi et al., NSDI 2011). */
 };
 
 /* Missing pods of one workload that are alike. It is one entry of the queue. */
@@ -46,22 +47,28 @@ struct place_demand {
         bool has_volumes;  /* A node under pressure may accept it. */
         bool may_reserve, may_preempt;
         bool takes_turns; /* Models yield to it, but not to a pod that only looks alike. */
+        bool is_charged;  /* See `place_quota_places`. */
     } traits;
     uint64_t files_hash; /* A node that is fetching these files has no room for it; or 0. */
-    /* What its namespace may use of each resource in `requests`, and how many pods it may have.
-     * NULL if there is no quota. */
-    const struct model_requests *quota;
-    uint64_t quota_pods_count;
+    /* The limits of its namespace's quotas. The queue ignores their `usage`, and adds up its own.
+     */
+    const struct place_quota_limit *limits;
+    size_t limits_count;
 };
 
 struct place_workload {
     const uint8_t *uid; /* 16 bytes. */
     const char *namespace_name;
     wall_ms_t created_wall_ms;
-    uint64_t hlc;  /* Orders the workloads that were created in the same millisecond. */
+    uint64_t hlc; /* Of its last write. Orders the workloads that were created together. */
+    wall_ms_t written_wall_ms;  /* The time of that write. */
+    wall_ms_t assigned_wall_ms; /* When its newest pod was assigned; 0 if it has none. */
+    int32_t priority;
     bool is_batch; /* Its pods end by themselves. */
-    const struct model_requests *requests; /* Of each of the `running_count` pods. */
+    const struct model_requests
+        *requests; /* Of each of the `running_count` pods, if there are any. */
     uint32_t running_count;
+    uint32_t missing_count; /* A gang needs quota for this many pods, whatever its entries are. */
     bool is_offer; /* A second account of the workload, whose pod precedes those of the first. */
 };
 
@@ -74,8 +81,11 @@ bool place_queue_is_empty(const struct place_queue *queue);
  * the current ones afterward. Both functions copy their arguments. O(log entries). */
 void place_account_reset(struct place_queue *queue, struct place_account **account,
                          const struct place_workload *workload);
-/* Records a running pod that `running_count` omits, because it has other requests. */
+/* Records a pod that `running_count` omits, because it may have other requests. */
 void place_account_charge(struct place_account *account, const struct wire_resources *requests);
+/* Records the `usage` of each limit as that of the workload's pods. O(count * log limits). */
+void place_account_charge_quotas(struct place_account *account,
+                                 const struct place_quota_limit *limits, size_t count);
 /* Returns the number of the entry that has the pods, from 1. That is an earlier one if it is alike.
  * O(nodes + entries of the account). */
 uint32_t place_account_add(struct place_account *account, const struct place_demand *demand);
@@ -154,6 +164,7 @@ struct place_room {
     bool is_reserved;       /* That workload has only reserved it. */
     bool is_fetching, lacks_quota; /* The other reasons why it has no place; see `place_demand`. */
     bool exceeds_quota;            /* It would lack quota even as the only pod of its namespace. */
+    const char *quota_name, *quota_resource; /* The limit, if it lacks quota. */
 };
 struct place_room place_queue_room(const struct place_queue *queue,
                                    const struct place_seeker *seeker, uint64_t node);
