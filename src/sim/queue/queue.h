@@ -1,5 +1,5 @@
-/* The `--queue` mode: Jobs wait in a full cluster (invariants 263 to 267). They compete for one
- * resource, which is counted in *units*: GPUs, or whole CPUs in a quarter of the seeds. */
+/* The `--queue` mode: Jobs wait in a full cluster (invariants 263 to 267, and 319). They compete
+ * for one resource, which is counted in *units*: GPUs, or whole CPUs in a quarter of the seeds. */
 #ifndef SHOAL_SIM_QUEUE_H
 #define SHOAL_SIM_QUEUE_H
 
@@ -56,6 +56,9 @@ struct queue_view {
         int32_t unused;   /* The same according to its assignments. */
         int32_t eventual; /* Free units without the pods of Jobs. */
     } nodes[QUEUE_NODES_MAX];
+    /* Units that count toward a share, but belong to no active pod: those of terminating pods, of
+     * ranks that have succeeded, and of slots that a node has declined. */
+    uint32_t inactive_units;
     uint32_t count;
     struct view_entry {
         const struct queued *workload;
@@ -78,6 +81,9 @@ struct queue_view *view_read(struct sim *sim, const struct sim_node *node);
 /* Marks the workloads whose reservations have tickets, which only the node's queue knows.
  * This makes the node plan, and so can change the rest of the run. */
 void view_read_tickets(struct queue_view *view, const struct sim_node *node);
+/* Returns true if `node` knows of a valid decline of the slot. */
+bool view_has_decline(const struct sim *sim, const struct sim_node *node,
+                      const uint8_t uid[static 16], uint32_t ordinal);
 bool view_allows(const struct view_node *node, const struct queued *workload);
 enum view_capacity { VIEW_REPORTED, VIEW_UNUSED, VIEW_EVENTUAL };
 uint32_t view_places(const struct queue_view *view, const struct queued *workload,
@@ -89,6 +95,8 @@ bool view_fits(const struct queue_view *view, const struct view_entry *entry,
 void views_trace(struct sim *sim);
 
 /* ---- queue_checks.c */
+/* Sets the capacity of a starting agent. Does nothing in other modes. */
+void queue_configure(struct sim *sim, const struct sim_node *node, struct wire_member *self);
 /* Returns a workload that was due for the place that `taker` got on `here`, or NULL. Further ranks
  * of `taker` took `later_units` there in the same step. Modifies `here` meanwhile. */
 const struct queued *queue_find_displaced(struct queue_view *view, struct view_node *here,
@@ -100,9 +108,12 @@ void queue_check_idle(struct sim *sim, const struct sim_node *observer, bool is_
 /* Lets time pass, in which nothing must happen. */
 void queue_check_silence(struct sim *sim);
 
+/* ---- queue_hostile.c */
+/* Plays a tenant that tries to get ahead of its neighbor. All other Jobs must have ended, and have
+ * left `free_count` units. */
+void queue_check_hostile(struct sim *sim, uint32_t free_count);
+
 /* ---- queue_run.c */
-/* Sets the capacity of a starting agent. Does nothing in other modes. */
-void queue_configure(struct sim *sim, const struct sim_node *node, struct wire_member *self);
 void queue_mode_run(struct sim *sim);
 
 #endif

@@ -15,6 +15,18 @@
 /* Longer than the periods of declines (15 s), of spreading (30 s) and of a gang's rounds (35 s). */
 #define SILENCE_MS 40000
 
+void queue_configure(struct sim *sim, const struct sim_node *node, struct wire_member *self)
+{
+    struct sim_queue *queue = sim->queue;
+    if (queue == NULL)
+        return;
+    self->capacity.devices = &queue->capacities[node->index];
+    self->capacity.devices_count = 1;
+    self->capacity.cpu_milli = self->capacity.devices->count * UINT64_C(1000);
+    for (uint32_t i = 0; i < queue->count; i++)
+        queue->all[i].finished_nodes &= ~(1u << node->index);
+}
+
 static bool share_namespace(const struct queued *a, const struct queued *b)
 {
     return string_equal(a->namespace_name, b->namespace_name);
@@ -32,20 +44,18 @@ static bool is_older(const struct queued *a, const struct queued *b)
 static bool has_smaller_share(const struct queue_view *view, const struct queued *a,
                               const struct queued *b)
 {
-    uint32_t most = 0, least = 0;
-    bool runs_job = false;
+    uint32_t most = view->inactive_units, least = 0;
     for (size_t i = 0; i < QUEUE_NODES_MAX; i++)
         most += view->nodes[i].reported > 0 ? (uint32_t)view->nodes[i].reported : 0;
     VIEW_FOREACH (entry, view) {
         const struct queued *other = entry->workload;
         if (share_namespace(other, a))
-            most += other->units * (entry->is_recent ? other->slots_count : entry->active_count);
-        if (share_namespace(other, b) && !entry->is_recent && other != b) {
+            most +=
+                other->units * (entry->active_count + (entry->is_recent ? other->slots_count : 0));
+        if (share_namespace(other, b) && !entry->is_recent && other != b)
             least += other->units * entry->active_count;
-            runs_job |= other->is_job && entry->active_count > 0 && is_older(other, b);
-        }
     }
-    return runs_job && most < least;
+    return most < least;
 }
 
 static bool is_lost_replica(const struct queued *workload)

@@ -1,5 +1,6 @@
 /* The users and phases of the `--queue` mode. Work of all kinds arrives during the faults. Then no
- * pod ends for a while. Finally all of that work must finish, although small Jobs keep arriving. */
+ * pod ends for a while. Finally all of that work must finish, although small Jobs keep arriving.
+ * A hostile tenant then has the cluster to itself and one neighbor. */
 #include <stdio.h>
 #include <string.h>
 
@@ -17,6 +18,8 @@
 #define STARVED_MS (5 * RUN_MS_MAX)
 /* A Job that has lost a pod may also back off, or wait for that pod's node. */
 #define STUCK_MS (STARVED_MS + SIM_BACK_OFF_MS_MAX)
+/* If no pod has changed for this long, none is on its way to a node. */
+#define QUIET_MS 6000
 
 /* The class "pN" has the value N. The odd ones preempt. */
 #define PRIORITIES_COUNT 4
@@ -25,23 +28,12 @@ struct submission {
     uint32_t units, count, parallelism, priority;
     bool is_service, is_gang, is_filler;
     const char *selector;
+    uint32_t tenant; /* The number of its namespace, or 0 for any. */
 };
 
 static uint32_t roll(struct sim *sim, uint32_t low, uint32_t high)
 {
     return (uint32_t)prng_between(&sim->queue->prng, low, high);
-}
-
-void queue_configure(struct sim *sim, const struct sim_node *node, struct wire_member *self)
-{
-    struct sim_queue *queue = sim->queue;
-    if (queue == NULL)
-        return;
-    self->capacity.devices = &queue->capacities[node->index];
-    self->capacity.devices_count = 1;
-    self->capacity.cpu_milli = self->capacity.devices->count * UINT64_C(1000);
-    for (uint32_t i = 0; i < queue->count; i++)
-        queue->all[i].finished_nodes &= ~(1u << node->index);
 }
 
 /* ---- Users */
@@ -53,7 +45,8 @@ static void submit(struct sim *sim, struct submission what)
     buf_auto_t text = BUF_INIT;
     if (node == NULL || queue->count == QUEUE_WORKLOADS_MAX)
         return;
-    const uint32_t number = queue->count++, tenant = roll(sim, 1, queue->namespaces_count);
+    const uint32_t number = queue->count++,
+                   tenant = what.tenant != 0 ? what.tenant : roll(sim, 1, queue->namespaces_count);
     struct queued *workload = &queue->all[number];
     queue->last_work = what.is_filler ? queue->last_work : number;
     *workload = (struct queued){.run_ms = roll(sim, 2000, RUN_MS_MAX - 2000),
@@ -106,7 +99,8 @@ static void submit_any(struct sim *sim)
 }
 
 /* Keeps a few small Jobs waiting. */
-static void submit_fillers(struct sim *sim, const struct queue_view *view, uint32_t priority)
+static void submit_fillers(struct sim *sim, const struct queue_view *view, uint32_t priority,
+                           uint32_t tenant)
 {
     uint32_t count = 0;
     VIEW_FOREACH (entry, view)
@@ -115,7 +109,8 @@ static void submit_fillers(struct sim *sim, const struct queue_view *view, uint3
                      : 0;
     while (count < 3 + sim->options.nodes) {
         const uint32_t pods = roll(sim, 1, 3);
-        submit(sim, (struct submission){1, pods, .priority = priority, .is_filler = true});
+        submit(sim, (struct submission){1, pods, .priority = priority, .is_filler = true,
+                                        .tenant = tenant});
         count += pods;
     }
 }
@@ -177,7 +172,7 @@ static bool submit_during_faults(struct sim *sim)
         const struct sim_node *node = users_pick(sim);
         MEM_AUTO struct queue_view *view = node != NULL ? view_read(sim, node) : NULL;
         if (view != NULL)
-            submit_fillers(sim, view, 0);
+            submit_fillers(sim, view, 0, 0);
         for (; sim->writes_left > 0 && roll(sim, 0, 2) == 0; sim->writes_left--)
             submit_any(sim);
     }
@@ -197,8 +192,25 @@ static bool stand_still(struct sim *sim)
     return !sim->result->broken;
 }
 
+/* Returns the number of the namespace whose services have the most units. */
+static uint32_t largest_tenant(const struct sim *sim, const struct queue_view *view)
+{
+    uint32_t largest = 1, most = 0;
+    for (uint32_t tenant = 1; tenant <= sim->queue->namespaces_count; tenant++) {
+        uint32_t units = 0;
+        VIEW_FOREACH (entry, view)
+            if (!entry->workload->is_job &&
+                entry->workload->namespace_name[1] == (char)('0' + tenant))
+                units += entry->workload->units * entry->active_count;
+        largest = units > most ? tenant : largest;
+        most = units > most ? units : most;
+    }
+    return largest;
+}
+
 /* Invariant 264. The work other than fillers is finite, so none of it starves if some of it keeps
- * starting. New fillers have the lowest priority of what remains. */
+ * starting. New fillers have the lowest priority of what remains. They belong to the namespace
+ * whose services have the largest share, because a smaller share may rightly go first forever. */
 static void outlast_fillers(struct sim *sim)
 {
     uint32_t priority = 0;
@@ -223,8 +235,25 @@ static void outlast_fillers(struct sim *sim)
         }
         waits_since_ms = waits ? waits_since_ms : sim->now_ms;
         if (waits && !sim->result->broken)
-            submit_fillers(sim, view, priority);
+            submit_fillers(sim, view, priority, largest_tenant(sim, view));
     }
+}
+
+/* Returns the free units once all other Jobs that can run have ended. */
+static uint32_t await_free_units(struct sim *sim)
+{
+    while (play_second(sim)) {
+        MEM_AUTO struct queue_view *view = view_read(sim, &sim->nodes[0]);
+        bool is_busy = sim->now_ms < sim->queue->changed_ms + QUIET_MS;
+        VIEW_FOREACH (entry, view)
+            is_busy |= view_fits(view, entry, VIEW_EVENTUAL) ||
+                       (entry->workload->is_job && entry->active_count > 0);
+        if (!is_busy)
+            return view_places(view, &(struct queued){.units = 1}, VIEW_UNUSED);
+        if (sim->now_ms > sim->queue->changed_ms + 2 * SIM_BACK_OFF_MS_MAX)
+            sim_break(sim, "invariant 264: work remains, but no pod starts or ends");
+    }
+    return 0;
 }
 
 void queue_mode_run(struct sim *sim)
@@ -241,6 +270,8 @@ void queue_mode_run(struct sim *sim)
     queue->jitter_ms = jitters_ms[roll(sim, 0, 2)];
     if (prepare_cluster(sim) && submit_during_faults(sim) && stand_still(sim))
         outlast_fillers(sim);
+    if (!sim->result->broken)
+        queue_check_hostile(sim, await_free_units(sim));
     if (sim->result->broken)
         views_trace(sim);
     sim->queue = NULL;

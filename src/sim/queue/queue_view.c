@@ -25,13 +25,15 @@ struct queued *queued_find(struct sim_queue *queue, const uint8_t uid[static 16]
     return NULL;
 }
 
+/* Returns -1 if the node does not have the class, as after the loss of its disk. */
 static int64_t read_priority(const struct core *core, const char *class_name)
 {
-    const struct store_object *stored = NULL;
     char key[96];
     TEXT_FORMAT(key, "priorityclasses.scheduling.k8s.io//%s", class_name);
-    json_auto_t *object =
-        (stored = core_get(core, key)) != NULL ? model_body_parse(stored->body) : NULL;
+    const struct store_object *stored = core_get(core, key);
+    if (stored == NULL)
+        return -1;
+    json_auto_t *object = model_body_parse(stored->body);
     return field_number(object, "value", 0);
 }
 
@@ -41,7 +43,7 @@ static bool read_object(const struct sim *sim, const struct core *core, struct q
     const struct store_object *stored = core_get(core, workload->key);
     if (stored == NULL)
         return false;
-    if (workload->units != 0)
+    if (workload->units != 0 && workload->priority >= 0)
         return true;
     json_auto_t *object = model_body_parse(stored->body);
     const json_t *pod = field_at(object, "spec.template.spec");
@@ -103,6 +105,7 @@ static void read_assignment(struct slot_reader *reader, const struct wire_assign
     /* A rank that has succeeded keeps its requests until its gang ends. */
     if (has_failed || (is_done && !reader->entry.workload->is_gang))
         return;
+    reader->view->inactive_units += is_done || is_stopping ? reader->entry.workload->units : 0;
     for (uint32_t i = 0; i < reader->sim->options.nodes; i++) {
         const int32_t units =
             reader->sim->nodes[i].node_id == pod->node ? units_of(reader->sim, &pod->requests) : 0;
@@ -133,6 +136,24 @@ static bool may_back_off(struct core *core, const struct queued *workload, uint3
            (workload->is_job && strstr(text, "unreachable nodes; the pod starts") != NULL);
 }
 
+static bool note_decline(void *is_declined, const struct wire_decline *decline,
+                         boot_ms_t until_boot_ms)
+{
+    *(bool *)is_declined = true;
+    return false;
+}
+
+bool view_has_decline(const struct sim *sim, const struct sim_node *node,
+                      const uint8_t uid[static 16], uint32_t ordinal)
+{
+    struct wire_slot slot = {.ordinal = ordinal};
+    bool is_declined = false;
+    memcpy(slot.workload_uid, uid, sizeof(slot.workload_uid));
+    store_each_decline_of_slot(core_store(node->core), node_now(sim, node), &slot, note_decline,
+                               &is_declined);
+    return is_declined;
+}
+
 static void read_slots(const struct sim *sim, const struct sim_node *node, struct queued *workload,
                        bool is_recent, struct queue_view *view)
 {
@@ -154,6 +175,10 @@ static void read_slots(const struct sim *sim, const struct sim_node *node, struc
         const bool is_missing = (reader.taken_slots >> i & 1) == 0;
         open += (reader.done_slots >> i & 1) == 0;
         entry->missing_count += is_missing;
+        const bool is_declined = is_missing && view_has_decline(sim, node, workload->uid, i);
+        view->inactive_units += is_declined ? workload->units : 0;
+        /* A fault can make a node decline a slot, which then waits for more than capacity. */
+        reader.is_disrupted |= is_declined && !workload->is_calm;
         reader.is_disrupted |= is_missing && may_back_off(node->core, workload, i);
     }
     entry->waits = entry->missing_count > 0 && !reader.is_disrupted && !is_recent &&
