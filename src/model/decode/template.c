@@ -47,9 +47,7 @@ static struct model_requests requests_in(struct derivation *decoder,
     struct model_requests requests = {.cpu_milli = model_request_of(resources, "cpu"),
                                       .memory_bytes = model_request_of(resources, "memory"),
                                       .ephemeral_bytes =
-                                          model_request_of(resources, "ephemeral-storage"),
-                                      .cpu_limit_milli = model_limit_of(resources, "cpu"),
-                                      .memory_limit_bytes = model_limit_of(resources, "memory")};
+                                          model_request_of(resources, "ephemeral-storage")};
     struct model_resource *extended = NULL;
     if (resources->invalid_field != NULL || !model_amounts_are_valid(resources->requests) ||
         !model_amounts_are_valid(resources->limits))
@@ -113,8 +111,6 @@ static void combine_requests(struct derivation *decoder, struct model_requests *
     total->cpu_milli = combine(total->cpu_milli, more->cpu_milli, sum);
     total->memory_bytes = combine(total->memory_bytes, more->memory_bytes, sum);
     total->ephemeral_bytes = combine(total->ephemeral_bytes, more->ephemeral_bytes, sum);
-    total->cpu_limit_milli = combine(total->cpu_limit_milli, more->cpu_limit_milli, sum);
-    total->memory_limit_bytes = combine(total->memory_limit_bytes, more->memory_limit_bytes, sum);
     combine_extended(decoder, total, more, sum);
 }
 

@@ -70,7 +70,6 @@ struct model_requests {
     size_t extended_count;
     /* A hash of the pods with which its one GPU may be shared (model/pod/gpu_sharing.h), or 0. */
     uint64_t gpu_group;
-    uint64_t cpu_limit_milli, memory_limit_bytes; /* Of the containers. Only quotas count them. */
 };
 
 /* Returns the count of an extended resource, which may be 0. */
