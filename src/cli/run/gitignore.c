@@ -1,26 +1,19 @@
 #include "src/cli/run/gitignore.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
 #include <jansson.h>
-#include <spawn.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/assert.h"
 #include "base/buf.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "os/file.h"
-#include "os/platform.h"
+#include "src/cli/run/git.h"
 
-#define RULES_BYTES_MAX      ((size_t)4 << 20)
-#define GIT_OUTPUT_BYTES_MAX ((size_t)256 << 20)
-
-extern char **environ;
+#define RULES_BYTES_MAX ((size_t)4 << 20)
 
 struct rule {
     char *pattern;
@@ -152,39 +145,10 @@ static int read_rules(struct gitignore *ignore, const char *directory, const cha
 
 /* ---- Repositories */
 
-/* Replaces `out` with what git prints, less a final newline. Returns false if git fails or is
- * missing. The file system monitor is a program that a repository can name. */
 static bool query_git(const char *directory, const char *command, const char *option,
                       const char *operand, struct buf *out)
 {
-    const char *words[] = {
-        "git", "-C", directory, "-c", "core.fsmonitor=", command, option, operand, NULL};
-    const union { /* posix_spawn() does not change its arguments. */
-        const char **constant;
-        char **writable;
-    } arguments = {.constant = words};
-    posix_spawn_file_actions_t actions;
-    int fds[2], status = 1;
-    pid_t child = 0;
-    char piece[4096];
-    buf_clear(out);
-    if (pipe_open(fds) < 0)
-        return false;
-    ASSERT(posix_spawn_file_actions_init(&actions) == 0);
-    (void)posix_spawn_file_actions_adddup2(&actions, fds[1], STDOUT_FILENO);
-    (void)posix_spawn_file_actions_addopen(&actions, STDERR_FILENO, "/dev/null", O_WRONLY, 0);
-    const int code = posix_spawnp(&child, "git", &actions, NULL, arguments.writable, environ);
-    posix_spawn_file_actions_destroy(&actions);
-    close(fds[1]);
-    for (ssize_t count; out->size_bytes < GIT_OUTPUT_BYTES_MAX &&
-                        (count = fd_read_full(fds[0], piece, sizeof(piece))) > 0;)
-        buf_append(out, piece, (size_t)count);
-    close(fds[0]);
-    while (code == 0 && waitpid(child, &status, 0) < 0 && errno == EINTR)
-        ;
-    if (out->size_bytes > 0 && out->data[out->size_bytes - 1] == '\n')
-        out->data[--out->size_bytes] = '\0';
-    return status == 0;
+    return git_query(directory, (const char *const[]){command, option, operand, NULL}, out);
 }
 
 static void add_exempt(struct gitignore *ignore, const char *directory, const char *path,
@@ -199,13 +163,6 @@ static void add_exempt(struct gitignore *ignore, const char *directory, const ch
             json_object_setn_new_nocheck(ignore->exempt, text, length, json_false());
     if (with_contents)
         json_object_set_new_nocheck(ignore->exempt, text, json_true());
-}
-
-static bool is_repository(const char *directory)
-{
-    buf_auto_t path = BUF_INIT;
-    buf_printf(&path, "%s.git", directory);
-    return access(buf_text(&path), F_OK) == 0;
 }
 
 /* No rule from outside applies in a repository, except for those of the user. */
@@ -239,7 +196,7 @@ static int enter_repository(struct gitignore *ignore, struct level *level, struc
 /* Takes ownership of `level.path`. */
 static int enter_level(struct gitignore *ignore, struct level level, struct error *error)
 {
-    const bool is_top = ignore->levels_count == 0 || is_repository(level.path);
+    const bool is_top = ignore->levels_count == 0 || git_is_repository(level.path);
     const bool is_read = (!is_top || enter_repository(ignore, &level, error) == 0) &&
                          read_rules(ignore, level.path, ".gitignore", error) == 0;
     level.rules_count = ignore->rules_count;
@@ -262,7 +219,7 @@ static size_t top_length(const char *root)
 {
     for (size_t length = strlen(root); length > 0; length--) {
         MEM_AUTO char *parent = mem_strndup(root, length);
-        if (root[length - 1] == '/' && is_repository(parent))
+        if (root[length - 1] == '/' && git_is_repository(parent))
             return length;
     }
     return strlen(root);

@@ -130,6 +130,36 @@ START_TEST(an_included_path_is_sent_even_without_a_repository)
 }
 END_TEST
 
+/* Prepares a repository in which `git ls-files` fetches a missing tree with a command of its own.
+ */
+#define TRAPPED_REPOSITORY                                                                         \
+    "git init -q . && git add a && git -c user.name=a -c user.email=a@example.com commit -qm a "   \
+    "&& "                                                                                          \
+    "git sparse-checkout set --cone --sparse-index none && rm -rf .git/objects/?? && "             \
+    "git config core.repositoryFormatVersion 1 && git config extensions.partialClone origin && "   \
+    "git config remote.origin.url . && git config protocol.file.allow always && "                  \
+    "git config remote.origin.uploadPack 'touch ~/ran; false' && git config core.fsmonitor "       \
+    "'touch ~/ran'"
+
+START_TEST(a_repository_starts_no_program)
+{
+    SHELL(TRAPPED_REPOSITORY);
+    if (_i == 1)
+        SHELL("git config core.worktree . && mv .git/* . && rm -r .git");
+    list_ours(NULL);
+    SHELL("! rm ~/ran 2>/dev/null");
+}
+END_TEST
+
+START_TEST(the_files_of_a_directory_do_not_make_it_a_repository)
+{
+    SHELL("echo x >.gitignore && git init -q . && git add -f x && git config core.worktree . && "
+          "mv .git/* . && rm -r .git");
+    list_ours(NULL);
+    SHELL("! grep -qx x ~/ours");
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("cli/gitignore");
@@ -140,6 +170,8 @@ int main(void)
     tcase_add_test(tcase, the_rules_above_a_subdirectory_of_a_worktree_apply);
     tcase_add_test(tcase, a_nested_repository_has_its_own_rules);
     tcase_add_test(tcase, an_included_path_is_sent_even_without_a_repository);
+    tcase_add_loop_test(tcase, a_repository_starts_no_program, 0, 2);
+    tcase_add_test(tcase, the_files_of_a_directory_do_not_make_it_a_repository);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
