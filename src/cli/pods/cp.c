@@ -14,6 +14,7 @@
 #include "os/platform.h"
 #include "os/thread.h"
 #include "src/cli/client/resource.h"
+#include "src/cli/download/copy.h"
 #include "src/cli/output/output.h"
 #include "src/cli/pods/cp_source.h"
 #include "src/cli/pods/session.h"
@@ -30,10 +31,9 @@ static const struct cli_option options[] = {
 
 struct files {
     struct cli *cli;
-    const char *path;
-    const char *name; /* Name of the incoming file or directory. */
-    int fd;           /* The thread's end of the pipe. */
-    bool packs, skips_git;
+    struct copy_request request; /* An upload uses only its local path. */
+    int fd;                      /* The thread's end of the pipe. */
+    bool packs;
     int result;
     struct error error;
 };
@@ -49,32 +49,18 @@ static void print(void *user, const char *text)
 static int unpack(void *user, int in_fd, struct error *error)
 {
     const struct files *files = user;
-    const struct tarball_target target = {
-        .path = files->path, .name = files->name, .is_atomic = true, .skips_git = files->skips_git};
-    return tarball_unpack(in_fd, &target, &(struct tarball_notes){files->cli, print}, error);
+    return copy_receive(&files->request, in_fd, error);
 }
 
 static void *work(void *user)
 {
     struct files *files = user;
     const struct tarball_notes notes = {files->cli, print};
-    files->result = files->packs ? tarball_pack(files->fd, files->path, &notes, &files->error)
-                                 : unpack(files, files->fd, &files->error);
+    files->result = files->packs
+                        ? tarball_pack(files->fd, files->request.local, &notes, &files->error)
+                        : unpack(files, files->fd, &files->error);
     close(files->fd);
     return NULL;
-}
-
-/* Returns the last component of the container path, which names the local copy. */
-static char *base_name(const char *path)
-{
-    size_t end = strlen(path);
-    while (end > 0 && path[end - 1] == '/')
-        end--;
-    size_t begin = end;
-    while (begin > 0 && path[begin - 1] != '/')
-        begin--;
-    bool is_name = end > begin && strncmp(path + begin, "..", end - begin) != 0;
-    return is_name ? mem_strndup(path + begin, end - begin) : mem_strdup(".");
 }
 
 static int copy_with_pod(struct files files, const struct cp_source *source, int *ret_code,
@@ -132,10 +118,12 @@ static int copy_from_volume(struct files *files, struct cp_source *source, int *
 }
 
 /* Once a finished run has nothing more to give, its workspace goes with its Job. */
-static int copy_results(struct cli *cli, const struct cp_source *source, const char *directory,
-                        int *ret_code, struct error *error)
+static int copy_results(struct cli *cli, const struct cli_arguments *arguments,
+                        const struct cp_source *source, const char *directory, int *ret_code,
+                        struct error *error)
 {
-    const struct workspace workspace = {cli, source->client, source->job, directory, NULL};
+    const struct workspace workspace = {cli,       source->client, source->job,
+                                        directory, arguments,      NULL};
     const bool has_finished = string_equal(field_condition(source->job, "Complete"), "True") ||
                               string_equal(field_condition(source->job, "Failed"), "True");
     enum workspace_state state = WORKSPACE_NEEDED;
@@ -150,29 +138,23 @@ static int copy_results(struct cli *cli, const struct cp_source *source, const c
     return state != WORKSPACE_NEEDED && has_finished ? workspace_release(&workspace, error) : 0;
 }
 
-/* A workspace can outlive its Job. It may be copied whole, but not into a repository's hooks. */
-static bool spares_git(const struct cp_source *source, const char *local)
+static int copy(struct cli *cli, const struct cli_arguments *arguments, struct cp_source *source,
+                const char *local, bool out, int *ret_code, struct error *error)
 {
-    buf_auto_t path = BUF_INIT;
-    buf_printf(&path, "%s/.git", local);
-    return source->job != NULL ||
-           (string_has_prefix(buf_text(&source->pvc), MODEL_WORKSPACE_VOLUME "-") &&
-            access(buf_text(&path), F_OK) == 0);
-}
-
-static int copy(struct cli *cli, struct cp_source *source, const char *local, bool out,
-                int *ret_code, struct error *error)
-{
-    MEM_AUTO char *name = base_name(source->given_path);
     struct files files = {.cli = cli,
-                          .path = local,
-                          .name = name,
-                          .packs = !out,
-                          .skips_git = spares_git(source, local)};
-    if (out) /* An interrupted download then deletes its partial file. */
-        client_catch_signals(source->client);
+                          .request = {.remote = source->given_path,
+                                      .local = local,
+                                      .environment = cli->io.environment,
+                                      .kubeconfig = cli_value(arguments, "kubeconfig"),
+                                      .err = cli->io.err},
+                          .packs = !out};
+    if (out) {
+        client_catch_signals(
+            source->client); /* An interrupted download deletes its partial file. */
+        local_records_prune(cli->io.environment, (int64_t)(cli->io.now_wall_ms() / 1000));
+    }
     if (source->wants_results)
-        return copy_results(cli, source, local, ret_code, error);
+        return copy_results(cli, arguments, source, local, ret_code, error);
     return source->pvc.size_bytes > 0 ? copy_from_volume(&files, source, ret_code, error)
                                       : copy_with_pod(files, source, ret_code, error);
 }
@@ -201,7 +183,7 @@ static int run(struct cli *cli, const struct cli_arguments *arguments)
     struct cp_source source = {.container = cli_value(arguments, "container")};
     if (cli_connect(cli, arguments, &source.client, &error) < 0 ||
         cp_source_find(&source, cli, resource_namespace(arguments), remote, out, &error) < 0 ||
-        copy(cli, &source, local, out, &code, &error) < 0)
+        copy(cli, arguments, &source, local, out, &code, &error) < 0)
         code = cli_fail(cli, &error);
     cp_source_fini(&source);
     return code;
@@ -214,17 +196,18 @@ const struct cli_command command_cp = {
     .description =
         "SOURCE is [NAMESPACE/]POD, KIND/NAME or pvc/NAME. The image does not need tar, and a "
         "path\n"
-        "in a PVC needs no running pod. Permissions and times are preserved, and files copied in "
-        "are\n"
-        "owned by the container's user. If the destination directory exists, an upload is placed\n"
-        "inside it and a download is merged into it. Links that point outside the copy are "
-        "skipped.\n"
+        "in a PVC needs no running pod. As with `docker cp`, the copy is placed inside a "
+        "destination\n"
+        "that is a directory, and DIRECTORY/. copies only the contents. Permissions and times are\n"
+        "preserved, and files copied in are owned by the container's user.\n"
+        "A download lists and omits .git, links that lead out of the copy, and files that would\n"
+        "change what Shoal does in an existing directory. To get such a file, name it.\n"
         "For the whole workspace of `shoal run`, fetches its results: they replace no file that "
         "you\n"
         "have changed or did not send. Any other download replaces local files.",
     .examples = "shoal cp site web-0:/srv              # creates /srv/site if /srv exists\n"
                 "shoal cp shop/db-0:/tmp/dump.sql . -c main\n"
-                "shoal cp pvc/data:/reports reports\n"
+                "shoal cp pvc/data:/reports/. reports  # the contents of a directory\n"
                 "shoal cp job/train: .                 # the results of a run",
     .options = options,
     .operands = CLI_OPERANDS_FILES,

@@ -1,5 +1,5 @@
 /* Merges the untrusted files that come back from a run into a local directory. A record maps a path
- * to {"size", "checksum", "sent"}. */
+ * to {"size", "checksum", "sent"}, and for the file of --env-file also "setsVariables". */
 #include "src/cli/run/results.h"
 
 #include <errno.h>
@@ -20,7 +20,7 @@
 #include "model/encoding/json_field.h"
 #include "model/object/workspace.h"
 #include "os/file.h"
-#include "os/platform.h"
+#include "src/cli/download/partial.h"
 #include "tar/members.h"
 
 /* The minimum that a file takes from `spare_bytes`, which thus also limits the number of files. */
@@ -33,26 +33,6 @@ struct local {
     struct stat status;
     char checksum[TAR_CHECKSUM_BYTES]; /* "" until it is computed. */
 };
-
-static const char *name_in(const char *path)
-{
-    const char *slash = strrchr(path, '/');
-    return slash != NULL ? slash + 1 : path;
-}
-
-static int open_directory_of(int dir_fd, const char *path, bool creates)
-{
-    const char *name = name_in(path);
-    MEM_AUTO char *parent = mem_strndup(path, name > path ? (size_t)(name - path) - 1 : 0);
-    const int fd = directory_open_below(dir_fd, parent, true);
-    if (fd >= 0 || errno != ENOENT || !creates || parent[0] == '\0')
-        return fd;
-    fd_auto_t above_fd = open_directory_of(dir_fd, parent, true);
-    if (above_fd < 0 || (mkdirat(above_fd, name_in(parent), 0777) < 0 && errno != EEXIST) ||
-        fsync(above_fd) < 0)
-        return -1;
-    return directory_open_below(dir_fd, parent, true);
-}
 
 static int checksum_at(int parent_fd, const char *name, char ret[static TAR_CHECKSUM_BYTES])
 {
@@ -68,11 +48,12 @@ static int checksum_at(int parent_fd, const char *name, char ret[static TAR_CHEC
 static struct local inspect_local(int dir_fd, const char *path, bool with_checksum)
 {
     struct local local = {.state = LOCAL_OBSTRUCTED};
-    fd_auto_t parent_fd = open_directory_of(dir_fd, path, false);
-    if (parent_fd < 0 || fstatat(parent_fd, name_in(path), &local.status, AT_SYMLINK_NOFOLLOW) < 0)
+    fd_auto_t parent_fd = path_open_directory(dir_fd, path);
+    if (parent_fd < 0 ||
+        fstatat(parent_fd, path_last_name(path), &local.status, AT_SYMLINK_NOFOLLOW) < 0)
         local.state = errno == ENOENT ? LOCAL_MISSING : LOCAL_OBSTRUCTED;
     else if ((S_ISREG(local.status.st_mode) || S_ISLNK(local.status.st_mode)) &&
-             (!with_checksum || checksum_at(parent_fd, name_in(path), local.checksum) == 0))
+             (!with_checksum || checksum_at(parent_fd, path_last_name(path), local.checksum) == 0))
         local.state = LOCAL_PRESENT;
     return local;
 }
@@ -81,37 +62,27 @@ static void record_version(json_t *record, const char *path, uint64_t size_bytes
                            const char *checksum, bool is_sent)
 {
     json_object_set_new(record, path,
-                        json_pack("{s:I, s:s, s:b}", "size", (json_int_t)size_bytes, "checksum",
-                                  checksum, "sent", is_sent));
+                        json_pack("{s:I, s:s, s:b, s:O*}", "size", (json_int_t)size_bytes,
+                                  "checksum", checksum, "sent", is_sent, "setsVariables",
+                                  field_at(json_object_get(record, path), "setsVariables")));
 }
 
-int results_record_sent(json_t *record, int dir_fd, const char *path, struct error *error)
+int results_record_sent(json_t *record, int dir_fd, const char *path, bool is_env_file,
+                        struct error *error)
 {
     errno = 0;
     const struct local local = inspect_local(dir_fd, path, true);
     const bool is_special = local.status.st_mode != 0 && !S_ISREG(local.status.st_mode);
     if (local.state == LOCAL_PRESENT)
         record_version(record, path, (uint64_t)local.status.st_size, local.checksum, true);
+    if (local.state == LOCAL_PRESENT && is_env_file)
+        json_object_set_new(json_object_get(record, path), "setsVariables", json_true());
     return local.state == LOCAL_PRESENT || is_special
                ? 0
                : error_set_errno(error, errno, "cannot read %s", path);
 }
 
 /* ---- Decisions */
-
-static const char *why_path_is_unsafe(const char *path)
-{
-    if (strlen(path) >= PATH_MAX || string_has_prefix(name_in(path), RESULTS_PARTIAL_PREFIX))
-        return "the name cannot be used";
-    for (const char *at = path;; at++) {
-        const size_t length = strcspn(at, "/");
-        if (length <= 2 && strspn(at, ".") >= length)
-            return "the path leaves the directory";
-        at += length;
-        if (*at == '\0')
-            return tar_path_has_git(path) ? "it belongs to Git" : NULL;
-    }
-}
 
 /* `local` must have its checksum. */
 static const char *why_local_stays(const struct results *results, const char *path,
@@ -120,6 +91,8 @@ static const char *why_local_stays(const struct results *results, const char *pa
     const json_t *known = json_object_get(results->record, path);
     if (local->state == LOCAL_OBSTRUCTED)
         return "a link, a directory or an unreadable file is in its way";
+    if (field_true(known, "setsVariables"))
+        return "it sets the variables of the run";
     if (local->state == LOCAL_MISSING)
         return field_true(known, "sent") ? "it was deleted here" : NULL;
     if (!string_equal(local->checksum, field_text(known, "checksum")) &&
@@ -156,12 +129,14 @@ static void plan_result(struct results *results, const char *path, uint64_t size
         return;
     }
     results->has_any = true;
-    const char *reason = why_path_is_unsafe(path);
-    if (reason != NULL) {
-        reject_result(results, path, reason);
+    if (!destination_path_is_plain(path)) {
+        reject_result(results, path, "the path leaves the directory, or is too long");
         return;
     }
-    const struct local local = inspect_local(results->dir_fd, path, true);
+    if (!destination_admits(results->destination, path))
+        return;
+    const char *reason = NULL;
+    const struct local local = inspect_local(destination_fd(results->destination), path, true);
     const uint64_t cost_bytes = max_u64(size_bytes, FILE_COST_BYTES_MIN);
     if (local.state == LOCAL_PRESENT && has_known_size) {
         want_result(results, path, size_bytes, field_text(known, "checksum"));
@@ -181,11 +156,29 @@ static void plan_result(struct results *results, const char *path, uint64_t size
 struct listed {
     const char *path;
     uint64_t size_bytes;
+    bool is_link;
 };
 
+static bool is_listed_result(const json_t *item)
+{
+    return STRING_IS_ONE_OF(field_text(item, "type"), "file", "link") &&
+           !string_has_prefix(field_text(item, "path"), MODEL_WORKSPACE_STATE "/");
+}
+
+bool results_are_listed(const json_t *listing)
+{
+    JSON_ARRAY_FOREACH (item, json_object_get(listing, "items"))
+        if (is_listed_result(item))
+            return true;
+    return !json_is_false(json_object_get(listing, "incomplete"));
+}
+
+/* Links are last, because they are judged by the files that have arrived. */
 static int compare_smallest_first(const void *a, const void *b)
 {
     const struct listed *left = a, *right = b;
+    if (left->is_link != right->is_link)
+        return left->is_link ? 1 : -1;
     if (left->size_bytes == right->size_bytes)
         return strcmp(left->path, right->path);
     return left->size_bytes < right->size_bytes ? -1 : 1;
@@ -202,13 +195,12 @@ void results_plan(struct results *results, const json_t *listing)
     results->rejected = json_object();
     results->has_any = results->is_incomplete =
         !json_is_false(json_object_get(listing, "incomplete"));
-    JSON_ARRAY_FOREACH (item, items) {
-        const char *path = field_text(item, "path"), *type = field_text(item, "type");
-        if (STRING_IS_ONE_OF(type, "file", "link") &&
-            !string_has_prefix(path, MODEL_WORKSPACE_STATE "/"))
-            files[count++] = (struct listed){
-                path, min_u64((uint64_t)field_number(item, "sizeBytes", 0), INT64_MAX)};
-    }
+    JSON_ARRAY_FOREACH (item, items)
+        if (is_listed_result(item))
+            files[count++] =
+                (struct listed){field_text(item, "path"),
+                                min_u64((uint64_t)field_number(item, "sizeBytes", 0), INT64_MAX),
+                                string_equal(field_text(item, "type"), "link")};
     ARRAY_SORT(files, count, compare_smallest_first);
     for (size_t i = 0; i < count; i++)
         plan_result(results, files[i].path, files[i].size_bytes);
@@ -218,43 +210,24 @@ void results_plan(struct results *results, const json_t *listing)
 
 struct receiver {
     struct results *results;
-    char partial[64];
-    int parent_fd; /* The directory with the partial file, or -1 if the member is discarded. */
-    int fd;
+    struct partial partial;
+    json_t *links; /* Maps the paths of the links in the stream to their targets. */
 };
 
-static void discard_partial(struct receiver *receiver)
+/* Rejects the result if it cannot be stored. Results are not executable, whatever the pod says. */
+static void create_partial(struct receiver *receiver, const char *path, const char *link)
 {
-    if (receiver->parent_fd >= 0)
-        (void)unlinkat(receiver->parent_fd, receiver->partial, 0);
-    fd_close(receiver->parent_fd);
-    fd_close(receiver->fd);
-    receiver->parent_fd = receiver->fd = -1;
-}
-
-static const char *why_member_is_unsafe(const struct results *results,
-                                        const struct tar_member *member)
-{
-    const struct local local = inspect_local(results->dir_fd, member->path, false);
-    if (member->type == TAR_LINK &&
-        (!tar_link_stays_inside(member->path, member->link) || tar_path_has_git(member->link)))
-        return "the link points outside the directory, or into .git";
-    if (member->type != TAR_LINK && member->type != TAR_FILE)
-        return "it is not a regular file";
-    return local.state != LOCAL_PRESENT ? why_local_stays(results, member->path, &local) : NULL;
-}
-
-static int create_partial(struct receiver *receiver, const struct tar_member *member)
-{
-    receiver->parent_fd = open_directory_of(receiver->results->dir_fd, member->path, true);
-    if (receiver->parent_fd < 0)
-        return -1;
-    (void)unlinkat(receiver->parent_fd, receiver->partial, 0);
-    if (member->type == TAR_LINK)
-        return symlinkat(member->link, receiver->parent_fd, receiver->partial);
-    return receiver->fd = openat(receiver->parent_fd, receiver->partial,
-                                 O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
-                                 (member->mode & S_IXUSR) != 0 ? 0777 : 0666);
+    struct results *results = receiver->results;
+    const struct local local = inspect_local(destination_fd(results->destination), path, false);
+    const char *reason =
+        local.state != LOCAL_PRESENT ? why_local_stays(results, path, &local) : NULL;
+    MEM_AUTO char *directory = path_directory(path);
+    if (reason == NULL &&
+        partial_create(&receiver->partial,
+                       destination_open_directory(results->destination, directory), link, 0666) < 0)
+        reason = strerror(errno);
+    if (reason != NULL)
+        reject_result(results, path, reason);
 }
 
 static int begin_result(void *user, const struct tar_member *member, int *ret_fd,
@@ -263,7 +236,7 @@ static int begin_result(void *user, const struct tar_member *member, int *ret_fd
     struct receiver *receiver = user;
     struct results *results = receiver->results;
     const json_t *listed = json_object_get(results->sizes, member->path);
-    if (listed == NULL || why_path_is_unsafe(member->path) != NULL)
+    if (listed == NULL || !destination_path_is_plain(member->path))
         return error_set(error, ERROR_CORRUPT, "the node sent a file that was not requested");
     const uint64_t growth_bytes =
         member->size_bytes - min_u64(member->size_bytes, (uint64_t)json_integer_value(listed));
@@ -271,29 +244,31 @@ static int begin_result(void *user, const struct tar_member *member, int *ret_fd
         return error_set(error, ERROR_LIMIT, "a file has grown too much since it was listed");
     results->spare_bytes -= growth_bytes;
     results->has_any = true;
-    const char *reason = why_member_is_unsafe(results, member);
-    if (reason == NULL && create_partial(receiver, member) < 0) {
-        reason = strerror(errno);
-        discard_partial(receiver);
-    }
-    *ret_fd = receiver->fd;
-    return reason != NULL ? reject_result(results, member->path, reason) : 0;
+    if (!destination_admits(results->destination, member->path))
+        return 0;
+    if (member->type == TAR_LINK)
+        json_object_set_new(receiver->links, member->path, json_string_nocheck(member->link));
+    else if (member->type == TAR_FILE)
+        create_partial(receiver, member->path, NULL);
+    else
+        reject_result(results, member->path, "it is not a regular file");
+    *ret_fd = receiver->partial.fd;
+    return 0;
 }
 
 /* A link fails if the name has been taken meanwhile, but some file systems have none. */
-static int place_partial(const struct receiver *receiver, const char *name,
-                         const struct local *local)
+static int place_partial(const struct partial *partial, const char *name, const struct local *local)
 {
-    const int fd = receiver->parent_fd;
+    const int fd = partial->parent_fd;
     if (local->state == LOCAL_MISSING) {
-        if (linkat(fd, receiver->partial, fd, name, 0) == 0)
+        if (linkat(fd, partial->name, fd, name, 0) == 0)
             return fsync(fd);
         if (errno == EEXIST)
             return -1;
-    } else if (S_ISREG(local->status.st_mode) && receiver->fd >= 0) {
-        (void)fchmod(receiver->fd, local->status.st_mode & 0777);
+    } else if (S_ISREG(local->status.st_mode) && partial->fd >= 0) {
+        (void)fchmod(partial->fd, local->status.st_mode & 0777);
     }
-    return renameat(fd, receiver->partial, fd, name) < 0 ? -1 : fsync(fd);
+    return renameat(fd, partial->name, fd, name) < 0 ? -1 : fsync(fd);
 }
 
 /* The local file is read last, because the user may have edited it during the transfer. */
@@ -301,41 +276,67 @@ static int commit_partial(struct receiver *receiver, const struct tar_member *me
                           struct error *error)
 {
     struct results *results = receiver->results;
+    const struct partial *partial = &receiver->partial;
     char checksum[TAR_CHECKSUM_BYTES];
-    if ((receiver->fd >= 0 && fsync(receiver->fd) < 0) ||
-        checksum_at(receiver->parent_fd, receiver->partial, checksum) < 0)
+    if ((partial->fd >= 0 && fsync(partial->fd) < 0) ||
+        checksum_at(partial->parent_fd, partial->name, checksum) < 0)
         return error_set_errno(error, errno, "cannot store a result");
-    const struct local local = inspect_local(results->dir_fd, member->path, true);
-    const uint64_t size_bytes =
-        member->type == TAR_LINK ? strlen(member->link) : member->size_bytes;
+    const struct local local =
+        inspect_local(destination_fd(results->destination), member->path, true);
     if (!string_equal(local.checksum, checksum)) {
         const char *reason = why_local_stays(results, member->path, &local);
-        if (reason != NULL || place_partial(receiver, name_in(member->path), &local) < 0)
+        if (reason != NULL || place_partial(partial, path_last_name(member->path), &local) < 0)
             return reject_result(results, member->path, reason != NULL ? reason : strerror(errno));
         json_array_append_new(results->received, json_string(member->path));
-        results->received_bytes += size_bytes;
+        results->received_bytes += member->size_bytes;
+        const bool was_executable =
+            S_ISREG(local.status.st_mode) && (local.status.st_mode & S_IXUSR) != 0;
+        if ((member->mode & S_IXUSR) != 0 && !was_executable)
+            destination_note_not_executable(results->destination, member->path);
     }
-    record_version(results->record, member->path, size_bytes, checksum, false);
+    record_version(results->record, member->path, member->size_bytes, checksum, false);
     return 0;
 }
 
 static int end_result(void *user, const struct tar_member *member, struct error *error)
 {
     struct receiver *receiver = user;
-    const int result = receiver->parent_fd >= 0 ? commit_partial(receiver, member, error) : 0;
-    discard_partial(receiver);
+    struct results *results = receiver->results;
+    const bool is_wanted =
+        receiver->partial.fd >= 0 &&
+        destination_admits_contents(results->destination, member->path, receiver->partial.fd);
+    const int result = is_wanted ? commit_partial(receiver, member, error) : 0;
+    partial_discard(&receiver->partial);
     if (result == 0)
-        json_object_del(receiver->results->sizes, member->path);
+        json_object_del(results->sizes, member->path);
     return result;
+}
+
+static int place_links(struct receiver *receiver, struct error *error)
+{
+    struct results *results = receiver->results;
+    JSON_OBJECT_FOREACH (path, to, receiver->links) {
+        const struct tar_member member = {.path = path, .size_bytes = strlen(json_text(to))};
+        if (destination_admits_link(results->destination, path, receiver->links, results->record))
+            create_partial(receiver, path, json_text(to));
+        const int result =
+            receiver->partial.parent_fd >= 0 ? commit_partial(receiver, &member, error) : 0;
+        partial_discard(&receiver->partial);
+        if (result < 0)
+            return -1;
+    }
+    return 0;
 }
 
 int results_receive(struct results *results, int in_fd, struct error *error)
 {
-    struct receiver receiver = {.results = results, .parent_fd = -1, .fd = -1};
-    TEXT_FORMAT(receiver.partial, RESULTS_PARTIAL_PREFIX "%ld", (long)getpid());
-    const int result =
+    json_auto_t *links = json_object();
+    struct receiver receiver = {.results = results, .partial = PARTIAL_INIT, .links = links};
+    int result =
         tar_members_read(in_fd, &(struct tar_visitor){&receiver, begin_result, end_result}, error);
-    discard_partial(&receiver);
+    partial_discard(&receiver.partial);
+    if (result == 0)
+        result = place_links(&receiver, error);
     results->is_incomplete |= result < 0;
     return result;
 }

@@ -2,7 +2,7 @@
  * and their stream come from a pod, so only the record and the directory are trusted.
  *
  * A file is replaced only if it still is as the record has it, and only by a complete one. Nothing
- * is deleted, no link is followed, and nothing is written outside the directory or in a ".git". */
+ * is deleted, no link is followed, and the destination decides which files may come at all. */
 #ifndef SHOAL_CLI_RUN_RESULTS_H
 #define SHOAL_CLI_RUN_RESULTS_H
 
@@ -11,12 +11,10 @@
 #include <stdint.h>
 
 #include "base/error.h"
-
-/* Starts the name of a file that is being received. */
-#define RESULTS_PARTIAL_PREFIX ".shoal-partial-"
+#include "src/cli/download/destination.h"
 
 struct results {
-    int dir_fd; /* Borrowed. */
+    struct destination *destination; /* Borrowed. */
     /* The last version of each file that both sides had, by its path. Borrowed, and updated. */
     json_t *record;
     uint64_t spare_bytes;      /* The space that further files may use. */
@@ -32,8 +30,14 @@ struct results {
     bool has_any;       /* The run has written something, whether or not it was received. */
 };
 
-/* Adds the file or link `path` in `dir_fd` to a record, as one that is sent. */
-int results_record_sent(json_t *record, int dir_fd, const char *path, struct error *error);
+/* Adds the file or link `path` in `dir_fd` to a record, as one that is sent. No result replaces
+ * the file of --env-file, because a line in it can pass any of the user's variables to the next
+ * run. */
+int results_record_sent(json_t *record, int dir_fd, const char *path, bool is_env_file,
+                        struct error *error);
+
+/* Returns true if a listing has a file or a link, or may have left one out. */
+bool results_are_listed(const json_t *listing);
 
 /* Call these in order. The first four members must be set, and the others zero. `listing` is the
  * recursive list of the workspace (volume/files.h). Small files are preferred. */
@@ -41,7 +45,8 @@ void results_plan(struct results *results, const json_t *listing);
 /* Reads the response to a request for some of `wanted`. Blocks. After a failure, the files that
  * arrived completely remain, and the others are as before. */
 int results_receive(struct results *results, int in_fd, struct error *error);
-/* Returns true if the directory now has everything that the run has written. */
+/* Returns true if the directory now has everything that the run has written, apart from what the
+ * destination has omitted. */
 bool results_are_complete(const struct results *results);
 void results_fini(struct results *results);
 

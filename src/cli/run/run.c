@@ -249,8 +249,8 @@ static int submit(struct run *run)
         cli_fail(run->cli, &error);
         return RUN_CODE_NOT_RUN;
     }
-    workspace_remember(
-        &(struct workspace){run->cli, run->client, run->job, buf_text(&run->directory), run->sent});
+    workspace_remember(&(struct workspace){run->cli, run->client, run->job,
+                                           buf_text(&run->directory), run->arguments, run->sent});
     if (cli_flag(run->arguments, "detach", false))
         return leave_running(run);
     return run->is_service ? run_follow_pod(run, cli_flag(run->arguments, "rm", true))
@@ -312,7 +312,8 @@ const struct cli_command command_run = {
         "the current directory without what Git ignores. Otherwise, nothing is sent.\n"
         "The files that it writes to /workspace come back when it ends or Ctrl-C stops it. They\n"
         "never replace a file that you have changed or did not send. For more than 256 MiB, or a\n"
-        "detached run, `shoal cp job/NAME: .` fetches them.\n"
+        "detached run, `shoal cp job/NAME: .` fetches them. Results are not executable, and most\n"
+        "hidden files, Git files, Compose files and Dockerfiles come back only if you name them.\n"
         "With --service, works like `docker compose run --rm`: starts the service's dependencies,\n"
         "and gives the pod its image, variables and volumes, but not its ports.",
     .examples =

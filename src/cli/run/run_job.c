@@ -290,21 +290,25 @@ static int fetch_results(const struct following *job, const struct workspace *wo
     return 0;
 }
 
-/* Deletes nothing that has not come back. */
+/* Deletes nothing that has not come back. Omitted files are the exception if the user has asked for
+ * --rm, because many programs leave a hidden cache, which would keep every workspace. */
 static int conclude_job(const struct following *job, bool deletes, struct error *error)
 {
     const struct run *run = job->run;
-    const struct workspace workspace = {run->cli, run->client, run->job, buf_text(&run->directory),
-                                        run->sent};
+    const struct workspace workspace = {
+        run->cli, run->client, run->job, buf_text(&run->directory), run->arguments, run->sent};
     enum workspace_state state = WORKSPACE_NEEDED;
     buf_auto_t path = BUF_INIT;
     const int result = fetch_results(job, &workspace, &state, error);
-    if (state == WORKSPACE_NEEDED || (run->has_workspace && job->active_count > 0)) {
+    const bool keeps_omitted =
+        state == WORKSPACE_FILTERED && deletes && !cli_flag(run->arguments, "rm", false);
+    if (state == WORKSPACE_NEEDED || keeps_omitted ||
+        (run->has_workspace && job->active_count > 0)) {
         fprintf(run->cli->io.err, "The Job and its workspace are kept.\n");
         print_fetch_command(run);
         return result;
     }
-    if (!deletes && state == WORKSPACE_RETURNED)
+    if (!deletes && state != WORKSPACE_UNUSED)
         return job->is_stopping ? 0 : workspace_release(&workspace, error);
     job_path(job, "?propagationPolicy=Background", &path);
     if (deletes && client_delete(run->client, buf_text(&path), error) < 0)

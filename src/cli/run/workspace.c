@@ -1,13 +1,10 @@
 /* Fetches the results of a run from its workspace, and deletes the workspace. */
 #include "src/cli/run/workspace.h"
 
-#include <dirent.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/hash.h"
@@ -16,10 +13,10 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/object/workspace.h"
 #include "model/units/display.h"
-#include "os/file.h"
 #include "os/space.h"
 #include "src/cli/client/resource.h"
 #include "src/cli/output/output.h"
@@ -27,7 +24,6 @@
 #include "src/cli/volumes/volume_read.h"
 
 #define RANKS_MAX       64
-#define RECORD_KEPT_S   (90 * 24 * 3600)   /* Without a record, a result replaces no file. */
 #define BATCH_BYTES_MAX ((size_t)64 << 10) /* Of the names in one request. */
 #define PATHS_SHOWN_MAX 10
 
@@ -61,52 +57,27 @@ static json_t *claims_of(const json_t *job)
 /* A record is valid for one rank of one Job, and for one directory. */
 static bool record_path(const struct workspace *workspace, const char *pvc, struct buf *path)
 {
-    const char *state = workspace->cli->io.environment("XDG_STATE_HOME");
-    const char *home = workspace->cli->io.environment("HOME");
     MEM_AUTO char *real = realpath(workspace->directory, NULL);
-    const bool has_state = state != NULL && state[0] == '/';
     buf_auto_t key = BUF_INIT;
-    errno = ENOENT;
-    if (real == NULL || (!has_state && home == NULL))
+    char name[32];
+    if (real == NULL)
         return false;
     buf_printf(&key, "%s %s %s", field_text(workspace->job, "metadata.uid"), pvc, real);
-    buf_printf(path, "%s%s/shoal/runs/%016" PRIx64 ".json", has_state ? state : home,
-               has_state ? "" : "/.local/state", hash64(key.data, key.size_bytes, 0));
-    return true;
-}
-
-static void prune_records(const char *path, int64_t now_s)
-{
-    MEM_AUTO char *parent = mem_strndup(path, (size_t)(strrchr(path, '/') - path));
-    DIR *directory = opendir(parent);
-    struct stat status;
-    if (directory == NULL)
-        return;
-    for (const struct dirent *entry; (entry = readdir(directory)) != NULL;)
-        if (fstatat(dirfd(directory), entry->d_name, &status, 0) == 0 &&
-            status.st_mtime < now_s - RECORD_KEPT_S)
-            (void)unlinkat(dirfd(directory), entry->d_name, 0);
-    closedir(directory);
+    TEXT_FORMAT(name, "%016" PRIx64 ".json", hash64(key.data, key.size_bytes, 0));
+    return local_records_path(workspace->cli->io.environment, name, path);
 }
 
 static int save_record(const struct workspace *workspace, const char *pvc, const json_t *record)
 {
-    buf_auto_t path = BUF_INIT, staged = BUF_INIT;
+    buf_auto_t path = BUF_INIT;
     if (json_object_size(record) == 0)
         return 0;
     if (!record_path(workspace, pvc, &path))
         return -1;
-    for (const char *slash = buf_text(&path); (slash = strchr(slash + 1, '/')) != NULL;) {
-        MEM_AUTO char *parent = mem_strndup(buf_text(&path), (size_t)(slash - buf_text(&path)));
-        (void)mkdir(parent, 0700);
-    }
-    prune_records(buf_text(&path), (int64_t)(workspace->cli->io.now_wall_ms() / 1000));
-    buf_printf(&staged, "%s.%ld", buf_text(&path), (long)getpid());
+    local_records_prune(workspace->cli->io.environment,
+                        (int64_t)(workspace->cli->io.now_wall_ms() / 1000));
     MEM_AUTO char *text = json_dump_text(record, JSON_COMPACT);
-    fd_auto_t fd = open(buf_text(&staged), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    return fd < 0 || fd_write_all(fd, text, strlen(text)) < 0
-               ? -1
-               : rename(buf_text(&staged), buf_text(&path));
+    return local_records_write(buf_text(&path), text);
 }
 
 /* Returns a new record, which may be empty. */
@@ -207,13 +178,13 @@ static int fetch_rank(const struct workspace *workspace, const char *pvc, struct
     json_auto_t *listing = NULL;
     if (volume_read_listing(&source, &listing, error) < 0)
         return -1;
-    results_plan(results, listing);
-    if (results->has_any &&
+    if (results_are_listed(listing) &&
         workspace_check_directory(workspace->cli, workspace->directory, &refusal) < 0) {
         fprintf(workspace->cli->io.err, "Not received: %s\n", refusal.message);
         results->is_incomplete = true;
         return 0;
     }
+    results_plan(results, listing);
     const int result = request_wanted(workspace, &source, results, error);
     if (results->has_any)
         (void)save_record(workspace, pvc, results->record);
@@ -227,21 +198,15 @@ static int fetch_rank(const struct workspace *workspace, const char *pvc, struct
     return result;
 }
 
-int workspace_fetch(const struct workspace *workspace, uint64_t size_bytes_max,
-                    enum workspace_state *ret_state, struct error *error)
+static int fetch_ranks(const struct workspace *workspace, struct destination *destination,
+                       uint64_t size_bytes_max, enum workspace_state *ret_state,
+                       struct error *error)
 {
     json_auto_t *claims = claims_of(workspace->job), *lower_ranks = json_object();
-    struct space disk;
     bool has_any = false, is_complete = true;
-    *ret_state = WORKSPACE_NEEDED;
-    fd_auto_t dir_fd = open(workspace->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (dir_fd < 0)
-        return error_set_errno(error, errno, "%s", workspace->directory);
-    if (space_of_fd(dir_fd, &disk) == 0 && disk.total_bytes > 0)
-        size_bytes_max = min_u64(size_bytes_max, space_available_bytes(&disk, SPACE_LAST));
     JSON_ARRAY_FOREACH (claim, claims) {
         json_auto_t *record = load_record(workspace, json_text(claim));
-        struct results results = {.dir_fd = dir_fd,
+        struct results results = {.destination = destination,
                                   .record = record,
                                   .spare_bytes = size_bytes_max,
                                   .lower_ranks = lower_ranks};
@@ -256,9 +221,35 @@ int workspace_fetch(const struct workspace *workspace, uint64_t size_bytes_max,
         if (result < 0)
             return error_prefix(error, "cannot fetch the results in %s", json_text(claim));
     }
-    if (is_complete)
+    if (is_complete && destination_has_omitted(destination))
+        *ret_state = WORKSPACE_FILTERED;
+    else if (is_complete)
         *ret_state = has_any ? WORKSPACE_RETURNED : WORKSPACE_UNUSED;
     return 0;
+}
+
+int workspace_fetch(const struct workspace *workspace, uint64_t size_bytes_max,
+                    enum workspace_state *ret_state, struct error *error)
+{
+    const struct destination_options options = {.environment = workspace->cli->io.environment,
+                                                .kubeconfig =
+                                                    cli_value(workspace->arguments, "kubeconfig")};
+    struct space disk;
+    *ret_state = WORKSPACE_NEEDED;
+    struct destination *destination = destination_open(workspace->directory, &options, error);
+    if (destination == NULL)
+        return -1;
+    if (space_of_fd(destination_fd(destination), &disk) == 0 && disk.total_bytes > 0)
+        size_bytes_max = min_u64(size_bytes_max, space_available_bytes(&disk, SPACE_LAST));
+    const int result = fetch_ranks(workspace, destination, size_bytes_max, ret_state, error);
+    if (destination_print_omissions(destination, workspace->cli->io.err))
+        fprintf(workspace->cli->io.err,
+                "While the Job exists, you can name such a file: shoal cp -n %s job/%s:%s/PATH "
+                "DESTINATION\n",
+                field_text(workspace->job, "metadata.namespace"),
+                field_text(workspace->job, "metadata.name"), workspace_mount_path(workspace->job));
+    destination_free(destination);
+    return result;
 }
 
 /* ---- The end */

@@ -15,7 +15,8 @@ struct workspace {
     struct client *client;
     const json_t *job;
     const char *directory; /* The local one. */
-    json_t *sent;          /* The record of the upload, if this process has it (results.h). */
+    const struct cli_arguments *arguments;
+    json_t *sent; /* The record of the upload, if this process has it (results.h). */
 };
 
 /* Fails for the user's home directory and its parents. */
@@ -33,6 +34,7 @@ void workspace_remember(const struct workspace *workspace);
 enum workspace_state {
     WORKSPACE_UNUSED,   /* The run has written nothing. */
     WORKSPACE_RETURNED, /* The directory has all that it has written. */
+    WORKSPACE_FILTERED, /* The same, apart from files that the user would have to name. */
     WORKSPACE_NEEDED,
 };
 

@@ -16,6 +16,7 @@
 #include "os/file.h"
 #include "os/platform.h"
 #include "src/cli/client/resource.h"
+#include "src/cli/download/file_kinds.h"
 #include "src/cli/images/upload.h"
 #include "src/cli/output/output.h"
 #include "src/cli/run/gitignore.h"
@@ -35,6 +36,7 @@ struct names {
 };
 
 struct selection {
+    const struct cli_arguments *arguments;
     struct gitignore *ignore;
     int dir_fd;
     json_t *sent;
@@ -97,13 +99,24 @@ static void print_names(const struct cli *cli, const char *heading, struct names
     buf_fini(&names->text);
 }
 
+static bool is_env_file(const struct selection *selection, const char *path)
+{
+    struct stat given, found;
+    for (size_t i = 0; i < cli_values_count(selection->arguments, "env-file"); i++)
+        if (stat(cli_value_at(selection->arguments, "env-file", i), &given) == 0 &&
+            fstatat(selection->dir_fd, path, &found, 0) == 0 && given.st_dev == found.st_dev &&
+            given.st_ino == found.st_ino)
+            return true;
+    return false;
+}
+
 /* A file is recorded before it is sent. If it changes in between, the record has the older version,
  * so a result cannot replace the newer one. */
 static int select_file(void *user, const char *path, bool is_directory, struct error *error)
 {
     struct selection *selection = user;
     char to[PATH_MAX] = "";
-    if (string_equal(path, MODEL_WORKSPACE_STATE) || strstr(path, RESULTS_PARTIAL_PREFIX) != NULL)
+    if (string_equal(path, MODEL_WORKSPACE_STATE) || strstr(path, FILE_PARTIAL_PREFIX) != NULL)
         return 1;
     const int verdict = gitignore_check(selection->ignore, path, is_directory, error);
     if (verdict == 1)
@@ -113,9 +126,9 @@ static int select_file(void *user, const char *path, bool is_directory, struct e
     if (readlinkat(selection->dir_fd, path, to, sizeof(to) - 1) > 0 &&
         !tar_link_stays_inside(path, to))
         add_name(&selection->dangling, path, false);
-    return selection->sent != NULL
-               ? results_record_sent(selection->sent, selection->dir_fd, path, error)
-               : 0;
+    return selection->sent != NULL ? results_record_sent(selection->sent, selection->dir_fd, path,
+                                                         is_env_file(selection, path), error)
+                                   : 0;
 }
 
 /* A path is relative to the current directory, and may belong to another upload. */
@@ -149,7 +162,7 @@ int workspace_upload(struct cli *cli, const struct cli_arguments *arguments, str
     const char *base = strrchr(root, '/');
     buf_printf(&name, FILES_IMAGE "-%08x", (unsigned)hash64_string(base, 0));
     fd_auto_t dir_fd = directory_open_path(root);
-    struct selection selection = {.dir_fd = dir_fd, .sent = sent};
+    struct selection selection = {.arguments = arguments, .dir_fd = dir_fd, .sent = sent};
     const struct images_scope scope = {cli, client, resource_namespace(arguments)};
     const struct upload_request request = {
         .path = path, .name = buf_text(&name), .filter = select_file, .user = &selection};

@@ -76,37 +76,6 @@ int place_file(const struct place *place, const char *path)
     return fd;
 }
 
-static int open_stage_parent(const struct place *place, const char *path, const char **ret_name,
-                             char ret_staged[static NAME_MAX])
-{
-    snprintf(ret_staged, NAME_MAX, ".shoal-partial-%ld", (long)getpid());
-    return open_parent(place, path, ret_name);
-}
-
-int place_stage(const struct place *place, const char *path)
-{
-    char staged[NAME_MAX];
-    const char *name = NULL;
-    fd_auto_t dir_fd = open_stage_parent(place, path, &name, staged);
-    if (dir_fd < 0)
-        return -1;
-    (void)unlinkat(dir_fd, staged, 0);
-    return openat(dir_fd, staged, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-}
-
-int place_unstage(const struct place *place, const char *path, bool is_complete)
-{
-    char staged[NAME_MAX];
-    const char *name = NULL;
-    fd_auto_t dir_fd = open_stage_parent(place, path, &name, staged);
-    if (dir_fd >= 0 && is_complete && renameat(dir_fd, staged, dir_fd, name) == 0)
-        return 0;
-    const int errnum = errno;
-    (void)unlinkat(dir_fd, staged, 0);
-    errno = errnum;
-    return -1;
-}
-
 int place_link(const struct place *place, const char *path, const char *to)
 {
     const char *name = NULL;
@@ -133,17 +102,6 @@ void place_finish_directory(const struct place *place, const char *path,
     if (fd < 0)
         return;
     place_finish_file(fd, metadata);
-}
-
-static int create_parents(const char *path, struct error *error)
-{
-    char part[TAR_PATH_BYTES_MAX];
-    for (const char *slash = strchr(path + 1, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
-        TEXT_FORMAT(part, "%.*s", (int)(slash - path), path);
-        if (mkdir(part, 0777) < 0 && errno != EEXIST)
-            return error_set_errno(error, errno, "cannot create %s", part);
-    }
-    return 0;
 }
 
 /* Sets `*ret_below` if the archive's root becomes a new entry inside the target directory. */
@@ -182,12 +140,11 @@ int place_open(struct place *place, const struct tarball_target *target,
                const struct tar_entry *root, struct error *error)
 {
     char parent[PATH_MAX], real[PATH_MAX];
-    const char *name = target->name != NULL ? target->name : root->path;
+    const char *name = root->path;
     bool below = false;
     if (strlen(target->path) >= PATH_MAX || strlen(name) >= sizeof(place->name))
         return error_set(error, ERROR_INVALID, "the destination path is too long");
-    if (goes_below(target, root->type == TAR_DIRECTORY, &below, error) < 0 ||
-        create_parents(target->path, error) < 0)
+    if (goes_below(target, root->type == TAR_DIRECTORY, &below, error) < 0)
         return -1;
     const char *path = realpath(target->path, real) != NULL ? real : target->path;
     if (below && !string_equal(name, ".")) {

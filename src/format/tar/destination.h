@@ -14,7 +14,7 @@ struct place {
     int root_fd; /* The root of an unpacked tree, or -1. */
 };
 
-/* Determines where the first entry goes, and creates its parent directories. */
+/* Determines where the first entry goes. */
 int place_open(struct place *place, const struct tarball_target *target,
                const struct tar_entry *root, struct error *error);
 void place_close(struct place *place);
@@ -24,10 +24,6 @@ void place_close(struct place *place);
 int place_directory(struct place *place, const char *path);
 /* Creates or truncates a file and opens it for writing. */
 int place_file(const struct place *place, const char *path);
-/* Like place_file(), but creates a file with a temporary name next to `path`. */
-int place_stage(const struct place *place, const char *path);
-/* Renames that file to `path` if it is complete, and otherwise deletes it. */
-int place_unstage(const struct place *place, const char *path, bool is_complete);
 int place_link(const struct place *place, const char *path, const char *to);
 
 struct place_metadata {

@@ -5,7 +5,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-#include <strings.h>
 
 #include "base/hash.h"
 #include "base/memory.h"
@@ -31,34 +30,6 @@ bool tar_link_stays_inside(const char *path, const char *to)
         if ((dots == to || dots[-1] == '/') && (dots[2] == '/' || dots[2] == '\0'))
             return false;
     return true;
-}
-
-/* HFS+ ignores some code points (CVE-2014-9390). NTFS ignores trailing dots and spaces, and has
- * short names and alternate streams (CVE-2019-1353). Both ignore case. */
-static bool is_git_name(const char *name, size_t length)
-{
-    char plain[sizeof("git~1")];
-    size_t count = 0;
-    for (size_t i = 0; i < length && name[i] != ':'; i++) {
-        const bool is_trailing = count >= strlen(".git") && (name[i] == '.' || name[i] == ' ');
-        if ((unsigned char)name[i] >= 0x80 || is_trailing)
-            continue;
-        if (count == sizeof(plain) - 1)
-            return false;
-        plain[count++] = name[i];
-    }
-    plain[count] = '\0';
-    return strcasecmp(plain, ".git") == 0 || strcasecmp(plain, "git~1") == 0;
-}
-
-bool tar_path_has_git(const char *path)
-{
-    for (size_t length; *path != '\0'; path += length + (path[length] != '\0')) {
-        length = strcspn(path, "/\\");
-        if (is_git_name(path, length))
-            return true;
-    }
-    return false;
 }
 
 int tar_checksum_file(int fd, const atomic_bool *cancelled, char ret[static TAR_CHECKSUM_BYTES])

@@ -136,8 +136,7 @@ static int unpack_directory(struct unpacker *unpacker, const char *path)
 static int unpack_file(struct unpacker *unpacker, const char *path)
 {
     const struct place_metadata metadata = metadata_of(unpacker);
-    const bool is_atomic = unpacker->target->is_atomic;
-    int fd = is_atomic ? place_stage(&unpacker->place, path) : place_file(&unpacker->place, path);
+    int fd = place_file(&unpacker->place, path);
     if (fd < 0 && handle_failure(unpacker) < 0)
         return -1;
     int result = copy(unpacker, fd);
@@ -146,18 +145,12 @@ static int unpack_file(struct unpacker *unpacker, const char *path)
     place_finish_file(fd, &metadata);
     if (close(fd) < 0 && result == 0)
         result = error_set_errno(unpacker->error, errno, "%s", unpacker->entry.path);
-    if (is_atomic && place_unstage(&unpacker->place, path, result == 0) < 0 && result == 0)
-        result = handle_failure(unpacker);
     return result;
 }
 
 static int unpack_link(struct unpacker *unpacker, const char *path)
 {
     const char *to = unpacker->entry.link;
-    if (!unpacker->target->all_links && (path[0] == '\0' || !tar_link_stays_inside(path, to))) {
-        note(unpacker, "the link points outside the copied tree");
-        return 0;
-    }
     return place_link(&unpacker->place, path, to) < 0 ? handle_failure(unpacker) : 0;
 }
 
@@ -197,11 +190,6 @@ static int unpack_entry(struct unpacker *unpacker)
         path = below_root(unpacker);
     if (path == NULL) {
         skip_with_error(unpacker, "outside the copied tree");
-        return copy(unpacker, -1);
-    }
-    if (unpacker->target->skips_git && tar_path_has_git(path)) {
-        if (unpacker->entry.type != TAR_DIRECTORY)
-            note(unpacker, "it belongs to Git");
         return copy(unpacker, -1);
     }
     leave_directories(unpacker, is_first ? NULL : path);

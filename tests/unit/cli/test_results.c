@@ -6,6 +6,7 @@
 
 #include "base/array.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "os/file.h"
 #include "os/platform.h"
 #include "src/cli/run/results.h"
@@ -14,25 +15,41 @@
 
 #define SHELL(command) ck_assert_int_eq(system(command), 0)
 /* Covers the names, types and contents of the project and of what is next to it. */
-#define STATE "(find . ! -path ./before -exec ls -dF {} + -type f -exec cksum {} + | sort)"
+#define STATE "(find outside p -exec ls -dF {} + -type f -exec cksum {} + | sort)"
 
 static struct results results;
 static json_t *listing;
 static struct tar_writer *writer;
 static int stream_fd;
 
+static const char *environment(const char *name)
+{
+    return string_equal(name, "HOME") ? fake_directory() : NULL;
+}
+
+static struct destination *open_project(void)
+{
+    return destination_open("p", &(struct destination_options){.environment = environment},
+                            &ERROR_INIT);
+}
+
+static void record_sent(json_t *record, const char *path, bool is_env_file)
+{
+    ck_assert_int_eq(results_record_sent(record, destination_fd(results.destination), path,
+                                         is_env_file, &ERROR_INIT),
+                     0);
+}
+
 static void begin(void)
 {
     ck_assert_int_eq(chdir(fake_directory()), 0);
     SHELL("mkdir -p outside p/.git p/sub && cd p && ln -s ../outside out && "
           "echo old | tee code edited deleted unsent .git/config >../outside/file");
-    results = (struct results){.dir_fd = open("p", O_RDONLY | O_DIRECTORY),
-                               .record = json_object(),
-                               .spare_bytes = 1 << 20};
+    results = (struct results){
+        .destination = open_project(), .record = json_object(), .spare_bytes = 1 << 20};
     static const char *const sent[] = {"code", "edited", "deleted", "out"};
     for (size_t i = 0; i < ARRAY_LENGTH(sent); i++)
-        ck_assert_int_eq(results_record_sent(results.record, results.dir_fd, sent[i], &ERROR_INIT),
-                         0);
+        record_sent(results.record, sent[i], false);
     SHELL("echo own >p/edited && rm p/deleted && " STATE " >before");
     listing = json_pack("{s:[], s:b}", "items", "incomplete", 0);
     stream_fd = file_open_anonymous();
@@ -41,7 +58,8 @@ static void begin(void)
 
 static void end(void)
 {
-    SHELL("rm -r outside p before");
+    SHELL("rm -rf outside p before .local");
+    destination_free(results.destination);
     tar_writer_free(writer);
     json_decref(listing);
     json_decref(results.record);
@@ -61,6 +79,15 @@ static void offer(const char *path, const char *text)
     ck_assert_int_eq(tar_writer_add_text(writer, path, text, &ERROR_INIT), 0);
 }
 
+static void offer_link(const char *path, const char *to)
+{
+    list(path, (json_int_t)strlen(to));
+    ck_assert_int_eq(
+        tar_writer_begin(writer, &(struct tar_member){.type = TAR_LINK, .path = path, .link = to},
+                         &ERROR_INIT),
+        0);
+}
+
 static int receive_stream(void)
 {
     ck_assert_int_eq(lseek(stream_fd, 0, SEEK_SET), 0);
@@ -72,6 +99,29 @@ static int transfer(void)
     (void)tar_writer_finish(writer, &ERROR_INIT);
     results_plan(&results, listing);
     return receive_stream();
+}
+
+/* Prepares another transfer, which is another process's. */
+static void start_over(void)
+{
+    tar_writer_free(writer);
+    writer = tar_writer_new(tar_sink_fd, &stream_fd);
+    ck_assert_int_eq(lseek(stream_fd, 0, SEEK_SET), 0);
+    json_array_clear(json_object_get(listing, "items"));
+    results_fini(&results);
+    destination_free(results.destination);
+    results.destination = open_project();
+}
+
+/* An omission is listed, and fails nothing. */
+static void expect_omitted(const char *name)
+{
+    char text[1024] = "";
+    FILE *out = fmemopen(text, sizeof(text), "w");
+    ck_assert(destination_print_omissions(results.destination, out));
+    ck_assert_int_eq(fclose(out), 0);
+    EXPECT_HAS(text, name);
+    ck_assert(results_are_complete(&results));
 }
 
 static void expect_no_change(void)
@@ -96,11 +146,7 @@ START_TEST(a_later_version_replaces_an_earlier_result)
 {
     offer("notebook", "1");
     ck_assert_int_eq(transfer(), 0);
-    tar_writer_free(writer);
-    writer = tar_writer_new(tar_sink_fd, &stream_fd);
-    ck_assert_int_eq(lseek(stream_fd, 0, SEEK_SET), 0);
-    json_array_clear(json_object_get(listing, "items"));
-    results_fini(&results);
+    start_over();
     offer("notebook", "22");
     ck_assert_int_eq(transfer(), 0);
     SHELL("grep -q 22 p/notebook");
@@ -110,7 +156,7 @@ END_TEST
 START_TEST(the_version_of_a_lower_rank_is_not_called_a_local_change)
 {
     json_auto_t *lower = json_object();
-    ck_assert_int_eq(results_record_sent(lower, results.dir_fd, "edited", &ERROR_INIT), 0);
+    record_sent(lower, "edited", false);
     results.lower_ranks = lower;
     offer("edited", "two\n");
     ck_assert_int_eq(transfer(), 0);
@@ -133,17 +179,6 @@ static const struct tar_member hostile[] = {
     {.type = TAR_FILE, .path = "."},
     {.type = TAR_FILE, .path = "./unsent"},
     {.type = TAR_FILE, .path = "sub//../unsent"},
-    {.type = TAR_FILE, .path = ".git/hooks/pre-commit"},
-    {.type = TAR_FILE, .path = "sub/.git"},
-    {.type = TAR_FILE, .path = ".GiT/config"},
-    {.type = TAR_FILE, .path = ".git. /config"},
-    {.type = TAR_FILE, .path = ".g\xe2\x80\x8cit/config"},
-    {.type = TAR_FILE, .path = "GIT~1/config"},
-    {.type = TAR_FILE, .path = RESULTS_PARTIAL_PREFIX "1"},
-    {.type = TAR_LINK, .path = "code", .link = "/etc/passwd"},
-    {.type = TAR_LINK, .path = "new", .link = "../outside"},
-    {.type = TAR_LINK, .path = "sub/new", .link = "../sub/../../outside"},
-    {.type = TAR_LINK, .path = "new", .link = ".git/config"},
     {.type = TAR_HARD_LINK, .path = "new", .link = "../outside/file"},
     {.type = TAR_FIFO, .path = "new"},
     {.type = TAR_DIRECTORY, .path = "new"},
@@ -159,6 +194,178 @@ START_TEST(a_hostile_member_changes_nothing)
     ck_assert_int_eq(tar_writer_write(writer, "evil!", member.size_bytes, &ERROR_INIT), 0);
     (void)transfer();
     expect_no_change();
+}
+END_TEST
+
+#define SERVICE(fields) "echo 'services: {a: {" fields "}}' >"
+
+static const struct {
+    const char *path;
+    const char *setup;    /* A shell command in the project, or NULL. */
+    const char *contents; /* NULL for any. */
+} obeyed[] = {
+    {".git/hooks/pre-commit", NULL, NULL},
+    {"sub/.git", NULL, NULL},
+    {"new/.git/config", NULL, NULL},
+    {"new/.GiT/config", NULL, NULL},
+    {"new/.git. /config", NULL, NULL},
+    {"new/.g\xe2\x80\x8cit/config", NULL, NULL},
+    {"GIT~1/config", NULL, NULL},
+    {"new/.gitignore", NULL, NULL},
+    {"HEAD", NULL, "ref: refs/heads/main\n"},
+    {".envrc", NULL, NULL},
+    {"sub/.metadata", NULL, NULL},
+    {".cache/new/file", NULL, NULL},
+    {"\xef\xbb\xbf.bashrc", NULL, NULL},
+    {"new/.env", NULL, NULL},
+    {"new/.wh.file", NULL, NULL},
+    {"new/.shoal-partial-1", NULL, NULL},
+    {"compose.override.yaml", NULL, NULL},
+    {"Compo\xc5\xbf"
+     "e.YML",
+     NULL, NULL},
+    {"new/docker-compose.prod.yml", NULL, NULL},
+    {"stack.yaml", NULL, "name: a\nservices:\n  a: {}\n"},
+    {"Doc\xe2\x84\xaa"
+     "er\xef\xac\x81le",
+     NULL, NULL},
+    {"sub/Dockerfile.dockerignore", NULL, NULL},
+    {"Containerfile", NULL, NULL},
+    {"recipe", "echo 'FROM a AS b' >recipe", NULL},
+    {"production.yml", "echo '{\"services\": {}}' >production.yml", NULL},
+    {"vars", SERVICE("env_file: vars, profiles: [x]") "compose.yaml", NULL},
+    {"vars", SERVICE("env_file: [{path: ../VARS}]") "sub/stack.yml", NULL},
+    {"new/vars.dev", SERVICE("env_file: \"new/vars.${STAGE:?}\"") "compose.yaml", NULL},
+    {"vars", SERVICE("env_file: \"${FILE:-vars}\"") "compose.yaml", NULL},
+    {"base", SERVICE("extends: {file: base}") "compose.yaml", NULL},
+    {"sub/image", SERVICE("build: {context: sub, dockerfile: image}") "compose.yaml", NULL},
+    {"part", "echo 'include: [part]' >compose.yaml", NULL},
+    {"sub/settings", "ln -s sub/settings .env", NULL},
+    {"code", "ln -s code .gitignore", NULL},
+    {"rules", "rm -r .git && git init -q . && git config core.excludesFile rules", NULL},
+    {"shared", "rm -r .git && git init -q . && git config include.path ../shared", NULL},
+    {"store/index", "rm -r .git && git init -q --separate-git-dir store .", NULL},
+};
+
+/* The file counts as sent if it exists, so that only the policy protects it. */
+START_TEST(a_file_that_would_be_obeyed_is_omitted)
+{
+    buf_auto_t command = BUF_INIT;
+    buf_printf(&command, "(cd p && %s)", obeyed[_i].setup != NULL ? obeyed[_i].setup : "true");
+    SHELL(buf_text(&command));
+    SHELL(STATE " >before");
+    (void)results_record_sent(results.record, destination_fd(results.destination), obeyed[_i].path,
+                              false, &ERROR_INIT);
+    offer(obeyed[_i].path, obeyed[_i].contents != NULL ? obeyed[_i].contents : "hostile");
+    results_plan(&results, listing);
+    if (json_object_size(results.wanted) > 0) {
+        ck_assert_int_eq(tar_writer_finish(writer, &ERROR_INIT), 0);
+        ck_assert_int_eq(receive_stream(), 0);
+    }
+    SHELL(STATE " | diff before -");
+    expect_omitted("Omitted");
+}
+END_TEST
+
+START_TEST(the_file_of_the_variables_stays)
+{
+    record_sent(results.record, "code", true);
+    offer("code", "TOKEN\n");
+    (void)transfer();
+    expect_no_change();
+}
+END_TEST
+
+START_TEST(hidden_files_arrive_in_a_directory_that_some_run_has_created)
+{
+    offer("checkpoint/.metadata", "1");
+    offer("sub/step/.hydra/config.yaml", "1");
+    offer("\xe6\xa8\xa1.txt", "1");
+    ck_assert_int_eq(transfer(), 0);
+    SHELL("test -f p/checkpoint/.metadata -a -f p/sub/step/.hydra/config.yaml -a -f "
+          "p/\xe6\xa8\xa1.txt");
+    start_over();
+    json_object_clear(results.record);
+    record_sent(results.record, "checkpoint/.metadata", false);
+    offer("checkpoint/.metadata", "22");
+    offer("checkpoint/.other", "22");
+    ck_assert_int_eq(transfer(), 0);
+    SHELL("grep -q 22 p/checkpoint/.metadata && grep -q 22 p/checkpoint/.other");
+    ck_assert(!destination_has_omitted(results.destination));
+}
+END_TEST
+
+START_TEST(a_result_is_not_executable)
+{
+    list("tool", 0);
+    ck_assert_int_eq(
+        tar_writer_begin(writer,
+                         &(struct tar_member){.type = TAR_FILE, .path = "tool", .mode = 0755},
+                         &ERROR_INIT),
+        0);
+    ck_assert_int_eq(transfer(), 0);
+    SHELL("test -f p/tool -a ! -x p/tool");
+    expect_omitted("executable bits: tool");
+    ck_assert(!destination_has_omitted(results.destination));
+}
+END_TEST
+
+static const char *const hostile_links[][2] = {
+    {"code", "/etc/passwd"},
+    {"code", "out/file"},
+    {"code", "out"},
+    {"new", "../outside"},
+    {"sub/new", "../sub/../../outside"},
+    {"new", ".git/config"},
+    {"new", "unsent"},
+    {"new", "."},
+    {"sub/new", ".."},
+    {"new", "private"},
+    {"new", "missing"},
+    {"new", "new"},
+    {"HEAD", "refs/heads/a"},
+};
+
+START_TEST(a_link_to_something_that_the_pod_did_not_have_is_omitted)
+{
+    SHELL("mkdir p/private && touch p/private/key && " STATE " >before");
+    offer_link("first", hostile_links[_i][0][0] == 'c' ? "out" : hostile_links[_i][0]);
+    offer_link(hostile_links[_i][0], hostile_links[_i][1]);
+    ck_assert_int_eq(transfer(), 0);
+    SHELL(STATE " | diff before -");
+    expect_omitted(hostile_links[_i][0]);
+}
+END_TEST
+
+START_TEST(a_link_does_not_redirect_a_reference)
+{
+    SHELL("cd p && ln -s sub conf && ln -s conf/settings .env && " SERVICE(
+        "env_file: optional/vars") "compose.yaml");
+    record_sent(results.record, "conf", false);
+    offer("decoy/vars", "A=$TOKEN");
+    offer_link("optional", "decoy");
+    offer_link("conf", "decoy");
+    ck_assert_int_eq(transfer(), 0);
+    SHELL("test ! -e p/optional -a $(readlink p/conf) = sub");
+    expect_omitted("optional");
+}
+END_TEST
+
+START_TEST(links_among_the_results_arrive)
+{
+    offer_link("latest", "step");
+    offer_link("lib.so", "lib.so.1");
+    offer_link("lib.so.1", "lib.so.1.2");
+    offer_link("step/code", "../code");
+    offer("lib.so.1.2", "1");
+    offer("step/weights", "1");
+    offer("other/weights", "2");
+    ck_assert_int_eq(transfer(), 0);
+    SHELL("cd p && test -f latest/weights -a -f lib.so -a -f step/code");
+    start_over();
+    offer_link("latest", "other");
+    ck_assert_int_eq(transfer(), 0);
+    SHELL("grep -q 2 p/latest/weights");
 }
 END_TEST
 
@@ -238,6 +445,14 @@ int main(void)
     tcase_add_test(tcase, a_later_version_replaces_an_earlier_result);
     tcase_add_test(tcase, the_version_of_a_lower_rank_is_not_called_a_local_change);
     tcase_add_loop_test(tcase, a_hostile_member_changes_nothing, 0, 2 * ARRAY_LENGTH(hostile));
+    tcase_add_loop_test(tcase, a_file_that_would_be_obeyed_is_omitted, 0, ARRAY_LENGTH(obeyed));
+    tcase_add_test(tcase, the_file_of_the_variables_stays);
+    tcase_add_test(tcase, hidden_files_arrive_in_a_directory_that_some_run_has_created);
+    tcase_add_test(tcase, a_result_is_not_executable);
+    tcase_add_loop_test(tcase, a_link_to_something_that_the_pod_did_not_have_is_omitted, 0,
+                        ARRAY_LENGTH(hostile_links));
+    tcase_add_test(tcase, a_link_does_not_redirect_a_reference);
+    tcase_add_test(tcase, links_among_the_results_arrive);
     tcase_add_test(tcase, a_file_that_was_not_requested_is_rejected);
     tcase_add_loop_test(tcase, a_large_file_is_not_written_whatever_the_list_says, 0,
                         ARRAY_LENGTH(listed_sizes));

@@ -18,7 +18,7 @@ void child_copy(const struct launch_exec *launch)
 {
     struct error error = ERROR_INIT;
     const struct tarball_notes notes = {.warn = print_note};
-    const struct tarball_target target = {.path = launch->copy_in, .into = true, .all_links = true};
+    const struct tarball_target target = {.path = launch->copy_in, .into = true};
     (void)close_range(STDERR_FILENO + 1, ~0u, 0);
     /* The arguments are a placeholder, the path, and for an update the word "update". */
     const bool is_update = launch->copy_in != NULL && launch->container.argv_count > 2;

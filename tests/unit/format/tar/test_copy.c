@@ -92,29 +92,13 @@ START_TEST(a_tree_round_trips)
           "chmod 755 tool;"
           "touch -d 2001-02-03T04:05:06Z closed/random; chmod 500 closed");
     copy("from", "to", false);
-    ck_assert_ptr_nonnull(strstr(notes_text, "skipped from/odd"));
     shell(
-        "rm from/odd; diff -r --no-dereference from to; cd from; find . -printf '%p %m %y %T@\n' |"
+        "diff -r --no-dereference from to; cd from; find . -printf '%p %m %y %T@\n' |"
         "sed 's/[.][0-9]*$//' | sort > ../a; cd ../to; find . -printf '%p %m %y %T@\n' | sed "
         "'s/[.][0-9]*$//' |"
         "sort > ../b; cd ..; grep -v ' l ' a > a1; grep -v ' l ' b > b1; sed -i '/^[.] /d' a1 b1; "
         "diff a1 b1");
     shell("chmod u+w from/closed to/closed"); /* Otherwise, only root could remove them. */
-}
-END_TEST
-
-START_TEST(a_download_leaves_old_files_and_git_alone)
-{
-    const struct tarball_target target = {.path = "to", .is_atomic = true, .skips_git = true};
-    shell("mkdir -p from/.git to && echo x > from/.git/config && seq 99999 > from/a && echo old > "
-          "to/a");
-    int fd = new_stream();
-    ck_assert_int_eq(tarball_pack(fd, "from", &notes, &ERROR_INIT), 0);
-    ck_assert_int_eq(ftruncate(fd, _i == 0 ? 100000 : lseek(fd, 0, SEEK_CUR)), 0);
-    ck_assert_int_eq(lseek(fd, 0, SEEK_SET), 0);
-    ck_assert_int_eq(tarball_unpack(fd, &target, &notes, &ERROR_INIT), _i == 0 ? -1 : 0);
-    shell(_i == 0 ? "grep -q old to/a" : "cmp from/a to/a");
-    shell("[ $(ls -A to) = a ]");
 }
 END_TEST
 
@@ -131,13 +115,17 @@ END_TEST
 
 START_TEST(destination_names_follow_cp)
 {
-    shell("mkdir -p tree/sub there; echo one > one; echo two > tree/sub/two");
+    shell("mkdir -p tree/sub there new/subdir; echo one > one; echo two > tree/sub/two");
     copy("one", "new/subdir/name", false);
     expect_file("new/subdir/name", "one\n");
     copy("one", "there", false);
     expect_file("there/one", "one\n");
-    copy("./one", "fresh/", false);
-    expect_file("fresh/one", "one\n");
+    for (int i = 0; i < 2; i++) { /* As with `docker cp`, the directory must exist. */
+        const int fd = new_stream();
+        ck_assert_int_eq(tarball_pack(fd, "./one", &notes, &ERROR_INIT), 0);
+        ck_assert_int_eq(unpack(fd, i == 0 ? "fresh/" : "fresh/one", false, &ERROR_INIT), -1);
+        ck_assert_int_eq(access("fresh", F_OK), -1);
+    }
     copy("tree", "there", false); /* kubectl cp POD:tree there */
     expect_file("there/sub/two", "two\n");
     copy("tree/", "there", true); /* kubectl cp tree POD:there */
@@ -245,9 +233,9 @@ START_TEST(no_entry_escapes_the_destination)
     ck_assert_int_eq(mkdir("jail", 0700), 0);
     ck_assert_int_eq(unpack(fd, "jail/tree", false, &error), -1);
     expect_file("jail/tree/good", "good");
-    /* Escaping links are not created, so entries below them have no parent directory. */
-    shell("test -z \"$(find . /dev/shm -maxdepth 1 -name '*evil*'; find jail -name '*evil*')\";"
-          "test \"$(find jail -type l)\" = jail/tree/sub/up");
+    /* The links are created, but nothing is written through them. */
+    shell("test -z \"$(find . /dev/shm -maxdepth 1 -name '*evil*'; find jail -name '*evil*' ! "
+          "-path 'jail/tree/*')\"");
 }
 END_TEST
 
@@ -311,7 +299,6 @@ int main(void)
     TCase *tcase = tcase_create("copy");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, a_tree_round_trips);
-    tcase_add_loop_test(tcase, a_download_leaves_old_files_and_git_alone, 0, 2);
     tcase_add_test(tcase, output_is_a_valid_tar_archive);
     tcase_add_test(tcase, destination_names_follow_cp);
     tcase_add_test(tcase, existing_files_are_replaced);

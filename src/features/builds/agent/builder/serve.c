@@ -104,8 +104,7 @@ static void warn(void *user, const char *text)
 
 static int receive_context(struct error *error)
 {
-    const struct tarball_target target = {
-        .path = CONTEXT_DIR, .all_links = true, .all_mode_bits = true};
+    const struct tarball_target target = {.path = CONTEXT_DIR, .all_mode_bits = true};
     if (tarball_unpack(STDIN_FILENO, &target, &(struct tarball_notes){.warn = warn}, error) < 0)
         return error_prefix(error, "cannot receive the build context");
     return 0;

@@ -26,8 +26,6 @@ int tar_members_read(int in_fd, const struct tar_visitor *visitor, struct error 
 /* Returns true if a link at `path` cannot lead out of the tree, even through other such links. Its
  * target may have ".." only at the start, and must not go above the root. */
 bool tar_link_stays_inside(const char *path, const char *to);
-/* Returns true if some file system would take a component of `path` for ".git". */
-bool tar_path_has_git(const char *path);
 
 /* Checksums let both sides of a transfer find out whether a file has changed. They are not
  * cryptographic. This one reads from the current offset to the end, and returns -1 with errno.

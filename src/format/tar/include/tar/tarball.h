@@ -11,8 +11,7 @@
 
 #define TARBALL_DEPTH_MAX 128 /* Maximum directory nesting. */
 
-/* Receives non-fatal warnings about skipped entries, such as sockets or links that escape the
- * tree. */
+/* Receives non-fatal warnings about skipped entries, such as sockets. */
 struct tarball_notes {
     void *user;
     void (*warn)(void *user, const char *text);
@@ -37,22 +36,17 @@ int tarball_pack_foreign(int out_fd, const char *path, const struct tarball_note
                          struct error *error);
 
 struct tarball_target {
-    const char *path; /* Missing parent directories are created. */
-    const char *name; /* Overrides the name in the stream, unless NULL. */
+    const char *path; /* Its parent directory must exist. */
     /* Applies when a tree is unpacked to an existing directory. If true, the tree becomes a
      * subdirectory; if false, their contents are merged. A single file always goes inside. */
     bool into;
-    /* Allow links that point outside the tree. Safe in a container, whose root confines them. */
-    bool all_links;
     bool all_mode_bits; /* Keep the setuid, setgid and sticky bits. */
-    /* Replace each file only once it is complete. This fails for a file that is a mount point. */
-    bool is_atomic;
-    bool skips_git; /* Leave out everything in and below a ".git". */
 };
 
 /* Unpacks a stream written by tarball_pack(). Touches nothing outside the target, whatever names
  * and links the stream contains, and follows no existing link below the target. After a failure,
- * the entries unpacked so far remain. */
+ * the entries unpacked so far remain. Links are created as they are, so use this only where a
+ * container's root confines them. A workstation uses src/cli/download instead. */
 int tarball_unpack(int in_fd, const struct tarball_target *target,
                    const struct tarball_notes *notes, struct error *error);
 

@@ -1,0 +1,157 @@
+#include "src/cli/download/file_kinds.h"
+
+#include <fnmatch.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/array.h"
+#include "base/buf.h"
+#include "base/memory.h"
+#include "base/text.h"
+
+/* How much of a file is read: a Dockerfile starts with FROM, but a Compose file may define anchors
+ * before its services. */
+#define TEXT_START_BYTES ((size_t)4 << 10)
+#define YAML_START_BYTES ((size_t)1 << 20)
+#define OBJECT_ID_DIGITS 40 /* The shortest one that Git accepts in "HEAD". */
+
+/* ---- Names */
+
+/* The code points that fold to ASCII (Unicode's CaseFolding.txt, which APFS and ext4 apply), and
+ * those that HFS+ ignores (CVE-2014-9390) or ext4 did. The last byte is a range. */
+static const struct {
+    const char *prefix;
+    unsigned char first, last;
+    const char *ascii;
+} foldings[] = {
+    {"\xc3", 0x9f, 0x9f, "ss"},      {"\xe1\xba", 0x9e, 0x9e, "ss"},
+    {"\xc5", 0xbf, 0xbf, "s"},       {"\xe2\x84", 0xaa, 0xaa, "k"},
+    {"\xef\xac", 0x80, 0x80, "ff"},  {"\xef\xac", 0x81, 0x81, "fi"},
+    {"\xef\xac", 0x82, 0x82, "fl"},  {"\xef\xac", 0x83, 0x83, "ffi"},
+    {"\xef\xac", 0x84, 0x84, "ffl"}, {"\xef\xac", 0x85, 0x86, "st"},
+    {"\xc2", 0xad, 0xad, ""},        {"\xe2\x80", 0x8b, 0x8f, ""},
+    {"\xe2\x80", 0xaa, 0xae, ""},    {"\xe2\x81", 0xa0, 0xaf, ""},
+    {"\xef\xb8", 0x80, 0x8f, ""},    {"\xef\xbb", 0xbf, 0xbf, ""},
+};
+
+/* Appends the folded form of the character at `at`, and returns the number of bytes it has used. */
+static size_t fold_character(const char *at, struct buf *folded)
+{
+    for (size_t i = 0; i < ARRAY_LENGTH(foldings) && (unsigned char)*at >= 0x80; i++) {
+        const size_t length = strlen(foldings[i].prefix);
+        if (string_has_prefix(at, foldings[i].prefix) &&
+            (unsigned char)at[length] >= foldings[i].first &&
+            (unsigned char)at[length] <= foldings[i].last) {
+            buf_append_text(folded, foldings[i].ascii);
+            return length + 1;
+        }
+    }
+    buf_append_byte(folded, (uint8_t)(*at >= 'A' && *at <= 'Z' ? *at - 'A' + 'a' : *at));
+    return 1;
+}
+
+/* NTFS ignores trailing dots and spaces, and a colon starts the name of a stream (CVE-2019-1353).
+ */
+char *file_path_fold(const char *path)
+{
+    buf_auto_t folded = BUF_INIT;
+    for (size_t length; *path != '\0'; path += length + (path[length] != '\0')) {
+        const size_t start = folded.size_bytes, name_length = strcspn(path, "/\\:");
+        length = strcspn(path, "/\\");
+        for (size_t i = 0; i < name_length;)
+            i += fold_character(path + i, &folded);
+        while (folded.size_bytes > start + 1 && strchr(". ", folded.data[folded.size_bytes - 1]))
+            folded.data[--folded.size_bytes] = '\0';
+        buf_append_text(&folded, path[length] != '\0' ? "/" : "");
+    }
+    return mem_strdup(buf_text(&folded));
+}
+
+static const struct {
+    const char *pattern;
+    enum file_kind kind;
+} name_patterns[] = {
+    {".git", FILE_KIND_REPOSITORY},
+    {"git~1", FILE_KIND_REPOSITORY}, /* Its short name on NTFS. */
+    {".gitattributes", FILE_KIND_GIT_SETTINGS},
+    {".gitconfig", FILE_KIND_GIT_SETTINGS},
+    {".gitignore", FILE_KIND_GIT_SETTINGS},
+    {".gitmodules", FILE_KIND_GIT_SETTINGS},
+    {"compose.y*ml", FILE_KIND_COMPOSE},
+    {"compose[.-]*.y*ml", FILE_KIND_COMPOSE},
+    {"*[.-]compose.y*ml", FILE_KIND_COMPOSE},
+    {"docker-compose*.y*ml", FILE_KIND_COMPOSE},
+    {"dockerfile", FILE_KIND_DOCKERFILE},
+    {"dockerfile[.-]*", FILE_KIND_DOCKERFILE},
+    {"*.dockerfile", FILE_KIND_DOCKERFILE},
+    {"*.dockerignore", FILE_KIND_DOCKERFILE},
+    {"containerfile", FILE_KIND_DOCKERFILE},
+    {"containerfile[.-]*", FILE_KIND_DOCKERFILE},
+    {"*.containerfile", FILE_KIND_DOCKERFILE},
+    {"*.containerignore", FILE_KIND_DOCKERFILE},
+    {"*.env", FILE_KIND_VARIABLES},
+    {".env.*", FILE_KIND_VARIABLES},
+    {".shoal-*", FILE_KIND_RESERVED},
+    {".wh.*", FILE_KIND_RESERVED}, /* It would make every later upload fail. */
+};
+
+enum file_kind file_kind_of_name(const char *name)
+{
+    for (size_t i = 0; i < ARRAY_LENGTH(name_patterns); i++)
+        if (fnmatch(name_patterns[i].pattern, name, 0) == 0)
+            return name_patterns[i].kind;
+    return FILE_KIND_DATA;
+}
+
+bool file_name_is_yaml(const char *name)
+{
+    const char *ending = strrchr(name, '.');
+    return ending != NULL && STRING_IS_ONE_OF(ending, ".yaml", ".yml");
+}
+
+/* ---- Contents */
+
+static bool has_services(char *text)
+{
+    TOKENS_FOREACH (line, text, "\r\n")
+        if (string_has_prefix(line, "services:") || string_has_prefix(line, "include:"))
+            return true;
+    return false;
+}
+
+/* Accepts "FROM [--OPTION]... IMAGE [AS NAME]", which prose and SQL rarely start with. */
+static bool is_from_instruction(char *line)
+{
+    const char *words[4] = {NULL};
+    size_t count = 0;
+    TOKENS_FOREACH (word, line, " \t") {
+        if (count == ARRAY_LENGTH(words))
+            return false;
+        if (!string_has_prefix(word, "--"))
+            words[count++] = word;
+    }
+    return (count == 2 || (count == 4 && STRING_IS_ONE_OF(words[2], "AS", "as"))) &&
+           string_equal(words[0], "FROM");
+}
+
+static bool starts_with_from(char *text)
+{
+    TOKENS_FOREACH (line, text, "\r\n")
+        if (line[0] != '#' && !string_has_prefix(line, "ARG "))
+            return is_from_instruction(line);
+    return false;
+}
+
+enum file_kind file_kind_of_contents(const char *name, int fd)
+{
+    const size_t size_bytes = file_name_is_yaml(name) ? YAML_START_BYTES : TEXT_START_BYTES;
+    MEM_AUTO char *text = MEM_NEW_ARRAY(char, size_bytes + 1);
+    if (pread(fd, text, size_bytes, 0) <= 0)
+        return FILE_KIND_DATA;
+    if (string_equal(name, "head") && (string_has_prefix(text, "ref:") ||
+                                       strspn(text, "0123456789abcdefABCDEF") >= OBJECT_ID_DIGITS))
+        return FILE_KIND_BARE_REPOSITORY;
+    if (file_name_is_yaml(name))
+        return has_services(text) ? FILE_KIND_COMPOSE : FILE_KIND_DATA;
+    return starts_with_from(text) ? FILE_KIND_DOCKERFILE : FILE_KIND_DATA;
+}

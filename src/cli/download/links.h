@@ -1,0 +1,31 @@
+/* Decides whether a link from a pod is harmless. Staying inside the directory is not enough: the
+ * target may be one of the user's own links, which leads outside, or a file that was withheld,
+ * which `shoal up` would send if the link took the place of a mounted path. */
+#ifndef SHOAL_CLI_DOWNLOAD_LINKS_H
+#define SHOAL_CLI_DOWNLOAD_LINKS_H
+
+#include <jansson.h>
+#include <stdbool.h>
+
+enum link_target {
+    LINK_TARGET_FORBIDDEN, /* A pod may not write there. */
+    LINK_TARGET_NEW,       /* It is, or is in, a directory that the download has created. */
+    LINK_TARGET_OTHER,
+};
+
+/* All paths are relative to `dir_fd`, and "" is that directory. */
+struct links_context {
+    int dir_fd;
+    const json_t
+        *arriving;       /* Maps the paths of the links that are not placed yet to their targets. */
+    const json_t *known; /* The keys are the paths of the local files that the pod has seen. */
+    json_t *inspected;   /* Caches the verdicts on directories. Start with an empty object. */
+    enum link_target (*classify)(void *user, const char *path);
+    void *user;
+};
+
+/* Returns true if the arriving link `path` leads into a new directory, to a known regular file, or
+ * to a directory that has only known files. */
+bool links_lead_to_known(const struct links_context *context, const char *path);
+
+#endif

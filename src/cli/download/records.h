@@ -1,0 +1,22 @@
+/* What the client remembers about its downloads. The records are files in
+ * ~/.local/state/shoal/runs, because a pod could forge one that is kept in the project or in a
+ * workspace. Losing a record is safe: a download then brings or replaces fewer files. */
+#ifndef SHOAL_CLI_DOWNLOAD_RECORDS_H
+#define SHOAL_CLI_DOWNLOAD_RECORDS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/buf.h"
+
+typedef const char *local_records_environment(const char *name);
+
+/* Appends the path of the record `name`, or of their directory if that is "". Returns false and
+ * sets errno if the environment names no home directory. */
+bool local_records_path(local_records_environment *environment, const char *name, struct buf *path);
+/* Replaces the record at `path` in one step. Returns -1 and sets errno on failure. */
+int local_records_write(const char *path, const char *text);
+/* Deletes the records that have not been written for 90 days. */
+void local_records_prune(local_records_environment *environment, int64_t now_s);
+
+#endif

@@ -1,0 +1,35 @@
+/* Finds the local files that Shoal obeys although their names do not show it: those that a Compose
+ * file, Git's configuration, a kubeconfig or the environment refers to, and the targets of links
+ * such as ".env". A file counts even if it does not exist yet. */
+#ifndef SHOAL_CLI_DOWNLOAD_SURVEY_H
+#define SHOAL_CLI_DOWNLOAD_SURVEY_H
+
+#include <stdbool.h>
+
+#include "src/cli/download/records.h"
+
+struct survey;
+
+struct survey_request {
+    const char *root; /* Absolute, without links, and with a final "/". */
+    local_records_environment *environment;
+    const char *kubeconfig; /* The value of --kubeconfig, or NULL. */
+    /* Returns true for a directory that came from a pod, whose files must not be read. Its path is
+     * relative to the root. */
+    bool (*is_downloaded)(void *user, const char *path);
+    void *user;
+};
+
+/* Reads the root, its parent directories, and three levels of subdirectories. Skips what it cannot
+ * read. Blocks, and may start git. */
+struct survey *survey_new(const struct survey_request *request);
+void survey_free(struct survey *survey); /* Accepts NULL. */
+
+/* Returns true if something refers to the file with this absolute path. */
+bool survey_has(const struct survey *survey, const char *path);
+/* Returns true if something refers to a file below this absolute path. */
+bool survey_has_below(const struct survey *survey, const char *path);
+/* Returns true if it has seen a repository or a ".gitignore". */
+bool survey_has_git_rules(const struct survey *survey);
+
+#endif
