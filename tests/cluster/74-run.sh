@@ -64,12 +64,33 @@ case_the_results_of_a_run_come_back() {
     expect_equal "a copy into a repository" plain "$(find "$context.clone" -type f -printf %P)"
     _lab delete job/hooks pvc/workspace-hooks-0
 
+    # Omissions are listed and fail nothing, and the user can name such a file.
+    _lab run -d --name d "$image" sh -c 'cd /workspace; mkdir step; touch .cache step/.metadata tool; chmod +x tool'
+    _lab wait job/d --for=condition=Complete --timeout=60s
+    expect_match "the omissions" 'hidden: \.cache.*executable bits: tool.*succeeded' "$(_lab cp job/d: . 2>&1 && echo succeeded)"
+    expect_equal "the files" step/.metadata "$(find "$context" \( -name .cache -o -name .metadata -o -name tool -executable \) -printf %P)"
+    _lab cp job/d:/workspace/.cache .
+    _lab cp job/d:/workspace/tool .
+    [[ -f $context/.cache && -x $context/tool ]] || fail "a file that was named did not arrive as it is"
+    _lab delete job d
+    _lab run --rm --image "$image" -- sh -c 'echo 2 | tee .cache >step/.metadata'
+    expect_equal "a second run" 2 "$(cat "$context"/{.cache,step/.metadata})"
+
     _lab run -d --name c --image "$image" -- sh -c 'echo later >config'
     _lab wait job/c --for=condition=Complete --timeout=60s
     _lab cp job/c: .
     expect_equal "the result of a detached run" later "$(<"$context/config")"
     _lab delete job c
     expect_soon 30 "the workspace goes with its Job" eval '[[ -z $(_lab get pvc -o name 2>/dev/null) ]]'
+    _remove_lab
+}
+
+# The runner's --seed also selects the trees. ROUNDS repeats the attack on the same directories.
+case_hostile_trees_do_not_steer_the_workstation() {
+    local context
+    _given_lab
+    machine_exec m6 env "KUBECONFIG=$MACHINES_DIR/shared/lab.conf" \
+        python3 "$SHOAL_ROOT/tests/cluster/hostile_trees.py" "$context" "$run_seed" "${ROUNDS:-1}"
     _remove_lab
 }
 
