@@ -92,7 +92,6 @@ modules = [
   'dashboard', 'api',
   'agent',
   'cli/compose', 'cli',
-  'sim',
   'cmd',
 ]
 if client_only

@@ -22,11 +22,12 @@ worker_threads_dep = declare_dependency(sources: files('lib/worker_threads.c'),
 # The first argument of each test that uses Python's unittest.
 run_unittest = files('lib/run_unittest.py')
 
-subdir('unit')
 if client_only
+  subdir('unit')
   subdir_done()
 endif
-subdir('sim')
+subdir('sim') # Some unit tests use its ACME server.
+subdir('unit')
 subdir('compat/lifecycle')
 subdir('fuzz')
 subdir('bench')

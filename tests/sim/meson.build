@@ -1,4 +1,5 @@
-sim_run = executable('shoal-sim', 'run.c', dependencies: [sim_dep, quick_build_dep])
+subdir('src')
+sim_run = executable('shoal-sim', 'src/run.c', dependencies: [sim_dep, quick_build_dep])
 test('sim/small', sim_run, args: ['--nodes', '5', '--first-seed', '1', '--seeds', '4', '--quiet'], suite: 'sim', timeout: 600)
 test('sim/alone', sim_run, args: ['--nodes', '1', '--first-seed', '1', '--seeds', '5', '--quiet'], suite: 'sim', timeout: 300)
 test('sim/pair', sim_run, args: ['--nodes', '2', '--first-seed', '1', '--seeds', '5', '--quiet'], suite: 'sim', timeout: 300)
@@ -101,11 +102,11 @@ foreach name, options : {
 endforeach
 test('sim/registers', sim_run, args: ['--registers', '--histories', '300', '--quiet'], suite: 'sim', timeout: 600)
 test('sim/regression-lost-votes-of-a-former-voter', sim_run, args: ['--registers', '--seed', '15377035200047450', '--quiet'], suite: 'replay')
-test('sim/linearizability', executable('test_sim_linearizability', 'test_linearizability.c', dependencies: [sim_dep, check_dep]), suite: 'property', timeout: 120)
-test('sim/determinism', executable('test_sim_determinism', 'test_determinism.c', dependencies: [sim_dep, check_dep]), suite: 'sim', timeout: 600)
-test('sim/shrink', executable('test_sim_shrink', 'test_shrink.c', dependencies: [sim_dep, check_dep]), suite: 'unit')
-test('sim/queue-order', executable('test_sim_queue_order', 'test_queue_order.c', dependencies: [sim_dep, step_dep, register_dep, http1_dep, api_dep, check_dep]), suite: 'unit')
-test('sim/script', executable('test_sim_script', 'test_script.c', dependencies: [sim_dep, check_dep],
+test('sim/linearizability', executable('test_sim_linearizability', 'unit/test_linearizability.c', dependencies: [sim_dep, check_dep]), suite: 'property', timeout: 120)
+test('sim/determinism', executable('test_sim_determinism', 'unit/test_determinism.c', dependencies: [sim_dep, check_dep]), suite: 'sim', timeout: 600)
+test('sim/shrink', executable('test_sim_shrink', 'unit/test_shrink.c', dependencies: [sim_dep, check_dep]), suite: 'unit')
+test('sim/queue-order', executable('test_sim_queue_order', 'unit/test_queue_order.c', dependencies: [sim_dep, step_dep, register_dep, http1_dep, api_dep, check_dep]), suite: 'unit')
+test('sim/script', executable('test_sim_script', 'unit/test_script.c', dependencies: [sim_dep, check_dep],
     c_args: gnu_source), suite: 'unit', timeout: 120)
 foreach name : ['absences', 'addresses-inherited', 'addresses-rotated', 'full-restart', 'healing', 'joins', 'kill-refused', 'kill-restart', 'kill-silent', 'links-seven', 'links-three', 'loss', 'mass-start', 'partition-60s', 'partition-one-way', 'relays', 'sleepers', 'turnover']
   test('sim/scenario-' + name, sim_run, args: ['--quiet', '--scenario', files('scenarios/' + name + '.sim')], suite: 'scenario', timeout: 600)

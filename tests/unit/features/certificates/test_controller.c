@@ -6,7 +6,7 @@
 #include "model/load.h"
 #include "src/features/certificates/core/call.h"
 #include "src/features/certificates/core/certificate.h"
-#include "src/sim/cluster/acme_server.h"
+#include "tests/sim/src/cluster/acme_server.h"
 #include "tests/unit/core/step/cluster.h"
 
 #define SECRET "secrets/default/tls"

@@ -17,7 +17,7 @@
 #include "src/core/step/controllers.h"
 #include "src/features/certificates/core/certificate.h"
 #include "src/features/certificates/core/order.h"
-#include "src/sim/cluster/acme_server.h"
+#include "tests/sim/src/cluster/acme_server.h"
 #include "tests/unit/core/existing_object.h"
 #include "tests/unit/core/step/cluster.h"
 

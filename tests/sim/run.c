@@ -1,7 +1,0 @@
-/* The simulator as a program. It is not part of the shoal binary. */
-#include "sim/sim.h"
-
-int main(int argc, char **argv)
-{
-    return sim_main(argc, argv);
-}
