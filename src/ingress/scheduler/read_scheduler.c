@@ -39,6 +39,8 @@ void read_scheduler_init(uv_loop_t *loop)
     ASSERT(uv_idle_init(loop, &scheduler.serve) == 0);
     ASSERT(uv_prepare_init(loop, &scheduler.before_poll) == 0);
     ASSERT(uv_prepare_start(&scheduler.before_poll, on_before_poll) == 0);
+    /* The handle only observes the loop, so it must not keep an idle loop running. */
+    uv_unref((uv_handle_t *)&scheduler.before_poll);
 }
 
 bool read_scheduler_is_overdue(void)
