@@ -7,13 +7,13 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
-#include "model/encoding/json_slice.h"
 #include "model/units/timestamp.h"
 #include "shoal/authority_keys.h"
 #include "src/api/admin/admin.h"
 #include "src/api/auth/authorize.h"
 #include "src/api/auth/issuer.h"
 #include "src/api/kinds/kinds.h"
+#include "src/api/lookup/lookup.h"
 #include "src/api/peers/gather.h"
 
 /* Limits the pods that are looked up for one response. */
@@ -57,14 +57,11 @@ static void add_old_credential(struct key_clients *clients, const struct store_o
 
 static void add_old_secret(struct key_clients *clients, const struct store_object *object)
 {
-    static const char wanted[] = "kubernetes.io/service-account-token";
     struct model_key key;
-    char type[sizeof(wanted)];
     /* Helm's releases can take hundreds of MB, which would be read from the disk. */
     if (strstr(object->key, "/sh.helm.release.v1.") == NULL &&
-        object->created_wall_ms <= clients->used_wall_ms &&
-        slice_text(slice_member(object->body, "type"), type, sizeof(type)) &&
-        string_equal(type, wanted) && model_key_parse(object->key, &key))
+        object->created_wall_ms <= clients->used_wall_ms && secret_is_token(object->body) &&
+        model_key_parse(object->key, &key))
         add_key_client(clients, "Secret", key.namespace_name, key.name,
                        json_string("holds an old token; delete it and create it again"));
 }

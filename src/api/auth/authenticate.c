@@ -18,6 +18,7 @@
 #include "base/percent.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
+#include "model/object/finalizers.h"
 #include "model/object/owner.h"
 #include "model/validation/name.h"
 #include "seal/digest.h"
@@ -205,9 +206,9 @@ void credentials_on_step(struct api *api)
 
 /* ---- Service accounts */
 
-/* Returns false if the token's account has been deleted or recreated. The UID of the implicit
- * "default" account follows from that of its namespace. A pod's token is bound to the pod instead.
- */
+/* Returns false if the token's account has been deleted or recreated. A finalizer does not delay
+ * that, because the token's holder may have added it. The UID of the implicit "default" account
+ * follows from that of its namespace. A pod's token is bound to the pod instead. */
 static bool has_current_account(struct api *api, const json_t *about)
 {
     const struct resource_path path = {&model_kind_serviceaccount, field_text(about, "namespace"),
@@ -217,7 +218,8 @@ static bool has_current_account(struct api *api, const json_t *about)
     const struct store_object *object =
         lookup_get(api->host.core, path.kind, path.namespace_name, path.name);
     if (object != NULL)
-        return string_equal(model_uid_format(object->uid, text), uid);
+        return string_equal(model_uid_format(object->uid, text), uid) &&
+               !model_deletion_of(object->body).marked;
     if (!implicit_exists(api, &path))
         return false;
     if (field_text(about, "pod.uid")[0] != '\0')

@@ -34,7 +34,9 @@ void quarantine_mark(struct api *api, const struct store_object *object, json_t 
 bool quarantine_is_marked(const json_t *json);
 /* Adds a warning to the response if `json` is marked as quarantined. */
 void quarantine_warn(struct api_request *request, const json_t *json);
-/* Returns false if the token is bound to a Secret that no longer exists, or no longer has it. */
+#define SECRET_TYPE_TOKEN "kubernetes.io/service-account-token"
+bool secret_is_token(struct bytes body);
+/* Returns false if the token is bound to a Secret that has been deleted, or no longer has it. */
 bool secret_holds_token(struct api *api, const json_t *claims, const char *token);
 bool namespace_is_terminating(struct api *api, const char *name);
 /* Returns the fields that a pod gets from the PriorityClass `name`, or from the default class. */

@@ -119,6 +119,15 @@ static bool stores_token(struct api *api, const struct store_object *secret, con
     return bytes_equal_string(bytes_of_buf(&stored), token);
 }
 
+bool secret_is_token(struct bytes body)
+{
+    char type[sizeof(SECRET_TYPE_TOKEN)];
+    return slice_text(slice_member(body, "type"), type, sizeof(type)) &&
+           string_equal(type, SECRET_TYPE_TOKEN);
+}
+
+/* A Secret of another type does not count, because a node without a majority can write one. Nor
+ * does one that a finalizer keeps, because the token's holder may have added that. */
 bool secret_holds_token(struct api *api, const json_t *claims, const char *token)
 {
     const json_t *about = json_object_get(claims, "kubernetes.io");
@@ -127,7 +136,8 @@ bool secret_holds_token(struct api *api, const json_t *claims, const char *token
         return true;
     const struct store_object *object =
         lookup_get(api->host.core, &model_kind_secret, field_text(about, "namespace"), name);
-    return object != NULL &&
+    return object != NULL && secret_is_token(object->body) &&
+           !model_deletion_of(object->body).marked &&
            (json_int_t)(object->created_wall_ms / 1000) <=
                field_number(claims, "iat", 0) + WRITE_S_MAX &&
            stores_token(api, object, token);

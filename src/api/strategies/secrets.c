@@ -9,13 +9,12 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
-#include "model/encoding/json_slice.h"
 #include "src/api/auth/authorize.h"
 #include "src/api/auth/trust.h"
 #include "src/api/kinds/kinds.h"
+#include "src/api/lookup/lookup.h"
 #include "src/api/strategies/strategies.h"
 
-#define TYPE       "kubernetes.io/service-account-token"
 #define ANNOTATION "kubernetes.io/service-account.name"
 /* Token lifetime: ten years, to approximate the non-expiring tokens of Kubernetes. */
 #define TTL_S (10u * 366 * 86400)
@@ -82,21 +81,19 @@ static bool add_token(struct api_request *request, const json_t *secret, json_t 
         trust_note_usage(request, namespace_name, USED_BY_TOKENS);
     else
         trust_note_token(request, namespace_name, name);
+    /* A dry run needs no majority, so it must not reveal a signed token. Its account may be
+     * missing, because the same manifest may create it. */
+    if (request_query_text(request, "dryRun")[0] != '\0')
+        return true;
     json_auto_t *account = serviceaccounts_find(request->api, namespace_name, name);
-    const char *dry_run = request_query(request, "dryRun");
-    bool good = account != NULL;
-    if (good)
-        good = create_token(request, secret, account,
+    if (account != NULL)
+        return create_token(request, secret, account,
                             escalation_confines_token(request, namespace_name, name), data);
-    else if (dry_run != NULL && dry_run[0] != '\0')
-        /* Allow a missing account in a dry run, because the same manifest may create it. */
-        good = true;
-    else
-        respond_failure(request, 422, "Invalid", NULL,
-                        "metadata.annotations[" ANNOTATION
-                        "]: ServiceAccount \"%s\" not found in namespace %s; create it first",
-                        name, namespace_name);
-    return good;
+    respond_failure(request, 422, "Invalid", NULL,
+                    "metadata.annotations[" ANNOTATION
+                    "]: ServiceAccount \"%s\" not found in namespace %s; create it first",
+                    name, namespace_name);
+    return false;
 }
 
 /* Adds the token. `before` is the stored Secret if it names the same account. */
@@ -129,12 +126,6 @@ bool grant_reload(struct api_request *request, json_t *json, struct model_object
     return is_valid;
 }
 
-bool secret_is_token(struct bytes body)
-{
-    char type[sizeof(TYPE)];
-    return slice_text(slice_member(body, "type"), type, sizeof(type)) && string_equal(type, TYPE);
-}
-
 bool secret_grant(struct api_request *request, const struct resource_path *path,
                   struct model_object *object)
 {
@@ -143,7 +134,7 @@ bool secret_grant(struct api_request *request, const struct resource_path *path,
         return true;
     json_auto_t *secret = model_body_parse(body);
     json_auto_t *before = path->name != NULL ? object_find(request->api, path) : NULL;
-    const bool has_same_account = string_equal(field_text(before, "type"), TYPE) &&
+    const bool has_same_account = string_equal(field_text(before, "type"), SECRET_TYPE_TOKEN) &&
                                   string_equal(account_of(before), account_of(secret));
     return account_of(secret)[0] == '\0' ||
            (complete_secret(request, has_same_account ? before : NULL, secret) &&

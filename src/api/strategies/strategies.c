@@ -9,6 +9,7 @@
 #include "src/api/floating/floating.h"
 #include "src/api/hooks.h"
 #include "src/api/kinds/implicit.h"
+#include "src/api/lookup/lookup.h"
 #include "src/api/strategies/certificate_requests.h"
 #include "src/api/strategies/namespace_lifecycle.h"
 #include "src/api/write/pod_writes.h"

@@ -59,7 +59,6 @@ bool escalation_allows_role(struct api_request *request, const struct model_obje
 /* Replaces `object` with `json`, to which a `grant` hook has added something. Validates it again,
  * because the additions count toward its limits. Responds and returns false if it is invalid. */
 bool grant_reload(struct api_request *request, json_t *json, struct model_object *object);
-bool secret_is_token(struct bytes body);
 bool secret_grant(struct api_request *request, const struct resource_path *path,
                   struct model_object *object);
 
