@@ -110,8 +110,17 @@ void confirm_access(struct api_request *request, void (*proceed)(struct api_requ
     confirmation_advance(confirmation);
 }
 
+/* Only the origin of a forwarded write has the token. It cannot always tell that the write gives
+ * access, because it may lack the object, and leaves the mutation to this node. */
 bool confirm_writer(struct write *write)
 {
+    struct api_request *request = write->request;
+    if (request->client.from_peer && request->unconfirmed.size_bytes > 0) {
+        respond_failure(request, RELAY_STATUS_UNCONFIRMED, "MisdirectedRequest", NULL,
+                        "the node that received this write has not confirmed your access; try "
+                        "again");
+        return false;
+    }
     return write->is_confirmed || is_own_majority(write->api) ||
            write_needs(write, WRITE_NEEDS_CONFIRMATION);
 }

@@ -16,7 +16,7 @@
 void confirm_access(struct api_request *request, void (*proceed)(struct api_request *request));
 
 /* For a stage of a write. Returns true if the user's access is confirmed. Otherwise it records
- * WRITE_NEEDS_CONFIRMATION and returns false. */
+ * WRITE_NEEDS_CONFIRMATION, or sends a forwarded write back to its origin, and returns false. */
 bool confirm_writer(struct write *write);
 
 #endif

@@ -6,6 +6,7 @@
 #include "http1/request.h"
 #include "model/object/harm.h"
 #include "src/api/request/upgrade.h"
+#include "src/api/write/stages.h"
 
 struct head {
     struct buf text;
@@ -71,6 +72,8 @@ static void add_client(struct head *head, const struct api_request *request)
         add_header(head, "Shoal-Groups", buf_text(&groups));
     if (request->user.creators.count > 0 && request->tail == NULL)
         add_header(head, "Shoal-Creators", creators_format(&request->user.creators, creators));
+    if (request->client.needs_auth && request->write != NULL && !request->write->is_confirmed)
+        add_header(head, "Shoal-Unconfirmed", "true");
     buf_append_text(&head->text, buf_text(&request->fields));
     if (request->audit_id.size_bytes > 0)
         add_header(head, "Audit-ID", buf_text(&request->audit_id));

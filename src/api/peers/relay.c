@@ -4,6 +4,7 @@
 
 #include "api/host/peers.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "src/api/peers/peer_request.h"
 
 #define SWITCHING       "HTTP/1.1 101 "
@@ -19,6 +20,8 @@ struct relay {
     uint64_t node;
     /* Called instead of a 502 if the node sends no response. May be NULL. */
     void (*fall_back)(struct api_request *request);
+    void (*on_unconfirmed)(struct api_request *request); /* May be NULL. */
+    bool is_unconfirmed;          /* The response is RELAY_STATUS_UNCONFIRMED, and is discarded. */
     bool runs_once;               /* `fall_back` applies only if the node has received nothing. */
     void *peer;                   /* NULL once it has closed. */
     char status[SWITCHING_BYTES]; /* The first bytes of the response. */
@@ -72,9 +75,22 @@ static void relay_input(void *state, struct bytes data)
         request_pause_input(relay->request, true);
 }
 
+/* If the status line is split, which peers do not do, the client gets the response. */
+static bool asks_for_confirmation(const struct relay *relay, struct bytes data)
+{
+    char status[SWITCHING_BYTES + 1];
+    if (relay->on_unconfirmed == NULL || relay->status_bytes > 0)
+        return false;
+    TEXT_FORMAT(status, "HTTP/1.1 %d ", RELAY_STATUS_UNCONFIRMED);
+    return bytes_have_prefix(data, status);
+}
+
 static void relay_on_data(void *context, struct bytes data)
 {
     struct relay *relay = context;
+    relay->is_unconfirmed = relay->is_unconfirmed || asks_for_confirmation(relay, data);
+    if (relay->is_unconfirmed)
+        return;
     for (size_t i = 0; i < data.size_bytes && relay->status_bytes < SWITCHING_BYTES; i++)
         relay->status[relay->status_bytes++] = (char)data.data[i];
     respond_raw(relay->request, data);
@@ -90,7 +106,9 @@ static void relay_on_closed(void *context, const struct error *error)
     struct relay *relay = context;
     struct api_request *request = relay->request;
     relay->peer = NULL;
-    if (relay->status_bytes > 0)
+    if (relay->is_unconfirmed)
+        relay->on_unconfirmed(request);
+    else if (relay->status_bytes > 0)
         respond_raw_end(request);
     else if (relay->fall_back != NULL &&
              (!relay->runs_once || (error != NULL && error->code == ERROR_NOT_FOUND)))
@@ -111,7 +129,8 @@ struct peer_target relay_target(const struct api_request *request)
 }
 
 static void begin(struct api_request *request, uint64_t node, const char *who,
-                  void (*fall_back)(struct api_request *request), bool runs_once)
+                  void (*fall_back)(struct api_request *request), bool runs_once,
+                  void (*on_unconfirmed)(struct api_request *request))
 {
     struct error error = ERROR_INIT;
     if (request->client.from_peer) {
@@ -131,6 +150,7 @@ static void begin(struct api_request *request, uint64_t node, const char *who,
     relay->node = node;
     relay->fall_back = fall_back;
     relay->runs_once = runs_once;
+    relay->on_unconfirmed = on_unconfirmed;
     buf_init(&relay->early, EARLY_BYTES_MAX);
     const struct api_peer_callbacks callbacks = {
         .context = relay,
@@ -146,12 +166,13 @@ static void begin(struct api_request *request, uint64_t node, const char *who,
 
 void relay(struct api_request *request, uint64_t node, const char *who)
 {
-    begin(request, node, who, NULL, true);
+    begin(request, node, who, NULL, true, NULL);
 }
 
-void relay_or_restart(struct api_request *request, uint64_t node, const char *who, bool may_repeat)
+void relay_or_restart(struct api_request *request, uint64_t node, const char *who, bool may_repeat,
+                      void (*on_unconfirmed)(struct api_request *request))
 {
-    begin(request, node, who, request_restart, !may_repeat);
+    begin(request, node, who, request_restart, !may_repeat, on_unconfirmed);
 }
 
 static bool is_live(const struct api *api, uint64_t node)
@@ -178,7 +199,7 @@ bool relay_while_live(struct api_request *request, uint64_t node,
 {
     if (request->client.from_peer || !is_live(request->api, node))
         return false;
-    begin(request, node, "the node", fall_back, false);
+    begin(request, node, "the node", fall_back, false, NULL);
     request->pending.due = check_liveness;
     request->pending.due_boot_ms = api_now(request->api).boot_ms + LIVENESS_CHECK_MS;
     return true;

@@ -42,6 +42,7 @@ void request_clear(struct api_request *request)
     buf_fini(&request->on_behalf);
     buf_fini(&request->peer_groups);
     buf_fini(&request->creators);
+    buf_fini(&request->unconfirmed);
     buf_fini(&request->forwarded_for);
     buf_fini(&request->audit_id);
     buf_fini(&request->as_user);

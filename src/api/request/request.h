@@ -164,6 +164,7 @@ struct api_request {
     struct buf peer_groups;   /* The groups of `on_behalf`, escaped and separated by commas. */
     struct buf on_behalf;     /* The user of a request forwarded by a peer; otherwise empty. */
     struct buf creators;      /* Those of that user. See auth/creators.h. */
+    struct buf unconfirmed;   /* Not empty if the peer has not confirmed that user's access. */
     struct buf forwarded_for; /* X-Forwarded-For, which the API proxy sets. */
     struct buf audit_id;      /* The Audit-ID of the request's audit records, if it has any. */
     struct buf upgrade, websocket_key;
@@ -339,8 +340,11 @@ bool body_preconditions(struct api_request *request, const json_t *json,
 void relay(struct api_request *request, uint64_t node, const char *who);
 /* Like `relay`, but calls `request_restart` if this node cannot connect to the other one. With
  * `may_repeat`, it also does so if that node may have received the request, but sends no response.
- */
-void relay_or_restart(struct api_request *request, uint64_t node, const char *who, bool may_repeat);
+ * If that node responds with RELAY_STATUS_UNCONFIRMED, it calls `on_unconfirmed` instead. */
+void relay_or_restart(struct api_request *request, uint64_t node, const char *who, bool may_repeat,
+                      void (*on_unconfirmed)(struct api_request *request));
+/* A forwarded write had no effect, because its origin must first confirm the user's access. */
+#define RELAY_STATUS_UNCONFIRMED 421
 /* Like `relay`, but the response ends when the node is declared dead. If the node sends no
  * response, this node calls `fall_back`. Returns false, and does nothing, if the node is not live
  * or the request has been forwarded before. */

@@ -38,6 +38,7 @@ static const struct {
     {"shoal-confirm", offsetof(struct api_request, confirm), REPEAT_REPLACES},
     {"shoal-groups", offsetof(struct api_request, peer_groups), REPEAT_INVALIDATES},
     {"shoal-creators", offsetof(struct api_request, creators), REPEAT_LISTS},
+    {"shoal-unconfirmed", offsetof(struct api_request, unconfirmed), REPEAT_REPLACES},
     {"shoal-user", offsetof(struct api_request, on_behalf), REPEAT_INVALIDATES},
     {"upgrade", offsetof(struct api_request, upgrade), REPEAT_INVALIDATES},
     {"user-agent", offsetof(struct api_request, user_agent), REPEAT_REPLACES},

@@ -122,6 +122,19 @@ static void await_copy(struct write *write)
         pending_fetch_key(write->request, &key);
 }
 
+static void on_confirmed(struct api_request *request)
+{
+    request->write->is_confirmed = true;
+    request_restart(request);
+}
+
+/* The other node has found that the write gives access. It is forwarded again afterward. */
+static void confirm_forwarded(struct api_request *request)
+{
+    request->write->has_forwarded = false;
+    confirm_access(request, on_confirmed);
+}
+
 /* One blocked link must not stop writes, so this node checks the quotas if it cannot connect. Only
  * a plain apply may run twice. */
 static void forward_write(struct write *write)
@@ -129,7 +142,8 @@ static void forward_write(struct write *write)
     static const char who[] = "the node that enforces the namespace's quotas";
     write->has_forwarded = true;
     relay_or_restart(write->request, write->quota_coordinator, who,
-                     write->core_request.commit == CORE_COMMIT_PREFER_COORDINATED);
+                     write->core_request.commit == CORE_COMMIT_PREFER_COORDINATED,
+                     confirm_forwarded);
 }
 
 static void poll_quota_turn(void *state)
@@ -139,12 +153,6 @@ static void poll_quota_turn(void *state)
         write->request->pending.due_boot_ms = api_now(write->api).boot_ms + QUOTA_POLL_MS;
     else
         request_restart(write->request);
-}
-
-static void on_confirmed(struct api_request *request)
-{
-    request->write->is_confirmed = true;
-    request_restart(request);
 }
 
 /* ---- The commit */

@@ -7,7 +7,6 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
-#include "model/encoding/json_writer.h"
 #include "model/object/generation.h"
 #include "model/object/owner.h"
 #include "model/validation/canonical.h"
@@ -216,23 +215,11 @@ static bool enter_namespace(const struct write *write, json_t *decoded)
            namespace_admits(write->request, path, &key);
 }
 
-/* Such an object is forwarded only after this node has confirmed its user, which happens later. */
-static bool document_gives_access(const struct write *write, const json_t *document)
-{
-    bool (*const gives_access)(struct bytes) = strategy_of(write->path.kind)->gives_access;
-    buf_auto_t body = BUF_INIT;
-    if (gives_access == NULL)
-        return false;
-    model_json_write_sorted(document, &body);
-    return gives_access(bytes_of_buf(&body));
-}
-
 static bool show_unmutated(struct write *write)
 {
     json_t *decoded = decode(write);
     if (decoded == NULL || !enter_namespace(write, decoded) ||
         (write->current == NULL && !write->path.kind->unreplicated &&
-         !document_gives_access(write, decoded) &&
          quota_coordinator_takes_creation(write, field_text(decoded, "metadata.namespace"))) ||
         !record_managers(write, decoded)) {
         json_decref(decoded);

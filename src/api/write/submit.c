@@ -333,8 +333,7 @@ static bool changes_access(struct write *write)
            !keeps_body(write, stored.body);
 }
 
-/* Every verb and subresource passes this stage. It precedes forwarding, because a peer takes this
- * node's word for who the user is. */
+/* Every verb and subresource passes this stage. */
 static bool confirm_majority(struct write *write)
 {
     const struct core_request *request = &write->core_request;

@@ -669,21 +669,6 @@ START_TEST(a_forwarded_write_is_not_reviewed_here)
 }
 END_TEST
 
-/* The coordinator would take this node's word for the user, who is not confirmed yet. */
-START_TEST(a_token_is_not_forwarded_before_its_mutation)
-{
-    rig.host.peers.open = tunnel_open;
-    rig.host.peers.write = tunnel_write;
-    create_quota(PEER_NODE);
-    expect("POST", CONFIGURATIONS "mutatingwebhookconfigurations", JSON, DEAD_WEBHOOK, 201);
-    buf_clear(&forwarded);
-    expect("POST", url, JSON, "{metadata: {name: a}, type: kubernetes.io/service-account-token}",
-           500);
-    ck_assert_ptr_null(strstr(buf_text(&forwarded), "/secrets"));
-    buf_fini(&forwarded);
-}
-END_TEST
-
 START_TEST(a_forwarded_eviction_is_not_reviewed_here)
 {
     static const char budgets[] = "/apis/policy/v1/namespaces/default/poddisruptionbudgets";
@@ -735,7 +720,6 @@ int main(void)
     tcase_add_test(tcase, a_definition_that_arrives_after_its_objects_is_fetched);
     tcase_add_test(tcase, an_object_survives_if_its_node_missed_the_recreation_of_its_definition);
     tcase_add_loop_test(tcase, a_forwarded_write_is_not_reviewed_here, 0, 2);
-    tcase_add_test(tcase, a_token_is_not_forwarded_before_its_mutation);
     tcase_add_test(tcase, a_forwarded_eviction_is_not_reviewed_here);
     tcase_add_loop_test(tcase, a_grant_and_a_change_of_trust_do_not_both_succeed, 0, 2);
     suite_add_tcase(suite, tcase);
