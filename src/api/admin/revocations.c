@@ -6,6 +6,7 @@
 
 #include "base/text.h"
 #include "model/encoding/json_field.h"
+#include "shoal/deleted_version.h"
 #include "shoal/majority.h"
 #include "src/api/admin/admin.h"
 #include "src/api/auth/authorize.h"
@@ -22,13 +23,19 @@ static const char *node_text(uint64_t node, char ret_text[static NODE_TEXT_BYTES
     return ret_text;
 }
 
+static const char *credential_key(const char *name, char ret_key[static MODEL_KEY_TEXT_BYTES_MAX])
+{
+    snprintf(ret_key, MODEL_KEY_TEXT_BYTES_MAX, ACCESS_PREFIX "%.*s", ACCESS_NAME_CHARS_MAX + 1,
+             name);
+    return ret_key;
+}
+
 /* Returns what this node knows of the credential `name`, and of the identity provider's `user`. */
 static json_t *present_revocation(struct api *api, const char *name, const char *user)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX], node[NODE_TEXT_BYTES];
-    TEXT_FORMAT(key, ACCESS_PREFIX "%.*s", ACCESS_NAME_CHARS_MAX + 1, name);
     return json_pack("{s:s, s:b, s:I}", "node", node_text(relay_self(api), node), "hasCredential",
-                     core_get(api->host.core, key) != NULL, "userRevoked",
+                     core_get(api->host.core, credential_key(name, key)) != NULL, "userRevoked",
                      (json_int_t)(user[0] != '\0' ? oidc_user_find(api, user).revoked_wall_ms : 0));
 }
 
@@ -77,6 +84,15 @@ static void respond_revocation(void *state, struct api_request *request)
                            "hasMajority", (int)have_most_voters_confirmed(core, state)));
 }
 
+/* No node has a credential with a misspelled name, so all of them would confirm its revocation. */
+static bool knows_revocation(struct api *api, const char *name, const json_t *own)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    return !field_true(own, "hasCredential") &&
+           (field_number(own, "userRevoked", 0) != 0 ||
+            core_deleted_version(api->host.core, credential_key(name, key)) != 0);
+}
+
 void revocations_check(struct api_request *request)
 {
     static const struct gather_handler handler = {
@@ -87,7 +103,7 @@ void revocations_check(struct api_request *request)
     if (access_is_owner(&request->user))
         oidc_complete_name(api, name, &user);
     json_auto_t *own = present_revocation(api, name, buf_text(&user));
-    if (name[0] == '\0' || field_true(own, "hasCredential")) {
+    if (!knows_revocation(api, name, own)) {
         respond_failure(request, 409, "Conflict", NULL,
                         "this node knows of no revocation of that name: see `shoal access list`");
         return;
