@@ -224,6 +224,17 @@ START_TEST(a_minority_accepts_a_manifest_whose_roles_are_unchanged)
 }
 END_TEST
 
+START_TEST(a_dry_run_returns_no_token)
+{
+    nodes[STALE].side = 1;
+    send_call(STALE, "", "POST", CORE "secrets?dryRun=All", JSON,
+              "{'metadata':{" NAMES_ROBOT ",'name':'dry'}," TOKEN_TYPE "}");
+    ck_assert_int_eq(await_status(&calls[0]), 201);
+    ck_assert_ptr_null(strstr(buf_text(&calls[0].connection.output), "\"token\":\""));
+    expect_statuses("201");
+}
+END_TEST
+
 /* A new route that writes fails this test until it needs a majority, or is listed here. */
 START_TEST(a_token_can_use_only_the_routes_that_give_no_access_on_a_minority)
 {
@@ -340,6 +351,37 @@ static void delete_token_secret(void)
     as_root("DELETE", "/api/v1/namespaces/kube-system/secrets/ci", "");
 }
 
+/* Whoever has the token can add such a finalizer. */
+static void delete_despite_finalizer(const char *url)
+{
+    send_call(1, token, "PATCH", url, "application/merge-patch+json",
+              "{'metadata':{'finalizers':['example.com/keep']}}");
+    expect_statuses("200");
+    as_root("DELETE", url, "");
+}
+
+static void delete_kept_account(void)
+{
+    delete_despite_finalizer("/api/v1/namespaces/kube-system/serviceaccounts/ci");
+}
+
+static void delete_kept_token_secret(void)
+{
+    delete_despite_finalizer("/api/v1/namespaces/kube-system/secrets/ci");
+}
+
+static void replace_account(void)
+{
+    delete_account();
+    as_root("POST", "/api/v1/namespaces/kube-system/serviceaccounts", "{'metadata':{'name':'ci'}}");
+}
+
+static void replace_credential(void)
+{
+    revoke_credential();
+    as_root("POST", ACCESS, "{'name':'eve','role':'admin'}");
+}
+
 /* These nodes have no identity provider, so the records of its user are written directly. */
 #define PROVIDER_USER_ID "8000000000000001"
 
@@ -371,6 +413,7 @@ static const struct {
     void (*give)(void), (*take)(void);
 } revocations[] = {
     {give_credential, revoke_credential},
+    {give_credential, replace_credential},
     {give_created_credential, revoke_credential},
     {give_session, revoke_credential},
     {give_session, end_session},
@@ -379,11 +422,21 @@ static const struct {
     {give_aggregated_role, remove_label},
     {give_account, delete_binding},
     {give_account, delete_account},
+    {give_account, delete_kept_account},
+    {give_account, replace_account},
     {give_token_secret, delete_token_secret},
+    {give_token_secret, delete_kept_token_secret},
     {give_credential_of_provider_user, revoke_provider_user},
 };
 
-/* The partition ends when the node has a majority again, but has not heard of the revocation. */
+/* Ends the partition, and returns when the node has a majority again, but has not caught up. */
+static void reconnect(void)
+{
+    nodes[STALE].side = 0;
+    while (!core_sees_majority(nodes[STALE].rig.core))
+        cluster_run(1);
+}
+
 START_TEST(a_returning_node_does_not_rely_on_its_own_copy)
 {
     buf_auto_t expected = BUF_INIT;
@@ -396,9 +449,7 @@ START_TEST(a_returning_node_does_not_rely_on_its_own_copy)
     revocations[_i].take();
     cluster_run(1000);
     describe_access(1, &expected);
-    nodes[STALE].side = 0;
-    while (!core_sees_majority(nodes[STALE].rig.core))
-        cluster_run(1);
+    reconnect();
     send_call(STALE, token, "GET", CORE "secrets/old", JSON, "");
     expect_statuses("200");
     for (size_t kind = 0; kind < ARRAY_LENGTH(kinds); kind++)
@@ -407,6 +458,96 @@ START_TEST(a_returning_node_does_not_rely_on_its_own_copy)
     send_call(STALE, token, "POST", ACCESS, JSON, "{'name':'back','role':'admin'}");
     expect_statuses("401 403");
     expect_access(&expected);
+}
+END_TEST
+
+/* The node that enforces the quotas gets these writes before this one can tell that they give
+ * access: the first changes a Secret that this node lacks, and the second awaits its mutation. */
+static void send_forwarded_write(int which, const char *name)
+{
+    char url[200], body[400];
+    if (which == 0) {
+        TEXT_FORMAT(url, CORE "secrets/%s?fieldManager=m2&force=true", name);
+        send_call(STALE, token, "PATCH", url, APPLY_TYPE,
+                  "{'apiVersion':'v1','kind':'Secret','data':{'token':''}}");
+    } else {
+        TEXT_FORMAT(body,
+                    "{'metadata':{'name':'%s'},'spec':{'containers':[{'name':'c','image':'i',"
+                    "'securityContext':{'privileged':true}}]}}",
+                    name);
+        send_call(STALE, token, "POST", CORE "pods", JSON, body);
+    }
+}
+
+static void prepare_forwarding(void)
+{
+    create_old_objects();
+    as_root("POST", "/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations",
+            "{'metadata':{'name':'a'},'webhooks':[{'name':'a.example.com','clientConfig':{'url':"
+            "'https://hooks.example.com'},'sideEffects':'None','failurePolicy':'Ignore',"
+            "'admissionReviewVersions':['v1'],'rules':[{'operations':['CREATE'],'apiGroups':[''],"
+            "'apiVersions':['v1'],'resources':['pods']}]}]}");
+    give_aggregated_role();
+    cluster_run(2000);
+}
+
+/* The loop covers both writes, by a user who has lost the access and by one who has kept it. */
+START_TEST(a_returning_node_confirms_the_writes_that_it_forwards)
+{
+    const bool is_revoked = _i / 2 == 0;
+    prepare_forwarding();
+    nodes[STALE].side = 1;
+    if (is_revoked)
+        delete_binding();
+    if (_i % 2 == 0) {
+        send_object(1, "", "POST", 4, "new", "");
+        expect_statuses("201");
+    }
+    cluster_run(1000);
+    reconnect();
+    send_call(STALE, token, "GET", CORE "secrets/old", JSON, "");
+    expect_statuses("200");
+    send_forwarded_write(_i % 2, "new");
+    expect_statuses(is_revoked ? "401 403" : "200 201");
+}
+END_TEST
+
+/* The apply changes nothing on this node, but would restore what the majority has removed. */
+START_TEST(a_returning_node_does_not_apply_its_old_binding_again)
+{
+    static const char url[] = RBAC "clusterrolebindings/eve?fieldManager=m";
+    static const char binding[] =
+        "{" RBAC_VERSION "'kind':'ClusterRoleBinding'," BINDS(USER("eve"), "cluster-admin") "}";
+    buf_auto_t expected = BUF_INIT;
+    token[0] = '\0';
+    obtain(ACCESS, "{'name':'eve','role':'none'}");
+    send_call(1, "", "PATCH", url, APPLY_TYPE, binding);
+    expect_statuses("201");
+    cluster_run(2000);
+    nodes[STALE].side = 1;
+    if (_i == 0)
+        delete_binding();
+    else
+        as_root("PUT", url, "{'metadata':{'name':'eve'}," BINDS("", "cluster-admin") "}");
+    cluster_run(1000);
+    describe_access(1, &expected);
+    reconnect();
+    send_call(STALE, token, "PATCH", url, APPLY_TYPE, binding);
+    expect_statuses("401 403");
+    expect_access(&expected);
+}
+END_TEST
+
+/* Any node would accept such a Secret. */
+START_TEST(an_ordinary_secret_does_not_revive_a_token)
+{
+    char body[sizeof(token) + 100];
+    give_token_secret();
+    delete_token_secret();
+    TEXT_FORMAT(body, "{'metadata':{'name':'ci'},'stringData':{'token':'%s'}}", token);
+    as_root("POST", "/api/v1/namespaces/kube-system/secrets", body);
+    send_call(1, token, "GET", CORE "secrets", JSON, "");
+    expect_statuses("401");
 }
 END_TEST
 
@@ -442,6 +583,7 @@ START_TEST(a_revocation_names_the_nodes_that_have_not_confirmed_it)
     nodes[STALE].side = 0;
     cluster_run(30000);
     EXPECT_MATCH(SHOAL(2, "access revoke eve --check"), "All nodes have confirmed");
+    EXPECT_MATCH(shoal_exits(1, 2, NULL, "access revoke eva --check"), "knows of no revocation");
 }
 END_TEST
 
@@ -494,10 +636,14 @@ int main(void)
     TCase *tcase = tcase_create("revocations");
     tcase_add_loop_test(tcase, a_minority_gives_no_access, 0, 4);
     tcase_add_test(tcase, a_minority_accepts_a_manifest_whose_roles_are_unchanged);
+    tcase_add_test(tcase, a_dry_run_returns_no_token);
     tcase_add_loop_test(tcase, a_token_can_use_only_the_routes_that_give_no_access_on_a_minority, 0,
                         2);
     tcase_add_loop_test(tcase, a_returning_node_does_not_rely_on_its_own_copy, 0,
                         ARRAY_LENGTH(revocations));
+    tcase_add_loop_test(tcase, a_returning_node_confirms_the_writes_that_it_forwards, 0, 4);
+    tcase_add_loop_test(tcase, a_returning_node_does_not_apply_its_old_binding_again, 0, 2);
+    tcase_add_test(tcase, an_ordinary_secret_does_not_revive_a_token);
     tcase_add_test(tcase, a_tenant_with_many_bindings_does_not_hold_up_other_users);
     tcase_add_test(tcase, a_revocation_names_the_nodes_that_have_not_confirmed_it);
     tcase_add_test(tcase, a_ban_keeps_out_what_the_user_has_applied);
