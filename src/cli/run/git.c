@@ -72,7 +72,8 @@ static const char **git_environment(void)
 }
 
 /* Returns 0 or an error number. The file system monitor is another program that a repository can
- * name. */
+ * name. Git starts in "/", because an empty or relative entry of PATH or LD_LIBRARY_PATH would make
+ * it load a program or a library from the current directory. */
 static int spawn_git(const char *directory, const char *const *words, int out_fd, pid_t *ret_child)
 {
     const char *repository =
@@ -89,6 +90,7 @@ static int spawn_git(const char *directory, const char *const *words, int out_fd
     MEM_AUTO const char **variables = git_environment();
     posix_spawn_file_actions_t actions;
     ASSERT(posix_spawn_file_actions_init(&actions) == 0);
+    ASSERT(posix_spawn_file_actions_addchdir_np(&actions, "/") == 0);
     (void)posix_spawn_file_actions_adddup2(&actions, out_fd, STDOUT_FILENO);
     (void)posix_spawn_file_actions_addopen(&actions, STDERR_FILENO, "/dev/null", O_WRONLY, 0);
     const int code =

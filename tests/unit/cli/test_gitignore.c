@@ -151,6 +151,19 @@ START_TEST(a_repository_starts_no_program)
 }
 END_TEST
 
+START_TEST(git_is_not_loaded_from_the_current_directory)
+{
+    buf_auto_t path = BUF_INIT;
+    SHELL("printf '#!/bin/sh\\ntouch ~/ran\\n' >git && chmod +x git");
+    MEM_AUTO char *usual = mem_strdup(getenv("PATH"));
+    buf_printf(&path, ":%s", usual);
+    setenv("PATH", buf_text(&path), 1);
+    list_ours(NULL);
+    setenv("PATH", usual, 1);
+    SHELL("! rm ~/ran 2>/dev/null");
+}
+END_TEST
+
 START_TEST(the_files_of_a_directory_do_not_make_it_a_repository)
 {
     SHELL("echo x >.gitignore && git init -q . && git add -f x && git config core.worktree . && "
@@ -171,6 +184,7 @@ int main(void)
     tcase_add_test(tcase, a_nested_repository_has_its_own_rules);
     tcase_add_test(tcase, an_included_path_is_sent_even_without_a_repository);
     tcase_add_loop_test(tcase, a_repository_starts_no_program, 0, 2);
+    tcase_add_test(tcase, git_is_not_loaded_from_the_current_directory);
     tcase_add_test(tcase, the_files_of_a_directory_do_not_make_it_a_repository);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
