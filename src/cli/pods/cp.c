@@ -178,6 +178,8 @@ static int run(struct cli *cli, const struct cli_arguments *arguments)
                                "one argument must be POD:PATH and the other a local path");
     if (local[0] == '\0' || (!out && strchr(remote, ':')[1] == '\0'))
         return cli_usage_error(cli, arguments, "a path is missing");
+    if (string_equal(local, "-"))
+        return cli_usage_error(cli, arguments, "tar streams are not supported; specify a path");
     if (!out && access(local, R_OK) < 0)
         return error_set_errno(&error, errno, "%s", local), cli_fail(cli, &error);
     struct cp_source source = {.container = cli_value(arguments, "container")};
