@@ -69,12 +69,21 @@ case_the_results_of_a_run_come_back() {
     _lab wait job/d --for=condition=Complete --timeout=60s
     expect_match "the omissions" 'hidden: \.cache.*executable bits: tool.*succeeded' "$(_lab cp job/d: . 2>&1 && echo succeeded)"
     expect_equal "the files" step/.metadata "$(find "$context" \( -name .cache -o -name .metadata -o -name tool -executable \) -printf %P)"
+    expect_fail 2 _lab cp job/d:/workspace/tool -
     _lab cp job/d:/workspace/.cache .
     _lab cp job/d:/workspace/tool .
     [[ -f $context/.cache && -x $context/tool ]] || fail "a file that was named did not arrive as it is"
     _lab delete job d
     _lab run --rm --image "$image" -- sh -c 'echo 2 | tee .cache >step/.metadata'
     expect_equal "a second run" 2 "$(cat "$context"/{.cache,step/.metadata})"
+
+    # A line without a value in another file would pass that variable to the next run.
+    mkdir "$context/stages"
+    echo A=1 >"$context/stages/variables"
+    ln -s stages "$context/stage"
+    _lab run --name e --env-file stage/variables --image "$image" -- sh -c 'mkdir decoy; echo TOKEN >decoy/variables; rm stage; ln -s decoy stage'
+    expect_equal "the link to the file of --env-file" stages "$(readlink "$context/stage")"
+    _lab delete job/e pvc/workspace-e-0
 
     _lab run -d --name c --image "$image" -- sh -c 'echo later >config'
     _lab wait job/c --for=condition=Complete --timeout=60s

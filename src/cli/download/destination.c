@@ -3,8 +3,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <sodium.h>
-#include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -18,16 +16,19 @@
 #include "os/file.h"
 #include "os/platform.h"
 #include "src/cli/download/file_kinds.h"
+#include "src/cli/download/homes.h"
 #include "src/cli/download/links.h"
 #include "src/cli/download/partial.h"
 #include "src/cli/download/survey.h"
 #include "src/cli/output/output.h"
+#include "src/cli/run/gitignore.h"
 
 #define OMISSIONS_SHOWN_MAX 50 /* For each reason. */
 
 #define OMITTED_HIDDEN "Omitted, because they are hidden"
 #define OMITTED_OBEYED "Omitted, because Shoal or Git would obey them"
-#define OMITTED_LINK   "Omitted, because they link to something that the pod did not have"
+#define OMITTED_LINK   "Omitted, because they link to something that a pod may not use"
+#define OMITTED_LONG   "Omitted, because their paths are too long"
 #define NOT_EXECUTABLE "Received without their executable bits"
 
 static const char *const kind_headings[] = {
@@ -36,6 +37,7 @@ static const char *const kind_headings[] = {
     [FILE_KIND_GIT_SETTINGS] = "Omitted, because they belong to Git",
     [FILE_KIND_BARE_REPOSITORY] = "Omitted, because they belong to Git",
     [FILE_KIND_COMPOSE] = "Omitted, because they are Compose files",
+    [FILE_KIND_MANIFEST] = "Omitted, because they are manifests",
     [FILE_KIND_DOCKERFILE] = "Omitted, because they control image builds",
     [FILE_KIND_VARIABLES] = "Omitted, because they set variables",
     [FILE_KIND_RESERVED] = "Omitted, because their names are reserved",
@@ -44,9 +46,10 @@ static const char *const kind_headings[] = {
 struct destination {
     struct destination_options options;
     int fd;
-    char *root;            /* Absolute, without links, and with a final "/". */
-    char *home;            /* The same for the user's home directory, or NULL. */
-    struct survey *survey; /* NULL until the first decision, which precedes the first write. */
+    char *root;               /* Absolute, without links, and with a final "/". */
+    json_t *homes;            /* From homes_list(). */
+    struct gitignore *ignore; /* NULL until a link arrives. */
+    struct survey *survey;    /* NULL until the first decision, which precedes the first write. */
     json_t *created;   /* The keys are the topmost directories that this download has created. */
     json_t *inspected; /* For links_lead_to_known(). */
     json_t *omissions; /* Maps each heading to a set of names. */
@@ -54,33 +57,10 @@ struct destination {
 
 /* ---- Directories that came from a pod */
 
-/* Gets the path of the empty record which says that a run, or else a copy, has created a directory.
- * The pod chooses the directory's name, so the hash must resist collisions. The inode number tells
- * it from a directory that the user has created in its place, if the file system does not reuse it.
- */
-static bool origin_record(const struct destination *destination, const char *path, bool is_copy,
-                          struct buf *record)
-{
-    uint8_t hash[crypto_generichash_BYTES_MIN];
-    char name[2 * sizeof(hash) + 1];
-    struct stat status;
-    buf_auto_t key = BUF_INIT;
-    buf_printf(&key, "%s%s%s", destination->root, path, path[0] != '\0' ? "/" : "");
-    if (stat(buf_text(&key), &status) < 0)
-        return false;
-    buf_printf(&key, " %ju %s", (uintmax_t)status.st_ino, is_copy ? "copy" : "run");
-    ASSERT(sodium_init() >= 0);
-    ASSERT(crypto_generichash(hash, sizeof(hash), key.data, key.size_bytes, NULL, 0) == 0);
-    return local_records_path(destination->options.environment,
-                              sodium_bin2hex(name, sizeof(name), hash, sizeof(hash)), record);
-}
-
-/* Also renews the record, so that it lasts as long as it is used. */
 static bool has_origin(const struct destination *destination, const char *path, bool is_copy)
 {
-    buf_auto_t record = BUF_INIT;
-    return origin_record(destination, path, is_copy, &record) &&
-           utimensat(AT_FDCWD, buf_text(&record), NULL, 0) == 0;
+    return local_records_has_origin(
+        &(struct local_origin){destination->options.environment, destination->root, path, is_copy});
 }
 
 static bool is_downloaded(void *user, const char *path)
@@ -90,10 +70,9 @@ static bool is_downloaded(void *user, const char *path)
 
 static void note_created(struct destination *destination, const char *path)
 {
-    buf_auto_t record = BUF_INIT;
     json_object_set_new_nocheck(destination->created, path, json_true());
-    if (origin_record(destination, path, destination->options.is_copy, &record))
-        (void)local_records_write(buf_text(&record), "");
+    local_records_note_origin(&(struct local_origin){
+        destination->options.environment, destination->root, path, destination->options.is_copy});
 }
 
 bool destination_has_created(const struct destination *destination, const char *path)
@@ -114,17 +93,19 @@ static bool is_new_directory(const struct destination *destination, const char *
             errno == ENOENT);
 }
 
-/* Returns true if a run has created the directory, or one between it and the root. */
-static bool is_directory_of_run(const struct destination *destination, const char *path)
+/* Returns true if a download of this kind has created the directory, or one between it and the
+ * root. The root of a run is the user's project, whatever has created it. */
+static bool is_directory_of_pod(const struct destination *destination, const char *path)
 {
+    const bool is_copy = destination->options.is_copy;
     MEM_AUTO char *rest = mem_strdup(path);
     if (is_new_directory(destination, path))
         return true;
-    while (rest[0] != '\0' && !has_origin(destination, rest, false)) {
+    while (rest[0] != '\0' && !has_origin(destination, rest, is_copy)) {
         char *slash = strrchr(rest, '/');
         *(slash != NULL ? slash : rest) = '\0';
     }
-    return rest[0] != '\0';
+    return rest[0] != '\0' || (is_copy && has_origin(destination, "", true));
 }
 
 /* ---- The directory */
@@ -132,7 +113,7 @@ static bool is_directory_of_run(const struct destination *destination, const cha
 /* Returns a new string, or NULL. */
 static char *real_directory(const char *path)
 {
-    MEM_AUTO char *real = path != NULL ? realpath(path, NULL) : NULL;
+    MEM_AUTO char *real = realpath(path, NULL);
     buf_auto_t text = BUF_INIT;
     if (real == NULL)
         return NULL;
@@ -146,7 +127,7 @@ struct destination *destination_open(const char *directory,
     struct destination *destination = MEM_NEW(struct destination);
     *destination = (struct destination){.options = *options,
                                         .fd = -1,
-                                        .home = real_directory(options->environment("HOME")),
+                                        .homes = homes_list(options->environment("HOME")),
                                         .created = json_object(),
                                         .inspected = json_object(),
                                         .omissions = json_object()};
@@ -167,7 +148,8 @@ void destination_free(struct destination *destination)
         return;
     fd_close(destination->fd);
     mem_free(destination->root);
-    mem_free(destination->home);
+    json_decref(destination->homes);
+    gitignore_free(destination->ignore);
     survey_free(destination->survey);
     json_decref(destination->created);
     json_decref(destination->inspected);
@@ -233,29 +215,46 @@ static const struct survey *survey_of(struct destination *destination)
 
 /* A copy of a source tree needs its Dockerfile and its Compose file. In a new directory, Shoal does
  * not read those until the user goes there. It does enter a nested repository by itself, and a
- * nested ".gitignore" can take back the rules above it. */
+ * nested ".gitignore" can take back the rules above it. Whoever applies a pod's directory knows
+ * that the manifests are the pod's. */
 static const char *why_kind_is_omitted(struct destination *destination, enum file_kind kind,
                                        const char *directory)
 {
     const bool is_read_from_above =
         kind == FILE_KIND_REPOSITORY || kind == FILE_KIND_RESERVED ||
         (kind == FILE_KIND_GIT_SETTINGS && survey_has_git_rules(survey_of(destination)));
+    if (kind == FILE_KIND_MANIFEST && is_directory_of_pod(destination, directory))
+        return NULL;
     return kind == FILE_KIND_DATA || (destination->options.is_copy && !is_read_from_above &&
                                       is_new_directory(destination, directory))
                ? NULL
                : kind_headings[kind];
 }
 
-/* The hidden entries of the home directory configure Git, ssh and Shoal itself. */
+/* The hidden entries of a home directory configure Git, ssh and Shoal itself. */
 static bool may_be_hidden(const struct destination *destination, const char *directory)
 {
     buf_auto_t path = BUF_INIT;
     if (!destination->options.is_copy)
-        return is_directory_of_run(destination, directory);
+        return is_directory_of_pod(destination, directory);
     buf_printf(&path, "%s%s%s", destination->root, directory, directory[0] != '\0' ? "/" : "");
-    MEM_AUTO char *folded = file_path_fold(buf_text(&path)),
-                  *home = file_path_fold(string_or_empty(destination->home));
-    return !string_equal(folded, home);
+    MEM_AUTO char *folded = file_path_fold(buf_text(&path));
+    JSON_ARRAY_FOREACH (home, destination->homes) {
+        MEM_AUTO char *other = file_path_fold(json_text(home));
+        if (string_equal(folded, other))
+            return false;
+    }
+    return true;
+}
+
+/* Takes the first `length` bytes of `path`. Git runs the hooks there when the user pushes. */
+static bool is_bare_repository(const struct destination *destination, const char *path,
+                               size_t length)
+{
+    buf_auto_t head = BUF_INIT;
+    buf_printf(&head, "%.*s/HEAD", (int)length, path);
+    fd_auto_t fd = openat(destination->fd, buf_text(&head), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    return fd >= 0 && file_kind_of_contents("head", fd) == FILE_KIND_BARE_REPOSITORY;
 }
 
 /* Returns a heading, or NULL. `*ret_length` receives the length of the part of `path` that is
@@ -272,6 +271,9 @@ static const char *why_name_is_omitted(struct destination *destination, const ch
         heading = why_kind_is_omitted(destination, file_kind_of_name(name), directory);
         if (heading == NULL && name[0] == '.' && !may_be_hidden(destination, directory))
             heading = OMITTED_HIDDEN;
+        if (heading == NULL && !destination->options.is_copy &&
+            is_bare_repository(destination, path, *ret_length))
+            heading = kind_headings[FILE_KIND_BARE_REPOSITORY];
     }
     return heading;
 }
@@ -280,6 +282,8 @@ static const char *why_contents_are_omitted(struct destination *destination, con
                                             int fd)
 {
     MEM_AUTO char *name = file_path_fold(path_last_name(path)), *directory = path_directory(path);
+    if (destination->options.is_copy && destination_has_created(destination, directory))
+        return NULL; /* No contents are omitted there, so a large copy is not parsed. */
     return why_kind_is_omitted(destination, file_kind_of_contents(name, fd), directory);
 }
 
@@ -294,7 +298,9 @@ static const char *why_path_is_omitted(struct destination *destination, const ch
         return heading;
     *ret_length = strlen(path);
     buf_printf(&absolute, "%s%s", destination->root, path);
-    if (survey_has(survey, buf_text(&absolute)))
+    if (absolute.size_bytes >= PATH_MAX) /* It cannot be checked, and would fail every upload. */
+        return OMITTED_LONG;
+    if (path_set_has(survey_paths(survey), buf_text(&absolute)))
         return OMITTED_OBEYED;
     if (stat(buf_text(&absolute), &status) < 0 || !S_ISREG(status.st_mode))
         return NULL;
@@ -330,16 +336,37 @@ bool destination_admits_contents(struct destination *destination, const char *pa
                              strlen(path));
 }
 
+/* A link to an executable file would be an executable result, with a name of the pod's choice. */
 static enum link_target classify_target(void *user, const char *path)
 {
+    struct destination *destination = user;
+    struct stat status;
     size_t length = 0;
-    if (path[0] != '\0' && why_path_is_omitted(user, path, &length) != NULL)
+    if ((path[0] != '\0' && why_path_is_omitted(destination, path, &length) != NULL) ||
+        (!destination->options.is_copy && fstatat(destination->fd, path, &status, 0) == 0 &&
+         S_ISREG(status.st_mode) && (status.st_mode & 0111) != 0))
         return LINK_TARGET_FORBIDDEN;
-    return destination_has_created(user, path) ? LINK_TARGET_NEW : LINK_TARGET_OTHER;
+    return destination_has_created(destination, path) ? LINK_TARGET_NEW : LINK_TARGET_OTHER;
 }
 
-/* A link in the place of a directory would redirect the references to the files below it. Git also
- * accepts a "HEAD" that is a link into "refs". */
+static bool is_link_harmless(struct destination *destination, const struct links_context *context,
+                             const char *path)
+{
+    MEM_AUTO char *directory = path_directory(path);
+    if (!links_lead_to_known(context, path))
+        return false;
+    if (destination->options.is_copy && is_directory_of_pod(destination, directory))
+        return true;
+    if (destination->ignore == NULL) {
+        MEM_AUTO char *root = mem_strndup(destination->root, strlen(destination->root) - 1);
+        destination->ignore = gitignore_new(root, &ERROR_INIT);
+    }
+    return destination->ignore != NULL && links_keep_ignored(context, destination->ignore, path);
+}
+
+/* A link in the place of a directory would redirect the references to the files below it. One with
+ * the name of a document gives that name to a file whose contents nobody checks. Git also accepts a
+ * "HEAD" that is a link into "refs". */
 bool destination_admits_link(struct destination *destination, const char *path, const json_t *links,
                              const json_t *known)
 {
@@ -349,11 +376,12 @@ bool destination_admits_link(struct destination *destination, const char *path, 
                                           .inspected = destination->inspected,
                                           .classify = classify_target,
                                           .user = destination};
-    MEM_AUTO char *name = file_path_fold(path_last_name(path));
-    const char *heading = links_lead_to_known(&context, path) ? NULL : OMITTED_LINK;
+    MEM_AUTO char *name = file_path_fold(path_last_name(path)), *directory = path_directory(path);
+    const char *heading = is_link_harmless(destination, &context, path) ? NULL : OMITTED_LINK;
     buf_auto_t absolute = BUF_INIT;
     buf_printf(&absolute, "%s%s", destination->root, path);
-    if (survey_has_below(survey_of(destination), buf_text(&absolute)))
+    if (path_set_has_below(survey_paths(survey_of(destination)), buf_text(&absolute)) ||
+        (file_name_is_document(name) && !is_directory_of_pod(destination, directory)))
         heading = OMITTED_OBEYED;
     if (string_equal(name, "head") &&
         string_has_prefix(json_text(json_object_get(links, path)), "refs/"))

@@ -2,18 +2,18 @@
 
 #include <fnmatch.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/array.h"
 #include "base/buf.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "model/encoding/yaml_modern.h"
 
-/* How much of a file is read: a Dockerfile starts with FROM, but a Compose file may define anchors
- * before its services. */
-#define TEXT_START_BYTES ((size_t)4 << 10)
-#define YAML_START_BYTES ((size_t)1 << 20)
-#define OBJECT_ID_DIGITS 40 /* The shortest one that Git accepts in "HEAD". */
+#define TEXT_START_BYTES ((size_t)4 << 10) /* Enough for the comments before a FROM. */
+#define OBJECT_ID_DIGITS 40                /* The shortest one that Git accepts in "HEAD". */
 
 /* ---- Names */
 
@@ -109,10 +109,50 @@ bool file_name_is_yaml(const char *name)
     return ending != NULL && STRING_IS_ONE_OF(ending, ".yaml", ".yml");
 }
 
-/* ---- Contents */
+bool file_name_is_document(const char *name)
+{
+    return file_name_is_yaml(name) || string_equal(string_or_empty(strrchr(name, '.')), ".json");
+}
 
+/* ---- Contents. YAML can spell a key in many ways, so documents are parsed as their readers do. */
+
+json_t *file_compose_models(const char *text)
+{
+    static const char *const tags[] = {"!reset", "!override", NULL};
+    json_t *models = json_array();
+    struct model_documents documents;
+    if (model_documents_parse_modern(bytes_of_string(text), &MODEL_LIMITS_DEFAULT, tags, &documents,
+                                     &ERROR_INIT) < 0)
+        return models;
+    for (size_t i = 0; i < documents.count; i++) {
+        json_t *model = documents.items[i].json;
+        if (json_object_get(model, "services") != NULL || json_object_get(model, "include") != NULL)
+            json_array_append(models, model);
+    }
+    model_documents_fini(&documents);
+    return models;
+}
+
+static bool is_manifest(struct bytes text)
+{
+    struct model_documents documents;
+    bool has_object = false;
+    if (model_documents_parse(text.data, text.size_bytes, &MODEL_LIMITS_DEFAULT, &documents,
+                              &ERROR_INIT) < 0)
+        return false;
+    for (size_t i = 0; i < documents.count; i++)
+        has_object |= json_object_get(documents.items[i].json, "apiVersion") != NULL &&
+                      json_object_get(documents.items[i].json, "kind") != NULL;
+    model_documents_fini(&documents);
+    return has_object;
+}
+
+/* Also recognizes a file that has an error, because the user may be editing it. */
 static bool has_services(char *text)
 {
+    json_auto_t *models = file_compose_models(text);
+    if (json_array_size(models) > 0)
+        return true;
     TOKENS_FOREACH (line, text, "\r\n")
         if (string_has_prefix(line, "services:") || string_has_prefix(line, "include:"))
             return true;
@@ -142,16 +182,30 @@ static bool starts_with_from(char *text)
     return false;
 }
 
+static enum file_kind kind_of_document(const char *name, int fd)
+{
+    struct stat status;
+    if (fstat(fd, &status) < 0 || (uint64_t)status.st_size > MODEL_LIMITS_DEFAULT.size_bytes_max)
+        return FILE_KIND_DATA;
+    MEM_AUTO char *text = MEM_NEW_ARRAY(char, (size_t)status.st_size + 1);
+    const ssize_t count = pread(fd, text, (size_t)status.st_size, 0);
+    if (count <= 0)
+        return FILE_KIND_DATA;
+    const bool has_objects = is_manifest((struct bytes){(const uint8_t *)text, (size_t)count});
+    if (file_name_is_yaml(name) && has_services(text))
+        return FILE_KIND_COMPOSE;
+    return has_objects ? FILE_KIND_MANIFEST : FILE_KIND_DATA;
+}
+
 enum file_kind file_kind_of_contents(const char *name, int fd)
 {
-    const size_t size_bytes = file_name_is_yaml(name) ? YAML_START_BYTES : TEXT_START_BYTES;
-    MEM_AUTO char *text = MEM_NEW_ARRAY(char, size_bytes + 1);
-    if (pread(fd, text, size_bytes, 0) <= 0)
+    char text[TEXT_START_BYTES + 1] = "";
+    if (file_name_is_document(name))
+        return kind_of_document(name, fd);
+    if (pread(fd, text, TEXT_START_BYTES, 0) <= 0)
         return FILE_KIND_DATA;
     if (string_equal(name, "head") && (string_has_prefix(text, "ref:") ||
                                        strspn(text, "0123456789abcdefABCDEF") >= OBJECT_ID_DIGITS))
         return FILE_KIND_BARE_REPOSITORY;
-    if (file_name_is_yaml(name))
-        return has_services(text) ? FILE_KIND_COMPOSE : FILE_KIND_DATA;
     return starts_with_from(text) ? FILE_KIND_DOCKERFILE : FILE_KIND_DATA;
 }

@@ -2,10 +2,12 @@
 #ifndef SHOAL_CLI_DOWNLOAD_FILE_KINDS_H
 #define SHOAL_CLI_DOWNLOAD_FILE_KINDS_H
 
+#include <jansson.h>
 #include <stdbool.h>
 
 /* Starts the name of a file that is being received. */
-#define FILE_PARTIAL_PREFIX ".shoal-partial-"
+#define FILE_PARTIAL_PREFIX    ".shoal-partial-"
+#define FILE_COMPOSE_BYTES_MAX ((size_t)1 << 20) /* `shoal up` rejects a larger file. */
 
 enum file_kind {
     FILE_KIND_DATA,
@@ -13,6 +15,7 @@ enum file_kind {
     FILE_KIND_GIT_SETTINGS,    /* Such as ".gitignore" */
     FILE_KIND_BARE_REPOSITORY, /* The "HEAD" that turns its directory into a repository */
     FILE_KIND_COMPOSE,
+    FILE_KIND_MANIFEST,   /* `shoal apply -f DIRECTORY` takes it without being told its name */
     FILE_KIND_DOCKERFILE, /* Also its ignore file */
     FILE_KIND_VARIABLES,  /* Such as ".env" */
     FILE_KIND_RESERVED,   /* A name that Shoal or the image format uses */
@@ -28,5 +31,10 @@ enum file_kind file_kind_of_name(const char *name);
 enum file_kind file_kind_of_contents(const char *name, int fd);
 /* Returns true if a file with this folded name may be a Compose file. */
 bool file_name_is_yaml(const char *name);
+/* Returns true if it may be a Compose file or a manifest. */
+bool file_name_is_document(const char *name);
+
+/* Returns a new array with those documents of a text that have services or includes. */
+json_t *file_compose_models(const char *text);
 
 #endif

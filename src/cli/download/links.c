@@ -100,3 +100,37 @@ bool links_lead_to_known(const struct links_context *context, const char *path)
     }
     return false;
 }
+
+/* Returns what gitignore_check() does, for a file at `path`, or else for one in the directory
+ * `path`, because a rule may name only the entries. */
+static int check_ignored(struct gitignore *ignore, const char *path, bool is_directory)
+{
+    buf_auto_t file = BUF_INIT;
+    int verdict = 0;
+    buf_printf(&file, "%s%s%s", path, is_directory && path[0] != '\0' ? "/" : "",
+               is_directory ? "entry" : "");
+    const char *text = buf_text(&file);
+    for (const char *end = text; verdict == 0 && *end != '\0';) {
+        end += 1 + strcspn(end + 1, "/");
+        MEM_AUTO char *start = mem_strndup(text, (size_t)(end - text));
+        verdict = gitignore_check(ignore, start, *end == '/', &ERROR_INIT);
+    }
+    return verdict;
+}
+
+/* A later download may turn a file into a link to a directory, but a directory stays one. */
+bool links_keep_ignored(const struct links_context *context, struct gitignore *ignore,
+                        const char *path)
+{
+    char target[PATH_MAX];
+    struct stat status = {.st_mode = 0};
+    TEXT_COPY(target, path);
+    if (!follow_link(target, json_text(json_object_get(context->arriving, path))))
+        return false;
+    (void)fstatat(context->dir_fd, target, &status, AT_SYMLINK_NOFOLLOW);
+    for (int is_directory = S_ISDIR(status.st_mode); is_directory < 2; is_directory++)
+        if (check_ignored(ignore, path, is_directory) != 0 &&
+            check_ignored(ignore, target, is_directory) != 1)
+            return false;
+    return true;
+}

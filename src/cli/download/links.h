@@ -7,6 +7,8 @@
 #include <jansson.h>
 #include <stdbool.h>
 
+#include "src/cli/run/gitignore.h"
+
 enum link_target {
     LINK_TARGET_FORBIDDEN, /* A pod may not write there. */
     LINK_TARGET_NEW,       /* It is, or is in, a directory that the download has created. */
@@ -27,5 +29,9 @@ struct links_context {
 /* Returns true if the arriving link `path` leads into a new directory, to a known regular file, or
  * to a directory that has only known files. */
 bool links_lead_to_known(const struct links_context *context, const char *path);
+/* Returns false if Git ignores the path of the arriving link, but not its target. What the user
+ * later writes to that path, such as a key, would be sent. `ignore` has the root `dir_fd`. */
+bool links_keep_ignored(const struct links_context *context, struct gitignore *ignore,
+                        const char *path);
 
 #endif

@@ -3,11 +3,13 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <sodium.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/assert.h"
 #include "base/memory.h"
 #include "os/file.h"
 
@@ -50,4 +52,38 @@ void local_records_prune(local_records_environment *environment, int64_t now_s)
             status.st_mtime < now_s - RECORD_KEPT_S)
             (void)unlinkat(dirfd(directory), entry->d_name, 0);
     closedir(directory);
+}
+
+/* ---- Directories that came from a pod */
+
+/* The record is empty. The pod chooses the directory's name, so the hash must resist collisions.
+ * The inode number tells it from a directory that the user has created in its place, if the file
+ * system does not reuse it. */
+static bool origin_record(const struct local_origin *origin, struct buf *record)
+{
+    uint8_t hash[crypto_generichash_BYTES_MIN];
+    char name[2 * sizeof(hash) + 1];
+    struct stat status;
+    buf_auto_t key = BUF_INIT;
+    buf_printf(&key, "%s%s%s", origin->root, origin->path, origin->path[0] != '\0' ? "/" : "");
+    if (stat(buf_text(&key), &status) < 0)
+        return false;
+    buf_printf(&key, " %ju %s", (uintmax_t)status.st_ino, origin->is_copy ? "copy" : "run");
+    ASSERT(sodium_init() >= 0);
+    ASSERT(crypto_generichash(hash, sizeof(hash), key.data, key.size_bytes, NULL, 0) == 0);
+    return local_records_path(origin->environment,
+                              sodium_bin2hex(name, sizeof(name), hash, sizeof(hash)), record);
+}
+
+void local_records_note_origin(const struct local_origin *origin)
+{
+    buf_auto_t record = BUF_INIT;
+    if (origin_record(origin, &record))
+        (void)local_records_write(buf_text(&record), "");
+}
+
+bool local_records_has_origin(const struct local_origin *origin)
+{
+    buf_auto_t record = BUF_INIT;
+    return origin_record(origin, &record) && utimensat(AT_FDCWD, buf_text(&record), NULL, 0) == 0;
 }

@@ -19,4 +19,16 @@ int local_records_write(const char *path, const char *text);
 /* Deletes the records that have not been written for 90 days. */
 void local_records_prune(local_records_environment *environment, int64_t now_s);
 
+/* The fact that a run, or else a copy, has created a directory. */
+struct local_origin {
+    local_records_environment *environment;
+    const char *root; /* Absolute, without links, and with a final "/". */
+    const char *path; /* The directory, relative to that. May be "". */
+    bool is_copy;
+};
+
+void local_records_note_origin(const struct local_origin *origin);
+/* Also renews the record, so that it lasts as long as it is used. */
+bool local_records_has_origin(const struct local_origin *origin);
+
 #endif

@@ -6,6 +6,7 @@
 
 #include <stdbool.h>
 
+#include "src/cli/download/path_set.h"
 #include "src/cli/download/records.h"
 
 struct survey;
@@ -25,10 +26,8 @@ struct survey_request {
 struct survey *survey_new(const struct survey_request *request);
 void survey_free(struct survey *survey); /* Accepts NULL. */
 
-/* Returns true if something refers to the file with this absolute path. */
-bool survey_has(const struct survey *survey, const char *path);
-/* Returns true if something refers to a file below this absolute path. */
-bool survey_has_below(const struct survey *survey, const char *path);
+/* Returns the paths that something refers to. The set is borrowed. */
+const struct path_set *survey_paths(const struct survey *survey);
 /* Returns true if it has seen a repository or a ".gitignore". */
 bool survey_has_git_rules(const struct survey *survey);
 

@@ -7,8 +7,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/array.h"
 #include "base/hash.h"
+#include "base/json_foreach.h"
+#include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "dockerfile/ignore.h"
@@ -17,6 +18,8 @@
 #include "os/platform.h"
 #include "src/cli/client/resource.h"
 #include "src/cli/download/file_kinds.h"
+#include "src/cli/download/homes.h"
+#include "src/cli/download/path_set.h"
 #include "src/cli/images/upload.h"
 #include "src/cli/output/output.h"
 #include "src/cli/run/gitignore.h"
@@ -25,10 +28,8 @@
 #include "tar/members.h"
 
 /* A Job names the digest. The image is collected when neither the tag nor a Job refers to it. */
-#define FILES_IMAGE      "localhost/files/run"
-#define NAMES_SHOWN_MAX  20
-#define PASSWD_BYTES_MAX ((size_t)16 << 20)
-#define USER_UID_MIN     1000 /* Lower ones are services, whose homes include /var/www. */
+#define FILES_IMAGE     "localhost/files/run"
+#define NAMES_SHOWN_MAX 20
 
 struct names {
     struct buf text;
@@ -36,7 +37,8 @@ struct names {
 };
 
 struct selection {
-    const struct cli_arguments *arguments;
+    const char *root;
+    struct path_set *env_files;
     struct gitignore *ignore;
     int dir_fd;
     json_t *sent;
@@ -49,35 +51,16 @@ static bool is_within(const char *path, const char *directory)
            (string_equal(directory, "/") || strcspn(path + strlen(directory), "/") == 0);
 }
 
-/* HOME is root's under sudo, and may be unset. The static binary has no getpwent(). */
-static bool has_home_of_account(const char *real)
-{
-    buf_auto_t text = BUF_INIT;
-    (void)file_read_optional("/etc/passwd", PASSWD_BYTES_MAX, &text, &ERROR_INIT);
-    MEM_AUTO char *lines = mem_strdup(buf_text(&text));
-    for (char *rest = lines, *line; (line = strsep(&rest, "\n")) != NULL;) {
-        const char *fields[6];
-        for (size_t i = 0; i < ARRAY_LENGTH(fields); i++)
-            fields[i] = strsep(&line, ":");
-        const long uid = fields[5] != NULL ? strtol(fields[2], NULL, 10) : -1;
-        MEM_AUTO char *home = uid == 0 || uid >= USER_UID_MIN ? realpath(fields[5], NULL) : NULL;
-        if (home != NULL && is_within(home, real))
-            return true;
-    }
-    return false;
-}
-
 int workspace_check_directory(const struct cli *cli, const char *directory, struct error *error)
 {
-    const char *home = cli->io.environment("HOME");
-    MEM_AUTO char *real = realpath(directory, NULL),
-                  *real_home = realpath(home != NULL ? home : "/", NULL);
-    if (real != NULL &&
-        (is_within(real_home != NULL ? real_home : "/", real) || has_home_of_account(real)))
-        return error_set(error, ERROR_INVALID,
-                         "%s is or contains a home directory, which has private keys and "
-                         "settings; use a project's directory",
-                         real);
+    json_auto_t *homes = homes_list(cli->io.environment("HOME"));
+    MEM_AUTO char *real = realpath(directory, NULL);
+    JSON_ARRAY_FOREACH (home, homes)
+        if (real != NULL && is_within(json_text(home), real))
+            return error_set(error, ERROR_INVALID,
+                             "%s is or contains a home directory, which has private keys and "
+                             "settings; use a project's directory",
+                             real);
     return 0;
 }
 
@@ -99,15 +82,12 @@ static void print_names(const struct cli *cli, const char *heading, struct names
     buf_fini(&names->text);
 }
 
+/* Also returns true for a link on the way to such a file. */
 static bool is_env_file(const struct selection *selection, const char *path)
 {
-    struct stat given, found;
-    for (size_t i = 0; i < cli_values_count(selection->arguments, "env-file"); i++)
-        if (stat(cli_value_at(selection->arguments, "env-file", i), &given) == 0 &&
-            fstatat(selection->dir_fd, path, &found, 0) == 0 && given.st_dev == found.st_dev &&
-            given.st_ino == found.st_ino)
-            return true;
-    return false;
+    buf_auto_t absolute = BUF_INIT;
+    buf_printf(&absolute, "%s/%s", selection->root, path);
+    return path_set_has(selection->env_files, buf_text(&absolute));
 }
 
 /* A file is recorded before it is sent. If it changes in between, the record has the older version,
@@ -162,7 +142,10 @@ int workspace_upload(struct cli *cli, const struct cli_arguments *arguments, str
     const char *base = strrchr(root, '/');
     buf_printf(&name, FILES_IMAGE "-%08x", (unsigned)hash64_string(base, 0));
     fd_auto_t dir_fd = directory_open_path(root);
-    struct selection selection = {.arguments = arguments, .dir_fd = dir_fd, .sent = sent};
+    struct selection selection = {
+        .root = root, .env_files = path_set_new(), .dir_fd = dir_fd, .sent = sent};
+    for (size_t i = 0; i < cli_values_count(arguments, "env-file"); i++)
+        path_set_add(selection.env_files, "", cli_value_at(arguments, "env-file", i));
     const struct images_scope scope = {cli, client, resource_namespace(arguments)};
     const struct upload_request request = {
         .path = path, .name = buf_text(&name), .filter = select_file, .user = &selection};
@@ -171,6 +154,7 @@ int workspace_upload(struct cli *cli, const struct cli_arguments *arguments, str
                          add_includes(arguments, root, selection.ignore, error) == 0 &&
                          images_upload(&scope, &request, reference, error) == 0;
     gitignore_free(selection.ignore);
+    path_set_free(selection.env_files);
     print_names(cli, "Not sent, because Git ignores them (--include PATH sends one)",
                 &selection.ignored);
     print_names(cli, "Warning: the targets of these links are outside, and were not sent",

@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "os/platform.h"
 #include "src/cli/download/copy.h"
+#include "src/cli/download/destination.h"
 #include "tar/tarball.h"
 #include "tar/writer.h"
 #include "tests/unit/cli/fake.h"
@@ -144,6 +145,18 @@ START_TEST(a_merge_brings_nothing_that_would_be_obeyed)
 }
 END_TEST
 
+START_TEST(manifests_arrive_only_in_a_directory_that_a_copy_has_created)
+{
+    SHELL("echo '{apiVersion: v1, kind: Pod}' >$POD/tree/pod.yaml && touch there/own");
+    ck_assert_int_eq(receive(pack("tree"), "tree", "."), 0);
+    SHELL("echo '# second' >>$POD/tree/pod.yaml");
+    ck_assert_int_eq(receive(pack("tree"), "tree", "."), 0);
+    ck_assert_int_eq(receive(pack("tree"), "tree/.", "there"), 0);
+    SHELL("grep -q second tree/pod.yaml && test ! -e there/pod.yaml");
+    EXPECT_HAS(messages, "manifests: pod.yaml");
+}
+END_TEST
+
 START_TEST(an_empty_directory_counts_as_new_unless_the_user_is_in_it)
 {
     SHELL("touch $POD/tree/compose.yaml");
@@ -161,6 +174,16 @@ START_TEST(the_settings_in_the_home_directory_stay)
     ck_assert_int_eq(receive(pack("tree"), _i == 0 ? "tree/." : "home", _i == 0 ? ".." : "../.."),
                      0);
     SHELL("test -f ../sub/leaf -a ! -e ../.ssh");
+}
+END_TEST
+
+/* Under sudo, HOME is not the home directory that the user is in. Nothing is written here. */
+START_TEST(the_settings_of_another_account_stay)
+{
+    const struct destination_options options = {.environment = environment, .is_copy = true};
+    struct destination *destination = destination_open("/root", &options, &ERROR_INIT);
+    ck_assert(destination == NULL || !destination_admits(destination, ".profile"));
+    destination_free(destination);
 }
 END_TEST
 
@@ -223,8 +246,10 @@ int main(void)
     tcase_add_test(tcase, a_new_directory_is_a_faithful_copy);
     tcase_add_test(tcase, what_exists_keeps_its_permissions);
     tcase_add_test(tcase, a_merge_brings_nothing_that_would_be_obeyed);
+    tcase_add_test(tcase, manifests_arrive_only_in_a_directory_that_a_copy_has_created);
     tcase_add_loop_test(tcase, an_empty_directory_counts_as_new_unless_the_user_is_in_it, 0, 2);
     tcase_add_loop_test(tcase, the_settings_in_the_home_directory_stay, 0, 2);
+    tcase_add_test(tcase, the_settings_of_another_account_stay);
     tcase_add_test(tcase, a_file_that_the_user_names_arrives);
     tcase_add_loop_test(tcase, no_member_leaves_the_copy, 0, ARRAY_LENGTH(escapes));
     tcase_add_test(tcase, an_interrupted_copy_leaves_the_old_file);

@@ -1,5 +1,6 @@
 /* The receiver of a run's results, against a hostile or interrupted sender. */
 #include <fcntl.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -24,6 +25,10 @@ static int stream_fd;
 
 static const char *environment(const char *name)
 {
+    if (string_equal(name, "PATH"))
+        return "/usr/bin:p/bin";
+    if (string_equal(name, "LD_LIBRARY_PATH"))
+        return "/usr/local/cuda/lib64:p/lib";
     return string_equal(name, "HOME") ? fake_directory() : NULL;
 }
 
@@ -58,7 +63,7 @@ static void begin(void)
 
 static void end(void)
 {
-    SHELL("rm -rf outside p before .local");
+    SHELL("rm -rf outside p before .local .kube .ssh");
     destination_free(results.destination);
     tar_writer_free(writer);
     json_decref(listing);
@@ -198,6 +203,7 @@ START_TEST(a_hostile_member_changes_nothing)
 END_TEST
 
 #define SERVICE(fields) "echo 'services: {a: {" fields "}}' >"
+#define REPOSITORY      "rm -r .git && git init -q . && mkdir -p .git/hooks .git/info && "
 
 static const struct {
     const char *path;
@@ -245,6 +251,33 @@ static const struct {
     {"rules", "rm -r .git && git init -q . && git config core.excludesFile rules", NULL},
     {"shared", "rm -r .git && git init -q . && git config include.path ../shared", NULL},
     {"store/index", "rm -r .git && git init -q --separate-git-dir store .", NULL},
+    {"hooks/pre-push", REPOSITORY "git config core.hooksPath hooks", NULL},
+    {"code", REPOSITORY "ln -s ../../code .git/hooks/pre-commit", NULL},
+    {"code", REPOSITORY "ln -sf ../../code .git/info/exclude", NULL},
+    {"sub/bare/config", "git init -q --bare sub/bare", NULL},
+    {"stack.yaml", NULL, "{\"\\x73ervices\": {}}"},
+    {"sub/role.yml", NULL, "apiVersion: v1\nkind: ConfigMap\n"},
+    {"role.json", NULL,
+     "{\"kind\": \"List\", \"items\": [{\"apiVersion\": 1, \"\\u006bind\": 1}]}"},
+    {"more", "echo 'export COMPOSE_FILE=\"compose.yaml:${MORE:-more}\"' >.env", NULL},
+    {"vars", "echo COMPOSE_FILE=more >.env && " SERVICE("env_file: vars") "more", NULL},
+    {"vars",
+     "echo 'include: [sub/a]' >compose.yaml && echo 'include: [../compose.yaml, b]' >sub/a "
+     "&& " SERVICE("env_file: ../vars") "sub/b",
+     NULL},
+    {"vars",
+     SERVICE("extends: {file: ../outside/base}") "compose.yaml && " SERVICE(
+         "env_file: ../p/vars") "../outside/base",
+     NULL},
+    {"vars", SERVICE("env_file: \"${A:-${B:-vars}}\"") "compose.yaml", NULL},
+    {"second", "ln -s sub second && ln -s second first && ln -s first/rules .dockerignore", NULL},
+    {"token",
+     "mkdir ../.kube && echo 'users: [{name: a, user: {tokenFile: ../p/token}}]' >../.kube/config",
+     NULL},
+    {"code", "mkdir ../.ssh && ln -s ../p/code ../.ssh/config", NULL},
+    {"bin/shoal", NULL, NULL},
+    {"lib/libz.so.1", NULL, NULL},
+    {"lib/glibc-hwcaps/x86-64-v2/libz.so.1", NULL, NULL},
 };
 
 /* The file counts as sent if it exists, so that only the policy protects it. */
@@ -295,6 +328,31 @@ START_TEST(hidden_files_arrive_in_a_directory_that_some_run_has_created)
 }
 END_TEST
 
+START_TEST(files_that_only_resemble_obeyed_ones_arrive)
+{
+    offer("rendered/role.yaml", "apiVersion: v1\nkind: ConfigMap\n");
+    offer("metrics.json", "{\"kind\": \"loss\", \"include\": []}");
+    offer("root/usr/bin/git", "1");
+    offer("cache/blobs/1", "{}");
+    offer_link("cache/config.json", "blobs/1");
+    offer_link("root/bin", "usr/bin");
+    ck_assert_int_eq(transfer(), 0);
+    ck_assert_uint_eq(json_array_size(results.received), 6);
+}
+END_TEST
+
+START_TEST(a_path_that_no_upload_could_read_is_omitted)
+{
+    char path[PATH_MAX - 1] = "";
+    for (size_t i = 0; i + 1 < sizeof(path); i++)
+        path[i] = i % 200 == 199 ? '/' : 'a';
+    offer(path, "1");
+    results_plan(&results, listing);
+    ck_assert_uint_eq(json_object_size(results.wanted), 0);
+    ck_assert(destination_has_omitted(results.destination) && results_are_complete(&results));
+}
+END_TEST
+
 START_TEST(a_result_is_not_executable)
 {
     list("tool", 0);
@@ -337,6 +395,31 @@ START_TEST(a_link_to_something_that_the_pod_did_not_have_is_omitted)
 }
 END_TEST
 
+/* The pod has had each target, but the link's name gives it a new meaning. */
+static const char *const misleading_links[][2] = {
+    {"command", "tool"},
+    {"stack.yaml", "new/file"},
+    {"sub/role.json", "../code"},
+    {"tls.key", "code"},
+    {"keys", "new"},
+    {"tokens", "new"},
+    {"keys/a", "../new/file"},
+};
+
+START_TEST(a_link_does_not_give_its_target_a_meaning)
+{
+    SHELL("cd p && install code tool && printf '*.key\\nkeys/\\ntokens/*\\n' >.gitignore");
+    record_sent(results.record, "tool", false);
+    offer("new/file", "services: {}");
+    offer("new/1.key", "1");
+    offer_link("latest.key", "new/1.key");
+    offer_link(misleading_links[_i][0], misleading_links[_i][1]);
+    ck_assert_int_eq(transfer(), 0);
+    SHELL("test \"$(find p -type l | sort | xargs)\" = 'p/latest.key p/out'");
+    expect_omitted(misleading_links[_i][0]);
+}
+END_TEST
+
 START_TEST(a_link_does_not_redirect_a_reference)
 {
     SHELL("cd p && ln -s sub conf && ln -s conf/settings .env && " SERVICE(
@@ -344,10 +427,11 @@ START_TEST(a_link_does_not_redirect_a_reference)
     record_sent(results.record, "conf", false);
     offer("decoy/vars", "A=$TOKEN");
     offer_link("optional", "decoy");
-    offer_link("conf", "decoy");
+    list("conf", 5); /* It is not even requested. */
     ck_assert_int_eq(transfer(), 0);
     SHELL("test ! -e p/optional -a $(readlink p/conf) = sub");
     expect_omitted("optional");
+    expect_omitted("conf");
 }
 END_TEST
 
@@ -448,9 +532,13 @@ int main(void)
     tcase_add_loop_test(tcase, a_file_that_would_be_obeyed_is_omitted, 0, ARRAY_LENGTH(obeyed));
     tcase_add_test(tcase, the_file_of_the_variables_stays);
     tcase_add_test(tcase, hidden_files_arrive_in_a_directory_that_some_run_has_created);
+    tcase_add_test(tcase, files_that_only_resemble_obeyed_ones_arrive);
+    tcase_add_test(tcase, a_path_that_no_upload_could_read_is_omitted);
     tcase_add_test(tcase, a_result_is_not_executable);
     tcase_add_loop_test(tcase, a_link_to_something_that_the_pod_did_not_have_is_omitted, 0,
                         ARRAY_LENGTH(hostile_links));
+    tcase_add_loop_test(tcase, a_link_does_not_give_its_target_a_meaning, 0,
+                        ARRAY_LENGTH(misleading_links));
     tcase_add_test(tcase, a_link_does_not_redirect_a_reference);
     tcase_add_test(tcase, links_among_the_results_arrive);
     tcase_add_test(tcase, a_file_that_was_not_requested_is_rejected);
