@@ -20,4 +20,12 @@ struct core_feature {
     bool (*confirms)(struct bytes body); /* May be NULL. */
 };
 
+/* Visits the objects with which an agent of `schema` would not start, in key order. `feature` is
+ * the newest one that the object uses, or NULL if the object is quarantined or uses none that this
+ * build knows. O(n). */
+typedef void (*core_feature_visit)(void *context, const char *key,
+                                   const struct core_feature *feature);
+void core_each_above_schema(const struct core *core, uint16_t schema, core_feature_visit visit,
+                            void *context);
+
 #endif

@@ -114,6 +114,7 @@
         COMMAND(history) \
         COMMAND(quarantine_list) \
         COMMAND(quarantine_release) \
+        COMMAND(rollback_check) \
         COMMAND(set_aside_list) \
         COMMAND(set_aside_restore) \
         COMMAND(set_aside_discard) \

@@ -34,8 +34,8 @@ const struct cli_command command_version = {
     .synopsis = "",
     .summary = "Print the client and agent versions",
     .description =
-        "Also prints the commit and the library versions of this binary. An unreachable\n"
-        "agent is reported but is not an error.",
+        "Also prints the commit, the formats and the library versions of this binary. An\n"
+        "unreachable agent is reported but is not an error.",
     .options = options,
     .remote = true,
     .run = run_version,

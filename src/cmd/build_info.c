@@ -1,4 +1,4 @@
-/* The commit and the library versions that `shoal version` prints. */
+/* The commit, the formats and the library versions that `shoal version` prints. */
 #include <archive.h>
 #include <ares_version.h>
 #include <bzlib.h>
@@ -17,6 +17,7 @@
 #include <zlib.h>
 #include <zstd.h>
 
+#include "agent/formats.h"
 #include "base/array.h"
 #include "src/cmd/cmd_internal.h"
 
@@ -53,7 +54,10 @@ void build_info_print(FILE *out)
         {"zlib", zlibVersion()},
         {"zstd", ZSTD_versionString()},
     };
-    fprintf(out, "commit: %s\nlibraries:\n", build_commit);
+    const struct agent_formats formats = agent_formats();
+    fprintf(out, "commit: %s\n", build_commit);
+    /* The `shoal node upgrade` of other releases parses this line. */
+    fprintf(out, "formats: schema %u, disk %u\nlibraries:\n", formats.schema, formats.disk);
     for (size_t i = 0; i < ARRAY_LENGTH(libraries); i++)
         fprintf(out, "  %-12s%s\n", libraries[i].name, libraries[i].version);
     inventory_print(out);

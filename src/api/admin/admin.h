@@ -28,6 +28,9 @@ void blobs_handle(struct api_request *request);
 /* ---- gossip.c */
 void gossip_handle(struct api_request *request);
 
+/* ---- rollback.c */
+void rollback_handle(struct api_request *request);
+
 /* ---- trace.c */
 void trace_handle(struct api_request *request);
 

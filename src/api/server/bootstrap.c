@@ -17,9 +17,9 @@
 static bool is_about_node(const struct route *route)
 {
     static const char *const prefixes[] = {
-        "/healthz",         "/livez",         "/version",         "/metrics",
-        "/shoal/v1/gossip", "/shoal/v1/keys", "/shoal/v1/nodes/", "/shoal/v1/quarantines",
-        "/shoal/v1/servers"};
+        "/healthz",           "/livez",           "/version",         "/metrics",
+        "/shoal/v1/gossip",   "/shoal/v1/keys",   "/shoal/v1/nodes/", "/shoal/v1/quarantines",
+        "/shoal/v1/rollback", "/shoal/v1/servers"};
     for (size_t i = 0; i < ARRAY_LENGTH(prefixes); i++)
         if (string_has_prefix(route->path, prefixes[i]))
             return true;

@@ -81,7 +81,8 @@ bool safe_mode_excludes(struct api_request *request)
 {
     static const char *const served[] = {
         "/apis/auth",        "/openapi/",        "/shoal/v1/access",      "/shoal/v1/backup",
-        "/shoal/v1/events/", "/shoal/v1/gossip", "/shoal/v1/quarantines", "/shoal/v1/servers"};
+        "/shoal/v1/events/", "/shoal/v1/gossip", "/shoal/v1/quarantines", "/shoal/v1/rollback",
+        "/shoal/v1/servers"};
     const struct route *route = request->route;
     if (!core_is_in_safe_mode(request->api->host.core))
         return false;

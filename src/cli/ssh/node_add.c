@@ -185,7 +185,7 @@ static void format_install(const struct addition *addition, struct buf *script)
 static int install_host(struct addition *addition, struct error *error)
 {
     buf_auto_t script = BUF_INIT;
-    if (remote_upload(&addition->host, addition->seed_view, error) < 0)
+    if (remote_upload(&addition->host, addition->seed_view, false, error) < 0)
         return -1;
     int result = check_host(addition, error);
     if (result == 0 && addition->seed_view != NULL)

@@ -13,6 +13,7 @@
 #include "src/cli/ssh/remote.h"
 
 #define UPGRADE_TIMEOUT_TEXT "5m"
+#define UPGRADE_OPTIONS      "/etc/shoal/agent.conf"
 #define UPGRADE_PREVIOUS     "/usr/local/bin/shoal.previous"
 #define UPGRADE_RESTORE                                                                            \
     "echo Restoring the previous binary.; " UPGRADE_PREVIOUS " install && rm " UPGRADE_PREVIOUS
@@ -100,6 +101,60 @@ static int check_health(struct upgrade *upgrade, struct error *error)
                      "the cluster is not healthy; fix the problems above, or use --force");
 }
 
+/* ---- Whether the node can run the uploaded binary, and return to the installed one */
+
+static int read_formats(struct ssh *host, const char *script, struct remote_formats *ret_formats,
+                        struct error *error)
+{
+    buf_auto_t version = BUF_INIT;
+    if (ssh_run(host, script, (struct bytes){.data = NULL}, &version, error) < 0)
+        return error_prefix(error, "%s", script);
+    *ret_formats = remote_parse_formats(buf_text(&version));
+    return 0;
+}
+
+/* The installed agent lists the objects, because an earlier binary does not know their features. */
+static int check_objects(struct ssh *host, unsigned long schema, struct error *error)
+{
+    buf_auto_t script = BUF_INIT;
+    buf_printf(&script, "shoal admin rollback check --schema %lu", schema);
+    ssh_report(host, "looking for objects that the binary cannot read");
+    if (ssh_show(host, buf_text(&script), error) < 0)
+        return error_prefix(error, "the check above did not pass");
+    return 0;
+}
+
+/* With --help, the agent only parses its options. They are read in the form that `shoal install`
+ * writes. After other edits, a rejected option is found when the agent does not start. */
+static int check_options(struct ssh *host, struct error *error)
+{
+    if (ssh_show(host,
+                 "sed -n 's/^SHOAL_AGENT=\"\\(.*\\)\"$/\\1/p' " UPGRADE_OPTIONS " 2>/dev/null | "
+                 "tail -n 1 | xargs " REMOTE_UPLOAD " agent --help >/dev/null",
+                 error) < 0)
+        return error_prefix(error, "the binary rejects the options in " UPGRADE_OPTIONS);
+    return 0;
+}
+
+static int check_binary(struct ssh *host, struct error *error)
+{
+    struct remote_formats installed = {0}, uploaded = {0};
+    if (read_formats(host, "shoal version --client", &installed, error) < 0 ||
+        read_formats(host, REMOTE_UPLOAD " version --client", &uploaded, error) < 0)
+        return -1;
+    if (uploaded.disk != installed.disk)
+        return error_set(error, ERROR_CONFLICT,
+                         "the node has disk format %lu and the binary has %lu, so %s; see the "
+                         "changelog of the later version",
+                         installed.disk, uploaded.disk,
+                         uploaded.disk < installed.disk
+                             ? "its agent would not start"
+                             : "the node could not go back, not even after a failed upgrade");
+    if (uploaded.schema < installed.schema && check_objects(host, uploaded.schema, error) < 0)
+        return -1;
+    return check_options(host, error);
+}
+
 /* ---- Connecting to every node before changing any */
 
 static int check_identity(struct upgrade *upgrade, struct ssh *host, json_t *view,
@@ -165,8 +220,14 @@ static int prepare_hosts(struct upgrade *upgrade, const json_t *recorded, struct
         result = inventory_save(&upgrade->inventory, &upgrade->hosts[0], false, error);
     if (result == 0)
         result = check_health(upgrade, error);
+    const bool may_be_older = cli_flag(arguments, "rollback", false);
     for (size_t i = 0; result == 0 && i < upgrade->hosts_count; i++)
-        if (remote_upload(&upgrade->hosts[i], upgrade->view, error) < 0)
+        if (remote_upload(&upgrade->hosts[i], upgrade->view, may_be_older, error) < 0)
+            result = error_prefix(error, "%s", upgrade->hosts[i].name);
+    /* This follows the slow uploads, because users can write new objects until an earlier agent
+     * has started and closed the feature gates. */
+    for (size_t i = 0; result == 0 && i < upgrade->hosts_count; i++)
+        if (check_binary(&upgrade->hosts[i], error) < 0)
             result = error_prefix(error, "%s", upgrade->hosts[i].name);
     return result;
 }
@@ -305,6 +366,7 @@ static int run_node_upgrade(struct cli *cli, const struct cli_arguments *argumen
 static const struct cli_option node_upgrade_options[] = {
     REMOTE_OPTION_CONTEXT,
     {.name = "replace-shims", .help = "Also replace old shims, which restarts their pods"},
+    {.name = "rollback", .help = "Accept a binary of the previous release"},
     {.name = "timeout",
      .value = "DURATION",
      .help = "Time for the cluster to become healthy after each node "
@@ -325,10 +387,14 @@ const struct cli_command command_node_upgrade = {
         "Pods keep running. The command stops at the first failure, and restores the previous\n"
         "binary on a node whose new agent does not start.\n"
         "\n"
+        "To go back, run the later release with --rollback, and pass the earlier one as --binary.\n"
+        "If that one cannot read an object, the command lists the object and changes no node.\n"
+        "\n"
         "Containers keep the shim that started them. With --replace-shims, each node with an old\n"
         "shim leaves the cluster as in `shoal leave --keep-volumes`, and joins again.",
     .examples = "./shoal node upgrade\n"
                 "./shoal node upgrade --replace-shims\n"
+                "shoal node upgrade --rollback --binary previous/shoal\n"
                 "./shoal node upgrade --binary amd64/shoal --binary arm64/shoal",
     .options = node_upgrade_options,
     .operands = CLI_OPERANDS_OTHER,

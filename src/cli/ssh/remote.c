@@ -92,27 +92,48 @@ static bool parse_release(const char *text, unsigned long ret_parts[static 3])
     return true;
 }
 
-int remote_check_version(const char *agent, const char *binary, struct error *error)
+/* Returns the index of the first part that differs, or that of the patch level. */
+static size_t first_difference(const unsigned long a[static 3], const unsigned long b[static 3])
+{
+    return a[0] != b[0] ? 0 : a[1] != b[1] ? 1 : 2;
+}
+
+int remote_check_version(const char *agent, const char *binary, bool may_be_older,
+                         struct error *error)
 {
     unsigned long from[3], to[3];
     if (!parse_release(agent, from) || !parse_release(binary, to))
         return error_set(error, ERROR_CONFLICT, "cannot compare the versions '%.40s' and '%.40s'",
                          agent, binary);
-    /* No minor release before 0.4 can be upgraded (docs/adr/0304). */
-    if (from[0] == 0 && from[1] < 4 && (to[0] > 0 || to[1] > from[1]))
-        return error_set(error, ERROR_CONFLICT,
-                         "the cluster runs 0.%lu.%lu, which is incompatible with this binary; "
-                         "restore an off-site backup into a new cluster (docs/how-to/upgrade.md)",
-                         from[1], from[2]);
-    size_t first = from[0] != to[0] ? 0 : from[1] != to[1] ? 1 : 2; /* The first difference. */
-    bool is_older = to[first] < from[first];
-    if (!is_older && (first == 2 || (to[first] == from[first] + 1 && (first == 1 || to[1] == 0))))
+    const size_t first = first_difference(from, to);
+    const bool is_older = to[first] < from[first];
+    const unsigned long *earlier = is_older ? to : from, *later = is_older ? from : to;
+    const char *advice = NULL;
+    if (first < 2 && earlier[0] == 0 && earlier[1] < 4) /* See docs/adr/0304. */
+        advice = "they are incompatible, so restore an off-site backup into a new cluster "
+                 "(docs/how-to/upgrade.md)";
+    else if (first < 2 && (later[first] != earlier[first] + 1 || (first == 0 && later[1] != 0)))
+        advice = "change the cluster's version one minor release at a time";
+    else if (is_older && !may_be_older)
+        advice = "use a newer binary, or go back with `shoal node upgrade --rollback`";
+    else
         return 0;
     return error_set(error, ERROR_CONFLICT,
                      "the cluster runs %lu.%lu.%lu and the binary is %lu.%lu.%lu; %s", from[0],
-                     from[1], from[2], to[0], to[1], to[2],
-                     is_older ? "downgrades are not supported, so use a newer binary"
-                              : "upgrade the cluster one minor release at a time");
+                     from[1], from[2], to[0], to[1], to[2], advice);
+}
+
+static unsigned long number_after(const char *line, const char *label, unsigned long fallback)
+{
+    const char *found = line != NULL ? strstr(line, label) : NULL;
+    return found != NULL ? strtoul(found + strlen(label), NULL, 10) : fallback;
+}
+
+struct remote_formats remote_parse_formats(const char *version)
+{
+    const char *line = strstr(version, "\nformats:");
+    return (struct remote_formats){.schema = number_after(line, " schema ", REMOTE_FIRST_SCHEMA),
+                                   .disk = number_after(line, " disk ", REMOTE_FIRST_DISK_FORMAT)};
 }
 
 /* ---- The binary */
@@ -146,18 +167,20 @@ static int read_binary(const struct ssh *ssh, struct buf *binary, struct error *
                      ssh->system, system->architecture);
 }
 
-static int check_versions(const json_t *view, const char *binary, struct error *error)
+static int check_versions(const json_t *view, const char *binary, bool may_be_older,
+                          struct error *error)
 {
     JSON_ARRAY_FOREACH (member, field_at(view, "members")) {
         if (remote_is_alive(member) &&
-            remote_check_version(field_text(member, "software"), binary, error) < 0)
+            remote_check_version(field_text(member, "software"), binary, may_be_older, error) < 0)
             return -1;
     }
     return 0;
 }
 
 /* A dynamically linked binary works only where the libraries of its build are installed. */
-static int try_upload(struct ssh *ssh, bool is_dynamic, const json_t *view, struct error *error)
+static int try_upload(struct ssh *ssh, bool is_dynamic, const json_t *view, bool may_be_older,
+                      struct error *error)
 {
     buf_auto_t version = BUF_INIT;
     if (ssh_run(ssh, REMOTE_UPLOAD " --version", (struct bytes){.data = NULL}, &version, error) < 0)
@@ -169,10 +192,10 @@ static int try_upload(struct ssh *ssh, bool is_dynamic, const json_t *view, stru
     if (is_dynamic)
         output_warning(ssh->cli, "the binary is dynamically linked, so a change of the host's "
                                  "libraries can break the node; " STATIC_BUILD_ADVICE);
-    return check_versions(view, buf_text(&version), error);
+    return check_versions(view, buf_text(&version), may_be_older, error);
 }
 
-int remote_upload(struct ssh *ssh, const json_t *view, struct error *error)
+int remote_upload(struct ssh *ssh, const json_t *view, bool may_be_older, struct error *error)
 {
     struct buf binary, script = BUF_INIT, out = BUF_INIT;
     uint8_t digest[crypto_hash_sha256_BYTES];
@@ -193,7 +216,7 @@ int remote_upload(struct ssh *ssh, const json_t *view, struct error *error)
         result = ssh_run(ssh, buf_text(&script), bytes_of_buf(&binary), &out, error);
         result = result < 0 ? error_prefix(error, "cannot copy the binary to " REMOTE_UPLOAD)
                             : try_upload(ssh, remote_binary_is_dynamic(bytes_of_buf(&binary)), view,
-                                         error);
+                                         may_be_older, error);
         if (result < 0)
             remote_remove_upload(ssh);
     }

@@ -22,16 +22,28 @@
 bool remote_binary_fits(struct bytes binary, const char *system);
 /* Returns true if a 64-bit ELF executable needs a dynamic loader. */
 bool remote_binary_is_dynamic(struct bytes binary);
-/* Fails with ERROR_CONFLICT unless a binary may run next to, or replace, an agent: it must not be
- * older, or skip a minor release (docs/reference/compatibility.md). Each string contains a version,
- * as in "shoal 0.2.1". */
-int remote_check_version(const char *agent, const char *binary, struct error *error);
+/* Fails with ERROR_CONFLICT unless a binary may run next to, or replace, an agent: it must not skip
+ * a minor release (docs/reference/compatibility.md), or be older unless `may_be_older` is set. Each
+ * string contains a version, as in "shoal 0.2.1". */
+int remote_check_version(const char *agent, const char *binary, bool may_be_older,
+                         struct error *error);
+
+/* The formats of 0.4.0, which does not print them. */
+#define REMOTE_FIRST_SCHEMA      13
+#define REMOTE_FIRST_DISK_FORMAT 6
+
+struct remote_formats {
+    unsigned long schema, disk;
+};
+
+/* Reads a binary's formats from the output of its `shoal version`. */
+struct remote_formats remote_parse_formats(const char *version);
 
 /* ---- The binary. The command must have REMOTE_OPTION_BINARY. */
 
 /* Copies the binary that fits the host to REMOTE_UPLOAD, verifies the copy, and checks its version
  * against the live nodes in `view`, which may be NULL. */
-int remote_upload(struct ssh *ssh, const json_t *view, struct error *error);
+int remote_upload(struct ssh *ssh, const json_t *view, bool may_be_older, struct error *error);
 void remote_remove_upload(struct ssh *ssh);
 
 /* ---- The agent */

@@ -145,6 +145,7 @@ static const struct {
     {"GET /shoal/v1/requests/here", CLUSTER "p"},
     {"GET /shoal/v1/revocations", "aO"},
     {"GET /shoal/v1/revocations/here", OWNER "p"},
+    {"GET /shoal/v1/rollback", OWNER},
     {"GET /shoal/v1/roster/reset", OWNER},
     {"POST /shoal/v1/roster/reset", OWNER},
     {"GET /shoal/v1/servers", "vea" CLUSTER},

@@ -283,29 +283,49 @@ END_TEST
 
 static const struct {
     const char *agent, *binary, *says;
+    bool may_be_older;
 } upgrades[] = {
-    {"shoal/0.2.0", "shoal 0.2.0\n", NULL},
-    {"shoal/0.2.9", "shoal 0.2.10\n", NULL},
-    {"shoal/0.9.3", "shoal 0.10.0\n", NULL},
-    {"shoal/0.9.3", "shoal 1.0.2\n", NULL},
-    {"shoal/0.4.0-dev", "shoal 0.4.0-dev\n", NULL},
-    {"shoal/0.4.0", "shoal 0.5.0-dev\n", NULL},
-    {"shoal/0.2.0", "shoal 0.3.0-dev\n", "off-site backup"},
-    {"shoal/0.3.0", "shoal 0.4.0-dev\n", "off-site backup"},
-    {"shoal/0.4.0", "shoal 0.6.0\n", "one minor release at a time"},
-    {"shoal/0.9.0", "shoal 1.1.0\n", "one minor release at a time"},
-    {"shoal/0.2.1", "shoal 0.2.0\n", "downgrades"},
-    {"shoal/1.0.0", "shoal 0.9.9\n", "downgrades"},
-    {"shoal/0.2.0", "", "cannot compare"},
-    {"shoal/0.2", "shoal 0.2.0\n", "cannot compare"},
+    {"shoal/0.2.0", "shoal 0.2.0\n", NULL, false},
+    {"shoal/0.2.9", "shoal 0.2.10\n", NULL, false},
+    {"shoal/0.9.3", "shoal 0.10.0\n", NULL, false},
+    {"shoal/0.9.3", "shoal 1.0.2\n", NULL, false},
+    {"shoal/0.4.0-dev", "shoal 0.4.0-dev\n", NULL, false},
+    {"shoal/0.4.0", "shoal 0.5.0-dev\n", NULL, false},
+    {"shoal/0.2.0", "shoal 0.3.0-dev\n", "off-site backup", false},
+    {"shoal/0.3.0", "shoal 0.4.0-dev\n", "off-site backup", false},
+    {"shoal/0.4.0", "shoal 0.6.0\n", "one minor release at a time", false},
+    {"shoal/0.9.0", "shoal 1.1.0\n", "one minor release at a time", false},
+    {"shoal/0.2.1", "shoal 0.2.0\n", "--rollback", false},
+    {"shoal/1.0.0", "shoal 0.9.9\n", "--rollback", false},
+    {"shoal/0.2.0", "", "cannot compare", false},
+    {"shoal/0.2", "shoal 0.2.0\n", "cannot compare", false},
+    {"shoal/0.5.0-dev", "shoal 0.4.0\n", "--rollback", false},
+    {"shoal/0.5.0-dev", "shoal 0.4.0\n", NULL, true},
+    {"shoal/0.4.0", "shoal 0.4.0\n", NULL, true},
+    {"shoal/0.5.2", "shoal 0.5.1\n", NULL, true},
+    {"shoal/1.0.0", "shoal 0.9.9\n", NULL, true},
+    {"shoal/0.6.0", "shoal 0.4.0\n", "one minor release at a time", true},
+    {"shoal/1.1.0", "shoal 0.9.0\n", "one minor release at a time", true},
+    {"shoal/0.4.0", "shoal 0.3.0\n", "off-site backup", true},
 };
 
 START_TEST(test_upgrade_versions)
 {
     struct error error = ERROR_INIT;
-    ck_assert_int_eq(remote_check_version(upgrades[_i].agent, upgrades[_i].binary, &error),
+    ck_assert_int_eq(remote_check_version(upgrades[_i].agent, upgrades[_i].binary,
+                                          upgrades[_i].may_be_older, &error),
                      upgrades[_i].says != NULL ? -1 : 0);
     ck_assert(upgrades[_i].says == NULL || strstr(error.message, upgrades[_i].says) != NULL);
+}
+END_TEST
+
+START_TEST(test_formats_of_binaries)
+{
+    struct remote_formats formats =
+        remote_parse_formats("shoal 0.6.0\ncommit: 1\nformats: schema 15, disk 7\nlibraries:\n");
+    ck_assert(formats.schema == 15 && formats.disk == 7);
+    formats = remote_parse_formats("shoal 0.4.0\ncommit: 1\nlibraries:\n  disk 1\n");
+    ck_assert(formats.schema == 13 && formats.disk == 6);
 }
 END_TEST
 
@@ -378,6 +398,7 @@ int main(void)
     ADD(test_ports_of_services, service_ports);
     ADD(test_upgrade_versions, upgrades);
     tcase_add_test(tcase, test_binary_architectures);
+    tcase_add_test(tcase, test_formats_of_binaries);
     tcase_add_test(tcase, test_dynamic_binaries);
     tcase_add_test(tcase, test_order_of_names);
     tcase_add_test(tcase, test_ssh_words);

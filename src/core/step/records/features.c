@@ -7,6 +7,8 @@
 #include "model/encoding/json_search.h"
 #include "model/object/owner.h"
 #include "src/core/step/core_internal.h"
+#include "store/quarantine.h"
+#include "store/schemas.h"
 
 static const struct core_feature features[] = {
     {.schema = 0},
@@ -93,4 +95,27 @@ int features_stamp(const struct core *core, bool by_user, struct store_request *
 uint16_t core_required_schema(const struct core *core)
 {
     return store_required_schema(core->store);
+}
+
+struct feature_visitor {
+    const struct core *core;
+    core_feature_visit visit;
+    void *context;
+};
+
+static bool visit_with_feature(void *context, const struct store_object *object)
+{
+    const struct feature_visitor *visitor = context;
+    /* The body of a quarantined object has crashed an agent, so it is not parsed. */
+    const bool may_parse = !store_is_quarantined(visitor->core->store, &object->version);
+    visitor->visit(visitor->context, object->key,
+                   may_parse ? feature_used_by(visitor->core, object->key, object->body) : NULL);
+    return true;
+}
+
+void core_each_above_schema(const struct core *core, uint16_t schema, core_feature_visit visit,
+                            void *context)
+{
+    store_each_above_schema(core->store, schema, visit_with_feature,
+                            &(struct feature_visitor){core, visit, context});
 }

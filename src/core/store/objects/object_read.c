@@ -13,6 +13,7 @@
 #include "store/lineage.h"
 #include "store/quarantine.h"
 #include "store/revision.h"
+#include "store/schemas.h"
 
 static bool is_hidden(const struct store *store, const struct store_object *object)
 {
@@ -296,6 +297,16 @@ const char *store_newest_schema_key(const struct store *store)
         if (entry_at(store, id)->head->schema == schema)
             return entry_at(store, id)->head->view.key;
     return "";
+}
+
+void store_each_above_schema(const struct store *store, uint16_t schema, store_object_visit visit,
+                             void *context)
+{
+    INDEX_FOREACH (id, &store->entries_by_key) {
+        const struct version *head = entry_at(store, id)->head;
+        if (head->schema > schema && !visit(context, verified(store, head)))
+            return;
+    }
 }
 
 const struct store_object *store_quarantined_object(const struct store *store, const char *key)
