@@ -35,6 +35,7 @@ subdir('bench/load')
 subdir('bench/thousand')
 subdir('cluster/bare')
 subdir('cluster/planted')
+subdir('cluster/versions')
 alias_target('test-tools', load_exe, peers_exe, planted_exe, repository_tool)
 
 foreach script : ['compat/conformance/test_harness.py', 'lib/test_check_order.py', 'lib/test_check_owners.py', 'lib/test_record.py']
