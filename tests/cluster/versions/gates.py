@@ -1,17 +1,25 @@
 """Checks that a cluster of mixed versions stores nothing that its older agents do not know.
 
-    gates.py OLD_NODE NEW_NODE
+    gates.py OLD_NODE NEW_NODE OLD_BINARY NEW_BINARY
 
 The script compares the OpenAPI documents of the two agents. It then writes an object for each kind, field and enumeration
 value that only the newer one has, and expects a feature gate to reject it (docs/development/extending.md).
+
+Those documents omit most of what Shoal writes by itself. The script therefore also searches the state files for names of
+fields and kinds that occur in the new binary, but not in the old one. That finds only what the test has made the agents
+write, and misses a name that the old binary uses for something else.
 """
 import json
+import os
+import pathlib
+import re
 import sys
 
 import objects
 from cluster import Agent
 
 GATE_MESSAGE = "finish the upgrade first"
+STORED_NAME = re.compile(rb'"([A-Za-z][\w./-]{1,80})":|([a-z]{1,40}\.shoal\.dev)/')
 
 
 def read_schema(agent):
@@ -32,7 +40,7 @@ def read_schema(agent):
     return found
 
 
-def main(old_name, new_name):
+def ungated_writes(old_name, new_name):
     new = Agent(new_name)
     known, current = read_schema(Agent(old_name)), read_schema(new)
     assert "Deployment.spec.strategy.type=Recreate" in known, "the OpenAPI document has another form than expected"
@@ -48,7 +56,27 @@ def main(old_name, new_name):
         elif GATE_MESSAGE not in text:
             failures.append(f"{name} did not reach a feature gate; add a valid value to boundary/objects.py: {text[:300]}")
     print(f"{len(additions)} of {len(current)} kinds, fields and values are new")
-    return "\n".join(failures) or 0
+    return failures
+
+
+def contains_name(binary, name):
+    # The linker stores a string as the end of a longer one, so only the end of a name has a boundary.
+    return re.search(re.escape(name) + rb"(?![A-Za-z0-9])", binary) is not None
+
+
+def ungated_records(old_binary, new_binary):
+    old, new = pathlib.Path(old_binary).read_bytes(), pathlib.Path(new_binary).read_bytes()
+    names = set()
+    for path in pathlib.Path(os.environ["MACHINES_DIR"]).glob("machines/*/disk/var-lib-shoal/state.mdb"):
+        names.update(field or kind for field, kind in STORED_NAME.findall(path.read_bytes()))
+    assert b"matchLabels" in names and any(name.endswith(b".shoal.dev") for name in names), "the state files have another form than expected"
+    print(f"the state files contain {len(names)} names")
+    return [f"an agent has stored {name.decode()} while an older agent runs; check core_all_support before writing it"
+            for name in sorted(names) if not contains_name(old, name) and contains_name(new, name)]
+
+
+def main(old_name, new_name, old_binary, new_binary):
+    return "\n".join(ungated_records(old_binary, new_binary) + ungated_writes(old_name, new_name)) or 0
 
 
 sys.exit(main(*sys.argv[1:]))
