@@ -110,11 +110,18 @@ def disturbance_table(medians, names):
     return '\n'.join(lines) + '\n'
 
 
+def build_of(file):
+    """Names the build that was measured, in the form that scripts/checks/figures requires."""
+    measured, suffix = re.search(r'# shoal: shoal ([\d.]+)(-dev)?,', (HERE / file).read_text()).groups()
+    current = re.search(r"^ *version: '([\d.]+)", (ROOT / 'meson.build').read_text(), re.MULTILINE)[1]
+    name = f'a development build of Shoal {measured}' if suffix else f'Shoal {measured}'
+    return name if measured == current else f'an earlier version, {name}'
+
+
 def caption(file):
-    text = (HERE / file).read_text()
-    version, cores = re.search(r'# shoal: shoal (\S+),', text)[1], re.search(r'(\d+) cores', text)[1]
+    cores = re.search(r'(\d+) cores', (HERE / file).read_text())[1]
     return (f'The other systems had **{"one server" if file == ONE_SERVER else "three servers"}** each. The figures are medians from '
-            f'one run with Shoal {version} on a host with {cores} cores.\n'
+            f'one run on a host with {cores} cores,\nwith {build_of(file)}.\n'
             f'[`{file}`](../tests/bench/peers/{file}) has the versions, all measurements and their ranges.\n')
 
 
@@ -123,7 +130,7 @@ def further_sections():
     return {'caption': caption(THREE_SERVERS),
             'one_server': caption(ONE_SERVER) + '\n' + table(one, [row for row in ROWS if ('shoal', row.name) in one]),
             'queue': f'In one trial, Slurm took {figure(three["slurm", "drain_2000_s"])} seconds and Shoal '
-                     f'{figure(three["shoal", "drain_2000_s"])}.\n'}
+                     f'{figure(three["shoal", "drain_2000_s"])}. That was {build_of(THREE_SERVERS)}.\n'}
 
 
 def chart(medians, rows):
