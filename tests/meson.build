@@ -38,6 +38,6 @@ subdir('cluster/planted')
 subdir('cluster/versions')
 alias_target('test-tools', load_exe, peers_exe, planted_exe, repository_tool)
 
-foreach script : ['compat/conformance/test_harness.py', 'lib/test_check_order.py', 'lib/test_check_owners.py', 'lib/test_record.py']
+foreach script : ['compat/conformance/test_harness.py', 'lib/test_check_figures.py', 'lib/test_check_order.py', 'lib/test_check_owners.py', 'lib/test_record.py']
   test(script, find_program('python3'), args: [run_unittest, files(script)], suite: 'unit', timeout: 60)
 endforeach
