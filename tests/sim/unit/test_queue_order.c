@@ -18,7 +18,9 @@ static const struct {
     {{.units = 2, .slots_count = 1, .is_job = true}, true},
     /* A higher priority and a lost replica precede both ranks. */
     {{.units = 1, .slots_count = 1, .is_job = true, .priority = 1}, true},
-    {{.units = 1, .slots_count = 1, .is_calm = true, .assigned_slots = 1}, true},
+    {{.units = 1, .slots_count = 1, .is_calm = true, .assigned_slots = 1, .seen_slots = {1}}, true},
+    /* Another node has just given the replica its first pod. */
+    {{.units = 1, .slots_count = 1, .is_calm = true, .assigned_slots = 1}, false},
 };
 
 START_TEST(only_later_ranks_overtake_and_only_new_pods_of_their_priority)

@@ -28,6 +28,7 @@ struct queued {
     bool is_job, is_gang, has_retries;
 
     uint32_t assigned_slots;               /* A bit for each slot that any node has ever taken. */
+    uint32_t seen_slots[QUEUE_NODES_MAX];  /* Those of which each node has seen a pod. */
     uint32_t finished_nodes;               /* A bit for each agent that saw it and its pods end. */
     uint8_t rank_nodes[QUEUE_SLOTS_MAX];   /* A bit for each node that has run a rank. */
     int32_t starts_count[QUEUE_SLOTS_MAX]; /* Less the preemptions. */
@@ -50,6 +51,7 @@ struct sim_queue {
 
 /* What one node's store says. The core's queue contributes only `has_ticket`. */
 struct queue_view {
+    uint32_t node_index;
     struct view_node {
         char zone;        /* 0 unless the node is live. */
         int32_t reported; /* Free units according to its status. */

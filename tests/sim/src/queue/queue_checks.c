@@ -58,10 +58,11 @@ static bool has_smaller_share(const struct queue_view *view, const struct queued
     return most < least;
 }
 
-static bool is_lost_replica(const struct queued *workload)
+/* A replica whose first pod the node has yet to hear of is new there. */
+static bool is_lost_replica(const struct queue_view *view, const struct queued *workload)
 {
     return !workload->is_job && workload->is_calm &&
-           workload->assigned_slots == (1u << workload->slots_count) - 1;
+           workload->seen_slots[view->node_index] == (1u << workload->slots_count) - 1;
 }
 
 /* A pod of one unit never needs a ticket, but shares that of a later workload of its namespace and
@@ -85,7 +86,7 @@ static bool precedes(const struct queue_view *view, const struct queued *a, cons
         return a->priority > b->priority;
     if (a == b || ((!b->is_job || b->is_gang) && b->assigned_slots != 0))
         return false;
-    if (is_lost_replica(a))
+    if (is_lost_replica(view, a))
         return true;
     if (!share_namespace(a, b))
         return !may_have_ticket(view, b) && has_smaller_share(view, a, b);
@@ -143,7 +144,7 @@ const struct queued *queue_find_displaced(struct queue_view *view, struct view_n
     VIEW_FOREACH (entry, view) {
         /* A gang that has begun still comes after higher priorities and lost replicas. */
         const bool is_overtaken =
-            entry->workload->priority == taker->priority && !is_lost_replica(entry->workload);
+            entry->workload->priority == taker->priority && !is_lost_replica(view, entry->workload);
         here->reported = reported + (is_overtaken ? later_units : 0);
         const bool is_displaced =
             entry->waits && view_allows(here, entry->workload) &&
@@ -180,6 +181,7 @@ static void note_assignment(struct sim *sim, const struct sim_node *node,
     if (workload == NULL)
         return;
     queue->changed_ms = workload->changed_ms[node->index] = sim->now_ms;
+    workload->seen_slots[node->index] |= 1u << pod->slot.ordinal;
     if (pod->node != node->node_id ||
         json_object_getn(queue->assigned, uid, sizeof(pod->pod_uid)) != NULL)
         return;

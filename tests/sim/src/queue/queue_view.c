@@ -189,6 +189,7 @@ static void read_slots(const struct sim *sim, const struct sim_node *node, struc
 struct queue_view *view_read(struct sim *sim, const struct sim_node *node)
 {
     struct queue_view *view = MEM_NEW(struct queue_view);
+    view->node_index = node->index;
     bool is_recent = false;
     uint32_t live_count = 0, known_count = 0;
     CORE_MEMBERS_FOREACH (each, node->core)
