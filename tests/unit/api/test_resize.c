@@ -175,6 +175,22 @@ START_TEST(a_resize_waits_for_room_and_holds_both_sizes)
 }
 END_TEST
 
+/* The neighbor's pod has the smaller share, and has reserved the CPUs that the Job will free. */
+START_TEST(a_tenant_does_not_grow_into_capacity_that_others_wait_for)
+{
+    create(owners[_i].url, owners[_i].body);
+    request("POST", "/apis/batch/v1/namespaces/default/jobs",
+            WORKLOAD("", "'restartPolicy':'Never',"), 201);
+    request("PATCH", CORE, "{'metadata':{'annotations':{'shoal.dev/used-by':'tenants'}}}", 200);
+    request("POST", "/api/v1/namespaces/kube-public/pods", POD("x", MAIN(CPU("6"))), 201);
+    request("PATCH", resize_url, TO("3"), 200);
+    expect_state("2/2 3 2 2 Deferred");
+    ck_assert_ptr_nonnull(strstr(response.text, "ahead in the queue"));
+    request("DELETE", "/api/v1/namespaces/kube-public/pods/x", NULL, 200);
+    expect_state("2/2 3 3 2 InProgress");
+}
+END_TEST
+
 START_TEST(quotas_and_limit_ranges_apply)
 {
     request("POST", CORE "/limitranges",
@@ -325,6 +341,7 @@ int main(void)
     tcase_set_timeout(tcase, 60);
     tcase_add_loop_test(tcase, a_pod_is_resized_without_a_restart, 0, OWNERS);
     tcase_add_loop_test(tcase, a_resize_waits_for_room_and_holds_both_sizes, 0, 2);
+    tcase_add_loop_test(tcase, a_tenant_does_not_grow_into_capacity_that_others_wait_for, 0, 2);
     tcase_add_loop_test(tcase, quotas_and_limit_ranges_apply, 0, 2);
     tcase_add_loop_test(tcase, a_resize_waits_for_the_quota_of_a_terminating_pod, 0, 2);
     tcase_add_loop_test(tcase, a_terminating_pod_holds_the_quota_that_it_grew_into, 0, 2);

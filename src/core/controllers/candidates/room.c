@@ -271,12 +271,29 @@ void room_filter(const struct reconcile_context *ctx, const struct control_workl
             min_u64(list->retry_boot_ms, ctx->view->now.boot_ms + DECLINE_HOLD_MS);
 }
 
+/* Returns what this node has for a pod that is in the queue only during this call. */
+static struct place_room room_of_guest(const struct reconcile_context *ctx,
+                                       struct place_workload own, struct place_demand demand)
+{
+    struct control *control = ctx->control;
+    struct place_account *guest = NULL;
+    own.is_offer = true;
+    demand.nodes = &control->config.node;
+    demand.nodes_count = 1;
+    place_account_reset(control->queue, &guest, &own);
+    const struct place_seeker seeker = {guest, .entry = place_account_add(guest, &demand)};
+    place_account_commit(&guest);
+    control->run_bytes += room_plan(control, ctx->view);
+    const struct place_room room = place_queue_room(control->queue, &seeker, control->config.node);
+    place_account_close(&guest);
+    return room;
+}
+
 bool room_is_here(const struct reconcile_context *ctx, const struct control_workload *workload,
                   const struct model_workload *spec, uint32_t ordinal)
 {
     struct control *control = ctx->control;
-    struct place_seeker seeker = seeker_of(workload, spec, ordinal);
-    struct place_account *guest = NULL;
+    const struct place_seeker seeker = seeker_of(workload, spec, ordinal);
     char reason[PLACE_REASON_BYTES];
     if (room_is_ignored(ctx->view, workload, spec) ||
         (place_queue_is_empty(control->queue) &&
@@ -284,22 +301,28 @@ bool room_is_here(const struct reconcile_context *ctx, const struct control_work
         return true;
     if (ctx->view->now.boot_ms < control->requeued_boot_ms)
         return false;
-    if (seeker.entry == 0) { /* An offer has overtaken the reconciliation of its workload. */
-        struct place_workload own = room_workload(ctx->view, workload, spec);
-        struct place_demand demand = room_demand(ctx->view, workload, spec, ordinal);
-        own.is_offer = true;
-        demand.nodes = &control->config.node;
-        demand.nodes_count = 1;
-        place_account_reset(control->queue, &guest, &own);
-        seeker.entry = place_account_add(guest, &demand);
-        place_account_commit(&guest);
-        seeker.account = guest;
-    }
+    if (seeker.entry == 0) /* An offer has overtaken the reconciliation of its workload. */
+        return room_of_guest(ctx, room_workload(ctx->view, workload, spec),
+                             room_demand(ctx->view, workload, spec, ordinal))
+                   .places_count > 0;
     control->run_bytes += room_plan(control, ctx->view);
-    const bool has_room =
-        place_queue_room(control->queue, &seeker, control->config.node).places_count > 0;
-    place_account_close(&guest);
-    return has_room;
+    return place_queue_room(control->queue, &seeker, control->config.node).places_count > 0;
+}
+
+bool room_allows_growth(const struct reconcile_context *ctx,
+                        const struct control_workload *workload, const struct model_workload *spec,
+                        const struct model_requests *growth)
+{
+    if ((growth->cpu_milli == 0 && growth->memory_bytes == 0) ||
+        place_queue_is_empty(ctx->control->queue) ||
+        !key_has_tenants(ctx->view->store, workload->key))
+        return true;
+    const struct place_demand demand = {.requests = growth,
+                                        .count = 1,
+                                        .priority = workload->priority,
+                                        .standing = PLACE_NEW,
+                                        .traits = {.has_volumes = true}}; /* Despite pressure. */
+    return room_of_guest(ctx, room_workload(ctx->view, workload, spec), demand).ahead == NULL;
 }
 
 void room_take(struct control_workload *workload, uint32_t ordinal, uint64_t template_hash)

@@ -46,6 +46,11 @@ void room_filter(const struct reconcile_context *ctx, const struct control_workl
 /* Returns true if this node has room for the pod, which need not be in the queue yet. */
 bool room_is_here(const struct reconcile_context *ctx, const struct control_workload *workload,
                   const struct model_workload *spec, uint32_t ordinal);
+/* Returns false if `growth` of a tenant's local pod would take capacity that the plan gives to
+ * earlier pods, or reserves for them. The growth has the position of a new pod of the workload. */
+bool room_allows_growth(const struct reconcile_context *ctx,
+                        const struct control_workload *workload, const struct model_workload *spec,
+                        const struct model_requests *growth);
 /* Removes a pod that this node has assigned from the queue. */
 void room_take(struct control_workload *workload, uint32_t ordinal, uint64_t template_hash);
 /* Returns the workload for which the node's status reserves it, or NULL. It needs no plan. */

@@ -8,10 +8,14 @@
 #include "base/text.h"
 #include "model/pod/mirror.h"
 #include "model/pod/sizes.h"
+#include "src/core/controllers/candidates/room.h"
 #include "src/core/controllers/pods/quota_wait.h"
 #include "src/core/controllers/state/pods.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
+
+/* Nothing wakes a resize when the pods that it waits behind leave the queue. */
+#define QUEUE_RETRY_MS 1000
 
 /* The next assignment of a pod, with the memory that it points to. */
 struct resize_draft {
@@ -51,6 +55,22 @@ struct bytes resize_apply(const struct wire_assignment *assignment, struct bytes
     return bytes_of_buf(resized);
 }
 
+/* Otherwise a tenant could start small pods, and grow them into whatever becomes free. */
+static bool waits_for_queue(struct resize_draft *draft, const struct model_workload *spec)
+{
+    const struct reconcile_context *ctx = draft->ctx;
+    const struct wire_resources *held = &draft->assignment.requests;
+    const struct model_requests growth = {
+        .cpu_milli = max_u64(spec->requests.cpu_milli, held->cpu_milli) - held->cpu_milli,
+        .memory_bytes =
+            max_u64(spec->requests.memory_bytes, held->memory_bytes) - held->memory_bytes};
+    if (room_allows_growth(ctx, draft->pod->workload, spec, &growth))
+        return false;
+    TEXT_FORMAT(draft->shortage, "the free capacity goes to pods that are ahead in the queue");
+    workload_schedule(ctx->control, draft->pod->workload, ctx->view->now.boot_ms + QUEUE_RETRY_MS);
+    return true;
+}
+
 /* Reserves what the Pod `body` requests, or with `keeps` also what is already reserved. */
 static enum place_resize reserve_for(struct resize_draft *draft, struct bytes body, bool keeps)
 {
@@ -61,6 +81,8 @@ static enum place_resize reserve_for(struct resize_draft *draft, struct bytes bo
         TEXT_FORMAT(draft->shortage, "the node cannot decode the Pod");
         return PLACE_RESIZE_INFEASIBLE;
     }
+    if (keeps && waits_for_queue(draft, version.spec))
+        return PLACE_RESIZE_DEFERRED;
     const struct model_requests *requests = &version.spec->requests;
     const uint64_t cpu_milli = max_u64(requests->cpu_milli, keeps ? reserved->cpu_milli : 0);
     const uint64_t memory_bytes =
