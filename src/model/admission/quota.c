@@ -80,9 +80,8 @@ static bool is_best_effort(const json_t *pod_spec)
 
 static bool scope_holds(enum kube_quota_scope scope,
                         const struct kube_scoped_resource_selector_requirement *expression,
-                        const json_t *pod_spec)
+                        const json_t *pod_spec, const char *class)
 {
-    const char *class = field_text(pod_spec, "priorityClassName");
     if (scope == KUBE_QUOTA_SCOPE_TERMINATING)
         return json_object_get(pod_spec, "activeDeadlineSeconds") != NULL;
     if (scope == KUBE_QUOTA_SCOPE_NOT_TERMINATING)
@@ -99,16 +98,27 @@ static bool scope_holds(enum kube_quota_scope scope,
     return (class[0] != '\0') == (expression->operator!= KUBE_OPERATOR_DOES_NOT_EXIST);
 }
 
-static bool in_scope(const struct kube_resource_quota *quota, const json_t *pod_spec)
+static bool scopes_hold(const struct kube_resource_quota *quota, const json_t *pod_spec,
+                        const char *class)
 {
     KUBE_FOREACH (scope, quota->spec->scopes)
-        if (!scope_holds(scope, &kube_scoped_resource_selector_requirement_unset, pod_spec))
+        if (!scope_holds(scope, &kube_scoped_resource_selector_requirement_unset, pod_spec, class))
             return false;
     KUBE_FOREACH (expression, quota->spec->scope_selector->match_expressions) {
-        if (!scope_holds(expression->scope_name, expression, pod_spec))
+        if (!scope_holds(expression->scope_name, expression, pod_spec, class))
             return false;
     }
     return true;
+}
+
+/* A pod that names a missing class is in the scopes of two classes: the default, whose priority it
+ * has now, and the named one, which it gets without another check once that exists. */
+static bool in_scope(const struct kube_resource_quota *quota, const json_t *pod_spec,
+                     const char *default_class)
+{
+    const char *named = field_text(pod_spec, "priorityClassName");
+    return (default_class != NULL && scopes_hold(quota, pod_spec, default_class)) ||
+           ((default_class == NULL || named[0] != '\0') && scopes_hold(quota, pod_spec, named));
 }
 
 /* ---- Usage */
@@ -116,6 +126,11 @@ static bool in_scope(const struct kube_resource_quota *quota, const json_t *pod_
 const json_t *model_quota_pod_spec(const struct model_kind_info *info, json_t *object)
 {
     return json_object_get(model_pod_template(info, object), "spec");
+}
+
+const char *model_quota_named_class(const struct model_quota_object *object)
+{
+    return field_text(model_quota_pod_spec(object->info, object->json), "priorityClassName");
 }
 
 uint32_t model_quota_pods(const struct model_kind_info *info, const json_t *object,
@@ -236,7 +251,7 @@ uint64_t model_quota_amount(const struct kube_resource_quota *quota, const char 
                    : 0;
     }
     const json_t *pod_spec = model_quota_pod_spec(object->info, object->json);
-    if (object->pods_count == 0 || !in_scope(quota, pod_spec) ||
+    if (object->pods_count == 0 || !in_scope(quota, pod_spec, object->default_class) ||
         (object->is_only_object && !string_equal(resource, "count/pods")))
         return 0;
     return times(pods ? 1000 : with_overhead(pod_spec, list, amount), object->pods_count);
@@ -288,7 +303,7 @@ const char *model_quota_unset_container(const struct kube_resource_quota *quota,
     const json_t *pod_spec = model_quota_pod_spec(object->info, object->json);
     /* As in Kubernetes, containers need not specify device resources. */
     if (amount == NULL || strchr(amount, '/') != NULL || object->pods_count == 0 ||
-        !in_scope(quota, pod_spec))
+        !in_scope(quota, pod_spec, object->default_class))
         return NULL;
     (void)model_pod_amount(pod_spec, list, amount, &unset);
     return unset;

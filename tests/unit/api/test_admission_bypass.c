@@ -785,6 +785,42 @@ START_TEST(a_quota_rejects_only_the_jobs_in_its_scope)
 }
 END_TEST
 
+#define JOB_OF_CLASS(name, class)                                                                  \
+    "{'metadata':{'name':'" name                                                                   \
+    "'},'spec':{'template':{" SPEC("'restartPolicy':'Never'," class, "1m") "}}}"
+
+/* A pod that names no class, or one that does not exist, has the priority of the default class. */
+START_TEST(a_quota_applies_to_the_class_that_a_pod_gets)
+{
+    send_as(NULL, "POST", "/apis/scheduling.k8s.io/v1/priorityclasses",
+            "{'metadata':{'name':'normal'},'value':9,'globalDefault':true}", 201);
+    send_as(NULL, "POST", QUOTAS,
+            "{'metadata':{'name':'q'},'spec':{'hard':{'pods':'0'},'scopeSelector':{"
+            "'matchExpressions':[{'scopeName':'PriorityClass','operator':'In','values':['normal']}]"
+            "}}}",
+            201);
+    send_as(tenant, "POST", JOBS, JOB_OF_CLASS("a", ""), 403);
+    send_as(tenant, "POST", JOBS, JOB_OF_CLASS("a", "'priorityClassName':'none',"), 403);
+    send_as(tenant, "POST", DEPLOYMENTS, WORKLOAD("", SMALL), 403);
+    send_as(tenant, "POST", PODS, "{'metadata':{'name':'p'}," SMALL "}", 403);
+    send_as(tenant, "POST", JOBS, JOB_OF_CLASS("a", "'priorityClassName':'shoal-preemptible',"),
+            201);
+}
+END_TEST
+
+/* The pod has no class now, and has the one that it names once that is created. */
+START_TEST(a_class_that_does_not_exist_escapes_no_quota)
+{
+    char quota[300];
+    TEXT_FORMAT(quota,
+                "{'metadata':{'name':'q'},'spec':{'hard':{'pods':'0'},'scopeSelector':{"
+                "'matchExpressions':[{'scopeName':'PriorityClass','operator':'%s'}]}}}",
+                _i == 0 ? "DoesNotExist" : "Exists");
+    send_as(NULL, "POST", QUOTAS, quota, 201);
+    send_as(tenant, "POST", JOBS, JOB_OF_CLASS("a", "'priorityClassName':'none',"), 403);
+}
+END_TEST
+
 START_TEST(a_rollback_needs_room_when_it_happens)
 {
     static const struct core_pod unready = {.state = WIRE_ASSIGNMENT_STATE_RUNNING};
@@ -1210,6 +1246,8 @@ int main(void)
                         3);
     tcase_add_loop_test(tcase, a_job_that_can_never_fit_is_rejected, 0, ARRAY_LENGTH(unfit));
     tcase_add_test(tcase, a_quota_rejects_only_the_jobs_in_its_scope);
+    tcase_add_test(tcase, a_quota_applies_to_the_class_that_a_pod_gets);
+    tcase_add_loop_test(tcase, a_class_that_does_not_exist_escapes_no_quota, 0, 2);
     tcase_add_loop_test(tcase, jobs_beyond_a_quota_wait, 0, ARRAY_LENGTH(job_quotas));
     tcase_add_test(tcase, overlapping_runs_of_a_cron_job_stay_within_the_quota);
     tcase_add_test(tcase, parallel_steps_of_a_pipeline_take_turns);

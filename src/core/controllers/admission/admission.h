@@ -106,7 +106,8 @@ void admission_add_usage(const struct control *control, const struct store *stor
                          const struct kube_resource_quota *quota, json_t *used);
 json_int_t quota_amount_of(const json_t *amounts, const char *resource);
 /* Returns the usage of one pod of the workload, as a new reference. */
-json_t *quota_usage_of(const struct kube_resource_quota *quota, struct bytes workload);
+json_t *quota_usage_of(const struct store *store, const struct kube_resource_quota *quota,
+                       struct bytes workload);
 /* Returns by how much `amounts` exceeds `base`. */
 json_int_t quota_excess_of(const json_t *amounts, const json_t *base, const char *resource);
 /* Adds that excess to `used`, for each resource. */

@@ -1,5 +1,6 @@
 /* Checks that a pod, as webhooks mutated it, fits its namespace's quotas. */
 #include "model/admission/quota.h"
+#include "controllers/priority.h"
 #include "controllers/quota_usage.h"
 #include "model/encoding/json_slice.h"
 #include "model/pod/admitted.h"
@@ -36,14 +37,15 @@ static void check_resource(const struct check *check, const struct kube_resource
 
 static bool check_quota(const struct check *check, const struct kube_resource_quota *quota)
 {
+    const struct store *store = check->ctx->view->store;
     json_auto_t *used = NULL;
-    json_auto_t *base = quota_usage_of(quota, check->original),
-                *next = quota_usage_of(quota, check->mutated);
-    json_auto_t *previous = quota_usage_of(quota, check->previous);
-    const struct model_quota_object pod = {.info = &model_kind_pod,
-                                           .json =
-                                               slice_parse(model_admitted_template(check->mutated)),
-                                           .pods_count = 1};
+    json_auto_t *base = quota_usage_of(store, quota, check->original),
+                *next = quota_usage_of(store, quota, check->mutated);
+    json_auto_t *previous = quota_usage_of(store, quota, check->previous);
+    struct model_quota_object pod = {.info = &model_kind_pod,
+                                     .json = slice_parse(model_admitted_template(check->mutated)),
+                                     .pods_count = 1};
+    control_resolve_class(store, &pod);
     KUBE_FOREACH (hard, quota->spec->hard) {
         const char *resource = hard.key;
         const char *container = model_quota_unset_container(quota, resource, &pod);

@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/text.h"
+#include "controllers/priority.h"
 #include "model/admission/quota.h"
 #include "model/encoding/json_parser.h"
 #include "model/pod/huge_pages.h"
@@ -77,6 +78,7 @@ static uint64_t *parse_amounts(const struct quota_meter *meter, const struct mod
     struct model_quota_object pod = {.info = &model_kind_pod, .json = object, .pods_count = 1};
     for (const char *const *step = kind->pod_keys; *step != NULL; step++)
         pod.json = json_object_get(pod.json, *step);
+    control_resolve_class(meter->ctx->view->store, &pod);
     if (resized != NULL)
         set_held_sizes(pod.json, resized);
     for (size_t i = 0; i < meter->quotas_count; i++) {

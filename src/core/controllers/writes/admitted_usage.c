@@ -4,6 +4,7 @@
 
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "controllers/priority.h"
 #include "model/encoding/json_slice.h"
 #include "model/pod/admitted.h"
 #include "src/core/controllers/admission/admission.h"
@@ -15,14 +16,17 @@ json_int_t quota_amount_of(const json_t *amounts, const char *resource)
     return json_integer_value(json_object_get(amounts, resource));
 }
 
-json_t *quota_usage_of(const struct kube_resource_quota *quota, struct bytes workload)
+json_t *quota_usage_of(const struct store *store, const struct kube_resource_quota *quota,
+                       struct bytes workload)
 {
     json_t *amounts = json_object();
-    const struct model_quota_object pod = {.info = &model_kind_pod,
-                                           .json = slice_parse(model_admitted_template(workload)),
-                                           .pods_count = 1};
-    if (pod.json != NULL)
+    struct model_quota_object pod = {.info = &model_kind_pod,
+                                     .json = slice_parse(model_admitted_template(workload)),
+                                     .pods_count = 1};
+    if (pod.json != NULL) {
+        control_resolve_class(store, &pod);
         model_quota_add(quota, &pod, 1, amounts);
+    }
     json_decref(pod.json);
     return amounts;
 }
@@ -61,7 +65,7 @@ void admission_add_usage(const struct control *control, const struct store *stor
     if (workload == NULL || workload->admission == NULL || object == NULL)
         return;
     MEM_AUTO struct record_name *names = records_list(store, workload);
-    json_auto_t *base = quota_usage_of(quota, object->body), *amounts = NULL;
+    json_auto_t *base = quota_usage_of(store, quota, object->body), *amounts = NULL;
     uint64_t mutation = 0; /* That of `amounts`, which most records share. */
     for (const struct record_name *name = names; name->id != 0; name++) {
         struct admission_record record;
@@ -70,7 +74,7 @@ void admission_add_usage(const struct control *control, const struct store *stor
             continue;
         if (record.mutation != mutation) {
             json_decref(amounts);
-            amounts = quota_usage_of(quota, record.workload);
+            amounts = quota_usage_of(store, quota, record.workload);
             mutation = record.mutation;
         }
         quota_add_excess(amounts, base, used);

@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "base/status/error_texts.h"
 #include "base/text.h"
+#include "controllers/priority.h"
 #include "controllers/quota_usage.h"
 #include "model/admission/quota.h"
 #include "model/encoding/json_parser.h"
@@ -59,8 +60,8 @@ static void reject_unspecified(struct quota_check *check, const struct kube_reso
     /* A workload without replicas is checked when it is scaled up. */
     bool has_pods =
         info->pod_keys != NULL && !(info->scalable && model_quota_pods(info, check->json, 1) == 0);
-    const struct model_quota_object object = {
-        .info = info, .json = check->json, .pods_count = has_pods};
+    struct model_quota_object object = {.info = info, .json = check->json, .pods_count = has_pods};
+    control_resolve_class(check->view->store, &object);
     KUBE_FOREACH (hard, quota->spec->hard) {
         const char *resource = hard.key;
         const char *container = model_quota_unset_container(quota, resource, &object);

@@ -2,6 +2,7 @@
  * their quota, but waiting would not help this one, and its user should learn that at once. */
 #include "base/json_foreach.h"
 #include "base/status/error_texts.h"
+#include "controllers/priority.h"
 #include "controllers/quota_usage.h"
 #include "model/admission/quota.h"
 #include "model/encoding/json_parser.h"
@@ -19,12 +20,14 @@ struct job_need {
     uint32_t pods_count;
 };
 
-static struct job_need largest_need(const struct kube_resource_quota *quota, const char *resource,
+static struct job_need largest_need(const struct store *store,
+                                    const struct kube_resource_quota *quota, const char *resource,
                                     json_t *jobs)
 {
     struct job_need largest = {.amount = 0};
     JSON_ARRAY_FOREACH (job, jobs) {
-        const struct model_quota_object pods = model_quota_first_pods(job);
+        struct model_quota_object pods = model_quota_first_pods(job);
+        control_resolve_class(store, &pods);
         const uint64_t amount = model_quota_amount(quota, resource, &pods);
         if (amount > largest.amount)
             largest = (struct job_need){amount, pods.pods_count};
@@ -65,10 +68,10 @@ void control_quota_check_jobs(const struct store *store, const char *key, struct
                            MODEL_KEY_PREFIX(&model_kind_resourcequota, parsed.namespace_name)) {
         const struct kube_resource_quota *quota = KUBE_OF(resource_quota, object);
         KUBE_FOREACH (hard, quota->spec->hard) {
-            const struct job_need need = largest_need(quota, hard.key, jobs);
+            const struct job_need need = largest_need(store, quota, hard.key, jobs);
             /* An object that is older than the quota can still be edited. */
             if (need.amount <= model_amount_milli(hard.value) ||
-                need.amount <= largest_need(quota, hard.key, old_jobs).amount)
+                need.amount <= largest_need(store, quota, hard.key, old_jobs).amount)
                 continue;
             explain(quota, hard.key, need, rejection);
             return;

@@ -7,6 +7,7 @@
 
 #include "base/memory.h"
 #include "base/text.h"
+#include "controllers/priority.h"
 #include "model/admission/quota.h"
 #include "model/decode/address_pool.h"
 #include "model/decode/gateway.h"
@@ -145,8 +146,10 @@ static bool pvc_exists(const struct tally *tally, const char *name)
 
 static void add_copies(struct tally *tally, const struct model_quota_object *object, uint64_t count)
 {
+    struct model_quota_object resolved = *object;
+    control_resolve_class(tally->view->store, &resolved);
     for (size_t i = 0; i < tally->quotas.count; i++)
-        model_quota_add(tally->quotas.items[i], object, count, json_array_get(tally->used, i));
+        model_quota_add(tally->quotas.items[i], &resolved, count, json_array_get(tally->used, i));
 }
 
 /* Counts the PVCs that a workload's templates have yet to create. */
@@ -197,12 +200,14 @@ static void add_growth(struct tally *tally, struct bytes body, const struct mode
     if (assignment == NULL || phase_is_final(assignment->phase))
         return;
     json_auto_t *json = model_outline_parse(body);
-    const struct model_quota_object pod = {.info = tally->info, .json = json, .pods_count = 1};
+    struct model_quota_object pod = {.info = tally->info, .json = json, .pods_count = 1};
+    control_resolve_class(tally->view->store, &pod);
     raise_sizes(json, assignment);
     const struct bytes version = control_assignment_body(tally->control, tally->view, assignment);
     for (size_t i = 0; i < tally->quotas.count; i++) {
         const struct kube_resource_quota *quota = tally->quotas.items[i];
-        json_auto_t *amounts = json_object(), *base = quota_usage_of(quota, version);
+        json_auto_t *amounts = json_object(),
+                    *base = quota_usage_of(tally->view->store, quota, version);
         model_quota_add(quota, &pod, 1, amounts);
         quota_add_excess(amounts, base, json_array_get(tally->used, i));
     }

@@ -690,6 +690,26 @@ START_TEST(a_job_that_a_quota_forbids_never_has_a_place)
 }
 END_TEST
 
+/* The class becomes the default only after the Job and the quota were written. */
+START_TEST(a_job_that_gets_a_forbidden_class_by_default_never_has_a_place)
+{
+    put_job('i', "'priorityClassName':'system-node-critical',");
+    enter_tenant('a');
+    put_job('j', "");
+    put("resourcequotas", 'q',
+        "{'apiVersion':'v1','kind':'ResourceQuota','metadata':{'name':'q'},'spec':{'hard':{"
+        "'pods':'0'},'scopeSelector':{'matchExpressions':[{'scopeName':'PriorityClass',"
+        "'operator':'In','values':['u']}]}}}");
+    space = "";
+    put("priorityclasses.scheduling.k8s.io", 'u',
+        "{'apiVersion':'scheduling.k8s.io/v1','kind':'PriorityClass','metadata':{'name':'u'},"
+        "'value':1,'globalDefault':true}");
+    put_neighbor();
+    delete_object("jobs.batch/default/i");
+    ck_assert(neighbor_goes_first("jobs.batch/ta/j"));
+}
+END_TEST
+
 /* A terminating pod has the quota that a Job or a Deployment needs. It has no GPU. */
 START_TEST(a_pod_that_waits_for_a_terminating_one_holds_no_gpu)
 {
@@ -894,6 +914,7 @@ int main(void)
     tcase_add_loop_test(tcase, jobs_wait_for_their_quota, 0, 2);
     tcase_add_loop_test(tcase, a_model_takes_its_quota_back_from_a_lower_priority, 0, 3);
     tcase_add_loop_test(tcase, a_job_that_a_quota_forbids_never_has_a_place, 0, 4);
+    tcase_add_test(tcase, a_job_that_gets_a_forbidden_class_by_default_never_has_a_place);
     tcase_add_loop_test(tcase, a_pod_that_waits_for_a_terminating_one_holds_no_gpu, 0, 2);
     tcase_add_test(tcase, a_terminating_pod_counts_toward_the_share);
     tcase_add_test(tcase, a_tenant_that_updates_its_pod_waits_for_its_turn);

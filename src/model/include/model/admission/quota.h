@@ -22,6 +22,9 @@ struct model_quota_object {
     /* Pods that the object has or may have; 0 if they count toward another object. */
     uint32_t pods_count;
     bool is_only_object; /* A Pod that counts toward "count/pods" and nothing else. */
+    /* The class that its pods get if they name none that exists, which can be "". Otherwise NULL.
+     */
+    const char *default_class;
 };
 
 /* Returns true if usage depends on the contents of objects of this kind, not only on their
@@ -29,6 +32,8 @@ struct model_quota_object {
 bool model_quota_reads(const struct model_kind_info *info);
 /* Returns the pod spec that determines the usage of an object, or NULL. */
 const json_t *model_quota_pod_spec(const struct model_kind_info *info, json_t *object);
+/* Returns the PriorityClass that the pods of an object name, or "". */
+const char *model_quota_named_class(const struct model_quota_object *object);
 /* Returns how many pods a workload runs at once: its replicas, a Job's parallelism, or else
  * `nodes_count`. Returns 0 for other kinds. */
 uint32_t model_quota_pods(const struct model_kind_info *info, const json_t *object,
