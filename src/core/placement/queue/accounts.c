@@ -78,6 +78,8 @@ static struct shape *hold_shape(const struct place_account *account, struct shap
         shape = mem_dup(&probe, sizeof(probe));
         shape->users_count = 0;
         shape->needs = needs_copy(probe.needs);
+        for (size_t i = COLUMN_EXTENDED; i < COLUMNS_MAX; i++)
+            shape->kinds |= (uint32_t)(probe.requests.of[i] > 0) << i;
         RB_INIT(&shape->entries);
         shape->set->users_count++;
         RB_INSERT(shapes, &account->tenant->shapes, shape);
@@ -157,10 +159,12 @@ static void note_assigned(struct place_account *account, const struct place_work
     struct tenant *tenant = account->tenant;
     account->assigned_wall_ms = workload->assigned_wall_ms;
     reservation_spend(account, workload->priority);
-    /* A pod that has not waited was in nobody's way, and costs its namespace no turn. */
-    if (!account->has_waited)
+    if (workload->requests == NULL)
         return;
-    tenant->served_wall_ms = max_u64(tenant->served_wall_ms, workload->assigned_wall_ms);
+    /* This includes a pod that has not waited. The next pod of a Job joins the queue just as its
+     * predecessor frees the capacity, and would otherwise win every tie. */
+    wall_ms_t *served_wall_ms = &tenant->served_wall_ms[workload->requests->extended_count > 0];
+    *served_wall_ms = max_u64(*served_wall_ms, workload->assigned_wall_ms);
     account->queue->has_plan = false;
 }
 
@@ -260,7 +264,8 @@ void place_account_commit(struct place_account **account)
         (tenant->reservation.account == NULL && RB_EMPTY(&tenant->heads)))
         tenant->reservation = (struct reservation){.account = NULL};
     own->has_waited &= own->entries_count > 0;
-    if (own->entries_count > 0 || own->usage.of[COLUMN_PODS] > 0)
+    /* Pods that no node may run yet keep the namespace's last turn from being forgotten. */
+    if (own->entries_count > 0 || own->missing_count > 0 || own->usage.of[COLUMN_PODS] > 0)
         return;
     ASSERT(tenant->accounts_count > 0);
     account_clear_charges(own);
@@ -281,6 +286,7 @@ void place_account_close(struct place_account **account)
     if (*account == NULL)
         return;
     remove_entries(*account);
+    (*account)->missing_count = 0;
     set_usage(*account, &(struct usage){.of = {0}});
     place_account_commit(account);
 }

@@ -16,11 +16,19 @@ int compare_ages(const struct place_account *a, const struct place_account *b)
     return order != 0 ? order : b->is_offer - a->is_offer;
 }
 
+/* A ticket for CPUs is easy to get, and must not take a namespace to the front for GPUs. */
+bool entry_is_of_ticket_kind(const struct entry *entry)
+{
+    const struct reservation *reservation = &entry->account->tenant->reservation;
+    return reservation->is_ahead && (entry->shape->kinds & ~reservation->kinds) == 0;
+}
+
 uint64_t entry_ticket(const struct entry *entry)
 {
     const struct reservation *reservation = &entry->account->tenant->reservation;
     const bool is_covered =
         reservation->account != NULL && reservation->priority == entry->priority &&
+        entry_is_of_ticket_kind(entry) &&
         (entry->standing == PLACE_AWAITED ||
          (entry->standing == PLACE_NEW && compare_ages(entry->account, reservation->account) <= 0));
     return is_covered ? reservation->ticket : 0;
@@ -49,7 +57,7 @@ static int compare_entries(const struct entry *a, const struct entry *b)
 static wall_ms_t waiting_since(const struct tenant *tenant)
 {
     const struct place_account *account = tenant->walk.entry->account;
-    return max_u64(tenant->served_wall_ms,
+    return max_u64(tenant->served_wall_ms[tenant->walk.entry->shape->kinds != 0],
                    max_u64(account->created_wall_ms, account->written_wall_ms));
 }
 

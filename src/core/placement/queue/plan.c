@@ -202,8 +202,8 @@ static void blame_on_node(const struct place_queue *queue, const struct entry *d
                           uint32_t node)
 {
     const struct amounts *requests = &denied->shape->requests;
-    struct amounts left;
-    memcpy(left.of, queue_row(queue, node, ROW_UNALLOTTED),
+    struct amounts space, left;
+    memcpy(left.of, row_for(queue, denied->shape, node, ROW_UNALLOTTED, &space),
            queue->columns_count * sizeof(left.of[0]));
     for (uint32_t at = queue->nodes[node].last_allotment; at != 0;
          at = queue->allotments[at - 1].previous) {
@@ -245,6 +245,20 @@ static bool may_reserve(const struct planner *planner, const struct entry *entry
            queue_places(planner->queue, planner->most_eventual.of, &entry->shape->requests) > 0;
 }
 
+/* Returns true if another namespace has reserved what the entry needs, at the same priority. The
+ * node does not matter, because both reservations move to whichever node frees capacity first. */
+static bool follows_competitor(const struct place_queue *queue, const struct entry *entry)
+{
+    for (uint32_t i = 0; i < queue->allotments_count; i++) {
+        const struct entry *other = queue->allotments[i].entry;
+        if (queue->allotments[i].is_reservation && other->priority == entry->priority &&
+            other->account->tenant != entry->account->tenant &&
+            (other->shape->kinds == 0 || (other->shape->kinds & entry->shape->kinds) != 0))
+            return true;
+    }
+    return false;
+}
+
 static void reserve_places(struct planner *planner, struct entry *entry, uint32_t count)
 {
     ASSERT(entry->shape->traits.may_reserve &&
@@ -253,6 +267,7 @@ static void reserve_places(struct planner *planner, struct entry *entry, uint32_
     const uint32_t first = queue->allotments_count;
     if (count_places(planner, entry->shape, ROW_EVENTUAL, count) < count)
         return;
+    entry->plan.is_behind = follows_competitor(queue, entry);
     allot_best(planner, entry, ROW_EVENTUAL, count);
     entry->plan.yields =
         planner->has_placed && count_places(planner, entry->shape, ROW_FREE, count) == count;

@@ -47,6 +47,7 @@ struct entry {
         uint64_t shortfall;  /* What its reservation lacks; see `struct option`. */
         bool keeps_idle;     /* Its reservation denies a later pod a place. */
         bool yields;         /* A ticket would take the place of an earlier pod. */
+        bool is_behind;      /* An earlier reservation competes with its own. */
         bool delays_service;
     } plan, reported;
     uint64_t reported_epoch;
@@ -87,6 +88,7 @@ struct shape {
     struct node_set *set;
     struct place_traits traits;
     uint32_t gang_count;
+    uint32_t kinds; /* A bit for each column of an extended resource that it needs. */
     const struct counter *lacking; /* The limit that stopped its pods in the last plan; or NULL. */
     size_t users_count;
     RB_HEAD(shape_entries, entry) entries;
@@ -102,6 +104,9 @@ struct reservation {
     boot_ms_t until_boot_ms;
     uint32_t lapses_count;
     int32_t priority;
+    /* The ticket ranks the namespace ahead of the shares. Otherwise it only limits the time. */
+    bool is_ahead;
+    uint32_t kinds; /* The extended resources for which it does so; see `struct shape`. */
 };
 
 /* The sums may wrap around, which can only misjudge that namespace's share. */
@@ -115,7 +120,8 @@ struct tenant {
     const char *name;
     size_t accounts_count;
     struct usage usage;
-    wall_ms_t served_wall_ms; /* When a pod that had waited was last assigned; or 0. */
+    /* When it was last assigned a pod without extended resources, and one with them; or 0. */
+    wall_ms_t served_wall_ms[2];
     RB_HEAD(counters, counter) counters;
     RB_HEAD(shapes, shape) shapes;
     RB_HEAD(heads, entry) heads; /* The first entry of each shape. */
@@ -245,6 +251,8 @@ const struct counter *entry_exceeded_limit(const struct entry *entry);
 
 /* ---- order.c */
 int compare_ages(const struct place_account *a, const struct place_account *b);
+/* Returns true if the namespace's ticket is ahead of the shares for such pods as the entry's. */
+bool entry_is_of_ticket_kind(const struct entry *entry);
 /* Returns the ticket that ranks the entry against other namespaces, or 0. A ticket does not reorder
  * its own namespace, so the entries ahead of its holder share it. */
 uint64_t entry_ticket(const struct entry *entry);

@@ -1,7 +1,8 @@
 /* Tracks reservations from one plan to the next. A reservation holds capacity for a pod that does
  * not fit yet, and is free until that denies a later pod a place. It then gets a *ticket*, which
- * ranks it ahead of the fair-share order. Otherwise another namespace could take the capacity that
- * was kept idle. A reservation with a ticket lapses unless its shortfall keeps shrinking. */
+ * lapses unless the shortfall keeps shrinking. Once no competing reservation precedes it, the
+ * ticket also ranks it ahead of the fair-share order. Otherwise a newcomer could take the capacity
+ * that was kept idle. */
 #include "base/minmax.h"
 #include "src/core/placement/queue/queue_internal.h"
 
@@ -60,15 +61,35 @@ void reservations_expire(struct place_queue *queue, boot_ms_t now_boot_ms)
 }
 
 /* Gives the namespace's only ticket to the entry. Any previous holder is later in the queue, and
- * loses it. */
+ * loses it. At the same priority, its deadline stays. Otherwise a namespace could keep capacity
+ * idle for good, by resuming another old Job before each lapse. */
 static void issue_ticket(struct place_queue *queue, struct entry *entry)
 {
     struct reservation *reservation = &entry->account->tenant->reservation;
+    const bool continues = reservation->account != NULL && reservation->priority == entry->priority;
     release_ticket(reservation);
-    *reservation = (struct reservation){entry->account, entry->ordinal, ++queue->tickets_count,
-                                        UINT64_MAX, .lapses_count = reservation->lapses_count};
+    *reservation = (struct reservation){.account = entry->account,
+                                        .ordinal = entry->ordinal,
+                                        .ticket = ++queue->tickets_count,
+                                        .shortfall = continues ? entry->plan.shortfall : UINT64_MAX,
+                                        .until_boot_ms = reservation->until_boot_ms,
+                                        .lapses_count = reservation->lapses_count,
+                                        .priority = entry->priority};
     entry->ticket = reservation->ticket;
-    reservation->priority = entry->priority;
+}
+
+/* Handles a reservation that keeps capacity idle. A namespace can cause that at will, with a small
+ * pod of its own. The ticket therefore only keeps a place at the front, and never gains one. */
+static void update_ticket(struct place_queue *queue, struct entry *entry)
+{
+    struct reservation *reservation = &entry->account->tenant->reservation;
+    if (entry->ticket == 0)
+        issue_ticket(queue, entry);
+    if (entry->plan.is_behind || entry_is_of_ticket_kind(entry))
+        return;
+    reservation->is_ahead = true;
+    reservation->kinds = entry->shape->kinds;
+    entry->ticket = reservation->ticket = ++queue->tickets_count;
 }
 
 bool reservations_update(struct place_queue *queue, boot_ms_t now_boot_ms)
@@ -81,9 +102,8 @@ bool reservations_update(struct place_queue *queue, boot_ms_t now_boot_ms)
         struct reservation *reservation = &entry->account->tenant->reservation;
         if (!queue->allotments[i].is_reservation)
             continue;
-        if (entry->plan.keeps_idle && !entry->plan.yields && entry->ticket == 0 &&
-            reservation->ticket <= tickets_count)
-            issue_ticket(queue, entry);
+        if (entry->plan.keeps_idle && !entry->plan.yields && reservation->ticket <= tickets_count)
+            update_ticket(queue, entry);
         if (reservation->account != NULL && reservation->priority == entry->priority &&
             compare_ages(entry->account, reservation->account) < 0 &&
             entry->standing == PLACE_NEW) {

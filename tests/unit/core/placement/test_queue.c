@@ -9,11 +9,13 @@
 
 #define NODES_COUNT 3
 #define GPUS        4 /* Per node. */
+#define CPUS        4
 #define JOBS_MAX    2000
 
 static struct place_queue *queue;
 static struct place_account *accounts[JOBS_MAX];
 static uint32_t used[NODES_COUNT], lasting[NODES_COUNT];
+static uint64_t used_cpus; /* On each node, by Jobs. */
 static boot_ms_t now_boot_ms;
 
 /* A workload's number is also its age. */
@@ -24,6 +26,8 @@ struct job {
     bool is_gang, is_service, is_lost;
     wall_ms_t written_wall_ms, assigned_wall_ms;
     uint64_t quota; /* The GPUs that the namespace may have; 0 if the pods are outside its scope. */
+    uint64_t cpus;
+    uint32_t barred; /* Missing pods that no node may run. */
 };
 
 static void set(uint16_t number, struct job job)
@@ -31,7 +35,8 @@ static void set(uint16_t number, struct job job)
     static const uint64_t nodes[NODES_COUNT] = {1, 2, 3};
     const uint8_t uid[16] = {(uint8_t)number, (uint8_t)(number >> 8)};
     const struct model_resource gpus = {"gpu", job.gpus};
-    const struct model_requests requests = {.extended = &gpus, .extended_count = 1};
+    const struct model_requests requests = {
+        .cpu_milli = job.cpus, .extended = &gpus, .extended_count = job.gpus > 0};
     const uint64_t held = (uint64_t)job.running * job.gpus;
     const struct place_quota_limit limit = {
         "q", "gpu", job.quota, job.gpus, .usage = {held, .uncharged = job.is_service ? 0 : held}};
@@ -45,7 +50,7 @@ static void set(uint16_t number, struct job job)
                                                  .is_batch = !job.is_service,
                                                  .requests = &requests,
                                                  .running_count = job.running,
-                                                 .missing_count = job.waiting});
+                                                 .missing_count = job.waiting + job.barred});
     place_account_charge_quotas(accounts[number], &limit, job.quota > 0);
     const struct place_demand demand = {
         .requests = &requests,
@@ -73,11 +78,12 @@ static struct place_node read_node(void *context, size_t index)
     const uint32_t counts[] = {GPUS, used[index], used[index] - lasting[index]};
     for (size_t i = 0; i < 3; i++)
         gpus[i] = (struct wire_device_count){.name = bytes_of_string("gpu"), .count = counts[i]};
-    return (struct place_node){index + 1,
-                               {.cpu_milli = 1, .pods = 100, .devices = gpus, .devices_count = 1},
-                               {.devices = gpus + 1, .devices_count = 1},
-                               {.devices = gpus + 2, .devices_count = 1},
-                               .has_pressure = false};
+    return (struct place_node){
+        index + 1,
+        {.cpu_milli = CPUS, .pods = 100, .devices = gpus, .devices_count = 1},
+        {.cpu_milli = used_cpus, .devices = gpus + 1, .devices_count = 1},
+        {.cpu_milli = used_cpus, .devices = gpus + 2, .devices_count = 1},
+        .has_pressure = false};
 }
 
 static size_t plan(void)
@@ -132,6 +138,7 @@ static void setup(void)
     queue = place_queue_new();
     memset(lasting, 0, sizeof(lasting));
     now_boot_ms = 1;
+    used_cpus = 0;
     use(GPUS, GPUS, GPUS);
 }
 
@@ -268,6 +275,30 @@ START_TEST(a_stock_of_old_jobs_wins_no_tie)
 }
 END_TEST
 
+/* The next pod joins the queue only when its predecessor ends, so it never has to wait. It belongs
+ * to the same Job, or to one that no node could run meanwhile. */
+START_TEST(a_pod_that_has_not_waited_costs_a_turn_too)
+{
+    const uint16_t next = _i == 0 ? 1 : 2;
+    set(2, (struct job){"a", 1, .barred = (uint32_t)_i});
+    submit(3, "b", 1);
+    set(1, (struct job){"a", 1, .running = 1, .assigned_wall_ms = 10});
+    set(1, (struct job){"a", 1, .waiting = next == 1, .assigned_wall_ms = 10});
+    set(next, (struct job){"a", 1, .waiting = 1});
+    ck_assert_int_eq(order()[0], '3');
+}
+END_TEST
+
+START_TEST(a_pod_without_devices_costs_no_turn_for_devices)
+{
+    submit(1, "a", 1);
+    submit(2, "b", 1);
+    set(3, (struct job){"a", .running = 1, .assigned_wall_ms = 10});
+    set(3, (struct job){"a", .assigned_wall_ms = 10});
+    ck_assert_str_eq(order(), "12");
+}
+END_TEST
+
 START_TEST(a_ticket_lets_only_one_older_job_go_ahead)
 {
     set(9, (struct job){"a", 1, .running = 10});
@@ -330,6 +361,59 @@ START_TEST(a_reservation_behind_another_gets_no_ticket)
     ck_assert_str_eq(order(), "1*23");
     ck_assert(place_queue_reserved_for(queue, 1)[0] == 1 &&
               place_queue_reserved_for(queue, 2) == NULL);
+}
+END_TEST
+
+/* The large pod reserves a GPU and the CPUs of a node, which its namespace's small pods want. */
+START_TEST(a_ticket_overtakes_no_earlier_reservation)
+{
+    set(0, (struct job){"a", 1, .running = 12});
+    submit(1, "b", 1);
+    set(2, (struct job){"a", 1, .waiting = 1, .cpus = CPUS});
+    set(3, (struct job){"a", .waiting = NODES_COUNT, .cpus = CPUS});
+    ck_assert_uint_eq(placed(3), NODES_COUNT - 1);
+    ck_assert_uint_eq(place_queue_deadline(queue), now_boot_ms + PLACE_PATIENCE_MS);
+    use(GPUS - 1, GPUS, GPUS);
+    ck_assert(placed(1) == 1 && placed(2) == 0);
+    /* Once the earlier pod has started, nothing is ahead of the reservation. */
+    use(GPUS, GPUS, GPUS);
+    set(1, (struct job){"b", 1, .running = 1, .assigned_wall_ms = 10});
+    ck_assert_str_eq(order(), "2*3");
+    submit(4, "c", 1);
+    ck_assert_str_eq(order(), "2*43");
+}
+END_TEST
+
+/* The ticket is for CPUs. The namespace then resumes an older Job, or edits the holder. */
+START_TEST(a_ticket_covers_no_other_devices)
+{
+    used_cpus = 2;
+    use(GPUS, GPUS, GPUS);
+    set(0, (struct job){"a", 1, .running = 12});
+    set(2, (struct job){"a", .waiting = 1, .cpus = CPUS});
+    set(3, (struct job){"a", .waiting = NODES_COUNT, .cpus = 2});
+    submit(4, "b", 1);
+    ck_assert_int_eq(strncmp(order(), "2*", 2), 0);
+    submit(_i == 0 ? 1 : 2, "a", 1);
+    use(GPUS - 1, GPUS, GPUS);
+    ck_assert_uint_eq(placed(4), 1);
+}
+END_TEST
+
+START_TEST(an_older_job_does_not_renew_a_ticket)
+{
+    lasting[1] = lasting[2] = GPUS;
+    set(0, (struct job){"a", 1, .running = 9});
+    submit(2, "a", GPUS);
+    submit(3, "a", 1);
+    use(1, GPUS, GPUS);
+    ck_assert_str_eq(order(), "2*3");
+    submit(4, "b", 1);
+    now_boot_ms += PLACE_PATIENCE_MS - 1;
+    submit(1, "a", GPUS);
+    ck_assert_uint_eq(placed(4), 0);
+    now_boot_ms++;
+    ck_assert_uint_eq(placed(4), 1);
 }
 END_TEST
 
@@ -422,12 +506,17 @@ int main(void)
     tcase_add_test(tests, a_ticket_takes_no_place_from_an_earlier_pod);
     tcase_add_test(tests, an_older_job_has_the_share_of_its_namespace);
     tcase_add_test(tests, a_stock_of_old_jobs_wins_no_tie);
+    tcase_add_loop_test(tests, a_pod_that_has_not_waited_costs_a_turn_too, 0, 2);
+    tcase_add_test(tests, a_pod_without_devices_costs_no_turn_for_devices);
     tcase_add_test(tests, a_ticket_lets_only_one_older_job_go_ahead);
     tcase_add_loop_test(tests, a_job_that_lacks_quota_has_no_place_and_reserves_nothing, 0, 2);
     tcase_add_test(tests, placed_pods_use_the_quota_only_within_its_scope);
     tcase_add_loop_test(
         tests, a_service_waits_only_for_uncharged_pods_and_keeps_its_quota_from_later_jobs, 0, 2);
     tcase_add_test(tests, a_reservation_behind_another_gets_no_ticket);
+    tcase_add_test(tests, a_ticket_overtakes_no_earlier_reservation);
+    tcase_add_loop_test(tests, a_ticket_covers_no_other_devices, 0, 2);
+    tcase_add_test(tests, an_older_job_does_not_renew_a_ticket);
     tcase_add_test(tests, work_that_cannot_fit_blocks_nobody);
     tcase_add_test(tests, a_gang_reserves_all_of_its_places);
     tcase_add_test(tests, a_reservation_lapses_without_progress_and_returns_for_longer);

@@ -64,6 +64,7 @@ static struct place_node read_node(void *report, size_t index)
     return (struct place_node){.node = NODE,
                                .capacity = capacity,
                                .allocated = status.allocated,
+                               .ending = status.ending,
                                .fetching = status.fetching,
                                .fetching_count = status.fetching_count,
                                .shared_gpus = status.shared_gpus,
@@ -164,6 +165,41 @@ START_TEST(a_download_holds_back_only_its_namespace)
 }
 END_TEST
 
+static struct place_account *wait_for_gpu(struct place_queue *queue, const char *namespace_name)
+{
+    const struct model_workload workload = workload_in(namespace_name);
+    struct place_account *account = NULL;
+    place_account_reset(queue, &account,
+                        &(struct place_workload){.uid = (uint8_t[16]){(uint8_t)namespace_name[0]},
+                                                 .namespace_name = namespace_name});
+    (void)place_account_add(account, &(struct place_demand){.requests = &workload.requests,
+                                                            .nodes = (uint64_t[]){NODE},
+                                                            .nodes_count = 1,
+                                                            .count = 1,
+                                                            .traits = {.may_reserve = true}});
+    place_account_commit(&account);
+    return account;
+}
+
+/* The card has a model, so a neighbor can reserve it. A second model then cannot join it. */
+START_TEST(a_reservation_that_keeps_a_pod_off_its_card_lapses)
+{
+    struct place_report report;
+    const struct place_cluster cluster = {1, read_node, &report};
+    struct place_queue *queue = place_queue_new();
+    ck_assert(admit(1, "shop", false));
+    (void)place_allocator_set_yielding(&allocator, (uint8_t[16]){1}, true);
+    struct place_account *other = wait_for_gpu(queue, "other"), *shop = wait_for_gpu(queue, "shop");
+    for (uint32_t lapses = 0; lapses < 2; lapses++) {
+        (void)place_queue_plan(queue, &cluster, 1 + lapses * PLACE_PATIENCE_MS);
+        ck_assert_uint_eq(place_account_outcome(shop, 1).placed_count, lapses);
+    }
+    place_account_close(&other);
+    place_account_close(&shop);
+    place_queue_free(queue);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("shared_gpus");
@@ -174,6 +210,7 @@ int main(void)
     tcase_add_test(tcase, a_preemptor_gets_the_gpu_only_when_the_neighbor_is_gone);
     tcase_add_test(tcase, nobody_joins_a_card_that_has_two_namespaces);
     tcase_add_test(tcase, a_download_holds_back_only_its_namespace);
+    tcase_add_test(tcase, a_reservation_that_keeps_a_pod_off_its_card_lapses);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

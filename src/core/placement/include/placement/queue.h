@@ -91,7 +91,7 @@ void place_account_charge_quotas(struct place_account *account,
 uint32_t place_account_add(struct place_account *account, const struct place_demand *demand);
 /* Returns true if a pod has found no place since the account last had no entries. */
 bool place_account_has_waited(const struct place_account *account);
-/* Ends an update. Frees the account, and sets it to NULL, if it has no pods. */
+/* Ends an update. Frees the account, and sets it to NULL, if it neither has nor lacks pods. */
 void place_account_commit(struct place_account **account);
 /* Accepts a NULL account, and sets it to NULL. */
 void place_account_close(struct place_account **account);
