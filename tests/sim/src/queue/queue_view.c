@@ -200,12 +200,13 @@ struct queue_view *view_read(struct sim *sim, const struct sim_node *node)
             continue;
         const int32_t units = units_of(sim, &member.record->capacity);
         is_recent |= node_now(sim, node).boot_ms < member.since_boot_ms + MEMBER_BATCH_MS;
-        known_count += member.status == CORE_MEMBER_ALIVE || member.status == CORE_MEMBER_SUSPECT;
-        if (!member.evictable)
-            view->nodes[i] = (struct view_node){
-                (char)member.record->labels[0].value.data[0],
-                units - units_of(sim, core_member_details(node->core, member.node).allocated),
-                units, units};
+        if (member.status != CORE_MEMBER_ALIVE && member.status != CORE_MEMBER_SUSPECT)
+            continue;
+        known_count++;
+        view->nodes[i] = (struct view_node){
+            (char)member.record->labels[0].value.data[0],
+            units - units_of(sim, core_member_details(node->core, member.node).allocated), units,
+            units};
     }
     is_recent |= live_count > known_count; /* It still counts on a node that has lost its disk. */
     for (uint32_t i = 0; i < sim->queue->count; i++) {
