@@ -96,6 +96,7 @@ foreach name, options : {
   'first-choice-fills-up': '--nodes 4 --seed 17534925500077 --duration 60 --linger',
   'rollout-of-lingering-pods': '--nodes 3 --seed 31000146 --no-faults --rollouts --linger',
   'preemptor-forgets-its-gpu': '--nodes 2 --seed 15040442300131 --duration 120 --cards --linger',
+  'victim-replaces-a-higher-priority': '--nodes 4 --seed 880074 --duration 60 --queue',
   'ticket-covers-an-older-pod': '--nodes 7 --seed 26507368900080 --duration 30 --loss 1 --faults flap,stall,drift,slow-disk,full-disk,power,restart,slow-sync --queue --linger',
 }
   test('sim/regression-' + name, sim_run, args: options.split() + ['--no-shrink', '--quiet'], suite: 'replay', timeout: 300)

@@ -159,6 +159,8 @@ static void note_assigned(struct place_account *account, const struct place_work
     struct tenant *tenant = account->tenant;
     account->assigned_wall_ms = workload->assigned_wall_ms;
     reservation_spend(account, workload->priority);
+    /* If the pod replaces one of its size with a higher priority, no node's status shows that. */
+    place_queue_victims_changed(account->queue);
     if (workload->requests == NULL)
         return;
     /* This includes a pod that has not waited. The next pod of a Job joins the queue just as its
