@@ -33,6 +33,8 @@ struct queued {
     uint8_t rank_nodes[QUEUE_SLOTS_MAX];   /* A bit for each node that has run a rank. */
     int32_t starts_count[QUEUE_SLOTS_MAX]; /* Less the preemptions. */
     uint64_t changed_ms[QUEUE_NODES_MAX];  /* When each node last had an update of it. */
+    /* The latest expiry of any of its declines that a view of each node has had; or 0. */
+    boot_ms_t decline_end_boot_ms[QUEUE_NODES_MAX];
 };
 
 struct sim_queue {

@@ -7,6 +7,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -136,22 +137,42 @@ static bool may_back_off(struct core *core, const struct queued *workload, uint3
            (workload->is_job && strstr(text, "unreachable nodes; the pod starts") != NULL);
 }
 
-static bool note_decline(void *is_declined, const struct wire_decline *decline,
-                         boot_ms_t until_boot_ms)
+static bool note_decline(void *context, const struct wire_decline *decline, boot_ms_t until_boot_ms)
 {
-    *(bool *)is_declined = true;
-    return false;
+    boot_ms_t *end_boot_ms = context;
+    *end_boot_ms = max_u64(*end_boot_ms, until_boot_ms);
+    return true;
+}
+
+/* Returns when the last valid decline of the slot expires, or 0 if there is none. */
+static boot_ms_t decline_end(const struct sim *sim, const struct sim_node *node,
+                             const uint8_t uid[static 16], uint32_t ordinal)
+{
+    struct wire_slot slot = {.ordinal = ordinal};
+    boot_ms_t end_boot_ms = 0;
+    memcpy(slot.workload_uid, uid, sizeof(slot.workload_uid));
+    store_each_decline_of_slot(core_store(node->core), node_now(sim, node), &slot, note_decline,
+                               &end_boot_ms);
+    return end_boot_ms;
 }
 
 bool view_has_decline(const struct sim *sim, const struct sim_node *node,
                       const uint8_t uid[static 16], uint32_t ordinal)
 {
-    struct wire_slot slot = {.ordinal = ordinal};
-    bool is_declined = false;
-    memcpy(slot.workload_uid, uid, sizeof(slot.workload_uid));
-    store_each_decline_of_slot(core_store(node->core), node_now(sim, node), &slot, note_decline,
-                               &is_declined);
-    return is_declined;
+    return decline_end(sim, node, uid, ordinal) != 0;
+}
+
+/* Returns true if a decline is gone, but may still count toward the share. The restart of its
+ * author removes it early, and the node notices that only when it would have expired. */
+static bool follow_declines(const struct sim *sim, const struct sim_node *node,
+                            struct queued *workload)
+{
+    boot_ms_t *known_boot_ms = &workload->decline_end_boot_ms[node->index], end_boot_ms = 0;
+    for (uint32_t i = 0; i < workload->slots_count; i++)
+        end_boot_ms = max_u64(end_boot_ms, decline_end(sim, node, workload->uid, i));
+    *known_boot_ms = max_u64(*known_boot_ms, end_boot_ms);
+    return end_boot_ms < *known_boot_ms &&
+           node_now(sim, node).boot_ms < *known_boot_ms + UPDATE_BATCH_MS;
 }
 
 static void read_slots(const struct sim *sim, const struct sim_node *node, struct queued *workload,
@@ -214,7 +235,7 @@ struct queue_view *view_read(struct sim *sim, const struct sim_node *node)
         if ((workload->finished_nodes >> node->index & 1) == 0 &&
             read_object(sim, node->core, workload))
             read_slots(sim, node, workload,
-                       is_recent ||
+                       follow_declines(sim, node, workload) || is_recent ||
                            sim->now_ms < workload->changed_ms[node->index] + UPDATE_BATCH_MS,
                        view);
     }
