@@ -151,7 +151,7 @@ struct stream *pod_connect(struct backends *backends, struct pod *pod, bool h2,
 {
     if (h2)
         return h2_pod_connect(&pod->h2, backends->loop, pod->ip, pod->port, events);
-    return stream_connect(backends->loop, pod->ip, pod->port, events);
+    return stream_connect_pod(backends->loop, pod->ip, pod->port, events);
 }
 
 void backends_sweep(struct backends *backends)

@@ -394,7 +394,8 @@ static void route_request(struct downstream *client, const struct http1_head *he
         downstream_respond(client, 404, "No Ingress has a route for this host and path.");
 }
 
-void downstream_find_model(struct downstream *client)
+/* Scans the input in CLIENT_MODEL, and routes the request once it can. May free the client. */
+static void downstream_find_model(struct downstream *client)
 {
     static struct http1_head head; /* Static because it is large; never used reentrantly. */
     buf_auto_t text = BUF_INIT;
@@ -411,7 +412,8 @@ void downstream_find_model(struct downstream *client)
     }
 }
 
-void downstream_take_request(struct downstream *client)
+/* Parses and starts the next request, if its head is complete. */
+static void downstream_take_request(struct downstream *client)
 {
     static struct http1_head head; /* Static because it is large; never used reentrantly. */
     unsigned status = 0;
@@ -440,6 +442,29 @@ void downstream_take_request(struct downstream *client)
         buf_append(&client->input, input.data + head.size_bytes,
                    input.size_bytes - head.size_bytes);
     route_request(client, &head);
+}
+
+static void on_ready(void *user)
+{
+    struct downstream *client = user;
+    struct http *http = client->http;
+    if (client->state == CLIENT_LOGIN && client->subrequest != NULL)
+        subrequest_conclude(client);
+    else if (client->state == CLIENT_MODEL)
+        downstream_find_model(client);
+    else
+        downstream_take_request(client);
+    shed_if_due(http);
+}
+
+void downstream_ready(struct downstream *client)
+{
+    stream_schedule(client->connection, &client->next_step);
+}
+
+void downstream_unready(struct downstream *client)
+{
+    read_scheduler_cancel(&client->next_step);
 }
 
 void downstream_resume(struct downstream *client)
@@ -501,7 +526,7 @@ static void on_received(void *user, struct bytes data)
     case CLIENT_HEAD:
         if (client->input.size_bytes == 0)
             client->deadline_ms = now_ms(client) + HEAD_MS;
-        if (buffer_input(client, data) && !client->is_ready)
+        if (buffer_input(client, data) && client->next_step.group == NULL)
             downstream_take_request(client);
         return;
     case CLIENT_MODEL:
@@ -564,6 +589,7 @@ struct downstream *downstream_begin(struct http *http, struct stream *stream, st
     client->stream = stream;
     stream_set_events(stream, &events);
     client->http = http;
+    client->next_step = (struct reader){.read = on_ready, .user = client};
     client->charge = charge;
     if (charge->request == NULL) /* Otherwise this is the subrequest of that request. */
         charge->request = client;

@@ -13,6 +13,7 @@
 #include "http1/framing.h"
 #include "http1/request.h"
 #include "src/ingress/http/h2_fields.h"
+#include "src/ingress/scheduler/read_scheduler.h"
 
 /* Request body bytes that are buffered before the client is paused. */
 #define OUT_BYTES_MAX ((size_t)16 << 10)
@@ -52,6 +53,7 @@ struct h2_pod {
     uv_timer_t later;
     struct call_list calls;
     bool connected, busy;
+    bool is_interrupted; /* nghttp2 has been told to stop in the middle of its input. */
 };
 
 static void on_later(uv_timer_t *timer);
@@ -337,25 +339,33 @@ static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame
     return 0;
 }
 
+static void add_field(struct call *call, struct bytes name, struct bytes value)
+{
+    if (name.data[0] == ':') { /* The only pseudo-header of a response is ":status". */
+        TEXT_FORMAT(call->status, "%.*s", BYTES_ARGS(value));
+        return;
+    }
+    call->has_length |= http1_equals_nocase(name, "content-length");
+    buf_append_bytes(&call->fields, name);
+    buf_append_text(&call->fields, ": ");
+    buf_append_bytes(&call->fields, value);
+    buf_append_text(&call->fields, "\r\n");
+}
+
 static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const uint8_t *name,
                      size_t name_bytes, const uint8_t *value, size_t value_bytes, uint8_t flags,
                      void *user)
 {
+    struct h2_pod *pod = user;
     struct call *call = call_of(session, frame->hd.stream_id);
-    if (call == NULL)
-        return 0;
-    if (call->fields.size_bytes + name_bytes + value_bytes > HTTP1_HEAD_BYTES_MAX)
+    if (call != NULL && call->fields.size_bytes + name_bytes + value_bytes > HTTP1_HEAD_BYTES_MAX)
         return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
-    if (name[0] == ':') { /* The only pseudo-header of a response is ":status". */
-        TEXT_FORMAT(call->status, "%.*s", (int)value_bytes, value);
-        return 0;
-    }
-    call->has_length |= http1_equals_nocase((struct bytes){name, name_bytes}, "content-length");
-    buf_append(&call->fields, name, name_bytes);
-    buf_append_text(&call->fields, ": ");
-    buf_append(&call->fields, value, value_bytes);
-    buf_append_text(&call->fields, "\r\n");
-    return 0;
+    if (call != NULL)
+        add_field(call, (struct bytes){name, name_bytes}, (struct bytes){value, value_bytes});
+    /* HPACK can expand one read into hundreds of megabytes of fields. */
+    stream_note_traffic(name_bytes + value_bytes);
+    pod->is_interrupted = read_scheduler_is_overdue();
+    return pod->is_interrupted ? NGHTTP2_ERR_PAUSE : 0;
 }
 
 static void put_head(struct call *call, bool ends)
@@ -461,12 +471,17 @@ static void on_received(void *user, struct bytes data)
 {
     struct h2_pod *pod = user;
     pod->busy = true;
+    pod->is_interrupted = false;
     ssize_t taken_bytes = nghttp2_session_mem_recv(pod->session, data.data, data.size_bytes);
     pod->busy = false;
-    if (taken_bytes < 0)
+    if (taken_bytes < 0) {
         on_ended(pod);
-    else
-        on_later(&pod->later);
+        return;
+    }
+    if (pod->is_interrupted)
+        stream_interrupt(pod->stream, (struct bytes){data.data + taken_bytes,
+                                                     data.size_bytes - (size_t)taken_bytes});
+    on_later(&pod->later);
 }
 
 static void on_drained(void *user)
@@ -510,7 +525,7 @@ static struct h2_pod *pod_new(struct h2_pod **link, uv_loop_t *loop, uint32_t ip
     LIST_INIT(&pod->calls);
     ASSERT(uv_timer_init(loop, &pod->later) == 0);
     pod->later.data = pod;
-    pod->stream = stream_connect(loop, ip, port, &events);
+    pod->stream = stream_connect_pod(loop, ip, port, &events);
     return pod;
 }
 

@@ -18,42 +18,6 @@
 /* Maximum connections and requests, which bounds the time to scan them all. */
 #define SLOTS_MAX 32768
 
-/* ---- Clients with pipelined requests */
-
-static void on_ready(uv_idle_t *idle)
-{
-    struct http *http = idle->data;
-    struct downstream *client = TAILQ_FIRST(&http->ready);
-    if (client == NULL) {
-        uv_idle_stop(idle);
-        return;
-    }
-    downstream_unready(client);
-    if (client->state == CLIENT_LOGIN && client->subrequest != NULL)
-        subrequest_conclude(client);
-    else if (client->state == CLIENT_MODEL)
-        downstream_find_model(client);
-    else
-        downstream_take_request(client);
-    shed_surplus(http);
-}
-
-void downstream_ready(struct downstream *client)
-{
-    struct http *http = client->http;
-    if (!client->is_ready)
-        TAILQ_INSERT_TAIL(&http->ready, client, in_ready);
-    client->is_ready = true;
-    uv_idle_start(&http->next, on_ready);
-}
-
-void downstream_unready(struct downstream *client)
-{
-    if (client->is_ready)
-        TAILQ_REMOVE(&client->http->ready, client, in_ready);
-    client->is_ready = false;
-}
-
 static void on_sweep(uv_timer_t *timer)
 {
     struct http *http = timer->data;
@@ -140,15 +104,14 @@ struct http *http_new(uv_loop_t *loop, int plain_fd, int secure_fd, size_t files
     http->limiter = rate_limiter_new();
     LIST_INIT(&http->clients);
     LIST_INIT(&http->h2s);
-    TAILQ_INIT(&http->ready);
     RB_INIT(&http->challenges);
     read_scheduler_init(loop);
     targets_init(http);
     holding_init(http);
     tickets_init(http);
-    ASSERT(uv_timer_init(loop, &http->sweep) == 0 && uv_idle_init(loop, &http->next) == 0);
+    ASSERT(uv_timer_init(loop, &http->sweep) == 0);
     ASSERT(uv_timer_init(loop, &http->limits) == 0);
-    http->sweep.data = http->limits.data = http->next.data = http;
+    http->sweep.data = http->limits.data = http;
     ASSERT(uv_timer_start(&http->sweep, on_sweep, SWEEP_MS, SWEEP_MS) == 0);
     if (http->has_plain)
         open_listener(http, &http->plain, plain_fd);

@@ -25,6 +25,7 @@
 #include "src/ingress/http/backends.h"
 #include "src/ingress/http/certificates.h"
 #include "src/ingress/http/http.h"
+#include "src/ingress/scheduler/read_scheduler.h"
 
 /* Input buffer limit: a request head plus one read. A pipelining client is paused at half of
  * this. */
@@ -142,9 +143,8 @@ struct downstream {
      * connection, the HTTP/2 stream or the mirror. A subrequest shares that of its request. */
     struct charge *charge;
     enum client_state state;
-    TAILQ_ENTRY(downstream) in_ready;
-    bool is_ready;
-    uint64_t idle_since_ms; /* When the last request ended. */
+    struct reader next_step; /* Waits between `downstream_ready` and that step. */
+    uint64_t idle_since_ms;  /* When the last request ended. */
     /* The client's end of the connection. Behind a load balancer, they are from its PROXY header.
      */
     bool secure;
@@ -224,8 +224,6 @@ struct http {
     bool has_plain, has_secure, started, stopping;
     uv_timer_t sweep;
     uv_timer_t limits;         /* Active while a request may have a time limit. */
-    uv_idle_t next;            /* Active while `ready` is not empty. */
-    struct client_queue ready; /* Clients with a pipelined request waiting. */
     struct dispatch *dispatch; /* The API proxy's state; NULL in the ingress proxy. */
     struct backends *backends;
     struct certificates *certificates;
@@ -340,24 +338,19 @@ const struct route *models_choose(const struct downstream *client, const struct 
 size_t models_buffered_bytes(const struct downstream *client);
 void models_end(struct downstream *client);
 
-/* http.c: schedules `downstream_take_request`, `subrequest_conclude` in CLIENT_LOGIN, or
- * `downstream_find_model` in CLIENT_MODEL, for the next loop iteration, so that thousands of
- * pipelined requests do not recurse. */
-void downstream_ready(struct downstream *client);
-void downstream_unready(struct downstream *client);
-
 /* load_shedding.c */
 void shedding_init(struct http *http); /* Creates the budget, with `slots_max`. */
 /* These drop connections and requests until the slots, or the memory, are within the budget. They
  * can free any client, so call them only at the end of an event loop callback. */
 void shed_surplus(struct http *http);
 void shed_memory(struct http *http);
+void shed_if_due(void *http); /* Both, but memory only after enough traffic. */
 
 /* downstream.c */
-/* Parses and starts the next request, if its head is complete. */
-void downstream_take_request(struct downstream *client);
-/* Scans the input in CLIENT_MODEL, and routes the request once it can. May free the client. */
-void downstream_find_model(struct downstream *client);
+/* Schedules the step that the client's state needs: its next pipelined request, the search for its
+ * model, or `subrequest_conclude`. That waits for the scheduler, like the client's input. */
+void downstream_ready(struct downstream *client);
+void downstream_unready(struct downstream *client);
 /* Continues a request that has passed its route's access rules. May free the client. */
 void downstream_admit(struct downstream *client);
 void downstream_accept(struct http *http, uv_stream_t *listener, bool secure);

@@ -17,7 +17,7 @@
 #define TRAFFIC_BYTES_PER_CLIENT 256
 #define LOG_MS                   60000
 
-static void on_read_done(void *context)
+void shed_if_due(void *context)
 {
     struct http *http = context;
     shed_surplus(http);
@@ -30,7 +30,7 @@ void shedding_init(struct http *http)
     http->budget = budget_new(&(struct budget_limits){
         .slots_max = http->slots_max,
         .bytes_max = {[BUDGET_BUFFERS] = BUFFERS_BYTES_MAX, [BUDGET_STATE] = STATE_BYTES_MAX}});
-    stream_after_each_read(on_read_done, http);
+    stream_after_each_read(shed_if_due, http);
 }
 
 void shed_surplus(struct http *http)

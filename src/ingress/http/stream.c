@@ -9,7 +9,9 @@
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 
+#include "base/array.h"
 #include "base/assert.h"
+#include "base/big_endian.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "src/ingress/http/stream_internal.h"
@@ -220,24 +222,45 @@ static uv_buf_t read_buffer(const struct stream *stream)
     return uv_buf_init(read_bytes, (unsigned)size_bytes);
 }
 
+static enum read_lane lane_of(const struct stream *stream)
+{
+    return stream->accepted ? READ_CLIENTS : READ_PODS;
+}
+
+static bool must_wait(const struct stream *stream)
+{
+    return stream->reader.read != NULL &&
+           (stream->reader.group != NULL || !read_scheduler_admits(lane_of(stream)));
+}
+
 /* Without a buffer, libuv reads nothing and reports UV_ENOBUFS. */
 static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_buffer)
 {
     const struct stream *stream = handle->data;
-    const bool must_wait = stream->accepted && !read_scheduler_admits();
-    *ret_buffer = must_wait ? uv_buf_init(NULL, 0) : read_buffer(stream);
+    *ret_buffer = must_wait(stream) ? uv_buf_init(NULL, 0) : read_buffer(stream);
 }
 
-/* Authenticated clients may share their address with an attacker, so they wait separately. */
+void stream_schedule(const struct stream *stream, struct reader *reader)
+{
+    struct reader_key key = {.ip = {[10] = 0xff, [11] = 0xff}};
+    if (stream->accepted) {
+        ARRAY_COPY(key.ip, stream->charge.address.ip);
+        key.is_preferred = stream->charge.is_preferred;
+    } else {
+        store_be(key.ip + 12, stream->pod_ip, 4);
+    }
+    read_scheduler_wait(reader, lane_of(stream), key);
+}
+
 static void await_scheduler(struct stream *stream)
 {
     uv_read_stop((uv_stream_t *)&stream->tcp);
-    read_scheduler_wait(&stream->reader, stream_client_hash(stream) + stream->charge.is_preferred);
+    stream_schedule(stream, &stream->reader);
 }
 
 void stream_interrupt(struct stream *stream, struct bytes rest)
 {
-    ASSERT(stream->accepted && !stream->closed && !stream->is_interrupted);
+    ASSERT(stream->reader.read != NULL && !stream->closed && !stream->is_interrupted);
     stream->is_interrupted = true;
     buf_append_bytes(&stream->postponed, rest);
     await_scheduler(stream);
@@ -404,10 +427,14 @@ void stream_restart(struct stream *stream, SSL *ssl, struct bytes data)
         SSL_set_bio(ssl, bio_new(), bio_new());
         stream->tls_bytes = TLS_NEW_BYTES;
     }
-    if (data.size_bytes > 0 && ssl != NULL)
-        receive_tls(stream, (const char *)data.data, data.size_bytes);
-    else if (data.size_bytes > 0)
-        notify_data(stream, data.data, data.size_bytes);
+    if (data.size_bytes == 0)
+        return;
+    if (ssl != NULL) {
+        const int64_t before_bytes = tls_memory_bytes();
+        (void)BIO_write(SSL_get_rbio(ssl), data.data, (int)data.size_bytes);
+        charge_tls(stream, before_bytes);
+    }
+    stream_interrupt(stream, ssl != NULL ? bytes_of_string("") : data);
 }
 
 struct stream *stream_accept(uv_stream_t *listener, struct account *account,
@@ -461,6 +488,15 @@ struct stream *stream_connect(uv_loop_t *loop, uint32_t ip, uint16_t port,
         mem_free(request);
         uv_timer_start(&stream->linger, on_failed, 0, 0);
     }
+    return stream;
+}
+
+struct stream *stream_connect_pod(uv_loop_t *loop, uint32_t ip, uint16_t port,
+                                  const struct stream_events *events)
+{
+    struct stream *stream = stream_connect(loop, ip, port, events);
+    stream->reader = (struct reader){.read = on_scheduled, .user = stream};
+    stream->pod_ip = ip;
     return stream;
 }
 

@@ -15,6 +15,7 @@
 
 #define STREAM_TIMEOUT_MS 30000 /* The default of `stream_set_timeout`. */
 
+struct reader;
 struct stream;
 typedef struct ssl_st SSL;
 
@@ -31,11 +32,14 @@ struct stream_events {
 struct stream *stream_accept(uv_stream_t *listener, struct account *account,
                              const struct stream_events *events);
 /* Takes ownership of `ssl`, a server session or NULL for plain TCP, and receives `data` again
- * through it. Unlike the other functions, this calls the callbacks unless `data` is empty. */
+ * through it. That waits for the scheduler, because the stream's client may be known only now. */
 void stream_restart(struct stream *stream, SSL *ssl, struct bytes data);
 /* Connects to `ip`, an IPv4 address in host byte order. */
 struct stream *stream_connect(uv_loop_t *loop, uint32_t ip, uint16_t port,
                               const struct stream_events *events);
+/* The same for a tenant's pod. read_scheduler.h decides when it is read. */
+struct stream *stream_connect_pod(uv_loop_t *loop, uint32_t ip, uint16_t port,
+                                  const struct stream_events *events);
 /* Replaces the callbacks. */
 void stream_set_events(struct stream *stream, const struct stream_events *events);
 
@@ -53,9 +57,11 @@ size_t stream_sending_count(void);
 /* Stops reading until `stream_resume`. Data that was already read may still be delivered. */
 void stream_pause(struct stream *stream);
 void stream_resume(struct stream *stream);
-/* Lets other clients run before an accepted stream gets more input. Call it from `received`, with
- * the data that remains. `received` is later called with that data, even if it is empty. */
+/* Lets others run before the stream of a client or pod gets more input. Call it from `received`,
+ * with the data that remains. `received` is later called with that data, even if it is empty. */
 void stream_interrupt(struct stream *stream, struct bytes rest);
+/* Makes `reader` wait for the scheduler, at the expense of this stream's client or pod. */
+void stream_schedule(const struct stream *stream, struct reader *reader);
 
 /* Flushes the output and then closes. Data that the peer does not read in time is dropped. */
 void stream_finish(struct stream *stream);

@@ -34,7 +34,9 @@ struct stream {
     /* Only for accepted streams: */
     bool accepted, has_destination;
     uint32_t destination_ip;
+    /* Only for scheduled streams, which are the accepted ones and those to pods: */
     struct reader reader;
+    uint32_t pod_ip;
     bool is_interrupted;
     struct buf postponed; /* The input that `stream_interrupt` has returned. */
     bool is_probed, was_full, paused, finishing, closed;
@@ -51,8 +53,6 @@ struct stream_write {
 
 /* Includes a newly charged stream in measurements, until `stream_close_charge`. */
 void stream_track(struct stream *stream);
-/* Returns a hash of the address of an accepted stream's client. */
-uint64_t stream_client_hash(const struct stream *stream);
 /* Calls the function of `stream_after_each_read`. */
 void stream_end_read(void);
 

@@ -1,9 +1,5 @@
 /* Measures the memory and the traffic of streams, for load_shedding.c. */
-#include <netinet/in.h>
-#include <string.h>
-
 #include "base/assert.h"
-#include "base/hash.h"
 #include "src/ingress/http/stream_internal.h"
 
 static LIST_HEAD(, stream) charged;
@@ -12,14 +8,6 @@ static struct {
     void (*done)(void *context); /* May be NULL. */
     void *context;
 } after_read;
-
-/* Only the /64 of an IPv6 address counts, because a client controls that prefix. */
-uint64_t stream_client_hash(const struct stream *stream)
-{
-    struct in6_addr ip;
-    memcpy(&ip, stream->charge.address.ip, sizeof(ip));
-    return hash64(&ip, IN6_IS_ADDR_V4MAPPED(&ip) ? 16 : 8, 0);
-}
 
 void stream_track(struct stream *stream)
 {

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Anonymous clients cannot choose expensive work on a TLS port, or keep the event loop from others (docs/reference/open-ports.md)."""
 
+import contextlib
 import os
 import select
 import signal
@@ -12,8 +13,8 @@ import sys
 import unittest
 
 from hostile import ACCEPTED_GROUPS, GROUPS, hello, is_answered, survives_key_updates
-from rig import (BEGIN, DOMAIN, END, Edge, access, backend, certificate, frame, frame2, listen, make_certificate, name, routes,
-                 start_api_proxy, text)
+from rig import (BEGIN, DOMAIN, END, PROXY_PROTOCOL, Edge, access, backend, certificate, cidrs, frame, frame2, listen, make_certificate,
+                 name, routes, start_api_proxy, text)
 
 EXE = sys.argv.pop(1)
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame2(4, 0, 0)
@@ -25,6 +26,15 @@ def read_frame(reader):
     """Returns the type, stream and payload of an HTTP/2 frame."""
     head = reader.read(9)
     return head[3], int.from_bytes(head[5:], "big"), reader.read(int.from_bytes(head[:3], "big"))
+
+
+@contextlib.contextmanager
+def stopped(process):
+    """Lets input pile up, which the process then finds in the order of its arrival."""
+    process.send_signal(signal.SIGSTOP)
+    os.waitpid(process.pid, os.WUNTRACED)
+    yield
+    process.send_signal(signal.SIGCONT)
 
 
 class TlsPort:
@@ -63,17 +73,20 @@ class TlsPort:
             for version in ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3:
                 self.handshake(port, version)
 
+    def expect_to_wait(self, flood):
+        self.assertLess(len(select.select(flood, [], [], 0)[0]), len(flood) * 3 / 4)
+
     def test_a_flood_of_hellos_does_not_delay_another_address(self):
+        """The two addresses would share a bucket in a table of 1,024 with an unkeyed hash."""
         port, process = self.start("rsa:4096")
-        flood, other = [self.connect(port, "127.0.0.2") for _ in range(400)], self.connect(port, "127.0.0.3")
+        flood, other = [self.connect(port, "127.0.0.2") for _ in range(400)], self.connect(port, "127.0.1.83")
         self.handshake(port)  # The proxy accepts in order.
-        process.send_signal(signal.SIGSTOP)
-        for link in *flood, other:
-            link.sendall(hello("a"))
-        process.send_signal(signal.SIGCONT)
+        with stopped(process):
+            for link in *flood, other:
+                link.sendall(hello("a"))
         self.assertEqual(other.recv(1), b"\x16")
         self.expect_other_work()
-        self.assertLess(len(select.select(flood, [], [], 0)[0]), len(flood) * 3 // 4)
+        self.expect_to_wait(flood)
         self.assertEqual({link.recv(1) for link in flood}, {b"\x16"})
 
 
@@ -105,6 +118,65 @@ class IngressPort(TlsPort, unittest.TestCase):
             query = struct.pack(">6H", 1, 256, 1, 0, 0, 0) + name("a.x.svc.cluster.local") + b"\0\1\0\1"
             resolver.sendto(query, ("127.0.0.1", self.edge.port))
             resolver.recv(512)
+
+    def test_a_flood_of_hellos_does_not_delay_another_client_of_a_load_balancer(self):
+        port, process = self.start("rsa:4096")
+        self.edge.feed(frame(PROXY_PROTOCOL, b"", cidrs("127.0.0.9")[4:]))
+        *flood, other = (self.connect(port, "127.0.0.9") for _ in range(400))
+        self.handshake(port)
+        with stopped(process):
+            for link in *flood, other:
+                link.sendall(b"PROXY TCP4 192.0.2.%d 192.0.2.9 5000 443\r\n" % (1 + (link is other)) + hello("a"))
+        self.assertEqual(other.recv(1), b"\x16")
+        self.expect_to_wait(flood)
+
+    def test_requests_that_continue_later_do_not_wait_for_those_of_another_address(self):
+        """The proxy looks for a model in a later step. So it does for a pipelined request, or after an auth-url has responded."""
+        port, process = self.start("rsa:4096")
+        self.edge.feed(*(routes(host, (host, "/", False, "a"), owner=host, model="chat") for host in "mv"))
+        requests, other = [self.connect(self.edge.http, "127.0.0.2") for _ in range(4)], self.connect(self.edge.http, "127.0.0.3")
+        flood = [self.connect(port, "127.0.0.2") for _ in range(400)]
+        self.handshake(port)
+        with stopped(process):
+            for link in requests:
+                link.sendall(PREFACE + b"".join(frame2(1, 5, 2 * i + 1, GET + b"m") for i in range(128)))
+            for link in flood:
+                link.sendall(hello("a"))
+            other.sendall(b"GET /v1/models HTTP/1.1\r\nHost: v\r\n\r\n" * 4)
+        reader = self.enterContext(other.makefile("rb"))
+        for _ in range(4):
+            while b"HTTP/1.1 200 " not in (reader.readline() or self.fail("closed")):
+                continue
+        self.expect_to_wait(flood)
+
+    def expect_pod_not_to_delay_another(self, is_http2, clients_count, response):
+        self.start("ec")
+        hostile = self.enterContext(socket.create_server(("127.0.0.2", 0), backlog=clients_count))
+        self.edge.feed(backend("h", hostile.getsockname()), routes("h", ("h", "/", False, "h"), owner="h", h2=is_http2))
+        *flood, other = (self.connect(self.edge.http) for _ in range(clients_count + 1))
+        for link in *flood, other:
+            link.sendall(b"GET / HTTP/1.1\r\nHost: %s\r\n\r\n" % (b"a" if link is other else b"h"))
+        *upstreams, ordinary = (self.enterContext(pod.accept()[0]) for pod in [hostile] * (1 if is_http2 else clients_count) + [self.pod])
+        for upstream in *upstreams, ordinary:
+            upstream.recv(65536)
+        with stopped(self.edge.process):
+            for upstream in upstreams:
+                upstream.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, len(response))
+                upstream.sendall(response)
+            ordinary.sendall(b"HTTP/1.1 204 X\r\n\r\n")
+        self.assertIn(b" 204 ", other.recv(99))
+        self.expect_other_work()
+        self.expect_to_wait(flood)
+        for link in flood:
+            self.assertIn(b" 204 ", link.recv(99))
+
+    def test_a_pod_that_floods_the_proxy_does_not_delay_another(self):
+        self.expect_pod_not_to_delay_another(False, 400, b"HTTP/1.1 102\n\n" * 4000 + b"HTTP/1.1 204 X\r\n\r\n")
+
+    def test_expensive_http2_responses_are_interrupted_and_resumed(self):
+        """Each interim response has 31 KB in 22 bytes."""
+        interim = [frame2(1, 4, 1, b"\x08\x03102" + (b"\xbe" if i else LARGE_FIELD) + b"\xbe" * 7) for i in range(12000)]
+        self.expect_pod_not_to_delay_another(True, 1, frame2(4, 0, 0) + b"".join(interim) + frame2(1, 5, 1, b"\x89"))
 
     def test_expensive_http2_requests_are_interrupted_and_resumed(self):
         port, _ = self.start("ec")
