@@ -147,10 +147,11 @@ struct stream *pod_take_idle(struct backends *backends, struct pod *pod, uint64_
 }
 
 struct stream *pod_connect(struct backends *backends, struct pod *pod, bool h2,
-                           const struct stream_events *events)
+                           struct charge *charge, const struct stream_events *events)
 {
     if (h2)
-        return h2_pod_connect(&pod->h2, backends->loop, pod->ip, pod->port, events);
+        return h2_pod_connect(&pod->h2, backends->loop, pod->ip, pod->port, charge,
+                              backends->idle_account, events);
     return stream_connect_pod(backends->loop, pod->ip, pod->port, events);
 }
 

@@ -57,7 +57,7 @@ void pod_connect_failed(struct backends *backends, struct pod *pod);
 struct stream *pod_take_idle(struct backends *backends, struct pod *pod, uint64_t idle_ms_max);
 /* Connects to the pod, with HTTP/2 if `h2` is set (h2_pod.h). */
 struct stream *pod_connect(struct backends *backends, struct pod *pod, bool h2,
-                           const struct stream_events *events);
+                           struct charge *charge, const struct stream_events *events);
 /* Pools an idle connection for reuse, if the pod still gets requests. */
 void pod_keep_idle(struct backends *backends, struct pod *pod, struct stream *stream);
 

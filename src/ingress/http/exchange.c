@@ -212,7 +212,8 @@ void exchange_connect(struct downstream *client)
         send_request(client);
         return;
     }
-    client->upstream = pod_connect(backends, client->pod, client->target->pods_speak_h2, &events);
+    client->upstream =
+        pod_connect(backends, client->pod, client->target->pods_speak_h2, client->charge, &events);
     client->deadline_ms = now_ms(client) + CONNECT_MS;
 }
 

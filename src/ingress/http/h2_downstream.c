@@ -1,13 +1,10 @@
 /* HTTP/2 connections from clients: their sessions, limits and timeouts. */
-#include <malloc.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/array.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
-#include "base/minmax.h"
 #include "src/ingress/http/h2_internal.h"
 #include "src/ingress/scheduler/read_scheduler.h"
 
@@ -16,9 +13,6 @@
 /* Limit for the decoded heads of a connection's open requests: 8 KiB each. Further requests get
  * REFUSED_STREAM, which tells the client to retry them (CVE-2016-6581). */
 #define HEADS_BYTES_MAX ((size_t)1 << 20)
-/* The memory that nghttp2 allocates for an idle session, with full HPACK tables. The rest counts
- * toward BUDGET_BUFFERS. */
-#define SESSION_BYTES ((size_t)48 << 10)
 /* Keep-alive timeout, as in downstream.c. */
 #define IDLE_MS 75000
 /* A finished response that the client does not read is dropped after this time. */
@@ -182,41 +176,6 @@ static int on_frame_dropped(nghttp2_session *session, const nghttp2_frame *frame
     return 0;
 }
 
-/* ---- nghttp2's heap. It is measured, because the client decides how much it holds: queued frames
- * that the client does not read, or a field whose length it has only announced. */
-
-static void *heap_note(struct h2 *h2, void *pointer)
-{
-    h2->session_bytes += malloc_usable_size(pointer);
-    stream_note_traffic(malloc_usable_size(pointer));
-    return pointer;
-}
-
-static void *heap_allocate(size_t size_bytes, void *h2)
-{
-    return heap_note(h2, malloc(size_bytes));
-}
-
-static void *heap_allocate_zeroed(size_t count, size_t size_bytes, void *h2)
-{
-    return heap_note(h2, calloc(count, size_bytes));
-}
-
-static void heap_release(void *pointer, void *h2)
-{
-    ((struct h2 *)h2)->session_bytes -= malloc_usable_size(pointer);
-    free(pointer);
-}
-
-static void *heap_resize(void *pointer, size_t size_bytes, void *h2)
-{
-    const size_t old_bytes = malloc_usable_size(pointer);
-    void *resized = realloc(pointer, size_bytes);
-    if (resized != NULL || size_bytes == 0)
-        ((struct h2 *)h2)->session_bytes -= old_bytes;
-    return heap_note(h2, resized);
-}
-
 /* ---- The connection */
 
 /* Flushes output. Returns false if the connection has ended. */
@@ -283,7 +242,7 @@ static nghttp2_session *session_new(struct h2 *h2)
     nghttp2_option_set_max_continuations(option, CONTINUATIONS_MAX);
     /* Go's clients send values with spaces around them. The HTTP/1 parser removes those later. */
     nghttp2_option_set_no_rfc9113_leading_and_trailing_ws_validation(option, 1);
-    nghttp2_mem heap = {h2, heap_allocate, heap_release, heap_allocate_zeroed, heap_resize};
+    nghttp2_mem heap = h2_heap_allocator(&h2->heap);
     ASSERT(nghttp2_session_server_new3(&session, callbacks, h2, option, &heap) == 0);
     nghttp2_session_callbacks_del(callbacks);
     nghttp2_option_del(option);
@@ -359,8 +318,8 @@ void h2_measure(struct http *http)
     struct h2_request *request;
     LIST_FOREACH (h2, &http->h2s, entry) {
         size_t *bytes = stream_charge(h2->stream)->bytes;
-        bytes[BUDGET_STATE] += sizeof(*h2) + SESSION_BYTES;
-        bytes[BUDGET_BUFFERS] += h2->session_bytes - min_u64(h2->session_bytes, SESSION_BYTES);
+        bytes[BUDGET_STATE] += sizeof(*h2);
+        h2_heap_measure(&h2->heap, bytes);
         LIST_FOREACH (request, &h2->requests, entry)
             request->charge.bytes[BUDGET_BUFFERS] += h2_request_bytes(request);
     }

@@ -4,6 +4,7 @@
 
 #include "src/ingress/http/h2_downstream.h"
 #include "src/ingress/http/h2_fields.h"
+#include "src/ingress/http/h2_heap.h"
 
 struct h2_request {
     LIST_ENTRY(h2_request) entry;
@@ -39,7 +40,7 @@ struct h2 {
     uv_timer_t later; /* Delivers pending data. */
     struct request_list requests;
     size_t heads_bytes, provoked_count;
-    size_t session_bytes; /* What nghttp2 has allocated. */
+    struct h2_heap heap;
     struct upload_pool uploads;
     bool secure, receiving, sending;
     bool is_interrupted; /* nghttp2 has been told to stop in the middle of its input. */

@@ -13,6 +13,7 @@
 #include "http1/framing.h"
 #include "http1/request.h"
 #include "src/ingress/http/h2_fields.h"
+#include "src/ingress/http/h2_heap.h"
 #include "src/ingress/scheduler/read_scheduler.h"
 
 /* Request body bytes that are buffered before the client is paused. */
@@ -26,6 +27,7 @@ struct call {
     struct h2_pod *pod;
     int32_t id;            /* 0 until the request head is complete. */
     struct stream *stream; /* NULL once exchange.c has released it. */
+    struct charge *charge; /* That of the request. It is valid while `stream` is set. */
     bool connect_notified; /* The stream was notified that it is connected. */
     bool gone;             /* nghttp2 has closed the stream. */
 
@@ -47,14 +49,20 @@ struct call {
 LIST_HEAD(call_list, call);
 
 struct h2_pod {
-    struct h2_pod **link; /* NULL once the connection accepts no more requests. */
+    LIST_ENTRY(h2_pod) entry; /* In `open_pods` until the connection closes. */
+    struct h2_pod **link;     /* NULL once the connection accepts no more requests. */
     struct stream *stream;
     nghttp2_session *session;
+    struct h2_heap heap;
     uv_timer_t later;
     struct call_list calls;
+    size_t requests_count; /* The calls that have a stream. Without any, `stream` has a charge. */
+    struct account *idle_account;
     bool connected, busy;
     bool is_interrupted; /* nghttp2 has been told to stop in the middle of its input. */
 };
+
+static LIST_HEAD(, h2_pod) open_pods;
 
 static void on_later(uv_timer_t *timer);
 static void on_ended(void *user);
@@ -103,11 +111,18 @@ static void retire(struct h2_pod *pod)
     pod->link = NULL;
 }
 
-static void close_pod(struct h2_pod *pod)
+static void disconnect(struct h2_pod *pod)
 {
     retire(pod);
+    if (pod->stream != NULL)
+        LIST_REMOVE(pod, entry);
     stream_close(pod->stream);
     pod->stream = NULL;
+}
+
+static void close_pod(struct h2_pod *pod)
+{
+    disconnect(pod);
     if (!uv_is_closing((uv_handle_t *)&pod->later))
         uv_close((uv_handle_t *)&pod->later, on_timer_closed);
 }
@@ -233,6 +248,8 @@ static void on_close(void *user)
     struct call *call = user;
     struct h2_pod *pod = call->pod;
     call->stream = NULL;
+    if (--pod->requests_count == 0 && pod->stream != NULL)
+        stream_open_charge(pod->stream, pod->idle_account, (struct charge_address){{0}});
     if (call->id == 0 || call->gone)
         call_free(call);
     else /* The call is freed when nghttp2 closes the stream. */
@@ -453,11 +470,8 @@ static void on_ended(void *user)
 {
     struct h2_pod *pod = user;
     struct call *call, *next;
-    retire(pod);
-    pod->connected = false;
-    /* Keep nghttp2 from running again, because its calls are freed below. */
-    stream_close(pod->stream);
-    pod->stream = NULL;
+    pod->connected = false; /* Keeps nghttp2 from running again, because its calls are freed. */
+    disconnect(pod);
     LIST_FOREACH_SAFE(call, &pod->calls, entry, next)
     {
         call->gone = true; /* `on_later` will tell the stream that the call has ended. */
@@ -501,7 +515,8 @@ static nghttp2_session *session_new(struct h2_pod *pod)
     nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, on_data);
     nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, on_stream_close);
     nghttp2_option_set_no_auto_window_update(option, 1);
-    ASSERT(nghttp2_session_client_new2(&session, callbacks, pod, option) == 0);
+    nghttp2_mem heap = h2_heap_allocator(&pod->heap);
+    ASSERT(nghttp2_session_client_new3(&session, callbacks, pod, option, &heap) == 0);
     nghttp2_session_callbacks_del(callbacks);
     nghttp2_option_del(option);
     const nghttp2_settings_entry settings[] = {{NGHTTP2_SETTINGS_ENABLE_PUSH, 0}};
@@ -526,19 +541,50 @@ static struct h2_pod *pod_new(struct h2_pod **link, uv_loop_t *loop, uint32_t ip
     ASSERT(uv_timer_init(loop, &pod->later) == 0);
     pod->later.data = pod;
     pod->stream = stream_connect_pod(loop, ip, port, &events);
+    LIST_INSERT_HEAD(&open_pods, pod, entry);
     return pod;
 }
 
 struct stream *h2_pod_connect(struct h2_pod **link, uv_loop_t *loop, uint32_t ip, uint16_t port,
+                              struct charge *charge, struct account *idle_account,
                               const struct stream_events *events)
 {
     struct h2_pod *pod = *link != NULL ? *link : pod_new(link, loop, ip, port);
     struct call *call = MEM_NEW(struct call);
+    stream_close_charge(pod->stream);
+    pod->idle_account = idle_account;
+    pod->requests_count++;
     call->pod = pod;
+    call->charge = charge;
     call->stream = stream_new_part(loop, &part, call);
     stream_set_events(call->stream, events);
     LIST_INSERT_HEAD(&pod->calls, call, entry);
     if (pod->connected)
         schedule(pod);
     return call->stream;
+}
+
+static void measure_busy(const struct h2_pod *pod)
+{
+    const struct call *call;
+    size_t bytes[BUDGET_KINDS_COUNT] = {[BUDGET_BUFFERS] = canceled_bytes(pod) +
+                                                           stream_buffered_bytes(pod->stream)};
+    h2_heap_measure(&pod->heap, bytes);
+    LIST_FOREACH (call, &pod->calls, entry)
+        for (size_t kind = 0; kind < BUDGET_KINDS_COUNT && call->stream != NULL; kind++)
+            call->charge->bytes[kind] += bytes[kind] / pod->requests_count;
+}
+
+void h2_pod_measure(void)
+{
+    const struct h2_pod *pod;
+    LIST_FOREACH (pod, &open_pods, entry) {
+        if (pod->requests_count > 0) {
+            measure_busy(pod);
+            continue;
+        }
+        size_t *bytes = stream_charge(pod->stream)->bytes;
+        bytes[BUDGET_BUFFERS] += canceled_bytes(pod);
+        h2_heap_measure(&pod->heap, bytes);
+    }
 }

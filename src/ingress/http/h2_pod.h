@@ -8,10 +8,16 @@
 struct h2_pod;
 
 /* Works like `stream_connect`. `link` is the pod's slot for its connection. It starts as NULL and
- * is reset to NULL when the connection accepts no more requests. */
+ * is reset to NULL when the connection accepts no more requests.
+ *
+ * The requests pay equally for the connection, so `charge` must stay open as long as the stream. A
+ * connection without requests is charged to `idle_account`, and closes if that is evicted. */
 struct stream *h2_pod_connect(struct h2_pod **link, uv_loop_t *loop, uint32_t ip, uint16_t port,
+                              struct charge *charge, struct account *idle_account,
                               const struct stream_events *events);
 /* Resets the link. The connection closes once no stream remains. Accepts NULL. */
 void h2_pod_free(struct h2_pod *pod);
+/* Adds the memory of each connection to the charges that pay for it. */
+void h2_pod_measure(void);
 
 #endif

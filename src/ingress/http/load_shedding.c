@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "src/ingress/http/h2_downstream.h"
+#include "src/ingress/http/h2_pod.h"
 #include "src/ingress/http/http_internal.h"
 
 /* The state budget allows about 15,000 TLS connections. Both budgets are well below the process's
@@ -102,6 +103,7 @@ void shed_memory(struct http *http)
     LIST_FOREACH (client, &http->clients, entry)
         measure_client(client);
     h2_measure(http);
+    h2_pod_measure();
     /* Under memory pressure, use smaller reads, so that more slow downloads fit in the budget. */
     stream_set_small_reads(shed_kind(http, BUDGET_BUFFERS) > BUFFERS_BYTES_MAX / 4);
     (void)shed_kind(http, BUDGET_STATE);
