@@ -122,6 +122,7 @@ bool access_control_begin(struct downstream *client, const struct route *route,
     struct address peer;
     struct error ignored = ERROR_INIT;
     end_login(client); /* That of the endpoint, if this is the route of a model. */
+    shedding_note_request(client);
     if (policy == NULL)
         return true;
     if (policy->is_closed || address_parse(client->address, 0, &peer, &ignored) < 0)

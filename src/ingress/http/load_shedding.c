@@ -43,21 +43,25 @@ void shed_surplus(struct http *http)
     }
 }
 
-static void measure_client(const struct downstream *client)
+static size_t client_buffered_bytes(const struct downstream *client)
 {
-    size_t *bytes = client->charge->bytes;
-    bytes[BUDGET_STATE] += sizeof(*client);
-    bytes[BUDGET_BUFFERS] +=
+    size_t size_bytes =
         client->input.capacity_bytes + client->sent.capacity_bytes +
         client->response.capacity_bytes + client->clearance.hidden_fields.capacity_bytes +
         client->clearance.identity.capacity_bytes + client->clearance.cookies.capacity_bytes;
     if (client->lookup != NULL)
-        bytes[BUDGET_BUFFERS] += models_buffered_bytes(client);
+        size_bytes += models_buffered_bytes(client);
     if (client->subrequest != NULL)
-        bytes[BUDGET_BUFFERS] +=
+        size_bytes +=
             client->subrequest->signin.capacity_bytes + client->subrequest->response.capacity_bytes;
     if (client->upstream != NULL)
-        bytes[BUDGET_BUFFERS] += stream_buffered_bytes(client->upstream);
+        size_bytes += stream_buffered_bytes(client->upstream);
+    return size_bytes;
+}
+
+void shedding_note_request(const struct downstream *client)
+{
+    stream_note_traffic(client_buffered_bytes(client));
 }
 
 /* Frees the memory of this kind that exceeds its limit. Returns the total before. */
@@ -100,8 +104,10 @@ void shed_memory(struct http *http)
     const struct downstream *client;
     budget_clear_bytes(http->budget);
     stream_measure();
-    LIST_FOREACH (client, &http->clients, entry)
-        measure_client(client);
+    LIST_FOREACH (client, &http->clients, entry) {
+        client->charge->bytes[BUDGET_STATE] += sizeof(*client);
+        client->charge->bytes[BUDGET_BUFFERS] += client_buffered_bytes(client);
+    }
     h2_measure(http);
     h2_pod_measure();
     /* Under memory pressure, use smaller reads, so that more slow downloads fit in the budget. */

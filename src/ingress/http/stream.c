@@ -158,6 +158,7 @@ static void write_now(struct stream *stream, struct bytes data)
     if (stream->closed || data.size_bytes == 0)
         return;
     if (stream->part != NULL) {
+        stream_note_traffic(data.size_bytes); /* It may keep all of it. */
         stream->part->write(stream->part_user, data);
         return;
     }

@@ -79,6 +79,8 @@ bool subrequest_begin(struct downstream *client, const struct route *route,
     sender->idempotent = true;
     sender->head_only = string_equal(auth->method, "HEAD");
     forward_auth_write_request(auth, head, from, bytes_of_buf(&path), &sender->sent);
+    shedding_note_request(client);
+    shedding_note_request(sender);
     exchange_begin_internal(sender, server);
     return true;
 }

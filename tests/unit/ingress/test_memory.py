@@ -15,7 +15,8 @@ import threading
 import time
 import unittest
 
-from rig import BEGIN, DOMAIN, END, NAME, Edge, address, backend, certificate, frame, frame2, listen, make_certificate, name, routes, text
+from rig import (BEGIN, DOMAIN, END, NAME, ON_DEMAND, Edge, access, address, backend, certificate, frame, frame2, listen, make_certificate,
+                 name, routes, text)
 
 EXE = sys.argv.pop(1)
 os.environ.pop("MALLOC_PERTURB_", None)  # Meson sets it, and it makes the unused parts of allocations resident.
@@ -101,6 +102,13 @@ class Memory(unittest.TestCase):
             self.assertLess(time.monotonic(), deadline)
             self.expect_served()
 
+    def expect_heads(self, client, count):
+        reader = self.enterContext(client.makefile("rb"))
+        while count > 0:
+            head = reader.read(9)
+            count -= head[3] == 1
+            reader.read(int.from_bytes(head[:3], "big"))
+
     def test_http2_heads(self):
         heads = b"".join(frame2(1, 4, 2 * i + 1, GET + b"n" + (b"\xbe" if i else LARGE_FIELD) + b"\xbe" * 7) for i in range(128))
         client, = self.attack(1, PREFACE + NO_WINDOW + heads)
@@ -119,11 +127,38 @@ class Memory(unittest.TestCase):
     def test_unread_http2_responses(self):
         requests = b"".join(frame2(1, 5, 2 * i + 1, GET + b"l") for i in range(100))
         for client in self.attack(8, PREFACE + NO_WINDOW + requests):
-            heads_count, reader = 0, self.enterContext(client.makefile("rb"))
-            while heads_count < 100:
-                head = reader.read(9)
-                heads_count += head[3] == 1
-                reader.read(int.from_bytes(head[:3], "big"))
+            self.expect_heads(client, 100)
+
+    def test_unread_lists_of_models(self):
+        """The proxy writes this response itself, and it has 1 MB."""
+        self.edge.feed(*(routes(f"m{i}", ("m", "/", False, "n"), model=f"{i:0200}") for i in range(4000)))
+        requests = b"".join(frame2(1, 5, 2 * i + 1, b"\x82\x86\x04\x0a/v1/models\x01\x01m") for i in range(128))
+        client, = self.attack(1, PREFACE + NO_WINDOW + requests)
+        self.expect_heads(client, 128)
+
+    def test_requests_that_their_route_enlarges(self):
+        rules = access(forward=("/" + "a" * 30000, "auth", "asleep", "GET", "", ""))
+        self.edge.feed(routes("r", ("r", "/", False, "asleep", "/" + "a" * 30000, True), rules_of_access=rules),
+                       frame(ON_DEMAND, b"b/asleep", b"1"))
+        requests = b"".join(frame2(1, 5, 2 * i + 1, GET + b"r") for i in range(128))
+        for client in self.attack(40, PREFACE + NO_WINDOW + requests):
+            client.recv(1)
+
+    def test_fields_that_http2_pods_only_announce(self):
+        """A pod can have thousands of addresses or ports, and the proxy keeps a connection to each."""
+        pod = self.enterContext(socket.create_server(("", 0)))
+        self.edge.feed(backend("h", *((f"127.1.{i // 250}.{1 + i % 250}", pod.getsockname()[1]) for i in range(600))),
+                       routes("h", ("h", "/", False, "h"), h2=True))
+        upstreams = []
+        for _ in range(600):
+            self.ordinary.request("GET", "/", headers={"Host": "h"})
+            upstreams.append(self.enterContext(pod.accept()[0]))
+            received = b""
+            while b"\1\5\0\0\0\1" not in received:
+                received += upstreams[-1].recv(65536) or self.fail("closed")
+            upstreams[-1].sendall(frame2(4, 0, 0) + frame2(1, 5, 1, b"\x89") + frame2(1, 0, 1, b"\x00\x01x\xff\x80\xff\x03a"))
+            self.ordinary.getresponse().read()
+        self.expect_shed(upstreams, 100)
 
     def test_resets_that_the_client_provokes(self):
         """A window that overflows is a stream error, which frees the stream's slot without a RST_STREAM of the client."""
