@@ -335,16 +335,23 @@ static int compare_scores(const void *left, const void *right)
     return a->score > b->score ? -1 : a->score < b->score;
 }
 
-/* Returns all charges, starting with the first to lose its memory. The caller frees the array. */
+/* Returns all charges, starting with the first to lose its memory. The caller frees the array.
+ *
+ * The first order decides among the charges of one address. Each then scores what its address still
+ * holds when its turn comes, so that the address that holds the most at that moment yields. */
 static struct charge **rank_charges(struct budget *budget, enum budget_kind kind, uint64_t now_ms)
 {
     struct charge *charge, **ranked = MEM_NEW_ARRAY(struct charge *, budget->charges_count);
     size_t count = 0;
     TAILQ_FOREACH (charge, &budget->charges, in_budget) {
-        charge->score = (double)charge->bytes[kind] *
-                        (double)(now_ms - charge->progress_ms + GRACE_MS) *
-                        (double)charge->party->bytes;
+        charge->score =
+            (double)charge->bytes[kind] * (double)(now_ms - charge->progress_ms + GRACE_MS);
         ranked[count++] = charge;
+    }
+    ARRAY_SORT(ranked, count, compare_scores);
+    for (size_t i = 0; i < count; i++) {
+        ranked[i]->score = (double)ranked[i]->party->bytes;
+        ranked[i]->party->bytes -= ranked[i]->bytes[kind];
     }
     ARRAY_SORT(ranked, count, compare_scores);
     return ranked;

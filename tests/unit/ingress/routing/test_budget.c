@@ -128,6 +128,10 @@ static const struct {
     {{{"x", 500, 0, 1}, {"x", 200, 5000, 1}, {"x", 200, 9, 1}}, "b"}, /* The stalled one. */
     /* One from the heaviest address. */
     {{{"x", 300, 0, 1}, {"x", 210, 0, 2}, {"x", 200, 0, 2}, {"x", 200, 0, 2}}, "b"},
+    /* Also if the other address has a larger one that has waited for long. */
+    {{{"x", 300, 9000, 1}, {"x", 210, 0, 2}, {"x", 200, 0, 2}, {"x", 190, 0, 2}}, "b"},
+    /* An address yields only while it holds the most. */
+    {{{"x", 300, 9000, 1}, {"x", 290, 9000, 1}, {"x", 400, 0, 2}, {"x", 100, 0, 2}}, "ac"},
     /* One from the heaviest namespace, although another is larger and stalled. */
     {{{"x", 300, 9000, 1}, {"y", 210, 0, 1}, {"y", 200, 0, 1}, {"y", 190, 0, 1}}, "b"},
     /* The listener yields before any namespace, but keeps its reserve. */

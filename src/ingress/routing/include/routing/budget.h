@@ -115,8 +115,8 @@ struct charge *budget_surplus(struct budget *budget);
 /* Sets the `bytes` of all charges to 0, so that their owners can add what they hold now. */
 void budget_clear_bytes(struct budget *budget);
 /* If the memory of this kind exceeds its limit, chooses charges that reduce it to 7/8 of the limit.
- * Within an account, it prefers those that hold much, have been stalled for long, and have an
- * address that holds much. Returns the total before. O(n) within the limit, else O(n log n). */
+ * Of an address's charges, it prefers those that hold much and have been stalled for long.
+ * Returns the total before. O(n) within the limit, else O(n log n). */
 size_t budget_choose(struct budget *budget, enum budget_kind kind, uint64_t now_ms);
 /* Removes and returns a chosen charge that is still open, or returns NULL. */
 struct charge *budget_take_chosen(struct budget *budget);
