@@ -11,8 +11,8 @@
 
 #define BACKLOG  4096
 #define SWEEP_MS 1000
-/* Maximum connections accepted per loop iteration. Accepting this many takes a few milliseconds. */
-#define ACCEPT_BATCH_MAX 64
+/* Connections that are accepted even if the time slice is over. That takes about 2 ms. */
+#define ACCEPT_BATCH_COUNT 64
 /* Descriptors reserved for the proxy itself. Each slot of the budget may need two of the rest. */
 #define FILES_KEPT 256
 /* Maximum connections and requests, which bounds the time to scan them all. */
@@ -46,14 +46,16 @@ static void accept_deferred(uv_idle_t *idle)
     accept_client(idle->data);
 }
 
-/* Accepts a connection. In a flood, libuv would keep accepting forever, so the last connection of
- * each batch is deferred to end its loop. */
+/* Accepts a connection. In a flood, libuv would keep accepting forever, so one connection is
+ * deferred to end its loop. The kernel's queue treats all addresses alike, so accepting gets a
+ * whole time slice: with less, an address that keeps the loop busy could also keep that queue full.
+ */
 static void on_connection(uv_stream_t *tcp, int status)
 {
     struct listener *listener = (struct listener *)(void *)tcp;
     if (status < 0)
         return;
-    if (++listener->accepted_count % ACCEPT_BATCH_MAX == 0)
+    if (++listener->accepted_count % ACCEPT_BATCH_COUNT == 0 && read_scheduler_is_overdue())
         uv_idle_start(&listener->deferred, accept_deferred);
     else
         accept_client(listener);

@@ -2,6 +2,7 @@
 """Anonymous clients cannot choose expensive work on a TLS port, or keep the event loop from others (docs/reference/open-ports.md)."""
 
 import contextlib
+import functools
 import os
 import select
 import signal
@@ -17,6 +18,7 @@ from rig import (BEGIN, DOMAIN, END, PROXY_PROTOCOL, Edge, access, backend, cert
                  name, routes, start_api_proxy, text)
 
 EXE = sys.argv.pop(1)
+key_pair = functools.cache(make_certificate)  # Generating an RSA key takes seconds.
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame2(4, 0, 0)
 GET = b"\x82\x86\x84\x01\x01"  # GET, http, /, and an authority of one letter
 LARGE_FIELD = b"\x40\x01x\x7f\xbd\x1d" + b"a" * 3900  # becomes entry 62 of the HPACK table
@@ -92,7 +94,7 @@ class TlsPort:
 
 class ApiPort(TlsPort, unittest.TestCase):
     def start(self, *key):
-        process, control, port = start_api_proxy(EXE, make_certificate("a", *key))
+        process, control, port = start_api_proxy(EXE, key_pair("a", *key))
         self.addCleanup(process.wait, 30)
         self.addCleanup(control.close)
         return port, process
@@ -107,7 +109,7 @@ class IngressPort(TlsPort, unittest.TestCase):
         self.addCleanup(self.edge.close)
         self.pod = self.enterContext(listen())
         # A request for "p" takes long, because it searches the whole file for its user.
-        self.edge.feed(frame(BEGIN), frame(DOMAIN, b"", text("cluster.local")), certificate("c", *make_certificate("a", *key), "a"),
+        self.edge.feed(frame(BEGIN), frame(DOMAIN, b"", text("cluster.local")), certificate("c", *key_pair("a", *key), "a"),
                        backend("a", self.pod.getsockname()), routes("a", ("a", "/", False, "a")),
                        routes("p", ("p", "/", False, "a"), rules_of_access=access(users="\n" * 200000)), frame(END))
         return self.edge.https, self.edge.process
@@ -128,6 +130,22 @@ class IngressPort(TlsPort, unittest.TestCase):
             for link in *flood, other:
                 link.sendall(b"PROXY TCP4 192.0.2.%d 192.0.2.9 5000 443\r\n" % (1 + (link is other)) + hello("a"))
         self.assertEqual(other.recv(1), b"\x16")
+        self.expect_to_wait(flood)
+
+    def test_a_flood_of_hellos_does_not_starve_the_accept_queue(self):
+        """The kernel drops everyone's new connections while that queue is full."""
+        port, process = self.start("rsa:4096")
+        self.handshake(port)  # The proxy has enlarged the queue.
+        with stopped(process):
+            flood = [self.connect(port, "127.0.0.2") for _ in range(100)]
+            for link in flood:
+                link.sendall(hello("a"))
+            with open("/proc/sys/net/core/somaxconn", encoding="ascii") as limit:
+                for _ in range(min(int(limit.read()), 4096) - 10):
+                    socket.create_connection(("127.0.0.1", self.edge.http), 60, ("127.0.0.2", 0)).close()
+            other = self.connect(self.edge.http, "127.0.0.3")
+            other.sendall(b"GET / HTTP/1.1\r\nHost: none\r\n\r\n")
+        self.assertIn(b" 404 ", other.recv(99))
         self.expect_to_wait(flood)
 
     def test_requests_that_continue_later_do_not_wait_for_those_of_another_address(self):
@@ -171,7 +189,7 @@ class IngressPort(TlsPort, unittest.TestCase):
             self.assertIn(b" 204 ", link.recv(99))
 
     def test_a_pod_that_floods_the_proxy_does_not_delay_another(self):
-        self.expect_pod_not_to_delay_another(False, 400, b"HTTP/1.1 102\n\n" * 4000 + b"HTTP/1.1 204 X\r\n\r\n")
+        self.expect_pod_not_to_delay_another(False, 200, b"HTTP/1.1 102\n\n" * 4000 + b"HTTP/1.1 204 X\r\n\r\n")
 
     def test_expensive_http2_responses_are_interrupted_and_resumed(self):
         """Each interim response has 31 KB in 22 bytes."""
