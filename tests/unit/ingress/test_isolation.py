@@ -56,7 +56,9 @@ def serve(listener, response, kept):
     def respond(connection):
         with contextlib.suppress(OSError):
             connection.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 32768)
-            connection.recv(65536)
+            received = connection.recv(65536)
+            while received.startswith(b"PRI") and b"\1\5\0\0\0\1" not in received:  # Until the head of stream 1.
+                received += connection.recv(65536) or b"\1\5\0\0\0\1"
             connection.sendall(response)
 
     with contextlib.suppress(OSError):
@@ -171,9 +173,15 @@ class Isolation(unittest.TestCase):
         self.withstand(b"\0")
 
     def test_idle_connections_to_pods(self):
+        self.withstand_idle_pods(False, b"HTTP/1.1 204 X\r\n\r\n")
+
+    def test_idle_connections_to_http2_pods(self):
+        self.withstand_idle_pods(True, frame2(4, 0, 0) + frame2(1, END_STREAM | END_HEADERS, 1, b"\x89"))
+
+    def withstand_idle_pods(self, is_http2, response):
         """The proxy would keep a connection to each of these pods."""
-        self.start(self.route("many"))
-        _, port = self.pod(b"HTTP/1.1 204 X\r\n\r\n", "")
+        self.start(self.route("many", h2=is_http2))
+        _, port = self.pod(response, "")
         pods = [(f"127.1.{i // 250}.{1 + i % 250}", port) for i in range(FILES)]
         self.edge.feed(backend("many", *pods))
         self.withstand(get("a"), then=lambda client: (client.recv(99), client.close()))
@@ -277,6 +285,14 @@ class Isolation(unittest.TestCase):
             ask(self.edge.http, Host="none")
         self.assertEqual(ask(self.edge.http, source="127.0.0.9", Host="site", X_Forwarded_For="10.0.0.1")[0], 503)
         self.assertEqual(ask(self.edge.http, source="127.0.0.9", Host="site", X_Forwarded_For="10.0.0.2")[0], 200)
+
+    def test_small_requests_do_not_displace_a_larger_one_of_another_address(self):
+        self.start(self.route("site", model="chat"), files_max=None)
+        body = b'{"a":"%s","model":"chat"}' % (b"a" * 3000000)
+        larger = self.connect(b"POST / HTTP/1.1\r\nHost: a\r\nContent-Length: %d\r\n\r\n" % len(body) + body[:-20], source="127.0.0.2")
+        self.withstand(upload("a", 100000), count=600)
+        larger.sendall(body[-20:])
+        self.assertIn(b" 200 ", larger.recv(4096))
 
     def test_an_address_does_not_displace_the_new_connection_of_another(self):
         self.start()
