@@ -242,7 +242,7 @@ static nghttp2_session *session_new(struct h2 *h2)
     nghttp2_option_set_max_continuations(option, CONTINUATIONS_MAX);
     /* Go's clients send values with spaces around them. The HTTP/1 parser removes those later. */
     nghttp2_option_set_no_rfc9113_leading_and_trailing_ws_validation(option, 1);
-    nghttp2_mem heap = h2_heap_allocator(&h2->heap);
+    nghttp2_mem heap = h2_heap_allocator(&h2->heap, stream_note_traffic);
     ASSERT(nghttp2_session_server_new3(&session, callbacks, h2, option, &heap) == 0);
     nghttp2_session_callbacks_del(callbacks);
     nghttp2_option_del(option);

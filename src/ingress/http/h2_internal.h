@@ -2,9 +2,9 @@
 #ifndef SHOAL_INGRESS_HTTP_H2_INTERNAL_H
 #define SHOAL_INGRESS_HTTP_H2_INTERNAL_H
 
+#include "src/ingress/heaps/h2_heap.h"
 #include "src/ingress/http/h2_downstream.h"
 #include "src/ingress/http/h2_fields.h"
-#include "src/ingress/http/h2_heap.h"
 
 struct h2_request {
     LIST_ENTRY(h2_request) entry;

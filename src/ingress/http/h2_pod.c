@@ -12,8 +12,8 @@
 #include "base/text.h"
 #include "http1/framing.h"
 #include "http1/request.h"
+#include "src/ingress/heaps/h2_heap.h"
 #include "src/ingress/http/h2_fields.h"
-#include "src/ingress/http/h2_heap.h"
 #include "src/ingress/scheduler/read_scheduler.h"
 
 /* Request body bytes that are buffered before the client is paused. */
@@ -515,7 +515,7 @@ static nghttp2_session *session_new(struct h2_pod *pod)
     nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, on_data);
     nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, on_stream_close);
     nghttp2_option_set_no_auto_window_update(option, 1);
-    nghttp2_mem heap = h2_heap_allocator(&pod->heap);
+    nghttp2_mem heap = h2_heap_allocator(&pod->heap, stream_note_traffic);
     ASSERT(nghttp2_session_client_new3(&session, callbacks, pod, option, &heap) == 0);
     nghttp2_session_callbacks_del(callbacks);
     nghttp2_option_del(option);

@@ -14,8 +14,8 @@
 #include "base/big_endian.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "src/ingress/heaps/tls_memory.h"
 #include "src/ingress/http/stream_internal.h"
-#include "src/ingress/http/tls_memory.h"
 
 #define READ_BYTES       ((size_t)64 << 10)
 #define SMALL_READ_BYTES ((size_t)8 << 10)

@@ -16,8 +16,8 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/text.h"
+#include "src/ingress/heaps/tls_memory.h"
 #include "src/ingress/http/api_dispatch.h"
-#include "src/ingress/http/tls_memory.h"
 #include "src/ingress/process/sandbox.h"
 
 #define SWEEP_MS 1000

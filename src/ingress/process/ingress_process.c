@@ -14,10 +14,10 @@
 #include "base/bytes.h"
 #include "base/text.h"
 #include "src/ingress/dns/dns_server.h"
+#include "src/ingress/heaps/tls_memory.h"
 #include "src/ingress/http/http.h"
 #include "src/ingress/http/password_worker.h"
 #include "src/ingress/http/stream.h"
-#include "src/ingress/http/tls_memory.h"
 #include "src/ingress/process/sandbox.h"
 #include "src/ingress/process/table.h"
 

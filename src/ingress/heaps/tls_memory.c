@@ -1,4 +1,4 @@
-#include "src/ingress/http/tls_memory.h"
+#include "src/ingress/heaps/tls_memory.h"
 
 #include <malloc.h>
 #include <stdlib.h>

@@ -1,10 +1,9 @@
-#include "src/ingress/http/h2_heap.h"
+#include "src/ingress/heaps/h2_heap.h"
 
 #include <malloc.h>
 #include <stdlib.h>
 
 #include "base/minmax.h"
-#include "src/ingress/http/stream.h"
 
 /* The memory that nghttp2 allocates for an idle session, with full HPACK tables. The rest counts
  * toward BUDGET_BUFFERS. */
@@ -13,7 +12,7 @@
 static void *heap_note(struct h2_heap *heap, void *pointer)
 {
     heap->size_bytes += malloc_usable_size(pointer);
-    stream_note_traffic(malloc_usable_size(pointer));
+    heap->note_growth(malloc_usable_size(pointer));
     return pointer;
 }
 
@@ -42,8 +41,9 @@ static void *heap_resize(void *pointer, size_t size_bytes, void *heap)
     return heap_note(heap, resized);
 }
 
-nghttp2_mem h2_heap_allocator(struct h2_heap *heap)
+nghttp2_mem h2_heap_allocator(struct h2_heap *heap, void (*note_growth)(size_t size_bytes))
 {
+    *heap = (struct h2_heap){.note_growth = note_growth};
     return (nghttp2_mem){heap, heap_allocate, heap_release, heap_allocate_zeroed, heap_resize};
 }
 

@@ -1,6 +1,6 @@
 /* Measures OpenSSL's heap, whose size per connection depends on what the client sends. */
-#ifndef SHOAL_INGRESS_HTTP_TLS_MEMORY_H
-#define SHOAL_INGRESS_HTTP_TLS_MEMORY_H
+#ifndef SHOAL_INGRESS_HEAPS_TLS_MEMORY_H
+#define SHOAL_INGRESS_HEAPS_TLS_MEMORY_H
 
 #include <stdint.h>
 
