@@ -81,7 +81,7 @@ class TlsPort:
     def test_a_flood_of_hellos_does_not_delay_another_address(self):
         """The two addresses would share a bucket in a table of 1,024 with an unkeyed hash."""
         port, process = self.start("rsa:4096")
-        flood, other = [self.connect(port, "127.0.0.2") for _ in range(400)], self.connect(port, "127.0.1.83")
+        flood, other = [self.connect(port, "127.0.0.2") for _ in range(self.FLOOD_COUNT)], self.connect(port, "127.0.1.83")
         self.handshake(port)  # The proxy accepts in order.
         with stopped(process):
             for link in *flood, other:
@@ -93,6 +93,8 @@ class TlsPort:
 
 
 class ApiPort(TlsPort, unittest.TestCase):
+    FLOOD_COUNT = 125  # Only 128 connections may stay anonymous for 3 seconds, and a busy host takes longer.
+
     def start(self, *key):
         process, control, port = start_api_proxy(EXE, key_pair("a", *key))
         self.addCleanup(process.wait, 30)
@@ -104,6 +106,8 @@ class ApiPort(TlsPort, unittest.TestCase):
 
 
 class IngressPort(TlsPort, unittest.TestCase):
+    FLOOD_COUNT = 400
+
     def start(self, *key):
         self.edge = Edge(EXE)
         self.addCleanup(self.edge.close)
