@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 #include "base/prng.h"
+#include "base/text.h"
 #include "placement/queue.h"
 
 #define NODES_COUNT 3
@@ -265,7 +266,7 @@ START_TEST(a_stock_of_old_jobs_wins_no_tie)
     submit(1, "a", 1);
     submit(2, "a", 1);
     submit(3, "b", 1);
-    ck_assert(placed(1) == 0 && strcmp(order(), "132") == 0);
+    ck_assert(placed(1) == 0 && string_equal(order(), "132"));
     set(1, (struct job){"a", 1, .running = 1, .assigned_wall_ms = 10});
     set(1, (struct job){"a", 1, .assigned_wall_ms = 10});
     ck_assert_str_eq(order(), "32");

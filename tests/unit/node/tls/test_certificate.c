@@ -13,6 +13,7 @@
 #include "base/array.h"
 #include "base/buf.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "tls/signing_key.h"
 
 #define NOW_S UINT64_C(1760000000)
@@ -120,7 +121,7 @@ static EVP_PKEY *rsa_with_size(const char *name, int bits)
     OSSL_PARAM_BLD *builder = OSSL_PARAM_BLD_new();
     for (size_t i = 0; i < ARRAY_LENGTH(names); i++) {
         numbers[i] = BN_new();
-        ck_assert(BN_rand(numbers[i], strcmp(names[i], name) == 0 ? bits : usual_bits[i],
+        ck_assert(BN_rand(numbers[i], string_equal(names[i], name) ? bits : usual_bits[i],
                           BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ODD) == 1 &&
                   OSSL_PARAM_BLD_push_BN(builder, names[i], numbers[i]) == 1);
     }
