@@ -268,7 +268,7 @@ static const char *why_name_is_omitted(struct destination *destination, const ch
         MEM_AUTO char *given = mem_strndup(path + start, *ret_length - start),
                       *name = file_path_fold(given),
                       *directory = mem_strndup(path, start > 0 ? start - 1 : 0);
-        heading = why_kind_is_omitted(destination, file_kind_of_name(name), directory);
+        heading = why_kind_is_omitted(destination, file_kind_of_name(given), directory);
         if (heading == NULL && name[0] == '.' && !may_be_hidden(destination, directory))
             heading = OMITTED_HIDDEN;
         if (heading == NULL && !destination->options.is_copy &&
@@ -281,10 +281,11 @@ static const char *why_name_is_omitted(struct destination *destination, const ch
 static const char *why_contents_are_omitted(struct destination *destination, const char *path,
                                             int fd)
 {
-    MEM_AUTO char *name = file_path_fold(path_last_name(path)), *directory = path_directory(path);
+    MEM_AUTO char *directory = path_directory(path);
     if (destination->options.is_copy && destination_has_created(destination, directory))
         return NULL; /* No contents are omitted there, so a large copy is not parsed. */
-    return why_kind_is_omitted(destination, file_kind_of_contents(name, fd), directory);
+    return why_kind_is_omitted(destination, file_kind_of_contents(path_last_name(path), fd),
+                               directory);
 }
 
 static const char *why_path_is_omitted(struct destination *destination, const char *path,
@@ -381,7 +382,8 @@ bool destination_admits_link(struct destination *destination, const char *path, 
     buf_auto_t absolute = BUF_INIT;
     buf_printf(&absolute, "%s%s", destination->root, path);
     if (path_set_has_below(survey_paths(survey_of(destination)), buf_text(&absolute)) ||
-        (file_name_is_document(name) && !is_directory_of_pod(destination, directory)))
+        (file_name_is_document(path_last_name(path)) &&
+         !is_directory_of_pod(destination, directory)))
         heading = OMITTED_OBEYED;
     if (string_equal(name, "head") &&
         string_has_prefix(json_text(json_object_get(links, path)), "refs/"))

@@ -95,23 +95,36 @@ static const struct {
     {".wh.*", FILE_KIND_RESERVED}, /* It would make every later upload fail. */
 };
 
+/* Folding can also remove what makes a name special, as in "a:b.yaml" or ".wh.". Most file systems
+ * keep the name as it is, so both spellings count. */
+static bool either_matches(const char *pattern, const char *name, const char *folded)
+{
+    return fnmatch(pattern, name, 0) == 0 || fnmatch(pattern, folded, 0) == 0;
+}
+
+static bool name_matches(const char *pattern, const char *name)
+{
+    MEM_AUTO char *folded = file_path_fold(name);
+    return either_matches(pattern, name, folded);
+}
+
 enum file_kind file_kind_of_name(const char *name)
 {
+    MEM_AUTO char *folded = file_path_fold(name);
     for (size_t i = 0; i < ARRAY_LENGTH(name_patterns); i++)
-        if (fnmatch(name_patterns[i].pattern, name, 0) == 0)
+        if (either_matches(name_patterns[i].pattern, name, folded))
             return name_patterns[i].kind;
     return FILE_KIND_DATA;
 }
 
 bool file_name_is_yaml(const char *name)
 {
-    const char *ending = strrchr(name, '.');
-    return ending != NULL && STRING_IS_ONE_OF(ending, ".yaml", ".yml");
+    return name_matches("*.yaml", name) || name_matches("*.yml", name);
 }
 
 bool file_name_is_document(const char *name)
 {
-    return file_name_is_yaml(name) || string_equal(string_or_empty(strrchr(name, '.')), ".json");
+    return file_name_is_yaml(name) || name_matches("*.json", name);
 }
 
 /* ---- Contents. YAML can spell a key in many ways, so documents are parsed as their readers do. */
@@ -204,7 +217,7 @@ enum file_kind file_kind_of_contents(const char *name, int fd)
         return kind_of_document(name, fd);
     if (pread(fd, text, TEXT_START_BYTES, 0) <= 0)
         return FILE_KIND_DATA;
-    if (string_equal(name, "head") && (string_has_prefix(text, "ref:") ||
+    if (name_matches("head", name) && (string_has_prefix(text, "ref:") ||
                                        strspn(text, "0123456789abcdefABCDEF") >= OBJECT_ID_DIGITS))
         return FILE_KIND_BARE_REPOSITORY;
     return starts_with_from(text) ? FILE_KIND_DOCKERFILE : FILE_KIND_DATA;

@@ -22,14 +22,14 @@ enum file_kind {
 };
 
 /* Returns a new copy of a path in which all the spellings that some file system treats as the same
- * ASCII name are equal. The other functions compare names in this form. */
+ * ASCII name are equal. */
 char *file_path_fold(const char *path);
 
-/* Both take one folded path component. */
+/* These take one path component, and judge it both as it is and folded. */
 enum file_kind file_kind_of_name(const char *name);
 /* Reads the start of a regular file, without changing the offset of `fd`. */
 enum file_kind file_kind_of_contents(const char *name, int fd);
-/* Returns true if a file with this folded name may be a Compose file. */
+/* Returns true if a file with this name may be a Compose file. */
 bool file_name_is_yaml(const char *name);
 /* Returns true if it may be a Compose file or a manifest. */
 bool file_name_is_document(const char *name);

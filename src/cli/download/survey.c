@@ -175,14 +175,14 @@ static void survey_entry_named(struct survey *survey, const char *directory, con
 {
     buf_auto_t path = BUF_INIT;
     MEM_AUTO char *folded = file_path_fold(name);
-    const enum file_kind kind = file_kind_of_name(folded);
+    const enum file_kind kind = file_kind_of_name(name);
     buf_printf(&path, "%s%s", directory, name);
     survey->has_git_rules |= STRING_IS_ONE_OF(folded, ".git", ".gitignore");
     if (kind == FILE_KIND_REPOSITORY)
         survey_git(survey, directory);
     else if (kind != FILE_KIND_DATA)
         survey_link(survey, directory, name);
-    if (file_name_is_yaml(folded))
+    if (file_name_is_yaml(name))
         json_array_append_new(survey->compose_files, json_string_nocheck(buf_text(&path)));
     if (string_equal(folded, ".env"))
         survey_compose_variables(survey->paths, survey->compose_files, directory);
