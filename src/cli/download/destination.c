@@ -337,17 +337,27 @@ bool destination_admits_contents(struct destination *destination, const char *pa
                              strlen(path));
 }
 
+static bool is_above_setting(struct destination *destination, const char *path)
+{
+    buf_auto_t absolute = BUF_INIT;
+    buf_printf(&absolute, "%s%s", destination->root, path);
+    return path_set_has_below(survey_paths(survey_of(destination)), buf_text(&absolute));
+}
+
 /* A link to an executable file would be an executable result, with a name of the pod's choice. */
 static enum link_target classify_target(void *user, const char *path)
 {
     struct destination *destination = user;
     struct stat status;
     size_t length = 0;
-    if ((path[0] != '\0' && why_path_is_omitted(destination, path, &length) != NULL) ||
+    if ((path[0] != '\0' && (why_path_is_omitted(destination, path, &length) != NULL ||
+                             is_above_setting(destination, path))) ||
         (!destination->options.is_copy && fstatat(destination->fd, path, &status, 0) == 0 &&
          S_ISREG(status.st_mode) && (status.st_mode & 0111) != 0))
         return LINK_TARGET_FORBIDDEN;
-    return destination_has_created(destination, path) ? LINK_TARGET_NEW : LINK_TARGET_OTHER;
+    if (destination_has_created(destination, path))
+        return LINK_TARGET_NEW;
+    return is_directory_of_pod(destination, path) ? LINK_TARGET_EARLIER : LINK_TARGET_OTHER;
 }
 
 static bool is_link_harmless(struct destination *destination, const struct links_context *context,
@@ -379,11 +389,8 @@ bool destination_admits_link(struct destination *destination, const char *path, 
                                           .user = destination};
     MEM_AUTO char *name = file_path_fold(path_last_name(path)), *directory = path_directory(path);
     const char *heading = is_link_harmless(destination, &context, path) ? NULL : OMITTED_LINK;
-    buf_auto_t absolute = BUF_INIT;
-    buf_printf(&absolute, "%s%s", destination->root, path);
-    if (path_set_has_below(survey_paths(survey_of(destination)), buf_text(&absolute)) ||
-        (file_name_is_document(path_last_name(path)) &&
-         !is_directory_of_pod(destination, directory)))
+    if (is_above_setting(destination, path) || (file_name_is_document(path_last_name(path)) &&
+                                                !is_directory_of_pod(destination, directory)))
         heading = OMITTED_OBEYED;
     if (string_equal(name, "head") &&
         string_has_prefix(json_text(json_object_get(links, path)), "refs/"))

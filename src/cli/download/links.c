@@ -82,7 +82,7 @@ bool links_lead_to_known(const struct links_context *context, const char *path)
     TEXT_COPY(to, json_text(json_object_get(context->arriving, path)));
     for (int hop = 0; hop < LINK_HOPS_MAX && follow_link(at, to); hop++) {
         const enum link_target target = context->classify(context->user, at);
-        if (target != LINK_TARGET_OTHER || at[0] == '\0')
+        if (target == LINK_TARGET_FORBIDDEN || target == LINK_TARGET_NEW || at[0] == '\0')
             return target == LINK_TARGET_NEW;
         struct stat status;
         fd_auto_t parent_fd = path_open_directory(context->dir_fd, at);
@@ -93,7 +93,7 @@ bool links_lead_to_known(const struct links_context *context, const char *path)
                 return false;
             TEXT_COPY(to, json_text(json_object_get(context->arriving, at)));
         } else if (S_ISDIR(status.st_mode)) {
-            return has_only_known(context, at);
+            return target == LINK_TARGET_EARLIER && has_only_known(context, at);
         } else if (readlinkat(parent_fd, path_last_name(at), to, sizeof(to) - 1) <= 0) {
             return S_ISREG(status.st_mode) && json_object_get(context->known, at) != NULL;
         }

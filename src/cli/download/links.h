@@ -12,6 +12,7 @@
 enum link_target {
     LINK_TARGET_FORBIDDEN, /* A pod may not write there. */
     LINK_TARGET_NEW,       /* It is, or is in, a directory that the download has created. */
+    LINK_TARGET_EARLIER,   /* The same for an earlier download. The user may have added files. */
     LINK_TARGET_OTHER,
 };
 
@@ -27,7 +28,8 @@ struct links_context {
 };
 
 /* Returns true if the arriving link `path` leads into a new directory, to a known regular file, or
- * to a directory that has only known files. */
+ * to an earlier download's directory that has only known files. The user's own directories do not
+ * count, because another link could lead through this one to any name in them. */
 bool links_lead_to_known(const struct links_context *context, const char *path);
 /* Returns false if Git ignores the path of the arriving link, but not its target. What the user
  * later writes to that path, such as a key, would be sent. `ignore` has the root `dir_fd`. */
