@@ -257,6 +257,16 @@ static bool is_bare_repository(const struct destination *destination, const char
     return fd >= 0 && file_kind_of_contents("head", fd) == FILE_KIND_BARE_REPOSITORY;
 }
 
+/* Takes the first `length` bytes of `path`. A directory in the place of a file that a setting
+ * refers to would fail each command that reads it. */
+static bool is_missing_setting(struct destination *destination, const char *path, size_t length)
+{
+    buf_auto_t absolute = BUF_INIT;
+    buf_printf(&absolute, "%s%.*s", destination->root, (int)length, path);
+    return access(buf_text(&absolute), F_OK) < 0 &&
+           path_set_has(survey_paths(survey_of(destination)), buf_text(&absolute));
+}
+
 /* Returns a heading, or NULL. `*ret_length` receives the length of the part of `path` that is
  * omitted with everything below it. Windows also takes a backslash for a separator. */
 static const char *why_name_is_omitted(struct destination *destination, const char *path,
@@ -271,6 +281,9 @@ static const char *why_name_is_omitted(struct destination *destination, const ch
         heading = why_kind_is_omitted(destination, file_kind_of_name(given), directory);
         if (heading == NULL && name[0] == '.' && !may_be_hidden(destination, directory))
             heading = OMITTED_HIDDEN;
+        if (heading == NULL && path[*ret_length] == '/' &&
+            is_missing_setting(destination, path, *ret_length))
+            heading = OMITTED_OBEYED;
         if (heading == NULL && !destination->options.is_copy &&
             is_bare_repository(destination, path, *ret_length))
             heading = kind_headings[FILE_KIND_BARE_REPOSITORY];

@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <jansson.h>
 #include <limits.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -225,16 +226,40 @@ static void survey_subdirectories(struct survey *survey, const struct survey_req
     }
 }
 
+/* Surveys each directory that a "/" in `path` ends, unless it is also on the way to `known`. */
+static void survey_ancestors(struct survey *survey, const char *path, const char *known)
+{
+    for (const char *slash = path; (slash = strchr(slash, '/')) != NULL; slash++) {
+        MEM_AUTO char *directory = mem_strndup(path, (size_t)(slash - path) + 1);
+        if (!string_has_prefix(known, directory))
+            survey_directory(survey, directory, NULL);
+    }
+}
+
+/* The user's next command starts here, wherever the files go. It prefers $PWD, which may lead
+ * through a link. Git's rules here do not apply in the destination. */
+static void survey_current_directory(struct survey *survey, const struct survey_request *request)
+{
+    MEM_AUTO char *physical = realpath(".", NULL);
+    const char *logical = string_or_empty(request->environment("PWD"));
+    const bool has_git_rules = survey->has_git_rules;
+    buf_auto_t here = BUF_INIT, as_typed = BUF_INIT;
+    buf_printf(&here, "%s/", string_or_empty(physical));
+    buf_printf(&as_typed, "%s/", logical[0] == '/' ? logical : "");
+    survey_ancestors(survey, buf_text(&here), request->root);
+    survey_ancestors(survey, buf_text(&as_typed), buf_text(&here));
+    survey->has_git_rules = has_git_rules;
+}
+
 struct survey *survey_new(const struct survey_request *request)
 {
     struct survey *survey = MEM_NEW(struct survey);
     survey->paths = path_set_new();
     survey->compose_files = json_array();
     survey_environment(survey, request);
-    for (const char *slash = request->root; slash[1] != '\0'; slash = strchr(slash + 1, '/')) {
-        MEM_AUTO char *parent = mem_strndup(request->root, (size_t)(slash - request->root) + 1);
-        survey_directory(survey, parent, NULL);
-    }
+    MEM_AUTO char *above = mem_strndup(request->root, strlen(request->root) - 1);
+    survey_ancestors(survey, above, "");
+    survey_current_directory(survey, request);
     if (!git_is_repository(request->root)) /* The user's own ignore file still applies. */
         survey_git(survey, request->root);
     survey_subdirectories(survey, request);
