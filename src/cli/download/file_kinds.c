@@ -8,6 +8,7 @@
 #include "base/array.h"
 #include "base/buf.h"
 #include "base/bytes.h"
+#include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/encoding/yaml_modern.h"
@@ -129,6 +130,19 @@ bool file_name_is_document(const char *name)
 
 /* ---- Contents. YAML can spell a key in many ways, so documents are parsed as their readers do. */
 
+/* The settings of many programs have "include" too, but beside keys that Compose rejects. */
+static bool is_compose_model(json_t *model)
+{
+    if (json_object_get(model, "services") != NULL)
+        return true;
+    JSON_OBJECT_FOREACH (key, unused, model)
+        if (!STRING_IS_ONE_OF(key, "configs", "include", "models", "name", "networks", "secrets",
+                              "version", "volumes") &&
+            !string_has_prefix(key, "x-"))
+            return false;
+    return json_object_get(model, "include") != NULL;
+}
+
 json_t *file_compose_models(const char *text)
 {
     static const char *const tags[] = {"!reset", "!override", NULL};
@@ -139,7 +153,7 @@ json_t *file_compose_models(const char *text)
         return models;
     for (size_t i = 0; i < documents.count; i++) {
         json_t *model = documents.items[i].json;
-        if (json_object_get(model, "services") != NULL || json_object_get(model, "include") != NULL)
+        if (is_compose_model(model))
             json_array_append(models, model);
     }
     model_documents_fini(&documents);
@@ -167,7 +181,7 @@ static bool has_services(char *text)
     if (json_array_size(models) > 0)
         return true;
     TOKENS_FOREACH (line, text, "\r\n")
-        if (string_has_prefix(line, "services:") || string_has_prefix(line, "include:"))
+        if (string_has_prefix(line, "services:"))
             return true;
     return false;
 }
@@ -220,5 +234,7 @@ enum file_kind file_kind_of_contents(const char *name, int fd)
     if (name_matches("head", name) && (string_has_prefix(text, "ref:") ||
                                        strspn(text, "0123456789abcdefABCDEF") >= OBJECT_ID_DIGITS))
         return FILE_KIND_BARE_REPOSITORY;
-    return starts_with_from(text) ? FILE_KIND_DOCKERFILE : FILE_KIND_DATA;
+    /* Ollama's Modelfile starts with FROM too. */
+    return starts_with_from(text) && !name_matches("modelfile*", name) ? FILE_KIND_DOCKERFILE
+                                                                       : FILE_KIND_DATA;
 }

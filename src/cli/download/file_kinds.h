@@ -34,7 +34,7 @@ bool file_name_is_yaml(const char *name);
 /* Returns true if it may be a Compose file or a manifest. */
 bool file_name_is_document(const char *name);
 
-/* Returns a new array with those documents of a text that have services or includes. */
+/* Returns a new array with those documents of a text that are Compose files. */
 json_t *file_compose_models(const char *text);
 
 #endif
