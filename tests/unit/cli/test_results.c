@@ -225,6 +225,9 @@ static const struct {
     {"\xef\xbb\xbf.bashrc", NULL, NULL},
     {"new/.env", NULL, NULL},
     {"new/.wh.file", NULL, NULL},
+    {"new/.wh.", NULL, NULL},
+    {"new/.wh.:file", NULL, NULL},
+    {"new/.git::$INDEX_ALLOCATION/config", NULL, NULL},
     {"new/.shoal-partial-1", NULL, NULL},
     {"compose.override.yaml", NULL, NULL},
     {"Compo\xc5\xbf"
@@ -257,6 +260,9 @@ static const struct {
     {"sub/bare/config", "git init -q --bare sub/bare", NULL},
     {"stack.yaml", NULL, "{\"\\x73ervices\": {}}"},
     {"sub/role.yml", NULL, "apiVersion: v1\nkind: ConfigMap\n"},
+    {"sub/a:role.yml", NULL, "apiVersion: v1\nkind: ConfigMap\n"},
+    {"stack.yaml", NULL, "name: a\nx-b: 1\ninclude: [c]\n"},
+    {"vars/file", SERVICE("env_file: vars") "compose.yaml", NULL},
     {"role.json", NULL,
      "{\"kind\": \"List\", \"items\": [{\"apiVersion\": 1, \"\\u006bind\": 1}]}"},
     {"more", "echo 'export COMPOSE_FILE=\"compose.yaml:${MORE:-more}\"' >.env", NULL},
@@ -341,6 +347,29 @@ START_TEST(files_that_only_resemble_obeyed_ones_arrive)
 }
 END_TEST
 
+START_TEST(the_settings_of_a_training_are_not_taken_for_compose_files)
+{
+    SHELL("printf 'lr: 1\\ninclude: [config.yaml]\\n' >p/experiment.yaml");
+    offer("run/config.yaml", "lr: 1\n");
+    offer("run/args.yaml", "lr: 1\ninclude: null\n");
+    offer("run/hparams.yaml", "size: !!python/tuple [1]\ninclude:\n- onnx\n");
+    offer("run/Modelfile", "FROM ./model.gguf\n");
+    ck_assert_int_eq(transfer(), 0);
+    ck_assert_uint_eq(json_array_size(results.received), 4);
+}
+END_TEST
+
+START_TEST(the_settings_of_the_current_directory_count_too)
+{
+    SHELL("mkdir outside/app && " SERVICE("env_file: ../../p/vars") "outside/app/compose.yaml");
+    ck_assert_int_eq(chdir("outside/app"), 0);
+    offer("vars", "A=$TOKEN");
+    results_plan(&results, listing);
+    ck_assert_int_eq(chdir(fake_directory()), 0);
+    expect_omitted("obey them: vars");
+}
+END_TEST
+
 START_TEST(a_path_that_no_upload_could_read_is_omitted)
 {
     char path[PATH_MAX - 1] = "";
@@ -400,6 +429,7 @@ static const char *const misleading_links[][2] = {
     {"command", "tool"},
     {"stack.yaml", "new/file"},
     {"sub/role.json", "../code"},
+    {"sub/a:role.json", "../code"},
     {"tls.key", "code"},
     {"keys", "new"},
     {"tokens", "new"},
@@ -432,6 +462,23 @@ START_TEST(a_link_does_not_redirect_a_reference)
     SHELL("test ! -e p/optional -a $(readlink p/conf) = sub");
     expect_omitted("optional");
     expect_omitted("conf");
+}
+END_TEST
+
+/* Whatever the user writes to "log" would be in the hook or in the file of the variables. */
+START_TEST(a_link_to_a_directory_is_no_way_to_a_protected_file)
+{
+    offer("earlier/file", "1");
+    ck_assert_int_eq(transfer(), 0);
+    start_over();
+    SHELL("cd p && install code sub/hook && " SERVICE("env_file: earlier/vars") "compose.yaml");
+    record_sent(results.record, "sub/hook", false);
+    offer("new/file", "1");
+    offer_link("log", _i == 0 ? "new/way/hook" : "new/way/vars");
+    offer_link("new/way", _i == 0 ? "../sub" : "../earlier");
+    ck_assert_int_eq(transfer(), 0);
+    SHELL("test ! -L p/new/way");
+    expect_omitted("new/way");
 }
 END_TEST
 
@@ -533,6 +580,8 @@ int main(void)
     tcase_add_test(tcase, the_file_of_the_variables_stays);
     tcase_add_test(tcase, hidden_files_arrive_in_a_directory_that_some_run_has_created);
     tcase_add_test(tcase, files_that_only_resemble_obeyed_ones_arrive);
+    tcase_add_test(tcase, the_settings_of_a_training_are_not_taken_for_compose_files);
+    tcase_add_test(tcase, the_settings_of_the_current_directory_count_too);
     tcase_add_test(tcase, a_path_that_no_upload_could_read_is_omitted);
     tcase_add_test(tcase, a_result_is_not_executable);
     tcase_add_loop_test(tcase, a_link_to_something_that_the_pod_did_not_have_is_omitted, 0,
@@ -540,6 +589,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_link_does_not_give_its_target_a_meaning, 0,
                         ARRAY_LENGTH(misleading_links));
     tcase_add_test(tcase, a_link_does_not_redirect_a_reference);
+    tcase_add_loop_test(tcase, a_link_to_a_directory_is_no_way_to_a_protected_file, 0, 2);
     tcase_add_test(tcase, links_among_the_results_arrive);
     tcase_add_test(tcase, a_file_that_was_not_requested_is_rejected);
     tcase_add_loop_test(tcase, a_large_file_is_not_written_whatever_the_list_says, 0,
