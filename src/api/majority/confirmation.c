@@ -4,6 +4,7 @@
 #include "shoal/coordinator.h"
 #include "shoal/majority.h"
 #include "src/api/auth/authorize.h"
+#include "src/api/auth/trust.h"
 #include "src/api/majority/access_sources.h"
 
 /* Limits the fetches that the requests of one tenant start at a time. Most users need fewer, and so
@@ -123,4 +124,10 @@ bool confirm_writer(struct write *write)
     }
     return write->is_confirmed || is_own_majority(write->api) ||
            write_needs(write, WRITE_NEEDS_CONFIRMATION);
+}
+
+bool confirm_trust(struct write *write)
+{
+    return !trust_is_pending(write->request) ||
+           (confirm_writer(write) && write_needs(write, WRITE_NEEDS_TRUST));
 }

@@ -18,5 +18,8 @@ void confirm_access(struct api_request *request, void (*proceed)(struct api_requ
 /* For a stage of a write. Returns true if the user's access is confirmed. Otherwise it records
  * WRITE_NEEDS_CONFIRMATION, or sends a forwarded write back to its origin, and returns false. */
 bool confirm_writer(struct write *write);
+/* For a stage of a write. Returns true if the namespaces record the trust that the write brings.
+ * Otherwise it has the user confirmed, and then records WRITE_NEEDS_TRUST. */
+bool confirm_trust(struct write *write);
 
 #endif

@@ -135,13 +135,12 @@ static void confirm_forwarded(struct api_request *request)
     confirm_access(request, on_confirmed);
 }
 
-/* One blocked link must not stop writes, so this node checks the quotas if it cannot connect. Only
- * a plain apply may run twice. */
+/* One blocked link must not stop writes, so the write resumes here if this node cannot connect.
+ * Only a plain apply may run twice. */
 static void forward_write(struct write *write)
 {
-    static const char who[] = "the node that enforces the namespace's quotas";
     write->has_forwarded = true;
-    relay_or_restart(write->request, write->quota_coordinator, who,
+    relay_or_restart(write->request, write->receiver, write->receiver_role,
                      write->core_request.commit == CORE_COMMIT_PREFER_COORDINATED,
                      confirm_forwarded);
 }

@@ -11,8 +11,9 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "src/api/admission/admit.h"
-#include "src/api/auth/trust.h"
 #include "src/api/kinds/kinds.h"
+#include "src/api/lookup/lookup.h"
+#include "src/api/majority/confirmation.h"
 #include "src/api/pods/pod_defaults.h"
 #include "src/api/read/read.h"
 #include "src/api/request/media_types.h"
@@ -115,10 +116,8 @@ static void start(struct api_request *request, const struct wire_assignment *ass
     const struct api_host *host = &request->api->host;
     const char *dry_run = request_query(request, "dryRun");
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    if (trust_is_pending(request)) {
-        trust_store(request);
+    if (!confirm_trust(request->write))
         return;
-    }
     append_container(pod, container);
     if (dry_run != NULL && dry_run[0] != '\0') {
         respond_json(request, 200, json_incref(pod));
@@ -198,11 +197,22 @@ static bool serve_unscheduled(struct api_request *request, const struct resource
     return is_unchanged;
 }
 
+/* Unlike a stream, this is forwarded as a write, because the pod's node may send it back to have
+ * its user confirmed. */
 static bool add_ephemeral(struct write *write)
 {
-    if (!serve_unscheduled(write->request, &write->path))
-        target_route(write->request, &write->path, "debug", "no container can be added to it",
-                     serve);
+    struct api_request *request = write->request;
+    struct wire_assignment assignment;
+    if (serve_unscheduled(request, &write->path) ||
+        !target_find(request, &write->path, "debug", "no container can be added to it",
+                     &assignment))
+        return false;
+    if (assignment.node == relay_self(write->api) || request->client.from_peer)
+        target_serve(request, &assignment, serve);
+    else if (write->has_forwarded)
+        respond_failure(request, 502, "BadGateway", NULL, "the pod's node is not responding");
+    else
+        return write_forward(write, assignment.node, "the pod's node");
     return false;
 }
 

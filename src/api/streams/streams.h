@@ -10,8 +10,11 @@ typedef void (*target_handler)(struct api_request *request,
 /* Calls `serve` if the pod is local, and otherwise forwards the request to the pod's node. */
 void target_serve(struct api_request *request, const struct wire_assignment *assignment,
                   target_handler serve);
-/* Likewise, if the user may enter the pod. `verb` is for the audit log. `consequence` completes the
- * error message for an unscheduled pod. */
+/* Responds and returns false unless the pod has a node and the user may enter it. `verb` is for the
+ * audit log. `consequence` completes the error message for an unscheduled pod. */
+bool target_find(struct api_request *request, const struct resource_path *path, const char *verb,
+                 const char *consequence, struct wire_assignment *ret_assignment);
+/* Calls `target_find`, and then `target_serve`. */
 void target_route(struct api_request *request, const struct resource_path *path, const char *verb,
                   const char *consequence, target_handler serve);
 /* Returns the container that the request names, or NULL. */

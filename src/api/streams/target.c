@@ -39,19 +39,26 @@ void target_serve(struct api_request *request, const struct wire_assignment *ass
         relay(request, assignment->node, "the pod's node");
 }
 
+bool target_find(struct api_request *request, const struct resource_path *path, const char *verb,
+                 const char *consequence, struct wire_assignment *ret_assignment)
+{
+    if (!pods_assignment(request->api, path->namespace_name, path->name, ret_assignment)) {
+        pods_reject_unscheduled(request, path, consequence);
+        return false;
+    }
+    if (!escalation_allows_entering(request, ret_assignment))
+        return false;
+    if (!request->client.from_peer)
+        access_log(request, verb, request->path);
+    return true;
+}
+
 void target_route(struct api_request *request, const struct resource_path *path, const char *verb,
                   const char *consequence, target_handler serve)
 {
     struct wire_assignment assignment;
-    if (!pods_assignment(request->api, path->namespace_name, path->name, &assignment)) {
-        pods_reject_unscheduled(request, path, consequence);
-        return;
-    }
-    if (!escalation_allows_entering(request, &assignment))
-        return;
-    if (!request->client.from_peer)
-        access_log(request, verb, request->path);
-    target_serve(request, &assignment, serve);
+    if (target_find(request, path, verb, consequence, &assignment))
+        target_serve(request, &assignment, serve);
 }
 
 const char *target_container(const struct api_request *request)

@@ -156,8 +156,8 @@ static bool grant_token_request(struct write *write)
     if (!admit_objects(write, ADMISSION_VALIDATE, &write->body, NULL) || !confirm_writer(write))
         return false;
     trust_note_token(write->request, write->path.namespace_name, write->path.name);
-    if (trust_is_pending(write->request))
-        return write_needs(write, WRITE_NEEDS_TRUST);
+    if (!confirm_trust(write))
+        return false;
     issue_token(write->request, &write->path, write->current, write->body);
     return true;
 }

@@ -11,9 +11,9 @@ static bool forward(struct write *write, const char *namespace_name)
 {
     if (write->request->client.from_peer || write->has_forwarded)
         return false;
-    write->quota_coordinator = core_quota_coordinator(write->api->host.core, namespace_name);
-    return write->quota_coordinator != relay_self(write->api) &&
-           !write_needs(write, WRITE_NEEDS_FORWARDING);
+    const uint64_t node = core_quota_coordinator(write->api->host.core, namespace_name);
+    return node != relay_self(write->api) &&
+           !write_forward(write, node, "the node that enforces the namespace's quotas");
 }
 
 bool quota_coordinator_takes(struct write *write)

@@ -200,6 +200,13 @@ bool write_needs(struct write *write, enum write_need need)
     return false;
 }
 
+bool write_forward(struct write *write, uint64_t node, const char *role)
+{
+    write->receiver = node;
+    write->receiver_role = role;
+    return write_needs(write, WRITE_NEEDS_FORWARDING);
+}
+
 struct write_digest write_digest_of(json_t *content)
 {
     struct write_digest result;

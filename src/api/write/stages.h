@@ -31,7 +31,7 @@ enum write_need {
     WRITE_NEEDS_COPY,         /* The version of the URL's object that its coordinator has. */
     WRITE_NEEDS_ADMISSION,    /* The admission chain's answer to `question`. */
     WRITE_NEEDS_CONVERSION,   /* A conversion webhook's answer to `question`. */
-    WRITE_NEEDS_FORWARDING,   /* To `quota_coordinator`, which then responds. */
+    WRITE_NEEDS_FORWARDING,   /* To `receiver`, which then responds. */
     WRITE_NEEDS_QUOTA_TURN,   /* The end of earlier writes that use the quotas of `key`. */
     WRITE_NEEDS_CONFIRMATION, /* Of the user's access, by a majority of the voters. */
     WRITE_NEEDS_TRUST,        /* A Namespace that records the usage in `request->trust`. */
@@ -89,7 +89,8 @@ struct write {
     /* The current need. */
     enum write_need need;
     struct write_question question;
-    uint64_t quota_coordinator;
+    uint64_t receiver;                   /* The node that WRITE_NEEDS_FORWARDING names. */
+    const char *receiver_role;           /* Describes that node in errors. */
     const struct write_outcome *outcome; /* Set only for the step that follows a commit. */
     struct write_digest facts;           /* What the write had read when it began to wait. */
 
@@ -148,6 +149,8 @@ void write_start(struct api_request *request, const struct write_stage *stages);
 /* Selects the stages that follow the current one. Returns true. */
 bool write_continue(struct write *write, const struct write_stage *stages);
 bool write_needs(struct write *write, enum write_need need); /* Returns false. */
+/* Records WRITE_NEEDS_FORWARDING, and returns false. `role` must outlive the request. */
+bool write_forward(struct write *write, uint64_t node, const char *role);
 /* Returns the borrowed answer to the question with the inputs `content`, which it consumes. If
  * there is none yet, records the need and returns NULL. The question's values are then shared, and
  * must not change during the wait. */

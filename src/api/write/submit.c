@@ -345,16 +345,11 @@ static bool confirm_majority(struct write *write)
     return (request->commit != CORE_COMMIT_QUORUM && !records_trust) || confirm_writer(write);
 }
 
-static bool record_trust(struct write *write)
-{
-    return !trust_is_pending(write->request) || write_needs(write, WRITE_NEEDS_TRUST);
-}
-
 const struct write_stage write_submit_stages[] = {
     {WRITE_REVIEWING, confirm_majority},
     {WRITE_REVIEWING, admit_submission},
     {WRITE_REVIEWING, quota_coordinator_admits},
-    {WRITE_REVIEWING, record_trust},
+    {WRITE_REVIEWING, confirm_trust},
     {WRITE_COMMITTING, seal_body},
     {WRITE_COMMITTING, record_base},
     {WRITE_COMMITTING, commit},

@@ -12,6 +12,7 @@
 #include "model/encoding/json_writer.h"
 #include "shoal/majority.h"
 #include "shoal/quotas.h"
+#include "src/api/auth/trust.h"
 #include "src/api/server/route.h"
 #include "tests/unit/cli/cluster.h"
 
@@ -512,6 +513,51 @@ START_TEST(a_returning_node_confirms_the_writes_that_it_forwards)
 }
 END_TEST
 
+static size_t containers_count;
+
+static void add_container(void *context, const uint8_t pod_uid[static 16], const char *key,
+                          struct bytes body, const char *target, const char *text,
+                          void (*done)(void *user, const struct error *error), void *user)
+{
+    containers_count++;
+    done(user, NULL);
+}
+
+/* The pod's node adds the container without a commit. The loop covers a pod on this node and on
+ * another, and a user who has lost the access and one who has kept it. */
+START_TEST(a_returning_node_confirms_a_debug_container_that_brings_trust)
+{
+    const bool is_revoked = _i / 2 == 0;
+    const int node = _i % 2 == 0 ? STALE : 2;
+    char pod[200];
+    containers_count = 0;
+    nodes[node].rig.host.exec.add_container = add_container;
+    TEXT_FORMAT(pod,
+                "{'metadata':{'name':'p'},'spec':{'nodeName':'n%d','containers':[{'name':'c',"
+                "'image':'i'}]}}",
+                node);
+    as_root("POST", CORE "pods", pod);
+    token[0] = '\0';
+    give_credential();
+    cluster_run(2000);
+    nodes[STALE].side = 1;
+    if (is_revoked)
+        revoke_credential();
+    cluster_run(1000);
+    reconnect();
+    send_call(STALE, token, "GET", CORE "pods/p", JSON, "");
+    expect_statuses("200");
+    send_call(STALE, token, "PATCH", CORE "pods/p/ephemeralcontainers",
+              "application/strategic-merge-patch+json",
+              "{'spec':{'ephemeralContainers':[{'name':'d','image':'i','securityContext':"
+              "{'privileged':true}}]}}");
+    expect_statuses(is_revoked ? "401" : "200");
+    cluster_run(2000);
+    ck_assert_uint_eq(containers_count, !is_revoked);
+    ck_assert(trust_is_granted(nodes[1].rig.api, "default") == !is_revoked);
+}
+END_TEST
+
 /* The apply changes nothing on this node, but would restore what the majority has removed. */
 START_TEST(a_returning_node_does_not_apply_its_old_binding_again)
 {
@@ -642,6 +688,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_returning_node_does_not_rely_on_its_own_copy, 0,
                         ARRAY_LENGTH(revocations));
     tcase_add_loop_test(tcase, a_returning_node_confirms_the_writes_that_it_forwards, 0, 4);
+    tcase_add_loop_test(tcase, a_returning_node_confirms_a_debug_container_that_brings_trust, 0, 4);
     tcase_add_loop_test(tcase, a_returning_node_does_not_apply_its_old_binding_again, 0, 2);
     tcase_add_test(tcase, an_ordinary_secret_does_not_revive_a_token);
     tcase_add_test(tcase, a_tenant_with_many_bindings_does_not_hold_up_other_users);
