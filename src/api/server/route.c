@@ -533,7 +533,10 @@ static void serve_route(struct api_request *request)
 
 void route(struct api_request *request)
 {
-    /* The user may have lost the permission while the request waited. */
+    /* The user may have lost the permission while the request waited. A write that has conflicted
+     * with the revocation resumes before the open requests are checked again, and would undo it. */
+    if (request->client.needs_auth && request->api->credentials.changed)
+        access_authenticate(request);
     if (!route_authorize(request))
         return;
     bootstrap_warn(request);

@@ -273,7 +273,9 @@ static bool record_base(struct write *write)
         request->commit = CORE_COMMIT_COORDINATED;
     if (write->request->on_response != NULL) /* One of Shoal's own controllers is the client. */
         request->allows_minority = true;
-    request->has_base = request->verb != CORE_CREATE;
+    /* If the object that is in the way of a creation turns out to be deleted, the write starts
+     * over, because that deletion may have revoked its user. */
+    request->has_base = request->verb != CORE_CREATE || exists;
     request->base_hlc = exists ? current.version.hlc : 0;
     add_companion(write, exists ? &current : NULL);
     return true;

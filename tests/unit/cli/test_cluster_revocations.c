@@ -584,6 +584,35 @@ START_TEST(a_returning_node_does_not_apply_its_old_binding_again)
 }
 END_TEST
 
+/* The write learns of the deletion from the coordinator, and could then create the binding again.
+ * The loop covers an apply and a creation on each node. */
+START_TEST(a_concurrent_write_does_not_restore_the_binding_of_its_user)
+{
+    static const char url[] = RBAC "clusterrolebindings/eve?fieldManager=m&force=true";
+    static const char binding[] =
+        "{" RBAC_VERSION "'kind':'ClusterRoleBinding','metadata':{'name':'eve'}," BINDS(
+            USER("eve"), "cluster-admin") "}";
+    const int node = 1 + _i % NODES;
+    token[0] = '\0';
+    obtain(ACCESS, "{'name':'eve','role':'none'}");
+    for (uint64_t offset_ms = 0; offset_ms < 8; offset_ms++) {
+        as_root("POST", RBAC "clusterrolebindings", binding);
+        cluster_run(1000);
+        send_call(1, "", "DELETE", url, JSON, "");
+        cluster_run(offset_ms);
+        if (_i < NODES)
+            send_call(node, token, "PATCH", url, APPLY_TYPE, binding);
+        else
+            send_call(node, token, "POST", RBAC "clusterrolebindings", JSON, binding);
+        ck_assert_int_eq(await_status(&calls[0]), 200);
+        expect_statuses("200 401 403 409");
+        cluster_run(1000);
+        send_call(node, token, "GET", CORE "secrets", JSON, "");
+        expect_statuses("403");
+    }
+}
+END_TEST
+
 /* Any node would accept such a Secret. */
 START_TEST(an_ordinary_secret_does_not_revive_a_token)
 {
@@ -690,6 +719,8 @@ int main(void)
     tcase_add_loop_test(tcase, a_returning_node_confirms_the_writes_that_it_forwards, 0, 4);
     tcase_add_loop_test(tcase, a_returning_node_confirms_a_debug_container_that_brings_trust, 0, 4);
     tcase_add_loop_test(tcase, a_returning_node_does_not_apply_its_old_binding_again, 0, 2);
+    tcase_add_loop_test(tcase, a_concurrent_write_does_not_restore_the_binding_of_its_user, 0,
+                        2 * NODES);
     tcase_add_test(tcase, an_ordinary_secret_does_not_revive_a_token);
     tcase_add_test(tcase, a_tenant_with_many_bindings_does_not_hold_up_other_users);
     tcase_add_test(tcase, a_revocation_names_the_nodes_that_have_not_confirmed_it);
