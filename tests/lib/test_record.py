@@ -1,4 +1,4 @@
-"""Tests tests/release/run and its record, in a small repository whose parts are stand-ins."""
+"""Tests tests/release/run, its selection and its record, in a small repository whose parts are stand-ins."""
 
 import itertools
 import os
@@ -10,46 +10,60 @@ import tempfile
 import unittest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-COPIED = ["tests/release/run", "scripts/lib/common.sh", "tests/lib/results.sh", "tests/lib/record.sh"]
+COPIED = ["tests/release/run", "scripts/lib/common.sh", "tests/lib/results.sh", "tests/lib/record.sh",
+          "tests/lib/parts.py", "scripts/checks/parts"]
 SCRIPTS = ["scripts/deps", "scripts/build-web-image"]
 # The loop starts no process, because bash 5.2 can hang if a trapped SIGINT arrives just as it starts one.
 SLOW = "trap 'exit 130' INT; echo >build-started; while :; do :; done"
-PARTS = {  # The group, the budget in minutes, the lane and the command.
-    "x-good": ("gate", 1, "1", "echo 'record: 3 rows'; echo '2 passed, 0 failed'"),
-    "x-mixed": ("gate", 1, "1", "echo FAILED: $PWD/file; echo more; test -e build-fixed; true"),
-    "y-slow": ("rotating", 90, "1", SLOW),
-    "y-slow-alone": ("rotating", 90, "alone", SLOW),
-    "lane-1": ("rotating", 90, "1", "echo one | timeout 20 tee build-pipe"),
-    "lane-2": ("rotating", 90, "2", "timeout 20 cat build-pipe"),
-    "lane-alone": ("rotating", 90, "alone", "mkfifo build-pipe"),
-    "seed": ("rotating", 90, "2", "echo record: $COMMIT_SEED"),
-    "turn-a": ("rotating", 10, "alone", "true"),
-    "turn-b": ("rotating", 10, "1", "false"),
-    "turn-c": ("rotating", 10, "1", "true"),
+PARTS = {  # The budget in minutes, the lane and the command.
+    "x-good": (1, "1", "echo 'record: 3 rows'; echo '2 passed, 0 failed'"),
+    "x-mixed": (1, "1", "echo FAILED: $PWD/file; echo more; test -e build-fixed; true"),
+    "y-slow": (90, "1", SLOW),
+    "y-slow-alone": (90, "alone", SLOW),
+    "lane-1": (90, "1", "echo one | timeout 20 tee build-pipe"),
+    "lane-2": (90, "2", "timeout 20 cat build-pipe"),
+    "lane-alone": (90, "alone", "mkfifo build-pipe"),
+    "seed": (90, "2", "echo record: $COMMIT_SEED"),
+    "api": (10, "alone", "tests/release/api"),
+    "store": (20, "1", "true"),
+    "store-long": (30, "2", "true"),
+    "units": (40, "alone", "true"),
+}
+FILES = {
+    "meson.build": "project('shoal', version: '1.0')\n",
+    "docs/known-issues.md": "## Release tests\n",
+    "docs/how-to/backup.md": "",
+    "src/api/route.c": "", "src/api/README.md": "", "src/core/step.c": "", "src/core/store/object.c": "", "src/other/file.c": "",
+    "tests/lib/client.sh": "request() { python3 tests/lib/client.py how-to/backup.md; }\n",
+    "tests/lib/client.py": "import retries\n",
+    "tests/lib/retries.py": "", "tests/lib/unused.sh": "",
+    "tests/release/api": "#!/bin/bash\n# Unlike tests/lib/unused.sh.\nsource tests/lib/client.sh\n",
+    "tests/release/paths.tsv": "paths\tparts\n*\tunits\nsrc/{api,core/*}\tapi\nsrc/core/store\tstore store-long\n"
+                               "src/other\tx-good x-mixed y-slow y-slow-alone lane-1 lane-2 lane-alone seed\n",
 }
 
 
 class Record(unittest.TestCase):
     def setUp(self):
         self.root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        for name in [*COPIED, *SCRIPTS]:
+        for name in [*COPIED, *SCRIPTS, *FILES]:
             (self.root / name).parent.mkdir(parents=True, exist_ok=True)
         for name in COPIED:
             shutil.copy(ROOT / name, self.root / name)
         with open(self.root / "scripts/lib/common.sh", "a") as common:
             common.write("id() { echo 0; }\nninja() { :; }\nbuild_release() { :; }\n")
-        for name in SCRIPTS:
-            (self.root / name).write_text("#!/bin/sh\n")
-            (self.root / name).chmod(0o755)
-        (self.root / "tests/release/parts.tsv").write_text("header\n" + "".join(
-            f"{name}\t{group}\t{minutes}\t{lane}\techo {name} >>build-runs; {command}\t-\n"
-            for name, (group, minutes, lane, command) in PARTS.items()))
+        for name, text in (dict.fromkeys(SCRIPTS, "#!/bin/sh\n") | FILES).items():
+            (self.root / name).write_text(text)
+            (self.root / name).chmod(0o755 if text.startswith("#!") else 0o644)
+        (self.root / "tests/release/parts.tsv").write_text("part\tminutes\tlane\tcommand\twhat it checks\n" + "".join(
+            f"{name}\t{minutes}\t{lane}\techo {name} >>build-runs; {command}\t-\n"
+            for name, (minutes, lane, command) in PARTS.items()))
         (self.root / ".gitignore").write_text("/build*\n")
         self.environment = {name: value for name, value in os.environ.items() if not name.startswith("SHOAL_")}
         self.environment["TMPDIR"] = str(self.root / "build-tmp")
         (self.root / "build-tmp").mkdir()
         self.record = self.root / "build-release/release-tests/results.tsv"
-        self.git("init")
+        self.git("init", "--initial-branch=main")
         self.first = self.commit()
 
     def git(self, *arguments):
@@ -58,7 +72,7 @@ class Record(unittest.TestCase):
 
     def commit(self):
         self.git("add", "--all")
-        self.git("commit", "-m", "change")
+        self.git("commit", "--allow-empty", "-m", "change")
         return self.git("rev-parse", "--short=8", "HEAD").strip()
 
     def release(self, *arguments):
@@ -70,6 +84,19 @@ class Record(unittest.TestCase):
 
     def runs(self):
         return (self.root / "build-runs").read_text().split()
+
+    def edit(self, name, old="", new="\n"):
+        path = self.root / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text((path.read_text() if path.exists() else "").replace(old, new, 1))
+
+    def planned(self, *arguments):
+        run = self.release("--plan", *arguments)
+        self.assertEqual((run.returncode, run.stderr), (0, ""))
+        return [line.split()[0] for line in run.stdout.splitlines()[:-1]]
+
+    def check(self):
+        return subprocess.run([self.root / "scripts/checks/parts"], capture_output=True, text=True).stderr
 
     def test_every_result_is_recorded(self):
         run = self.release("x-*")
@@ -85,49 +112,100 @@ class Record(unittest.TestCase):
         self.assertEqual(self.release("lane-*").stdout.splitlines()[-1], "3 passed, 0 failed")
         self.assertEqual(self.rows("result"), ["passed"] * 3)
 
-    def test_the_summary_needs_the_whole_gate_in_one_run(self):
-        self.release()
-        self.assertEqual(self.rows("part", "result", "detail")[0], "gate failed x-mixed")
-        (self.root / "build-fixed").touch()
-        self.assertEqual(self.release("--resume").returncode, 0)
-        self.assertEqual(self.runs(), ["x-good", "x-mixed", "x-mixed"])
-        self.assertIn("has not passed", self.release("--summary").stderr)
-        self.release()
-        self.release("turn-a", "turn-b")
-        self.assertRegex(self.release("--summary").stdout,
-                         rf"(?s)`{self.first}` passed the 2 parts .*passed 1 of the 9 rotating parts.*: `turn-b`")
+    def test_a_change_selects_parts_by_its_paths(self):
+        for name, expected in {
+            "src/api/new/file.c": ["api"], "src/api/README.md": [], "src/apiary.c": [],
+            "src/core/step.c": ["api"], "src/core/store/object.c": ["store", "store-long"],
+            "tests/lib/retries.py": ["api"], "docs/how-to/backup.md": ["api"], "tests/lib/unused.sh": [],
+        }.items():
+            with self.subTest(name):
+                self.edit(name)
+                self.assertEqual(self.planned("--changed"), expected)
+            self.commit()
+        self.assertFalse(self.record.exists())
 
-    def test_results_count_only_for_their_commit(self):
-        (self.root / "build-fixed").touch()
-        self.release()
-        (self.root / "source.c").touch()
-        self.release("--resume")
-        self.assertEqual(self.rows("commit"), [self.first, self.first + "+", self.first + "+"])
-        self.release()
-        self.assertEqual(self.release("--summary").returncode, 1)
+    def test_a_change_is_what_the_branch_has_done(self):
+        self.git("branch", "topic")
+        self.edit("src/other/file.c")
+        self.commit()
+        self.git("switch", "topic")
+        self.git("mv", "src/core/store/object.c", "src/object.c")
+        self.commit()
+        self.assertEqual(self.planned("--changed"), ["store", "store-long"])
+        self.edit("tests/release/parts.tsv", "$COMMIT_SEED", "1")
+        self.assertEqual(self.planned("--changed", "HEAD"), ["seed"])
+        self.assertNotEqual(self.release("--changed", "unknown").returncode, 0)
+
+    def test_the_time_follows_from_the_lanes_and_from_earlier_runs(self):
+        self.assertIn("Parts to run: 3, in about 40 min", self.release("api", "store*", "--plan").stdout)
+        self.assertIn("Parts to run: 1, in about 30 min", self.release("store-long").stderr)
+        self.assertIn("Parts to run: 3, in about 30 min", self.release("api", "store*", "--plan").stdout)
+
+    def test_resuming_skips_passed_parts_until_their_inputs_change(self):
+        selection = ["x-*", "api", "store", "units"]
+        self.edit("src/api/route.c")
+        self.release(*selection)
+        self.assertEqual(set(self.rows("commit")), {self.first + "+"})
+        self.assertEqual(self.planned("--changed"), ["api"])
+        self.assertEqual(self.release("--changed", "--resume").returncode, 0)
+        self.assertEqual(self.runs().count("api"), 1)
+        self.edit("docs/known-issues.md")
+        self.commit()
+        self.assertEqual(self.planned("--resume", *selection), ["x-mixed"])
+        self.assertNotIn("x-good", self.planned("--resume"))
+        (self.root / "src/core/store/object.c").unlink()
+        self.assertEqual(self.planned("--resume", *selection), ["x-mixed", "store", "units"])
+        self.edit("tests/release/parts.tsv", "tests/release/api", "tests/release/api --long")
+        self.assertEqual(self.planned("--resume", *selection), ["x-mixed", "api", "store", "units"])
+        self.edit("meson.build", "1.0", "1.1")
+        self.assertIn("x-good", self.planned("--resume", *selection))
+
+    def test_a_result_of_another_binary_is_not_current(self):
+        self.environment["SHOAL_BIN"] = "/bin/true"
+        self.release("store")
+        self.assertEqual(self.planned("--resume", "store"), ["store"])
+
+    def test_saved_results_outlive_the_build_directory(self):
+        self.release("x-*", "units")
+        self.release("--save")
         second = self.commit()
-        self.assertEqual(self.release("--summary").returncode, 1)
-        self.release("seed")
-        self.assertEqual(self.rows("commit", "detail")[-1], f"{second} {int(second[:7], 16)}")
+        shutil.rmtree(self.root / "build-release")
+        self.assertEqual(self.planned("--resume", "x-*", "units"), ["x-mixed"])
+        (self.root / "build-fixed").touch()
+        self.release("--resume", "x-*", "seed")
+        self.assertIn(f"seed {int(second[:7], 16)}", self.rows("part", "detail"))
+        with open(self.record, "a") as record:
+            record.write("units\t-\t2999-01-01T00:00:00Z\t-\tinterrupted\t-\t-\n")
+        self.release("--save")
+        self.record = self.root / "tests/release/results.tsv"
+        self.assertEqual(self.rows("part", "commit", "result"), [
+            f"seed {second} passed", f"units {self.first} passed", f"x-good {self.first} passed", f"x-mixed {second} passed"])
 
-    def test_rotation_gives_every_part_its_turn(self):
-        for _ in range(3):
-            self.assertIn("left out: y-slow, which needs 90 minutes", self.release("--rotate", "19").stderr)
-        self.assertCountEqual(self.runs(), ["turn-a", "turn-b", "turn-c"])
+    def test_the_summary_needs_a_current_result_of_every_part(self):
+        table = self.root / "tests/release/parts.tsv"
+        table.write_text("".join(table.read_text().splitlines(keepends=True)[:3]))
+        self.assertIn("inputs: x-good x-mixed\n", self.release("--summary").stderr)
+        self.release()
+        self.assertIn("inputs: x-mixed\n", self.release("--summary").stderr)
+        self.edit("docs/known-issues.md", "\n", "\n| `x-mixed` | It fails. |\n")
+        self.assertRegex(self.release("--summary").stdout, rf"(?s)1.0 passed 1 of the 2 parts.*`{self.first}.*known.*`x-mixed`")
+        self.edit("src/other/file.c")
+        self.assertIn("inputs: x-good x-mixed\n", self.release("--summary").stderr)
 
-    def test_rotation_starts_with_the_oldest_run(self):
-        self.record.parent.mkdir(parents=True)
-        self.record.write_text("part\tcommit\tdate\tduration_s\tresult\tdetail\n" + "".join(
-            f"turn-{name}\t-\t{year}-01-01T00:00:00Z\t1\t{result}\t-\n"
-            for name, year, result in [("a", 2002, "passed"), ("b", 2003, "interrupted"), ("c", 2001, "failed")]))
-        for _ in range(3):
-            self.release("--rotate", "10")
-        self.assertEqual(self.runs(), ["turn-b", "turn-c", "turn-a"])
+    def test_the_check_finds_gaps_in_the_table_of_paths(self):
+        self.assertEqual(self.check(), "")
+        self.edit("src/core/new/file.c")
+        self.edit("tests/release/paths.tsv", "{api,", "{api,gone,")
+        self.edit("tests/release/paths.tsv", "store-long", "store-short")
+        findings = self.check()
+        for finding in ["in src/core/new selects no part", "src/gone matches no file", "store-short is not a part",
+                        "no path selects store-long"]:
+            self.assertIn(finding, findings)
 
     def test_progress_names_the_running_part(self):
         os.mkfifo(self.root / "build-pipe")
         with subprocess.Popen([self.root / "tests/release/run", "lane-2"], env=self.environment | {"SHOAL_PROGRESS_S": "0"},
-                              stdout=subprocess.PIPE, text=True) as run:
+                              stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as run:
             self.assertTrue(any(line.startswith("... ") and "; lane-2" in line for line in run.stdout))
             (self.root / "build-pipe").write_text("done\n")
             self.assertIn("1 passed, 0 failed\n", run.stdout.readlines())
