@@ -8,6 +8,7 @@
 #include "shoal/paths.h"
 #include "shoal/problems.h"
 #include "tests/sim/src/cluster/firewall.h"
+#include "tests/sim/src/cluster/nat.h"
 #include "tests/sim/src/workloads/http_client.h"
 
 #define RELAY_SETTLE_MS 25000
@@ -122,20 +123,33 @@ static void separate_ends(struct relay_check *check)
               check->ends[1]->index);
 }
 
-/* The routes of pods follow the relay, so neither end may be without one at any moment. */
+/* When a router changes its address, the relay cannot reach that end until its next round. Another
+ * relay may then respond first, and replaces it (proto/gossip.md 2.2 and 2.5). */
+static bool has_new_address(const struct relay_check *check)
+{
+    return nat_address_age_ms(check->sim, check->ends[0]->index) < RELAY_RETURN_MS ||
+           nat_address_age_ms(check->sim, check->ends[1]->index) < RELAY_RETURN_MS;
+}
+
+/* The routes of pods follow the relay, so a restart must not change it at any moment. */
 static void restart_end(struct relay_check *check)
 {
     struct sim *sim = check->sim;
     struct sim_node *node = check->ends[prng_below(&check->prng, 2)];
+    uint64_t relay = link_at(check, 0).relay;
     if (prng_below(&check->prng, 2) == 0)
         node_step(sim, node, &(struct event){.kind = EVENT_EXIT});
     node_kill_agent(sim, node);
     (void)sim_run_until(sim, sim->now_ms + prng_below(&check->prng, RELAY_RETURN_MS));
     node_boot(sim, node);
     for (uint64_t ms = 0; ms < RELAY_SETTLE_MS && !sim->result->broken; ms += RELAY_TICK_MS) {
+        const bool may_change = has_new_address(check);
+        relay = may_change ? link_at(check, 0).relay : relay;
         for (size_t end = 0; end < 2; end++)
             if (link_at(check, end).path < CORE_PATH_RELAY || link_at(check, end).relay == 0)
                 fail_at(check, end, "has lost its relay in a restart");
+            else if (link_at(check, end).relay != relay && !may_change)
+                fail_at(check, end, "has not kept its relay across a restart");
         (void)sim_run_until(sim, sim->now_ms + RELAY_TICK_MS);
     }
     expect_link(check, true);

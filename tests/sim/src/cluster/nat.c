@@ -12,9 +12,19 @@ bool nat_hides(const struct sim *sim, uint32_t node)
     return node + sim->options.nat_count >= sim->options.nodes;
 }
 
+static uint64_t router_time_ms(const struct sim *sim, uint32_t node)
+{
+    return sim->now_ms + (uint64_t)node * ADDRESS_OFFSET_MS;
+}
+
+uint64_t nat_address_age_ms(const struct sim *sim, uint32_t node)
+{
+    return nat_hides(sim, node) ? router_time_ms(sim, node) % ADDRESS_MS : UINT64_MAX;
+}
+
 static uint8_t router_byte(const struct sim *sim, uint32_t node)
 {
-    return (uint8_t)(11 + (sim->now_ms + (uint64_t)node * ADDRESS_OFFSET_MS) / ADDRESS_MS % 100);
+    return (uint8_t)(11 + router_time_ms(sim, node) / ADDRESS_MS % 100);
 }
 
 struct address nat_source(const struct sim *sim, uint32_t node, struct address address)

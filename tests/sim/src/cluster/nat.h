@@ -13,6 +13,8 @@ struct nat_mapping {
 };
 
 bool nat_hides(const struct sim *sim, uint32_t node);
+/* Returns how long the node's router has had its address, or UINT64_MAX if it has no router. */
+uint64_t nat_address_age_ms(const struct sim *sim, uint32_t node);
 /* Translates the node's own address into the source that peers see in its packets. */
 struct address nat_source(const struct sim *sim, uint32_t node, struct address address);
 bool nat_passes_datagram(struct sim *sim, uint32_t from, uint32_t to,
