@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "tests/sim/src/blips/blips.h"
+#include "tests/sim/src/causes/backoff.h"
 #include "tests/sim/src/checks/coordinators.h"
 #include "tests/sim/src/checks/identity.h"
 #include "tests/sim/src/cluster/api_host.h"
@@ -111,6 +112,7 @@ static void init(struct sim *sim, const struct sim_options *options, struct sim_
     mix_init(sim);
     fault_heal(sim);
     users_init(sim);
+    backoff_init(sim);
     durability_init(sim);
     leases_init(sim);
     stats_init(sim);
@@ -208,6 +210,7 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result)
     mem_free(sim->once);
     apps_free(sim);
     admission_sim_free(sim);
+    backoff_free(sim);
     durability_free(sim);
     intern_free(sim->shared);
     stats_free(sim);

@@ -1,4 +1,7 @@
 /* The event loop. */
+#include "base/minmax.h"
+#include "tests/sim/src/causes/backoff.h"
+#include "tests/sim/src/causes/disturbances.h"
 #include "tests/sim/src/cluster/api_host.h"
 #include "tests/sim/src/cluster/connections.h"
 #include "tests/sim/src/sim_internal.h"
@@ -7,12 +10,15 @@
  * delays in a row: the return to a majority, an unconfirmed suspicion, the startup delay, declined
  * assignments (15 s) and the probing of dead nodes. */
 #define SETTLE_MS_MAX 120000
+/* Time for a pod to become Ready after its backoff. */
+#define START_MS_MAX 10000
 
 bool sim_run_until(struct sim *sim, uint64_t until_ms)
 {
     struct sim_event event;
     sim_api_flush(sim);
     while (!sim->result->broken && sim_next(sim, until_ms, &event)) {
+        disturbances_sample(sim);
         if (event.kind == SIM_FAULT)
             faults_next(sim);
         else if (event.kind == SIM_FLAP)
@@ -47,17 +53,15 @@ bool sim_run_until(struct sim *sim, uint64_t until_ms)
 bool sim_await_quiet(struct sim *sim, const char *when)
 {
     char reason[SIM_REASON_BYTES] = "";
-    const uint64_t start_ms = 10000; /* Time for a pod to become Ready after its backoff. */
-    const uint64_t last_ms = sim->now_ms + SETTLE_MS_MAX + SIM_BACK_OFF_MS_MAX;
-    uint64_t give_up_ms = sim->now_ms + SETTLE_MS_MAX;
+    const uint64_t begin_ms = sim->now_ms;
     while (requests_await(sim) && sim_run_until(sim, sim->now_ms + 1000)) {
         if (check_quiet(sim, reason))
             return true;
-        if (sim->now_ms + start_ms > give_up_ms && sim_backs_off(sim))
-            give_up_ms = sim->now_ms + start_ms;
-        if (sim->now_ms > give_up_ms || sim->now_ms > last_ms)
-            sim_break(sim, "invariants 10 and 18: not converged %d s %s: %s", SETTLE_MS_MAX / 1000,
-                      when, reason);
+        const uint64_t wait_ms_max =
+            max_u64(SETTLE_MS_MAX, backoff_delay_ms(sim, NULL, begin_ms) + START_MS_MAX);
+        if (sim->now_ms > begin_ms + wait_ms_max)
+            sim_break(sim, "invariants 10 and 18: not converged %u s %s: %s",
+                      (unsigned)(wait_ms_max / 1000), when, reason);
     }
     return false;
 }

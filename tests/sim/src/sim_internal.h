@@ -15,6 +15,10 @@
 #define SIM_PORT          7600
 #define SIM_REASON_BYTES  256
 #define SIM_LINGER_MS_MAX 6000
+/* How far the `clock` fault sets a clock back. */
+#define SIM_CLOCK_JUMP_MS_MAX 600000
+/* The longest pause of a workload whose nodes keep dying. */
+#define SIM_BACK_OFF_MS_MAX 300000
 /* A pod with this image never becomes Ready. */
 #define SIM_BROKEN_IMAGE "never-ready"
 
@@ -93,9 +97,10 @@ struct sim_pod {
     struct bytes tag; /* Owned. */
     json_t *template; /* From the body that the pod was started with. Owned. */
     bool ready, stopping;
-    bool finished, failed;   /* Used only for a Job's pod. */
-    bool is_cron_run;        /* Belongs to the CronJob that forbids concurrent runs. */
-    bool in_statefulset;     /* Belongs to the StatefulSet. */
+    bool finished, failed; /* Used only for a Job's pod. */
+    bool is_preempted;     /* It began to drain while a preemptor waited (`--blips`, `--queue`). */
+    bool is_cron_run;      /* Belongs to the CronJob that forbids concurrent runs. */
+    bool in_statefulset;   /* Belongs to the StatefulSet. */
     boot_ms_t until_boot_ms; /* Deadline at which the pod is stopped, or 0. */
     bool late; /* Stopped at its kill deadline; restarts if the deadline is extended. */
     struct wire_slot slot;
@@ -147,6 +152,8 @@ struct sim_node {
     int64_t clock_skew_ms; /* Wall clock offset. */
     int32_t drift_ppm;     /* Applies to the wall clock and the boot clock. */
     bool disturbed;        /* Had a fault in this measurement window (scenario/stats.h). */
+    bool was_lost;         /* It has been declared dead, or its agent has restarted. */
+    bool was_damaged;      /* Its disk has lost some of its records. */
     bool newer;            /* Uses a newer protocol version. */
     const struct services *services; /* The core's table as last updated, or NULL. */
     bool services_changed;           /* The core has reported changes that are still batched. */
@@ -267,7 +274,9 @@ struct sim {
     uint64_t flap_until_ms;
     uint32_t writes_left;
     uint32_t loss_ppm;
-    bool quiet; /* Faults and writes have stopped. */
+    bool quiet;                        /* Faults and writes have stopped. */
+    uint64_t disturbed_ms, sampled_ms; /* See causes/disturbances.c. */
+    struct sim_backoff *backoff;
     struct sim_durability *durability;
     struct stats *stats;
     bool no_seeds;          /* Agents start without seeds. */
@@ -321,6 +330,8 @@ struct sim {
     void (*on_pod_start)(struct sim *sim, const struct sim_node *node, struct sim_pod *pod);
     void (*on_pod_stop)(struct sim *sim, const struct sim_node *node, struct sim_pod *pod,
                         const char *reason);
+    /* If set, it is called when a node's view of an assignment changes. */
+    void (*on_assignment)(struct sim *sim, struct sim_node *node, struct bytes key);
     uint64_t hash;
 };
 
@@ -658,10 +669,6 @@ void slowdowns_next(struct sim *sim);
 void slowdowns_end(struct sim *sim);
 
 /* ---- checks/scheduling.c */
-/* Returns true if a workload is in backoff because several nodes died soon after
- * starting its pods. */
-bool sim_backs_off(const struct sim *sim);
-#define SIM_BACK_OFF_MS_MAX 300000
 /* Checks the reasons that a random node gives for a random workload's pending slots. */
 void check_reasons(struct sim *sim);
 void check_reasons_of(struct sim *sim, struct sim_node *node, const char *key);
@@ -677,7 +684,7 @@ void check_starts_free(struct sim_node *node);
 
 /* ---- checks/finished_rollouts.c */
 /* Call after each step of the node. */
-void finished_rollouts_sample(const struct sim *sim, struct sim_node *node);
+void finished_rollouts_sample(struct sim *sim, struct sim_node *node);
 /* Call when a pod starts. */
 void finished_rollouts_check(struct sim *sim, struct sim_node *node,
                              const struct wire_assignment *pod);

@@ -9,6 +9,8 @@
 #define BLIP_SHORT_MS 45000
 #define BLIP_LONG_MS  240000
 #define BLIP_OLD_MS   300000
+/* The longest failover delay of a volume. */
+#define BLIP_DELAY_S_MAX 120
 
 enum blip_role {
     BLIP_WEB,      /* A Deployment that fits anywhere. */
@@ -61,6 +63,7 @@ void blips_edit(struct sim *sim);
 
 /* ---- blips_checks.c */
 void blips_check_start(struct sim *sim, const struct sim_node *node, struct sim_pod *pod);
+void blips_note_assignment(struct sim *sim, struct sim_node *node, struct bytes key);
 void blips_check_stop(struct sim *sim, const struct sim_node *node, struct sim_pod *pod,
                       const char *reason);
 /* Marks the pods that must outlast a disturbance that begins now. UINT64_MAX marks none. */

@@ -127,7 +127,7 @@ static void draw_workload_settings(struct sim *sim, struct blip_app *app)
 
 static void draw_volume_settings(struct sim *sim, struct blip_app *app)
 {
-    static const uint32_t delays_s[] = {0, 0, 15, 120};
+    static const uint32_t delays_s[] = {0, 0, 15, BLIP_DELAY_S_MAX};
     app->fails_over = app->has_volume && blips_draw(sim, 0, 3) > 0;
     app->failover_delay_s = delays_s[blips_draw(sim, 0, ARRAY_LENGTH(delays_s) - 1)];
 }

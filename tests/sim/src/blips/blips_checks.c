@@ -3,11 +3,13 @@
  * pod stops as a duplicate only for a competitor that runs. */
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/minmax.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "service/service.h"
 #include "tests/sim/src/blips/blips.h"
+#include "tests/sim/src/causes/backoff.h"
 
 #define WAIT_MS_MIN 60000
 /* The time to detect a death and start a spare, and the same for a pod that has waited. */
@@ -16,9 +18,7 @@
 /* A node that has just refuted accusations must fail up to three more probes, which can take two,
  * three and four periods (proto/gossip.md 4.7 and 4.8). */
 #define FLAPPED_MS 4500
-/* A workload may back off if a node dies this soon after starting one of its pods. */
-#define BLAMED_MS 60000
-#define POLL_MS   250
+#define POLL_MS    250
 /* Covers the longest toleration, followed by the longest backoff. */
 #define BLIPS_SETTLE_MS_MAX 800000
 
@@ -102,6 +102,37 @@ static bool has_real_competitor(struct sim *sim, const struct sim_pod *pod)
     return false;
 }
 
+static bool model_waits_on(const struct sim *sim, const struct sim_node *node)
+{
+    STORE_NODE_ASSIGNMENTS_FOREACH (pod, core_store(node->core), node->node_id)
+        if (pod->state == WIRE_ASSIGNMENT_STATE_INTENT &&
+            bytes_equal_string(pod->workload_key, sim->blips->apps[BLIP_MODEL].key))
+            return true;
+    return false;
+}
+
+/* A victim stops only after it has left the endpoints. By then, the model may have found another
+ * node, so this notes the cause at the time of the decision. */
+void blips_note_assignment(struct sim *sim, struct sim_node *node, struct bytes key)
+{
+    if (key.size_bytes != 16)
+        return;
+    struct sim_pod *pod = sim_pods_find(node, key.data);
+    if (pod == NULL || pod->blip.app != &sim->blips->apps[BLIP_TRAINING])
+        return;
+    const struct wire_assignment *own = core_assignment_of_pod(node->core, pod->uid);
+    pod->is_preempted |=
+        own != NULL && own->state == WIRE_ASSIGNMENT_STATE_STOPPING && model_waits_on(sim, node);
+}
+
+/* Only a competitor can displace the pods of these Deployments. Other pods also stop for a lease or
+ * with their gang, so their stops are checked if the node blames a competitor. */
+static bool needs_competitor(const struct sim_pod *pod, const char *reason)
+{
+    return (pod->blip.app != NULL && pod->blip.app->role <= BLIP_MODEL) ||
+           string_has_prefix(reason, "another ");
+}
+
 void blips_check_stop(struct sim *sim, const struct sim_node *node, struct sim_pod *pod,
                       const char *reason)
 {
@@ -109,7 +140,9 @@ void blips_check_stop(struct sim *sim, const struct sim_node *node, struct sim_p
     if (pod->finished)
         return;
     const char *name = pod->blip.app != NULL ? pod->blip.app->name : "a run-once workload";
-    const bool is_preempted = string_has_prefix(reason, "preempted");
+    const bool is_preempted =
+        pod->is_preempted || (pod->blip.app == &blips->apps[BLIP_TRAINING] && node->core != NULL &&
+                              model_waits_on(sim, node));
     const bool may_preempt =
         blips->blip_ms > harmless_ms(blips->apps[BLIP_MODEL].toleration_s, BLIP_SHORT_MS);
     if (is_preempted && is_cut_off(sim, node))
@@ -117,7 +150,7 @@ void blips_check_stop(struct sim *sim, const struct sim_node *node, struct sim_p
     else if (pod->blip.is_protected && !(is_preempted && may_preempt))
         sim_break(sim, "invariant 306: a blip of %u ms stops slot %u of %s on m%u: %s",
                   (unsigned)blips->blip_ms, pod->slot.ordinal, name, node->index, reason);
-    else if (string_has_prefix(reason, "another ") && pod->ready && !blips->is_chaotic &&
+    else if (needs_competitor(pod, reason) && pod->ready && !blips->is_chaotic &&
              !has_real_competitor(sim, pod))
         sim_break(sim, "invariant 309: m%u stops slot %u of %s for a competitor that does not run",
                   node->index, pod->slot.ordinal, name);
@@ -220,28 +253,14 @@ static struct healing_time healing_time_of(const struct sim *sim, const struct b
                                  (is_short ? WAIT_MS_MIN : BLIP_OLD_MS) + replace_ms};
 }
 
-static bool app_backs_off(const struct sim *sim, const struct blip_app *app)
-{
-    char text[128];
-    for (uint32_t i = 0; i < sim->options.nodes; i++) {
-        struct core *core = sim->nodes[i].core;
-        const struct store_object *object = core != NULL ? core_get(core, app->key) : NULL;
-        for (uint32_t slot = 0; object != NULL && slot < app->replicas; slot++)
-            if (strstr(core_why_pending(core, object->uid, slot, text, sizeof(text)),
-                       "nodes died in a row") != NULL)
-                return true;
-    }
-    return false;
-}
-
 void blips_check_death(struct sim *sim, struct sim_node *victim)
 {
     const uint64_t died_ms = sim->now_ms;
     struct healing_time times[BLIP_ROLES_COUNT] = {0};
-    bool is_blamed[BLIP_ROLES_COUNT] = {false};
-    for (struct sim_pod *pod = sim_pods_first(victim); pod != NULL; pod = sim_pods_next(pod))
-        if (pod->blip.app != NULL && died_ms < pod->blip.started_ms + BLAMED_MS)
-            is_blamed[pod->blip.app->role] = true;
+    uint8_t uids[BLIP_ROLES_COUNT][16] = {{0}};
+    BLIP_PODS_FOREACH (sim, node, pod)
+        if (pod->blip.app != NULL)
+            memcpy(uids[pod->blip.app->role], pod->slot.workload_uid, sizeof(uids[0]));
     node_power_off(sim, victim);
     BLIP_APPS_FOREACH (sim, app)
         if (!is_app_ready(sim, app, false))
@@ -254,10 +273,9 @@ void blips_check_death(struct sim *sim, struct sim_node *victim)
             struct healing_time *time = &times[app->role];
             if (time->max_ms == 0)
                 continue;
-            if (is_blamed[app->role] && app_backs_off(sim, app))
-                time->max_ms += POLL_MS;
+            const uint64_t max_ms = time->max_ms + backoff_delay_ms(sim, uids[app->role], died_ms);
             const bool is_ready = is_app_ready(sim, app, false);
-            if (is_ready ? passed_ms < time->min_ms : passed_ms - drift_ms > time->max_ms)
+            if (is_ready ? passed_ms < time->min_ms : passed_ms - drift_ms > max_ms)
                 sim_break(sim, "invariant 307: %s is %s Ready %u ms after m%u died", app->name,
                           is_ready ? "already" : "not", (unsigned)passed_ms, victim->index);
             time->max_ms = is_ready ? 0 : time->max_ms;

@@ -211,13 +211,16 @@ void blips_run(struct sim *sim)
         play_short_blips, play_short_blips, play_long_blip,     play_vanished_pods, play_death,
         play_death,       play_reboot,      play_last_survivor, play_edits,         play_edits};
     struct sim_blips blips = {.blip_ms = UINT64_MAX};
-    struct sim_replicas replicas = {
-        .nodes = MEM_NEW_ARRAY(struct sim_replica_node, sim->options.nodes), .is_calm = true};
+    struct sim_replicas replicas = {.nodes =
+                                        MEM_NEW_ARRAY(struct sim_replica_node, sim->options.nodes),
+                                    .delay_s_max = BLIP_DELAY_S_MAX,
+                                    .is_calm = true};
     prng_seed(&blips.prng, hash64_pair(sim->options.seed, 306));
     prng_seed(&replicas.prng, hash64_pair(sim->options.seed, 51));
     sim->blips = &blips;
     sim->on_pod_start = blips_check_start;
     sim->on_pod_stop = blips_check_stop;
+    sim->on_assignment = blips_note_assignment;
     sim->replicas = &replicas;
     sim->options.faults &= ~(1U << SIM_FAULT_LOST_DISK); /* Later episodes need the volumes. */
     boot_all(sim);
@@ -239,4 +242,5 @@ void blips_run(struct sim *sim)
     sim->blips = NULL;
     sim->on_pod_start = NULL;
     sim->on_pod_stop = NULL;
+    sim->on_assignment = NULL;
 }

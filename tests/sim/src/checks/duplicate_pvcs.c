@@ -66,8 +66,11 @@ static bool delete_pvcs(struct sim *sim, struct sim_node *node)
     volumes_delete_all(sim, node);
     (void)requests_await(sim);
     for (size_t i = 0; i < sim->volumes_count; i++)
-        if (node->core == NULL || is_current(node, &sim->volumes[i]))
+        if (is_current(node, &sim->volumes[i])) {
+            if (!sim_has_fault(sim, SIM_FAULT_CLOCK) && !sim_has_fault(sim, SIM_FAULT_DRIFT))
+                sim_break(sim, "invariant 40: %s is not deleted", sim->volumes[i].pvc_key);
             return false;
+        }
     return true;
 }
 

@@ -6,6 +6,7 @@
 #include "base/minmax.h"
 #include "base/text.h"
 #include "model/decode/workload.h"
+#include "tests/sim/src/causes/disturbances.h"
 #include "tests/sim/src/sim_internal.h"
 
 #define SAMPLE_MS 1000
@@ -84,11 +85,14 @@ static void sample_workload(struct sim_node *node, const struct store_object *ob
     finished->sampled_hash = is_new ? sample.template_hash : 0;
 }
 
-void finished_rollouts_sample(const struct sim *sim, struct sim_node *node)
+void finished_rollouts_sample(struct sim *sim, struct sim_node *node)
 {
-    if (sim->now_ms < node->sampled_ms + SAMPLE_MS || sim->options.nodes > SIM_SMALL_NODES ||
-        !core_synced(node->core))
+    if (sim->now_ms < node->sampled_ms + SAMPLE_MS || sim->options.nodes > SIM_SMALL_NODES)
         return;
+    if (!core_synced(node->core)) {
+        disturbances_expect(sim, "a node is not synchronized");
+        return;
+    }
     node->sampled_ms = sim->now_ms;
     CORE_OBJECTS_FOREACH (object, node->core, "deployments.apps/")
         sample_workload(node, object);

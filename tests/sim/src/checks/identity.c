@@ -68,8 +68,7 @@ static json_t *call_api(struct sim *sim, struct sim_node *node,
 {
     struct sim_http http = {.sim = NULL};
     sim_http_send(sim, &http, node, request);
-    while (sim_http_is_busy(&http) && sim_run_until(sim, sim->now_ms + 1))
-        continue;
+    sim_http_await(&http);
     json_t *json = http.response.status == 200 ? sim_http_json(&http) : NULL;
     sim_http_reset(&http);
     return json;

@@ -2,6 +2,7 @@
  * informer follows all pods on one node, and remembers their phases by UID, also after they were
  * deleted. docs/adr/0182 explains the exceptions. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/array.h"
@@ -39,12 +40,23 @@ static int rank_of(const char *phase)
     return -1;
 }
 
-static bool may_follow(const char *before, const json_t *pod)
+/* A pod that no node has taken yet is lost with whichever node holds its permit. */
+static bool may_be_lost(const struct sim *sim, const json_t *pod)
+{
+    const char *name = field_text(pod, "spec.nodeName");
+    for (uint32_t i = 0; i < sim->options.nodes; i++)
+        if (sim->nodes[i].was_lost && (name[0] == '\0' || strtoul(name + 1, NULL, 10) == i))
+            return true;
+    return false;
+}
+
+static bool may_follow(const struct sim *sim, const char *before, const json_t *pod)
 {
     const char *phase = field_text(pod, "status.phase");
     /* The majority has given up on a node that went on to finish the pod. */
-    const bool is_overruled =
-        string_equal(phase, "Failed") && string_equal(field_text(pod, "status.reason"), "NodeLost");
+    const bool is_overruled = string_equal(phase, "Failed") &&
+                              string_equal(field_text(pod, "status.reason"), "NodeLost") &&
+                              may_be_lost(sim, pod);
     return rank_of(phase) > rank_of(before) ||
            (rank_of(phase) >= 0 && string_equal(phase, before)) || is_overruled;
 }
@@ -58,7 +70,7 @@ static void see(struct sim *sim, const char *how, const json_t *pod)
         sim_trace(sim, "phases sees %s (%.4s) on \"%s\" as %s: %s %s",
                   field_text(pod, "metadata.name"), uid, field_text(pod, "spec.nodeName"), phase,
                   field_text(pod, "status.reason"), field_text(pod, "status.message"));
-    if (json_object_get(phases->exempt, uid) == NULL && !may_follow(known, pod))
+    if (json_object_get(phases->exempt, uid) == NULL && !may_follow(sim, known, pod))
         sim_break(sim, "invariant 182: %s from m%u shows pod %s as \"%s\" after \"%s\"", how,
                   phases->informer.node->index, field_text(pod, "metadata.name"), phase, known);
     json_object_set_new(phases->seen, uid, json_string(phase));

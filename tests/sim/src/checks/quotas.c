@@ -17,6 +17,7 @@ struct quota_race {
     struct race race; /* Must be first. */
     uint64_t coordinator;
     bool coordinator_changed; /* On any node, in this round. */
+    bool disagreed;           /* In this round, some node did not consider another alive. */
     unsigned names_count;
 };
 
@@ -68,6 +69,7 @@ static bool create_until_refused(struct race *race, struct race_client *client)
 static void observe_coordinator(struct race *race)
 {
     struct quota_race *quota = (struct quota_race *)race;
+    quota->disagreed = quota->disagreed || !race_nodes_agree(race);
     for (uint32_t i = 0; i < race->sim->options.nodes; i++) {
         const struct core *core = race->sim->nodes[i].core;
         if (core != NULL && core_coordinator(core, QUOTA_NAMESPACE_KEY) != quota->coordinator)
@@ -100,13 +102,13 @@ static bool run_quota_round(struct quota_race *quota)
     if (!race_apply(race, "resourcequotas/" QUOTA_NAMESPACE "/q", manifest))
         return false;
     quota->coordinator = core_coordinator(sim->nodes[0].core, QUOTA_NAMESPACE_KEY);
-    quota->coordinator_changed = false;
+    quota->coordinator_changed = quota->disagreed = false;
     if (!race_round(race))
         return false;
     const unsigned used = count_used(sim);
     sim_trace(sim, "%u of %u pods are used%s", used, hard,
               quota->coordinator_changed ? ", and the coordinator changed" : "");
-    if (used > hard && !quota->coordinator_changed)
+    if (used > hard && !(quota->coordinator_changed && quota->disagreed))
         sim_break(sim, "invariant 75: %u pods were admitted under a quota of %u", used, hard);
     if (used < hard && race->failed == NULL)
         sim_break(sim, "invariant 75: clients were refused at %u pods of %u", used, hard);

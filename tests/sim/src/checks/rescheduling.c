@@ -4,11 +4,16 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/minmax.h"
+#include "tests/sim/src/causes/backoff.h"
 #include "tests/sim/src/checks/successors.h"
 #include "tests/sim/src/sim_internal.h"
 
+/* The time to detect a death and to replace its pods, apart from a backoff. */
+#define REPLACE_MS_MAX 20000
+
 struct placement {
-    uint64_t workload_hash;
+    uint8_t workload_uid[16];
     uint32_t ordinal;
     uint64_t node;
 };
@@ -25,28 +30,31 @@ static void note_placement(struct placements *placements, const struct wire_assi
         return; /* Skip pods that finish, have placement constraints, or wait for a lease. */
     MEM_GROW(placements->items, placements->count, placements->capacity);
     struct placement *placement = &placements->items[placements->count++];
-    memcpy(&placement->workload_hash, assignment->slot.workload_uid,
-           sizeof(placement->workload_hash));
+    memcpy(placement->workload_uid, assignment->slot.workload_uid, sizeof(placement->workload_uid));
     placement->ordinal = assignment->slot.ordinal;
     placement->node = assignment->node;
+}
+
+static bool is_same_workload(const struct placement *a, const struct placement *b)
+{
+    return memcmp(a->workload_uid, b->workload_uid, sizeof(a->workload_uid)) == 0;
 }
 
 static uint64_t node_of_slot(const struct placements *placements, const struct placement *slot)
 {
     for (size_t i = 0; i < placements->count; i++)
-        if (placements->items[i].workload_hash == slot->workload_hash &&
+        if (is_same_workload(&placements->items[i], slot) &&
             placements->items[i].ordinal == slot->ordinal)
             return placements->items[i].node;
     return 0;
 }
 
-static size_t count_on_node(const struct placements *placements, uint64_t workload_hash,
+static size_t count_on_node(const struct placements *placements, const struct placement *slot,
                             uint64_t node)
 {
     size_t count = 0;
     for (size_t i = 0; i < placements->count; i++)
-        count += placements->items[i].workload_hash == workload_hash &&
-                 placements->items[i].node == node;
+        count += is_same_workload(&placements->items[i], slot) && placements->items[i].node == node;
     return count;
 }
 
@@ -55,11 +63,11 @@ static size_t count_on_node(const struct placements *placements, uint64_t worklo
 static bool was_spread(const struct placements *before, const struct placements *after,
                        const struct placement *slot)
 {
-    uint64_t hash = slot->workload_hash, node = node_of_slot(after, slot);
-    size_t from_before = count_on_node(before, hash, slot->node);
-    size_t from_after = count_on_node(after, hash, slot->node) + 1;
-    size_t to_before = count_on_node(before, hash, node);
-    size_t to_after = count_on_node(after, hash, node) - 1;
+    uint64_t node = node_of_slot(after, slot);
+    size_t from_before = count_on_node(before, slot, slot->node);
+    size_t from_after = count_on_node(after, slot, slot->node) + 1;
+    size_t to_before = count_on_node(before, slot, node);
+    size_t to_after = count_on_node(after, slot, node) - 1;
     return node != 0 && (from_before > from_after ? from_before : from_after) >=
                             (to_before < to_after ? to_before : to_after) + 2;
 }
@@ -91,17 +99,29 @@ static void compare_placements(struct sim *sim, const struct placements *before,
     mem_free(after.items);
 }
 
+/* Returns by how much a backoff can delay the replacements for the node's pods. */
+static uint64_t delay_ms_max(const struct sim *sim, const struct placements *before, uint64_t dead,
+                             uint64_t died_ms)
+{
+    uint64_t ms = 0;
+    for (size_t i = 0; i < before->count; i++)
+        if (before->items[i].node == dead)
+            ms = max_u64(ms, backoff_delay_ms(sim, before->items[i].workload_uid, died_ms));
+    return ms;
+}
+
 /* Waits for the expected placement, and checks that it is stable. */
 static void expect_placements(struct sim *sim, const struct placements *before, uint64_t dead,
                               const char *when)
 {
     char reason[SIM_REASON_BYTES] = "";
-    uint64_t give_up_ms = sim->now_ms + 20000;
+    const uint64_t died_ms = sim->now_ms;
     do {
         if (!sim_run_until(sim, sim->now_ms + 1000))
             return;
         compare_placements(sim, before, dead, reason);
-    } while (reason[0] != '\0' && (sim->now_ms < give_up_ms || sim_backs_off(sim)));
+    } while (reason[0] != '\0' &&
+             sim->now_ms < died_ms + REPLACE_MS_MAX + delay_ms_max(sim, before, dead, died_ms));
     if (reason[0] == '\0' && sim_run_until(sim, sim->now_ms + 4000))
         compare_placements(sim, before, dead, reason);
     if (reason[0] != '\0')

@@ -31,53 +31,6 @@ void check_reasons_of(struct sim *sim, struct sim_node *node, const char *key)
     model_workload_fini(&spec);
 }
 
-struct back_off_search {
-    struct core *core;
-    bool found;
-};
-
-static bool find_back_off(struct back_off_search *search, const struct store_object *object)
-{
-    struct model_workload spec;
-    struct error error = ERROR_INIT;
-    char text[512];
-    if (model_workload_decode(object->body, &spec, &error) < 0)
-        return true;
-    for (uint32_t k = 0; k < spec.replicas && !search->found; k++)
-        search->found = strstr(core_why_pending(search->core, object->uid, k, text, sizeof(text)),
-                               "back-off") != NULL;
-    model_workload_fini(&spec);
-    return !search->found;
-}
-
-bool sim_backs_off(const struct sim *sim)
-{
-    struct back_off_search search = {.found = false};
-    for (uint32_t i = 0; i < sim->options.nodes && !search.found; i++) {
-        search.core = sim->nodes[i].core;
-        if (search.core != NULL)
-            CORE_OBJECTS_FOREACH (object, search.core, "deployments.apps/")
-                if (!find_back_off(&search, object))
-                    break;
-        if (search.core != NULL && !search.found)
-            CORE_OBJECTS_FOREACH (object, search.core, "statefulsets.apps/")
-                if (!find_back_off(&search, object))
-                    break;
-        if (search.core != NULL && !search.found)
-            /* The pods of a DaemonSet all have slot 0, so the reason for slot 1 is that of a
-             * missing pod. */
-            CORE_OBJECTS_FOREACH (each, search.core, "daemonsets.apps/") {
-                char text[512];
-                search.found =
-                    strstr(core_why_pending(search.core, each->uid, 1, text, sizeof(text)),
-                           "back-off") != NULL;
-                if (search.found)
-                    break;
-            }
-    }
-    return search.found;
-}
-
 void check_reasons(struct sim *sim)
 {
     uint32_t number = (uint32_t)prng_below(&sim->prng, sim->options.nodes);

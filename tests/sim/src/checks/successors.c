@@ -104,7 +104,7 @@ static bool runs_slot(struct sim_node *node, const struct wire_slot *slot)
 
 static void check_pod(struct sim *sim, const struct lost_pod *lost)
 {
-    uint32_t surprised = UINT32_MAX;
+    uint32_t surprised = UINT32_MAX, earlier_count = 0;
     for (uint32_t i = 0; i < sim->options.nodes; i++) {
         struct sim_node *node = &sim->nodes[i];
         if (node->core == NULL)
@@ -113,13 +113,16 @@ static void check_pod(struct sim *sim, const struct lost_pod *lost)
             return;
         if (!lost->is_prepared[i] && runs_slot(node, &lost->slot))
             surprised = i;
+        else
+            earlier_count += lost->is_prepared[i] || !sim_node_has_capacity(node, lost->template);
     }
     if (surprised == UINT32_MAX)
         return;
     uint32_t rank = 0;
     STORE_ASSIGNMENTS_FOREACH (pod, core_store(sim->nodes[surprised].core), .slot = &lost->slot)
         rank = pod->rank;
-    if (rank < SUCCESSORS_MAX)
+    /* A node's word that it is a late successor counts only if there were earlier ones. */
+    if (rank < SUCCESSORS_MAX || earlier_count < SUCCESSORS_MAX)
         sim_break(sim, "invariant 88: m%u took over slot %u at rank %u without having predicted it",
                   surprised, lost->slot.ordinal, rank);
 }

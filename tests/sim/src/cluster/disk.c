@@ -185,6 +185,7 @@ void node_damage_disk(struct sim *sim, struct sim_node *node, bool loses_votes)
     const struct bytes yes = bytes_of_string("1");
     struct sim_record *record = NULL, *next = NULL;
     const uint64_t key_bits = prng_next(&sim->fault_prng);
+    node->was_damaged = true;
     RB_FOREACH_SAFE (record, sim_records, &node->disk, next) {
         /* A history key starts with the key of its object, which takes its history with it. */
         const struct bytes key = intern_key(record->key);

@@ -11,6 +11,8 @@
 #include "shoal/volume_moves.h"
 #include "src/features/alerts/core/alerts.h"
 #include "src/features/certificates/core/call.h"
+#include "tests/sim/src/causes/backoff.h"
+#include "tests/sim/src/causes/disturbances.h"
 #include "tests/sim/src/checks/contents.h"
 #include "tests/sim/src/cluster/api_host.h"
 #include "tests/sim/src/cluster/connections.h"
@@ -46,6 +48,16 @@ uint64_t node_virtual_ms(const struct sim_node *node, boot_ms_t boot_ms)
     return now_ms;
 }
 
+static void notice_death(struct sim *sim, const struct sim_node *observer, uint64_t node_id)
+{
+    struct core_member member;
+    if (!core_member(observer->core, node_id, &member) || member.status != CORE_MEMBER_DEAD)
+        return;
+    struct sim_node *node = sim_node_of(sim, &member);
+    disturbances_check_death(sim, observer, node, node_id);
+    backoff_note_death(sim, node);
+}
+
 static void notice(struct sim *sim, struct sim_node *node, const struct effect *effect)
 {
     const char *key = (const char *)effect->key.data;
@@ -55,10 +67,14 @@ static void notice(struct sim *sim, struct sim_node *node, const struct effect *
         watchers_object_changed(sim, node, key);
         stats_object(sim, node, key);
         absences_check_object(sim, node, key);
+    } else if (effect->table == EFFECT_TABLE_ASSIGNMENT) {
+        if (sim->on_assignment != NULL)
+            sim->on_assignment(sim, node, effect->key);
     } else if (effect->table == EFFECT_TABLE_MEMBER) {
         for (size_t i = 0; i < effect->key.size_bytes; i++)
             node_id = node_id << 8 | effect->key.data[i];
         stats_member(sim, node, node_id);
+        notice_death(sim, node, node_id);
         check_rollout_member(sim, node, node_id);
     }
 }
@@ -107,6 +123,7 @@ static void apply_effect(struct sim *sim, struct sim_node *node, const struct ef
         return;
     case EFFECT_PERSIST:
         admission_sim_assigned(sim, node, effect);
+        backoff_note_write(sim, node, effect);
         sim_disk_collect(batch, effect);
         *sequence = node->requested_sequence = effect->sequence;
         return;
@@ -256,7 +273,7 @@ void node_step(struct sim *sim, struct sim_node *node, const struct event *event
     plan_wake(sim, node);
     finished_rollouts_sample(sim, node);
     if (!core_has_synchronized(node->core) && core_is_voter(node->core) &&
-        !core_awaits_lost_objects(node->core))
+        !(node->was_damaged && core_awaits_lost_objects(node->core)))
         sim_break(sim, "invariant 289: m%u votes before it has the state", node->index);
     /* Validate the core periodically. Doing so on every event would be too slow. */
     /* With `cron_runs`, workloads/cron_soak.c validates instead. */
@@ -266,12 +283,21 @@ void node_step(struct sim *sim, struct sim_node *node, const struct event *event
     sim_api_stepped(node);
 }
 
+static bool is_lost_pod(struct sim *sim, struct sim_node *node, const uint8_t uid[static 16])
+{
+    const struct sim_pod *pod = sim_pods_find(node, uid);
+    return (pod == NULL || pod->late) &&
+           sim_disk_has(sim, node, EFFECT_TABLE_ASSIGNMENT, (struct bytes){uid, 16});
+}
+
 void node_boot(struct sim *sim, struct sim_node *node)
 {
     char name[16];
     if (node->core != NULL || !node->powered)
         return;
     struct core_config *config = MEM_NEW(struct core_config);
+    disturbances_note_start(sim, node);
+    backoff_note_start(sim, node, is_lost_pod);
     node->incarnation++;
     node->generation++;
     node->wake_at_ms = BOOT_MS_NEVER;

@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "base/minmax.h"
 #include "base/text.h"
 #include "tests/sim/src/workloads/replicas.h"
 
@@ -215,6 +216,7 @@ static void check_loss(struct sim *sim, const struct sim_node *node, size_t volu
     /* Pods keep writing until their lease ends. */
     struct model_binding other, own = {.lease_ms = REPLICAS_DELAY_S_MAX * 1000};
     (void)replica_disks_binding(node, volume, &own);
+    const uint64_t lease_ms = min_u64(own.lease_ms, sim->replicas->delay_s_max * UINT64_C(1000));
     bool follows = volume == 1 || (volume == 0 && replica_disks_binding(node, 1, &other) &&
                                    other.node == node->node_id && !other.promoting);
     bool is_requested =
@@ -222,7 +224,7 @@ static void check_loss(struct sim *sim, const struct sim_node *node, size_t volu
         copies->instant_wall_ms < SIM_EPOCH_WALL_MS + copies->requested_ms + REQUEST_LASTS_MS;
     if (!follows && !is_requested &&
         lost_ms(sim, node, volume) >
-            REPLICAS_AGE_MS_MAX + own.lease_ms + uncertainty_ms(sim, node, volume))
+            REPLICAS_AGE_MS_MAX + lease_ms + uncertainty_ms(sim, node, volume))
         sim_break(sim, "invariant 144: m%u promotes a replica of %s that lacks %u s of writes",
                   node->index, replicas_claim_keys[volume],
                   (unsigned)(lost_ms(sim, node, volume) / 1000));

@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "tests/sim/src/causes/backoff.h"
 #include "tests/sim/src/edits/edits.h"
 #include "tests/sim/src/scenario/stats.h"
 
@@ -91,7 +92,7 @@ static bool all_hold(struct sim *sim, char *reason)
 static bool await_settled(struct sim *sim)
 {
     const uint64_t begin_ms = sim->now_ms;
-    uint64_t changed_ms = begin_ms, changes_count = 0, give_up_ms = begin_ms + SETTLE_MS_MAX;
+    uint64_t changed_ms = begin_ms, changes_count = 0;
     while (sim_run_until(sim, sim->now_ms + 5000)) {
         char reason[SIM_REASON_BYTES] = "invariant 64: pods keep starting or stopping";
         if (changes_count != sim->stats->pods_started + sim->stats->pods_stopped)
@@ -99,9 +100,7 @@ static bool await_settled(struct sim *sim)
         changes_count = sim->stats->pods_started + sim->stats->pods_stopped;
         if (sim->now_ms >= changed_ms + STILL_MS && all_hold(sim, reason))
             break;
-        if (sim->now_ms < begin_ms + SIM_BACK_OFF_MS_MAX && sim_backs_off(sim))
-            give_up_ms = sim->now_ms + SETTLE_MS_MAX;
-        if (sim->now_ms > give_up_ms)
+        if (sim->now_ms > begin_ms + backoff_delay_ms(sim, NULL, begin_ms) + SETTLE_MS_MAX)
             sim_break(sim, "%s", reason);
     }
     sim->result->settled_ms = changed_ms - begin_ms;

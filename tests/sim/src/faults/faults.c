@@ -104,7 +104,7 @@ static void restart_many(struct sim *sim)
 static void jump_clock(struct sim *sim, struct sim_node *node)
 {
     bool back = draw(sim, 0, 1) == 0;
-    uint64_t by_ms = back ? draw(sim, 0, 600000) : draw(sim, 0, 400);
+    uint64_t by_ms = back ? draw(sim, 0, SIM_CLOCK_JUMP_MS_MAX) : draw(sim, 0, 400);
     node->clock_skew_ms = back ? -(int64_t)by_ms : (int64_t)by_ms;
     sim_trace(sim, "m%u's clock is %lld ms off", node->index, (long long)node->clock_skew_ms);
 }

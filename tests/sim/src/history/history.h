@@ -47,7 +47,8 @@ struct history_client {
     struct sim_node *node;
     uint64_t next_ms;
     uint32_t name, raced_name;
-    bool is_away; /* Its node was down or cut off, and has not seen the majority since. */
+    bool is_away;       /* Its node was down or cut off, and has not seen the majority since. */
+    uint64_t absent_ms; /* When its node, or the other one of two, was last unavailable. */
     bool is_reading;
     uint32_t write; /* The number of the write in progress, or 0. */
 };

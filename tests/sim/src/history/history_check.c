@@ -93,8 +93,7 @@ void history_check(struct history *history)
     size_t guaranteed_count = 0;
     sim_http_send(sim, http, &sim->nodes[0],
                   &(struct sim_http_request){.method = "GET", .target = HISTORY_PATH});
-    while (sim_http_is_busy(http) && sim_run_until(sim, sim->now_ms + 1))
-        continue;
+    sim_http_await(http);
     json_t *list = sim_http_json(http);
     for (uint32_t number = 1; number <= history->writes_count && !sim->result->broken; number++) {
         if (!is_guaranteed(history, &history->writes[number - 1]))

@@ -14,6 +14,8 @@
 #define RACE_MS 400
 /* How soon a node must notice that it has lost the majority. */
 #define REJECT_MS 5000
+/* How soon it must notice that it has regained the majority. */
+#define RETURN_MS 15000
 
 static bool is_cut_off(const struct history *history, const struct sim_node *node)
 {
@@ -179,12 +181,22 @@ static void take_write(struct history *history, struct history_client *client)
     json_decref(object);
 }
 
+static bool is_absent(const struct history *history, const struct sim_node *node)
+{
+    return node->core == NULL || node->stalled || is_cut_off(history, node);
+}
+
 static void note_absence(struct history *history, struct history_client *client)
 {
     const struct sim_node *node = client->node;
+    const struct sim *sim = history->sim;
+    if (client->absent_ms == 0 || is_absent(history, node) ||
+        (history->joined_count == 2 && is_absent(history, &sim->nodes[1 - node->index])))
+        client->absent_ms = sim->now_ms;
     client->is_away =
         node->core == NULL || is_cut_off(history, node) ||
-        ((client->is_away || history->joined_count == 2) && !core_sees_majority(node->core));
+        ((client->is_away || history->joined_count == 2) &&
+         sim->now_ms < client->absent_ms + RETURN_MS && !core_sees_majority(node->core));
     if (client->write == 0)
         return;
     struct history_write *write = &history->writes[client->write - 1];
@@ -217,7 +229,7 @@ void history_note_fault(struct history *history)
 {
     for (size_t i = 0; i < history->joined_count * HISTORY_CLIENTS; i++) {
         struct history_client *client = &history->clients[i];
-        client->is_away |= client->node->core == NULL; /* It may restart before the next tick. */
+        note_absence(history, client); /* The node may restart before the next tick. */
         if (client->write == 0)
             continue;
         struct history_write *write = &history->writes[client->write - 1];

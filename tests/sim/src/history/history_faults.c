@@ -242,8 +242,10 @@ static void run_faults(struct history *history)
     if (sim->options.nodes > 1)
         remove_voter(history);
     history->is_stopping = true;
+    const uint64_t give_up_ms = sim->now_ms + SIM_RESPONSE_MS_MAX;
     while (!history_tick(history) && sim_run_until(sim, sim->now_ms + TICK_MS))
-        continue;
+        if (sim->now_ms > give_up_ms)
+            sim_break(sim, "invariant 179: a request gets no response");
 }
 
 void history_run(struct sim *sim)

@@ -46,6 +46,8 @@ struct sim_queue {
     uint64_t changed_ms;              /* When a pod was last assigned, started, stopped or ended. */
     uint64_t progress_ms;             /* When a pod up to `last_work` last started. */
     json_t *assigned;                 /* Its keys are the UIDs of the pods that had a node. */
+    /* When each agent last had an effect, and when it last had a reason to feel cut off. */
+    uint64_t active_ms[QUEUE_NODES_MAX], isolated_ms[QUEUE_NODES_MAX];
     uint32_t count;
     uint32_t last_work; /* The index of the last workload that is not a filler. */
     struct queued all[QUEUE_WORKLOADS_MAX];
@@ -80,6 +82,8 @@ struct queue_view {
 /* Returns NULL if no node has had the workload. */
 struct queued *queued_find(struct sim_queue *queue, const uint8_t uid[static 16]);
 void queued_note_object(struct sim *sim, const struct sim_node *node, struct bytes key);
+/* Call for each effect of the node. */
+void view_note_isolation(struct sim *sim, const struct sim_node *node);
 /* The caller frees the result with `mem_free`. */
 struct queue_view *view_read(struct sim *sim, const struct sim_node *node);
 /* Marks the workloads whose reservations have tickets, which only the node's queue knows.

@@ -23,6 +23,7 @@ void queue_configure(struct sim *sim, const struct sim_node *node, struct wire_m
     self->capacity.devices = &queue->capacities[node->index];
     self->capacity.devices_count = 1;
     self->capacity.cpu_milli = self->capacity.devices->count * UINT64_C(1000);
+    queue->isolated_ms[node->index] = sim->now_ms;
     for (uint32_t i = 0; i < queue->count; i++)
         queue->all[i].finished_nodes &= ~(1u << node->index);
 }
@@ -171,6 +172,49 @@ static void check_order(struct sim *sim, const struct sim_node *node, const stru
                   taker->key, displaced->key);
 }
 
+/* The classes with odd values preempt. */
+static bool may_preempt(const struct queued *preemptor, const struct queued *victim)
+{
+    return preemptor->priority % 2 == 1 && preemptor->priority > victim->priority;
+}
+
+/* Returns true if the node's assignments exceed its capacity, and `taker` may preempt some. */
+static bool needs_victims(struct sim *sim, const struct sim_node *node, const struct queued *taker)
+{
+    uint32_t units = 0;
+    bool has_victim = false;
+    STORE_NODE_ASSIGNMENTS_FOREACH (pod, core_store(node->core), node->node_id) {
+        const struct queued *other = queued_find(sim->queue, pod->slot.workload_uid);
+        if (other == NULL || pod->state == WIRE_ASSIGNMENT_STATE_FAILED ||
+            (pod->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED && !other->is_gang))
+            continue;
+        units += other->units;
+        has_victim |= may_preempt(taker, other);
+    }
+    return has_victim && units > sim->queue->capacities[node->index].count;
+}
+
+/* Returns true if the node has taken a pod that has not started yet, and that may preempt `job`. */
+static bool has_preemptor(struct sim *sim, const struct sim_node *node, const struct queued *job)
+{
+    STORE_NODE_ASSIGNMENTS_FOREACH (pod, core_store(node->core), node->node_id) {
+        const struct queued *other = queued_find(sim->queue, pod->slot.workload_uid);
+        if (other != NULL && pod->state == WIRE_ASSIGNMENT_STATE_INTENT && may_preempt(other, job))
+            return true;
+    }
+    return false;
+}
+
+/* Call when the pod begins to drain, and when it is told to stop, which can come first. A victim
+ * can exit while it drains, and its preemptor can find another node. */
+static void note_stopping(struct sim *sim, const struct sim_node *node, struct sim_pod *pod)
+{
+    if (pod == NULL || pod->finished)
+        return;
+    const struct queued *workload = queued_find(sim->queue, pod->slot.workload_uid);
+    pod->is_preempted |= workload != NULL && has_preemptor(sim, node, workload);
+}
+
 /* A node decides on a start when it creates the assignment. */
 static void note_assignment(struct sim *sim, const struct sim_node *node,
                             const struct wire_assignment *pod)
@@ -190,7 +234,7 @@ static void note_assignment(struct sim *sim, const struct sim_node *node,
     /* A rank keeps its place between attempts, and a pod that preempts creates its own. */
     if (pod->ended_attempt == 0 &&
         (workload->rank_nodes[pod->slot.ordinal] >> node->index & 1) == 0 &&
-        !bytes_have_prefix(pod->message, "waiting for lower-priority"))
+        !needs_victims(sim, node, workload))
         check_order(sim, node, workload);
     workload->assigned_slots |= 1u << pod->slot.ordinal;
     queue->idle_s[node->index] = 0;
@@ -220,6 +264,7 @@ void queue_check_effect(struct sim *sim, struct sim_node *node, const struct eff
 {
     if (sim->queue == NULL)
         return;
+    view_note_isolation(sim, node);
     if (effect->kind == EFFECT_NOTIFY && effect->table == EFFECT_TABLE_OBJECT) {
         queued_note_object(sim, node, effect->key);
     } else if (effect->kind == EFFECT_NOTIFY && effect->table == EFFECT_TABLE_ASSIGNMENT &&
@@ -229,13 +274,17 @@ void queue_check_effect(struct sim *sim, struct sim_node *node, const struct eff
         wire_arena_init(&arena, (size_t)1 << 20);
         ASSERT(wire_assignment_decode(effect->payload, &arena, &assignment) == WIRE_OK);
         note_assignment(sim, node, &assignment);
+        if (assignment.node == node->node_id && assignment.state == WIRE_ASSIGNMENT_STATE_STOPPING)
+            note_stopping(sim, node, sim_pods_find(node, assignment.pod_uid));
         wire_arena_fini(&arena);
     } else if (effect->kind == EFFECT_POD_START || effect->kind == EFFECT_POD_STOP) {
         struct sim_pod *pod = sim_pods_find(node, effect->pod_uid);
         struct queued *job = pod != NULL ? queued_find(sim->queue, pod->slot.workload_uid) : NULL;
+        if (effect->kind == EFFECT_POD_STOP)
+            note_stopping(sim, node, pod);
         if (job != NULL && job->is_job && effect->kind == EFFECT_POD_START)
             note_start(sim, node, job, pod);
-        else if (job != NULL && bytes_have_prefix(effect->text, "preempted"))
+        else if (job != NULL && effect->kind == EFFECT_POD_STOP && pod->is_preempted)
             note_preemption(job, pod);
     }
 }

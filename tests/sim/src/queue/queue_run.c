@@ -18,6 +18,8 @@
 #define STARVED_MS (5 * RUN_MS_MAX)
 /* A Job that has lost a pod may also back off, or wait for that pod's node. */
 #define STUCK_MS (STARVED_MS + SIM_BACK_OFF_MS_MAX)
+/* All work ends in this time, even if it runs one pod after the other. */
+#define PHASE_MS_MAX (QUEUE_WORKLOADS_MAX * RUN_MS_MAX)
 /* If no pod has changed for this long, none is on its way to a node. */
 #define QUIET_MS 6000
 
@@ -208,6 +210,14 @@ static uint32_t largest_tenant(const struct sim *sim, const struct queue_view *v
     return largest;
 }
 
+/* Pods that keep restarting would otherwise pass for progress. */
+static bool play_until(struct sim *sim, uint64_t give_up_ms)
+{
+    if (sim->now_ms > give_up_ms)
+        sim_break(sim, "invariant 264: pods keep starting, but the work does not end");
+    return play_second(sim);
+}
+
 /* Invariant 264. The work other than fillers is finite, so none of it starves if some of it keeps
  * starting. New fillers have the lowest priority of what remains. They belong to the namespace
  * whose services have the largest share, because a smaller share may rightly go first forever. */
@@ -215,7 +225,8 @@ static void outlast_fillers(struct sim *sim)
 {
     uint32_t priority = 0;
     uint64_t waits_since_ms = sim->queue->progress_ms = sim->now_ms;
-    while (priority != PRIORITIES_COUNT && play_second(sim)) {
+    const uint64_t give_up_ms = sim->now_ms + PHASE_MS_MAX;
+    while (priority != PRIORITIES_COUNT && play_until(sim, give_up_ms)) {
         MEM_AUTO struct queue_view *view = view_read(sim, &sim->nodes[0]);
         const uint64_t stalled_ms = sim->now_ms - sim->queue->progress_ms;
         bool waits = false;
@@ -242,7 +253,8 @@ static void outlast_fillers(struct sim *sim)
 /* Returns the free units once all other Jobs that can run have ended. */
 static uint32_t await_free_units(struct sim *sim)
 {
-    while (play_second(sim)) {
+    const uint64_t give_up_ms = sim->now_ms + PHASE_MS_MAX;
+    while (play_until(sim, give_up_ms)) {
         MEM_AUTO struct queue_view *view = view_read(sim, &sim->nodes[0]);
         bool is_busy = sim->now_ms < sim->queue->changed_ms + QUIET_MS;
         VIEW_FOREACH (entry, view)

@@ -12,11 +12,16 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "shoal/queue.h"
+#include "tests/sim/src/causes/backoff.h"
 #include "tests/sim/src/queue/queue.h"
 
 /* A node batches updates for less than this before it reconciles: of a workload, of a member. */
 #define UPDATE_BATCH_MS 10
 #define MEMBER_BATCH_MS 100
+/* A node that was paused for 3 s counts as cut off. It waits up to 10 s for its peers after it has
+ * noticed its return (proto/gossip.md 7.2). */
+#define PAUSE_MS  2500
+#define RETURN_MS 15000
 
 struct queued *queued_find(struct sim_queue *queue, const uint8_t uid[static 16])
 {
@@ -123,18 +128,33 @@ static bool has_finished(struct core *core, const struct queued *job)
            field_find(conditions, "type", "Failed") != NULL;
 }
 
-/* A slot of a Job that has lost its pod may be backing off. After the death of nodes, any workload
- * may be, and says so. So does a Job that a minority leaves to the other nodes. */
-static bool may_back_off(struct core *core, const struct queued *workload, uint32_t ordinal)
+void view_note_isolation(struct sim *sim, const struct sim_node *node)
 {
-    char text[64];
+    struct sim_queue *queue = sim->queue;
+    uint32_t members_count = 0, alive_count = 0, reached_count = 0;
+    CORE_MEMBERS_FOREACH (member, node->core) {
+        members_count++;
+        alive_count += member->status == CORE_MEMBER_ALIVE;
+    }
+    for (uint32_t i = 0; i < sim->options.nodes; i++)
+        reached_count += sim_reaches(sim, node->index, i);
+    if (2 * alive_count <= members_count || 2 * reached_count <= sim->options.nodes ||
+        sim->now_ms > queue->active_ms[node->index] + PAUSE_MS)
+        queue->isolated_ms[node->index] = sim->now_ms;
+    queue->active_ms[node->index] = sim->now_ms;
+}
+
+/* A slot of a Job that has lost its pod may be backing off, for as long as invariant 264 allows.
+ * So may any workload after the death of nodes. A minority leaves older Jobs to the other nodes. */
+static bool may_be_held_back(const struct sim *sim, const struct sim_node *node,
+                             const struct queued *workload, uint32_t ordinal)
+{
     if (workload->is_job && (workload->assigned_slots >> ordinal & 1) != 0)
         return true;
     if (workload->is_calm)
         return false;
-    (void)core_why_pending(core, workload->uid, ordinal, text, sizeof(text));
-    return (workload->assigned_slots != 0 && strstr(text, "back-off") != NULL) ||
-           (workload->is_job && strstr(text, "unreachable nodes; the pod starts") != NULL);
+    return backoff_delay_ms(sim, workload->uid, sim->now_ms) > 0 ||
+           (workload->is_job && sim->now_ms < sim->queue->isolated_ms[node->index] + RETURN_MS);
 }
 
 static bool note_decline(void *context, const struct wire_decline *decline, boot_ms_t until_boot_ms)
@@ -200,7 +220,7 @@ static void read_slots(const struct sim *sim, const struct sim_node *node, struc
         view->inactive_units += is_declined ? workload->units : 0;
         /* A fault can make a node decline a slot, which then waits for more than capacity. */
         reader.is_disrupted |= is_declined && !workload->is_calm;
-        reader.is_disrupted |= is_missing && may_back_off(node->core, workload, i);
+        reader.is_disrupted |= is_missing && may_be_held_back(sim, node, workload, i);
     }
     entry->waits = entry->missing_count > 0 && !reader.is_disrupted && !is_recent &&
                    !(workload->is_gang && workload->assigned_slots != 0);

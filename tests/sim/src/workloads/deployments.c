@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "tests/sim/src/causes/disturbances.h"
 #include "tests/sim/src/scenario/stats.h"
 #include "tests/sim/src/sim_internal.h"
 
@@ -56,6 +57,7 @@ struct sim_node *users_pick(struct sim *sim)
         if (takes_writes(node))
             return node;
     }
+    disturbances_expect(sim, "no node accepts writes");
     return NULL;
 }
 

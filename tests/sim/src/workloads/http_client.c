@@ -53,6 +53,15 @@ bool sim_http_is_busy(const struct sim_http *http)
     return http->connection != NULL;
 }
 
+void sim_http_await(struct sim_http *http)
+{
+    struct sim *sim = http->sim;
+    const uint64_t give_up_ms = sim->now_ms + SIM_RESPONSE_MS_MAX;
+    while (sim_http_is_busy(http) && sim_run_until(sim, sim->now_ms + 1))
+        if (sim->now_ms > give_up_ms)
+            sim_break(sim, "a request gets no response");
+}
+
 json_t *sim_http_json(const struct sim_http *http)
 {
     return http->response.complete ? json_loads(buf_text(&http->response.body), 0, NULL) : NULL;

@@ -10,6 +10,8 @@
 #define SIM_APPLY "application/apply-patch+yaml"
 /* The query of a server-side apply. */
 #define SIM_APPLY_QUERY "?fieldManager=sim&force=true"
+/* Longer than any request can wait for a coordinator, a peer or its acknowledgments. */
+#define SIM_RESPONSE_MS_MAX 120000
 
 struct sim_http_request {
     const char *method, *target;
@@ -30,6 +32,9 @@ struct sim_http {
 void sim_http_send(struct sim *sim, struct sim_http *http, struct sim_node *node,
                    const struct sim_http_request *request);
 bool sim_http_is_busy(const struct sim_http *http);
+/* Runs until the response is complete or the connection is lost. It is a violation if that takes
+ * longer than SIM_RESPONSE_MS_MAX. */
+void sim_http_await(struct sim_http *http);
 /* Returns the body of a complete response as a new reference, or NULL. */
 json_t *sim_http_json(const struct sim_http *http);
 /* Abandons a request in progress, and frees the response. The client can be used again. */

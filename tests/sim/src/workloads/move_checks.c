@@ -122,9 +122,12 @@ void moves_check_overtaken_failover(struct sim *sim)
     if (!replicas_await(sim, has_no_lease, MOVE_MS_MAX, "invariant 174: the lease does not end"))
         return;
     moves_begin(sim, move, volume, to);
-    while (!copies->has_received && move->step != MOVE_IDLE)
-        if (!replicas_run_for(sim, REPLICAS_TICK_MS))
-            return;
+    while (!copies->has_received && move->step != MOVE_IDLE &&
+           replicas_run_for(sim, REPLICAS_TICK_MS))
+        if (sim->now_ms > give_up_ms)
+            sim_break(sim, "invariant 174: a move copies no data");
+    if (sim->result->broken)
+        return;
     copies->done_ms = sim->now_ms + 30000;
     node_power_off(sim, source);
     sim->replicas->nodes[source->index].off_until_ms = give_up_ms;

@@ -464,8 +464,10 @@ static void settle(struct sim *sim)
 
 void replicas_run(struct sim *sim)
 {
-    struct sim_replicas replicas = {
-        .nodes = MEM_NEW_ARRAY(struct sim_replica_node, sim->options.nodes), .is_calm = true};
+    struct sim_replicas replicas = {.nodes =
+                                        MEM_NEW_ARRAY(struct sim_replica_node, sim->options.nodes),
+                                    .delay_s_max = REPLICAS_DELAY_S_MAX,
+                                    .is_calm = true};
     prng_seed(&replicas.prng, hash64_pair(sim->options.seed, 51));
     prng_seed(&replicas.moves_prng, hash64_pair(sim->options.seed, 174));
     /* Some seeds leave the volumes alone for long enough to fail over undisturbed. */

@@ -78,6 +78,7 @@ struct sim_move {
 };
 
 struct sim_replicas {
+    uint32_t delay_s_max; /* The longest failover delay that users may set. */
     struct prng prng, moves_prng;
     struct sim_move moves[REPLICAS_MOVES_COUNT];
     uint64_t moves_pause_ms; /* The mean time between an administrator's moves. */

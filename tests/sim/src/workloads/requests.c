@@ -8,9 +8,6 @@
 #include "model/load.h"
 #include "tests/sim/src/workloads/http_client.h"
 
-/* Longer than any request can wait for a coordinator, a peer or its acknowledgments. */
-#define RESPONSE_MS_MAX 120000
-
 /* ---- Requests to the core */
 
 void request_send(struct sim *sim, struct sim_node *node, struct core_request request)
@@ -154,7 +151,7 @@ void request_delete(struct sim *sim, struct sim_node *node, const char *key)
 
 bool requests_await(struct sim *sim)
 {
-    const uint64_t give_up_ms = sim->now_ms + RESPONSE_MS_MAX;
+    const uint64_t give_up_ms = sim->now_ms + SIM_RESPONSE_MS_MAX;
     while (!LIST_EMPTY(&sim->writes) && sim_run_until(sim, sim->now_ms + 1))
         if (sim->now_ms > give_up_ms && !LIST_EMPTY(&sim->writes))
             sim_break(sim, "a write gets no response: %s at m%u",
