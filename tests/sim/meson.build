@@ -66,6 +66,7 @@ foreach name, options : {
   'success-before-its-assignment': '--nodes 4 --seed 8000601 --duration 150 --run-once',
   'gang-counts-on-reserved-node': '--no-api --nodes 2 --seed 337 --duration 60 --no-faults --queue',
   'gangs-wait-for-each-other': '--no-api --nodes 2 --seed 831 --duration 60 --no-faults --queue',
+  'succeeded-ranks-run-again': '--no-api --nodes 4 --seed 9516 --faults loss,reorder,one-way,bridge,drift,power,all-restart,slow-cpu --queue',
   'preemption-after-a-full-disk': '--nodes 2 --seed 32007 --queue',
   'pod-outlasts-its-failed-job': '--nodes 8 --seed 15377035200225 --duration 30 --queue --no-faults --linger',
   'backoffs-end-together': '--nodes 1 --seed 31026 --queue',

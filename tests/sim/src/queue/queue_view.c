@@ -222,6 +222,9 @@ static void read_slots(const struct sim *sim, const struct sim_node *node, struc
         reader.is_disrupted |= is_declined && !workload->is_calm;
         reader.is_disrupted |= is_missing && may_be_held_back(sim, node, workload, i);
     }
+    /* The ranks that succeeded in an attempt that has ended must run again. */
+    if (workload->is_gang && entry->active_count == 0 && !reader.has_stopping_pod)
+        entry->missing_count = workload->slots_count;
     entry->waits = entry->missing_count > 0 && !reader.is_disrupted && !is_recent &&
                    !(workload->is_gang && workload->assigned_slots != 0);
     view->entries[view->count++] = *entry;
