@@ -76,11 +76,16 @@ void api_connection_data(struct api_connection *connection, struct bytes data)
     api_flush(api);
 }
 
+/* A client may stop sending and still await its response. A peer closes a request that it has
+ * forwarded only to cancel it, for example because the user's token is revoked. This node cannot
+ * find that out by itself, because it does not have the token. */
 void api_connection_eof(struct api_connection *connection)
 {
     struct api_request *request = connection->request;
     if (request == NULL || request->state == REQUEST_RECEIVING || driver_takes_input(request))
         output_close(connection);
+    else if (request->client.from_peer && request->on_behalf.size_bytes > 0)
+        respond_abort(request);
     else
         request->keep_alive = false;
 }

@@ -613,6 +613,29 @@ START_TEST(a_concurrent_write_does_not_restore_the_binding_of_its_user)
 }
 END_TEST
 
+/* Only the origin of a forwarded write has the token, and it closes the tunnel when that is
+ * revoked. The loop covers a tunnel that stays open, and one that closes while the write waits. */
+START_TEST(a_forwarded_write_ends_when_its_origin_closes_the_tunnel)
+{
+    static const char body[] = "{\"metadata\":{\"name\":\"r\"},\"rules\":[]}";
+    const bool is_closed = _i == 1;
+    struct rig_connection tunnel;
+    buf_auto_t text = BUF_INIT;
+    buf_printf(&text,
+               "POST " RBAC "clusterroles HTTP/1.1\r\nHost: x\r\nShoal-User: admin * eve\r\n"
+               "Content-Type: " JSON "\r\nContent-Length: %zu\r\n\r\n%s",
+               strlen(body), body);
+    rig_connect_as(&nodes[1].rig, &tunnel, RIG_PEER);
+    cluster_put(&tunnel, bytes_of_buf(&text));
+    if (is_closed)
+        api_connection_eof(tunnel.connection);
+    cluster_run(1000);
+    rig_hang_up(&tunnel);
+    send_call(1, "", "GET", RBAC "clusterroles/r", JSON, "");
+    expect_statuses(is_closed ? "404" : "200");
+}
+END_TEST
+
 /* Any node would accept such a Secret. */
 START_TEST(an_ordinary_secret_does_not_revive_a_token)
 {
@@ -721,6 +744,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_returning_node_does_not_apply_its_old_binding_again, 0, 2);
     tcase_add_loop_test(tcase, a_concurrent_write_does_not_restore_the_binding_of_its_user, 0,
                         2 * NODES);
+    tcase_add_loop_test(tcase, a_forwarded_write_ends_when_its_origin_closes_the_tunnel, 0, 2);
     tcase_add_test(tcase, an_ordinary_secret_does_not_revive_a_token);
     tcase_add_test(tcase, a_tenant_with_many_bindings_does_not_hold_up_other_users);
     tcase_add_test(tcase, a_revocation_names_the_nodes_that_have_not_confirmed_it);
