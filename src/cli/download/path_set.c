@@ -2,10 +2,12 @@
 
 #include <fnmatch.h>
 #include <jansson.h>
+#include <limits.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/buf.h"
 #include "base/json_foreach.h"
@@ -14,19 +16,19 @@
 #include "dockerfile/ignore.h"
 #include "src/cli/download/file_kinds.h"
 
-#define IDENTITY_BYTES 64
+#define IDENTITY_BYTES  64
+#define ROUTE_LINKS_MAX 40 /* That of Linux. */
 
 /* An identity is a device and an inode number. It covers all the names that a file has. */
 struct path_set {
     json_t *patterns;   /* The keys are for fnmatch(3), and match folded absolute paths. */
     json_t *identities; /* The keys are the identities of the files that exist. */
-    json_t *parents;    /* The same for the directories above the paths. */
 };
 
 struct path_set *path_set_new(void)
 {
     struct path_set *set = MEM_NEW(struct path_set);
-    *set = (struct path_set){json_object(), json_object(), json_object()};
+    *set = (struct path_set){json_object(), json_object()};
     return set;
 }
 
@@ -36,7 +38,6 @@ void path_set_free(struct path_set *set)
         return;
     json_decref(set->patterns);
     json_decref(set->identities);
-    json_decref(set->parents);
     mem_free(set);
 }
 
@@ -48,13 +49,6 @@ static bool identify_file(const char *path, char ret[static IDENTITY_BYTES])
     return stat(path, &status) == 0 &&
            snprintf(ret, IDENTITY_BYTES, "%ju %ju", (uintmax_t)status.st_dev,
                     (uintmax_t)status.st_ino) > 0;
-}
-
-static void add_identity(json_t *identities, const char *path)
-{
-    char identity[IDENTITY_BYTES];
-    if (identify_file(path, identity))
-        json_object_set_new(identities, identity, json_true());
 }
 
 static void add_pattern(struct path_set *set, const char *start, const char *path)
@@ -76,41 +70,47 @@ void path_set_add_ending(struct path_set *set, const char *ending)
     add_pattern(set, "*/", ending);
 }
 
-/* Returns a new copy of an absolute path, in which the part that exists has no links. */
-static char *resolve_existing(const char *path)
+/* Resolves an absolute path as the kernel will once its missing parts exist. Adds each link on the
+ * way, and the end. realpath() would give up at a link whose target a pod could still create. */
+static void add_route(struct path_set *set, const char *path)
 {
-    buf_auto_t whole = BUF_INIT;
-    for (size_t length = strlen(path); whole.size_bytes == 0; length--) {
-        if (length > 0 && path[length] != '/' && path[length] != '\0')
-            continue;
-        MEM_AUTO char *start = mem_strndup(path, length);
-        MEM_AUTO char *real = realpath(length > 0 ? start : "/", NULL);
-        if (real != NULL || length == 0)
-            buf_printf(&whole, "%s%s", string_or_empty(real), path + length);
+    buf_auto_t done = BUF_INIT, rest = BUF_INIT;
+    buf_append_text(&rest, path);
+    for (size_t at = 0, links_count = 0; at < rest.size_bytes;) {
+        char to[PATH_MAX] = "";
+        buf_auto_t joined = BUF_INIT;
+        const size_t length = strcspn(buf_text(&rest) + at, "/");
+        buf_printf(&joined, "%s/%.*s", buf_text(&done), (int)length, buf_text(&rest) + at);
+        MEM_AUTO char *after = mem_strdup(buf_text(&rest) + at + length);
+        if (links_count < ROUTE_LINKS_MAX && readlink(buf_text(&joined), to, sizeof(to) - 1) > 0) {
+            add_pattern(set, "/", buf_text(&joined));
+            if (to[0] == '/')
+                buf_clear(&done);
+            buf_clear(&rest);
+            buf_printf(&rest, "%s%s", to, after);
+            links_count++;
+            at = 0;
+        } else {
+            buf_clear(&done);
+            buf_append_text(&done, buf_text(&joined));
+            at += length + 1;
+        }
     }
-    return mem_strdup(buf_text(&whole));
-}
-
-static void add_absolute(struct path_set *set, const char *path)
-{
-    add_pattern(set, "/", path);
-    for (const char *slash = path; (slash = strchr(slash + 1, '/')) != NULL;) {
-        MEM_AUTO char *parent = mem_strndup(path, (size_t)(slash - path));
-        add_identity(set->parents, parent);
-    }
+    add_pattern(set, "/", buf_text(&done));
 }
 
 void path_set_add(struct path_set *set, const char *directory, const char *name)
 {
+    char identity[IDENTITY_BYTES];
     buf_auto_t path = BUF_INIT;
     if (name[0] == '\0')
         return;
     MEM_AUTO char *here = name[0] != '/' && directory[0] != '/' ? realpath(".", NULL) : NULL;
     buf_printf(&path, "%s/%s%s", string_or_empty(here), name[0] == '/' ? "" : directory, name);
-    MEM_AUTO char *real = resolve_existing(buf_text(&path));
-    add_absolute(set, buf_text(&path));
-    add_absolute(set, real);
-    add_identity(set->identities, buf_text(&path));
+    add_pattern(set, "/", buf_text(&path));
+    add_route(set, buf_text(&path));
+    if (identify_file(buf_text(&path), identity))
+        json_object_set_new(set->identities, identity, json_true());
 }
 
 void path_set_add_tree(struct path_set *set, const char *directory, const char *name)
@@ -125,15 +125,11 @@ void path_set_add_tree(struct path_set *set, const char *directory, const char *
 bool path_set_has(const struct path_set *set, const char *path)
 {
     char identity[IDENTITY_BYTES];
-    struct stat status;
     MEM_AUTO char *folded = file_path_fold(path);
     JSON_OBJECT_FOREACH (pattern, unused, set->patterns)
         if (fnmatch(pattern, folded, FNM_NOESCAPE) == 0)
             return true;
-    return identify_file(path, identity) &&
-           (json_object_get(set->identities, identity) != NULL ||
-            (json_object_get(set->parents, identity) != NULL && lstat(path, &status) == 0 &&
-             S_ISLNK(status.st_mode)));
+    return identify_file(path, identity) && json_object_get(set->identities, identity) != NULL;
 }
 
 bool path_set_has_below(const struct path_set *set, const char *path)

@@ -3,7 +3,6 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <jansson.h>
-#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -29,16 +28,14 @@ struct survey {
     bool has_git_rules;
 };
 
-/* A link makes its target obey the rules of its own name. The target may be missing. */
+/* A link makes its target obey the rules of its own name. */
 static void survey_link(struct survey *survey, const char *directory, const char *name)
 {
-    char to[PATH_MAX] = "";
+    struct stat status;
     buf_auto_t path = BUF_INIT;
     buf_printf(&path, "%s%s", directory, name);
-    if (readlink(buf_text(&path), to, sizeof(to) - 1) <= 0)
-        return;
-    path_set_add(survey->paths, directory, name);
-    path_set_add(survey->paths, directory, to);
+    if (lstat(buf_text(&path), &status) == 0 && S_ISLNK(status.st_mode))
+        path_set_add(survey->paths, directory, name);
 }
 
 /* ---- Git */
