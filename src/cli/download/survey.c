@@ -24,7 +24,7 @@
 
 struct survey {
     struct path_set *paths;
-    json_t *compose_files; /* As in survey_compose.h. They are read last. */
+    struct survey_compose compose; /* Its files are read last. */
     bool has_git_rules;
 };
 
@@ -148,8 +148,7 @@ static void survey_environment(struct survey *survey, const struct survey_reques
     local_records_environment *environment = request->environment;
     const char *separator = environment("COMPOSE_PATH_SEPARATOR");
     buf_auto_t path = BUF_INIT, usual_kubeconfig = BUF_INIT;
-    survey_compose_list(survey->paths, survey->compose_files, "",
-                        string_or_empty(environment("COMPOSE_FILE")),
+    survey_compose_list(&survey->compose, "", string_or_empty(environment("COMPOSE_FILE")),
                         separator != NULL && separator[0] != '\0' ? separator : ":");
     buf_printf(&usual_kubeconfig, "%s/.kube/config", string_or_empty(environment("HOME")));
     survey_kubeconfigs(survey, buf_text(&usual_kubeconfig));
@@ -181,9 +180,9 @@ static void survey_entry_named(struct survey *survey, const char *directory, con
     else if (kind != FILE_KIND_DATA)
         survey_link(survey, directory, name);
     if (file_name_is_yaml(name))
-        json_array_append_new(survey->compose_files, json_string_nocheck(buf_text(&path)));
+        json_array_append_new(survey->compose.files, json_string_nocheck(buf_text(&path)));
     if (string_equal(folded, ".env"))
-        survey_compose_variables(survey->paths, survey->compose_files, directory);
+        survey_compose_variables(&survey->compose, directory);
 }
 
 /* Appends the subdirectories to `below`, unless that is NULL. All paths end with "/". */
@@ -252,7 +251,8 @@ struct survey *survey_new(const struct survey_request *request)
 {
     struct survey *survey = MEM_NEW(struct survey);
     survey->paths = path_set_new();
-    survey->compose_files = json_array();
+    survey->compose =
+        (struct survey_compose){survey->paths, request->environment, json_array(), json_array()};
     survey_environment(survey, request);
     MEM_AUTO char *above = mem_strndup(request->root, strlen(request->root) - 1);
     survey_ancestors(survey, above, "");
@@ -260,7 +260,7 @@ struct survey *survey_new(const struct survey_request *request)
     if (!git_is_repository(request->root)) /* The user's own ignore file still applies. */
         survey_git(survey, request->root);
     survey_subdirectories(survey, request);
-    survey_compose_files(survey->paths, survey->compose_files);
+    survey_compose_files(&survey->compose);
     return survey;
 }
 
@@ -269,7 +269,8 @@ void survey_free(struct survey *survey)
     if (survey == NULL)
         return;
     path_set_free(survey->paths);
-    json_decref(survey->compose_files);
+    json_decref(survey->compose.files);
+    json_decref(survey->compose.variables);
     mem_free(survey);
 }
 

@@ -19,11 +19,21 @@
 
 #define NAME_CHARS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_"
 
+#define LOOKUPS_MAX 32 /* For one reference, because values may refer to each other. */
+
 /* Where references are collected from. */
 struct referrer {
-    struct path_set *set;
-    json_t *files; /* NULL unless they name Compose files. */
+    const struct survey_compose *survey;
     const char *directory;
+    bool names_compose_files;
+};
+
+/* One way to replace variables. Those that it leaves open become "*". */
+struct expansion {
+    bool uses_defaults;
+    local_records_environment *environment; /* NULL if no values are used. */
+    const json_t *variables;                /* Those of one ".env", or NULL. */
+    unsigned lookups_count;
 };
 
 /* ---- References */
@@ -51,11 +61,32 @@ static size_t default_offset(const char *text)
     return text[length] == '-' ? length + 1 : 0;
 }
 
-/* Appends a Compose string, with "*" or else the default value in place of each variable. */
-static void append_without_variables(const char *text, bool uses_defaults, struct buf *out)
+/* Returns the value of the variable at `text`, or NULL if the expression does not stand for it. */
+static const char *value_of(struct expansion *how, const char *text)
 {
+    text += text[1] == '{' ? 2 : 1;
+    MEM_AUTO char *name = mem_strndup(text, strspn(text, NAME_CHARS));
+    text += strlen(name);
+    if (how->environment == NULL || text[*text == ':'] == '+' || ++how->lookups_count > LOOKUPS_MAX)
+        return NULL;
+    const char *value = how->environment(name);
+    value = value != NULL ? value : json_text(json_object_get(how->variables, name));
+    return value[0] != '\0' ? value : NULL;
+}
+
+/* Appends a Compose string without its variables. A value takes the place of its variable in the
+ * rest of the text, because it may have variables itself. */
+static void append_expanded(struct expansion how, const char *text, struct buf *out)
+{
+    buf_auto_t rest = BUF_INIT;
     for (size_t depth = 0; *text != '\0';) {
-        if (uses_defaults && default_offset(text) > 0) {
+        const char *value = *text == '$' ? value_of(&how, text) : NULL;
+        if (value != NULL) {
+            MEM_AUTO char *after = mem_strdup(text + variable_length(text));
+            buf_clear(&rest);
+            buf_printf(&rest, "%s%s", value, after);
+            text = buf_text(&rest);
+        } else if (how.uses_defaults && default_offset(text) > 0) {
             text += default_offset(text);
             depth++;
         } else if (*text == '$') {
@@ -70,19 +101,56 @@ static void append_without_variables(const char *text, bool uses_defaults, struc
     }
 }
 
+/* Returns a new object whose keys are what `text` may stand for: with any values, with the
+ * defaults, and with the present values. Which ".env" applies depends on the user's next command,
+ * so each one counts. */
+static json_t *spellings_of(const struct survey_compose *survey, const char *text)
+{
+    json_t *spellings = json_object();
+    const size_t count = strchr(text, '$') != NULL ? 3 + json_array_size(survey->variables) : 1;
+    for (size_t i = 0; i < count; i++) {
+        buf_auto_t spelling = BUF_INIT;
+        append_expanded(
+            (struct expansion){.uses_defaults = i >= 1,
+                               .environment = i >= 2 ? survey->environment : NULL,
+                               .variables =
+                                   i >= 3 ? json_array_get(survey->variables, i - 3) : NULL},
+            text, &spelling);
+        if (spelling.size_bytes > 0)
+            json_object_set_new_nocheck(spellings, buf_text(&spelling), json_true());
+    }
+    return spellings;
+}
+
+static void add_spelling(const struct referrer *from, const char *name)
+{
+    buf_auto_t path = BUF_INIT;
+    path_set_add_ending(from->survey->set, name);
+    if (strchr(name, '*') != NULL)
+        return;
+    path_set_add(from->survey->set, from->directory, name);
+    buf_printf(&path, "%s%s", name[0] == '/' ? "" : from->directory, name);
+    if (from->names_compose_files)
+        json_array_append_new(from->survey->files, json_string_nocheck(buf_text(&path)));
+}
+
 static void add_reference(const struct referrer *from, const char *text)
 {
-    for (int uses_defaults = 0; uses_defaults < 2 && text[0] != '\0'; uses_defaults++) {
-        buf_auto_t ending = BUF_INIT, path = BUF_INIT;
-        append_without_variables(text, uses_defaults, &ending);
-        const char *name = buf_text(&ending);
-        path_set_add_ending(from->set, name);
-        if (strchr(name, '*') != NULL)
-            continue;
-        path_set_add(from->set, from->directory, name);
-        buf_printf(&path, "%s%s", name[0] == '/' ? "" : from->directory, name);
-        if (from->files != NULL)
-            json_array_append_new(from->files, json_string_nocheck(buf_text(&path)));
+    json_auto_t *spellings = spellings_of(from->survey, text);
+    JSON_OBJECT_FOREACH (name, unused, spellings)
+        add_spelling(from, name);
+}
+
+/* Adds a file that Compose reads in the directory `text`. One without a name of its own, such as
+ * "..", is skipped: no download creates it, and the ending would match that file everywhere. */
+static void add_reference_in(const struct referrer *from, const char *text, const char *name)
+{
+    json_auto_t *spellings = spellings_of(from->survey, text);
+    JSON_OBJECT_FOREACH (directory, unused, spellings) {
+        buf_auto_t path = BUF_INIT;
+        buf_printf(&path, "%s/%s", directory, name);
+        if (directory[strspn(directory, "./*")] != '\0')
+            add_spelling(from, buf_text(&path));
     }
 }
 
@@ -96,19 +164,30 @@ static void add_references(const struct referrer *from, const json_t *value)
     }
 }
 
+static void survey_build(const struct referrer *from, const json_t *build)
+{
+    const char *dockerfile = field_text(build, "dockerfile"),
+               *context = json_is_string(build) ? json_text(build) : field_text(build, "context");
+    if (dockerfile[0] != '\0')
+        add_reference(from, dockerfile);
+    else
+        add_reference_in(from, context, "Dockerfile");
+}
+
 static void survey_model(const struct referrer *of_compose, const json_t *model)
 {
-    const struct referrer of_other = {of_compose->set, NULL, of_compose->directory};
+    const struct referrer of_other = {of_compose->survey, of_compose->directory, false};
     JSON_ARRAY_FOREACH (entry, field_at(model, "include")) {
         add_reference(of_compose, json_text(entry));
         add_references(of_compose, field_at(entry, "path"));
         add_references(&of_other, field_at(entry, "env_file"));
+        add_reference_in(&of_other, field_text(entry, "project_directory"), ".env");
     }
     JSON_OBJECT_FOREACH (name, service, field_at(model, "services")) {
         add_reference(of_compose, field_text(service, "extends.file"));
         add_references(&of_other, field_at(service, "env_file"));
         add_references(&of_other, field_at(service, "label_file"));
-        add_reference(&of_other, field_text(service, "build.dockerfile"));
+        survey_build(&of_other, field_at(service, "build"));
     }
 }
 
@@ -121,29 +200,50 @@ static bool read_regular_file(const char *path, struct buf *text)
            file_read(AT_FDCWD, path, O_NONBLOCK, FILE_COMPOSE_BYTES_MAX, text, &ERROR_INIT) == 0;
 }
 
-void survey_compose_list(struct path_set *set, json_t *files, const char *directory,
+void survey_compose_list(const struct survey_compose *survey, const char *directory,
                          const char *list, const char *separators)
 {
     MEM_AUTO char *copy = mem_strdup(list);
     TOKENS_FOREACH (name, copy, separators)
-        add_reference(&(struct referrer){set, files, directory}, name);
+        add_reference(&(struct referrer){survey, directory, true}, name);
 }
 
-void survey_compose_variables(struct path_set *set, json_t *files, const char *directory)
+/* Adds the assignment in a line of a ".env", if it has one. A path needs no escapes. */
+static void read_assignment(const char *line, json_t *variables)
 {
-    static const char name[] = "COMPOSE_FILE";
+    line += string_has_prefix(line, "\xef\xbb\xbf") ? 3 : 0;
+    line += strspn(line, " \t");
+    line += string_has_prefix(line, "export ") ? strlen("export") : 0;
+    line += strspn(line, " \t");
+    MEM_AUTO char *name = mem_strndup(line, strspn(line, NAME_CHARS));
+    const char *value = line + strlen(name) + strspn(line + strlen(name), " \t");
+    if (*value != '=' && *value != ':')
+        return;
+    value += 1 + strspn(value + 1, " \t");
+    const bool is_quoted = *value == '"' || *value == '\'';
+    const char *end = is_quoted ? strchr(value + 1, *value) : strstr(value, " #");
+    value += is_quoted;
+    size_t length = end != NULL ? (size_t)(end - value) : strlen(value);
+    while (length > 0 && (value[length - 1] == ' ' || value[length - 1] == '\t'))
+        length--;
+    json_object_set_new(variables, name, json_stringn_nocheck(value, length));
+}
+
+void survey_compose_variables(const struct survey_compose *survey, const char *directory)
+{
     buf_auto_t path = BUF_INIT, text = BUF_INIT;
     buf_printf(&path, "%s.env", directory);
     if (!read_regular_file(buf_text(&path), &text))
         return;
-    for (const char *at = buf_text(&text); (at = strstr(at, name)) != NULL;) {
-        buf_auto_t list = BUF_INIT;
-        at += strlen(name);
-        at += strspn(at, " \t");
-        MEM_AUTO char *value = mem_strndup(at, *at == '=' || *at == ':' ? strcspn(at, "#\n") : 0);
-        append_without_variables(value, true, &list);
-        survey_compose_list(set, files, directory, buf_text(&list), "=:;,'\" \t\r");
-    }
+    json_t *variables = json_object();
+    MEM_AUTO char *lines = mem_strdup(buf_text(&text));
+    TOKENS_FOREACH (line, lines, "\r\n")
+        read_assignment(line, variables);
+    json_array_append_new(survey->variables, variables);
+    json_auto_t *lists =
+        spellings_of(survey, json_text(json_object_get(variables, "COMPOSE_FILE")));
+    JSON_OBJECT_FOREACH (list, unused, lists)
+        survey_compose_list(survey, directory, list, ":;, ");
 }
 
 static void survey_file(const struct referrer *from, const char *path)
@@ -154,17 +254,17 @@ static void survey_file(const struct referrer *from, const char *path)
         return;
     json_auto_t *models = file_compose_models(buf_text(&text));
     JSON_ARRAY_FOREACH (model, models) {
-        path_set_add(from->set, "", path);
+        path_set_add(from->survey->set, "", path);
         survey_model(from, model);
     }
 }
 
 /* References are relative to the directory in which a file was found, even if it is a link. Each
  * such place is read once, because files may include each other. */
-void survey_compose_files(struct path_set *set, json_t *files)
+void survey_compose_files(const struct survey_compose *survey)
 {
     json_auto_t *visited = json_object();
-    JSON_ARRAY_FOREACH (file, files) {
+    JSON_ARRAY_FOREACH (file, survey->files) {
         const char *path = json_text(file), *name = path_last_name(path);
         MEM_AUTO char *directory = mem_strndup(path, (size_t)(name - path));
         MEM_AUTO char *real = realpath(directory[0] != '\0' ? directory : ".", NULL);
@@ -173,6 +273,6 @@ void survey_compose_files(struct path_set *set, json_t *files)
         if (real == NULL || json_object_get(visited, buf_text(&place)) != NULL)
             continue;
         json_object_set_new_nocheck(visited, buf_text(&place), json_true());
-        survey_file(&(struct referrer){set, files, directory}, path);
+        survey_file(&(struct referrer){survey, directory, true}, path);
     }
 }

@@ -145,6 +145,37 @@ START_TEST(a_merge_brings_nothing_that_would_be_obeyed)
 }
 END_TEST
 
+/* Each makes `shoal up` read a file in "app" without naming it. */
+static const char *const implied[] = {
+    "services: {a: {build: ./app}}",
+    "services: {a: {build: {context: app}}}",
+    "include: [{path: part, project_directory: app}]",
+};
+
+START_TEST(a_new_directory_does_not_supply_what_the_project_reads)
+{
+    char command[256];
+    TEXT_FORMAT(command, "echo '%s' >compose.yaml", implied[_i / 2]);
+    SHELL(command);
+    SHELL("cd $POD/tree && echo new | tee sub/Dockerfile >sub/.env");
+    SHELL(_i % 2 == 0 ? "cp -r $POD/tree/sub $POD/tree/app"
+                      : "ln -s there app && ln -s sub $POD/tree/app");
+    ck_assert_int_eq(receive(pack("tree"), "tree/.", "."), 0);
+    SHELL(_i / 2 < 2 ? "test ! -e app/Dockerfile" : "test ! -e app/.env");
+    SHELL("test -f sub/Dockerfile -a -f sub/.env");
+}
+END_TEST
+
+START_TEST(a_build_omits_only_its_own_dockerfile)
+{
+    SHELL("echo 'services: {a: {build: .}, b: {build: {context: ../}}, c: {build: \"${C:-.}\"}, "
+          "d: {build: {context: sub, dockerfile: $D}}}' >compose.yaml && "
+          "touch $POD/tree/Dockerfile");
+    ck_assert_int_eq(receive(pack("tree"), "tree", "."), 0);
+    SHELL("test -f tree/Dockerfile -a -f tree/sub/leaf");
+}
+END_TEST
+
 START_TEST(manifests_arrive_only_in_a_directory_that_a_copy_has_created)
 {
     SHELL("echo '{apiVersion: v1, kind: Pod}' >$POD/tree/pod.yaml && touch there/own");
@@ -246,6 +277,9 @@ int main(void)
     tcase_add_test(tcase, a_new_directory_is_a_faithful_copy);
     tcase_add_test(tcase, what_exists_keeps_its_permissions);
     tcase_add_test(tcase, a_merge_brings_nothing_that_would_be_obeyed);
+    tcase_add_loop_test(tcase, a_new_directory_does_not_supply_what_the_project_reads, 0,
+                        2 * ARRAY_LENGTH(implied));
+    tcase_add_test(tcase, a_build_omits_only_its_own_dockerfile);
     tcase_add_test(tcase, manifests_arrive_only_in_a_directory_that_a_copy_has_created);
     tcase_add_loop_test(tcase, an_empty_directory_counts_as_new_unless_the_user_is_in_it, 0, 2);
     tcase_add_loop_test(tcase, the_settings_in_the_home_directory_stay, 0, 2);

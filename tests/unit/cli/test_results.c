@@ -27,6 +27,8 @@ static const char *environment(const char *name)
 {
     if (string_equal(name, "PATH"))
         return "/usr/bin:p/bin";
+    if (string_equal(name, "EXPORTED"))
+        return "exported";
     if (string_equal(name, "LD_LIBRARY_PATH"))
         return "/usr/local/cuda/lib64:p/lib";
     return string_equal(name, "HOME") ? fake_directory() : NULL;
@@ -276,6 +278,17 @@ static const struct {
          "env_file: ../p/vars") "../outside/base",
      NULL},
     {"vars", SERVICE("env_file: \"${A:-${B:-vars}}\"") "compose.yaml", NULL},
+    {"prod", "echo 'F=prod # Now.' >.env && " SERVICE("env_file: \"${F:-dev}\"") "compose.yaml",
+     NULL},
+    {"prod",
+     "printf 'F=old\\nS=prod\\nexport F = \"${S}\"\\nFF=a' >.env && " SERVICE(
+         "env_file: $F") "sub/compose.yaml",
+     NULL},
+    {"exported", SERVICE("env_file: \"${EXPORTED:-dev}\"") "compose.yaml", NULL},
+    {"vars",
+     "printf 'D=sub\\nL=$L$L' >.env && echo 'include: [$D/a, $L]' >compose.yaml && " SERVICE(
+         "env_file: ../vars") "sub/a",
+     NULL},
     {"second", "ln -s sub second && ln -s second first && ln -s first/rules .dockerignore", NULL},
     {"sub/mine", "ln -s sub/mine vars && " SERVICE("env_file: vars") "compose.yaml", NULL},
     {"third", "ln -s second .env && ln -s $PWD/sub/../third second", NULL},
