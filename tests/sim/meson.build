@@ -65,6 +65,7 @@ foreach name, options : {
   'undone-detachment': '--nodes 1 --seed 105 --duration 120 --csi',
   'success-before-its-assignment': '--nodes 4 --seed 8000601 --duration 150 --run-once',
   'gang-counts-on-reserved-node': '--no-api --nodes 2 --seed 337 --duration 60 --no-faults --queue',
+  'ranks-of-an-ended-attempt': '--nodes 4 --seed 990042 --duration 60 --loss 1 --faults reorder,partition,bridge,stall,clock,drift,restart,all-restart,slow-cpu --queue',
   'gangs-wait-for-each-other': '--no-api --nodes 2 --seed 831 --duration 60 --no-faults --queue',
   'succeeded-ranks-run-again': '--no-api --nodes 4 --seed 9516 --faults loss,reorder,one-way,bridge,drift,power,all-restart,slow-cpu --queue',
   'preemption-after-a-full-disk': '--nodes 2 --seed 32007 --queue',

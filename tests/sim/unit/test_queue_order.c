@@ -1,5 +1,5 @@
 /* Tests what invariant 263 allows: for a gang whose ranks a node admits in one step, and for a pod
- * that a ticket covers. */
+ * that a ticket covers. Also tests when the checks count a rank that has succeeded as done. */
 #include <check.h>
 #include <stdlib.h>
 
@@ -70,6 +70,37 @@ START_TEST(a_ticket_covers_only_earlier_pods_of_its_namespace_and_priority)
 }
 END_TEST
 
+/* A gang has two slots. Rank 0 has succeeded in attempt 2, and slot 1 has this pod. */
+static const struct {
+    enum wire_assignment_state state;
+    uint32_t attempt;
+    bool is_whole;
+} peers[] = {
+    {WIRE_ASSIGNMENT_STATE_RUNNING, 2, true},
+    {WIRE_ASSIGNMENT_STATE_SUCCEEDED, 2, true},
+    /* The attempt has lost that rank. */
+    {WIRE_ASSIGNMENT_STATE_STOPPING, 2, false},
+    {WIRE_ASSIGNMENT_STATE_FAILED, 2, false},
+    /* The pod waits for the next attempt, or belongs to another one. */
+    {WIRE_ASSIGNMENT_STATE_INTENT, 0, false},
+    {WIRE_ASSIGNMENT_STATE_RUNNING, 3, false},
+    {WIRE_ASSIGNMENT_STATE_SUCCEEDED, 1, false},
+};
+
+START_TEST(a_rank_is_done_only_while_its_attempt_has_all_ranks)
+{
+    const struct wire_assignment pods[] = {
+        {.state = WIRE_ASSIGNMENT_STATE_SUCCEEDED, .attempt = 2},
+        {.slot.ordinal = 1, .state = peers[_i].state, .attempt = peers[_i].attempt}};
+    for (size_t first = 0; first < 2; first++) {
+        struct view_attempt attempt = {0};
+        view_attempt_add(&attempt, &pods[first]);
+        view_attempt_add(&attempt, &pods[1 - first]);
+        ck_assert(view_attempt_is_whole(&attempt, 2) == peers[_i].is_whole);
+    }
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("sim/queue_order");
@@ -78,6 +109,8 @@ int main(void)
                         ARRAY_LENGTH(cases));
     tcase_add_loop_test(tcase, a_ticket_covers_only_earlier_pods_of_its_namespace_and_priority, 0,
                         ARRAY_LENGTH(tickets));
+    tcase_add_loop_test(tcase, a_rank_is_done_only_while_its_attempt_has_all_ranks, 0,
+                        ARRAY_LENGTH(peers));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -92,6 +92,13 @@ void view_read_tickets(struct queue_view *view, const struct sim_node *node);
 /* Returns true if `node` knows of a valid decline of the slot. */
 bool view_has_decline(const struct sim *sim, const struct sim_node *node,
                       const uint8_t uid[static 16], uint32_t ordinal);
+/* The slots that have pods of the latest attempt of a gang. It begins zeroed. */
+struct view_attempt {
+    uint32_t number, slots;
+};
+void view_attempt_add(struct view_attempt *attempt, const struct wire_assignment *pod);
+/* Returns true if each slot has a rank of the attempt that runs or has succeeded. */
+bool view_attempt_is_whole(const struct view_attempt *attempt, uint32_t slots_count);
 bool view_allows(const struct view_node *node, const struct queued *workload);
 enum view_capacity { VIEW_REPORTED, VIEW_UNUSED, VIEW_EVENTUAL };
 uint32_t view_places(const struct queue_view *view, const struct queued *workload,

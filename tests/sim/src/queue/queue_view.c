@@ -90,10 +90,25 @@ static int32_t units_of(const struct sim *sim, const struct wire_resources *reso
                                                              : 0;
 }
 
+void view_attempt_add(struct view_attempt *attempt, const struct wire_assignment *pod)
+{
+    if (pod->attempt > attempt->number)
+        *attempt = (struct view_attempt){.number = pod->attempt};
+    if (pod->attempt == attempt->number && pod->state != WIRE_ASSIGNMENT_STATE_FAILED &&
+        pod->state != WIRE_ASSIGNMENT_STATE_STOPPING)
+        attempt->slots |= 1u << pod->slot.ordinal;
+}
+
+bool view_attempt_is_whole(const struct view_attempt *attempt, uint32_t slots_count)
+{
+    return attempt->slots == (1u << slots_count) - 1;
+}
+
 struct slot_reader {
     const struct sim *sim;
     struct queue_view *view;
     struct view_entry entry;
+    struct view_attempt attempt;
     uint32_t taken_slots, done_slots;
     bool is_disrupted, has_stopping_pod;
 };
@@ -105,7 +120,8 @@ static void read_assignment(struct slot_reader *reader, const struct wire_assign
                is_stopping = pod->state == WIRE_ASSIGNMENT_STATE_STOPPING;
     reader->is_disrupted |= has_failed || is_stopping;
     reader->has_stopping_pod |= is_stopping;
-    reader->taken_slots |= (uint32_t)!has_failed << pod->slot.ordinal;
+    view_attempt_add(&reader->attempt, pod);
+    reader->taken_slots |= (uint32_t)(!has_failed && !is_done) << pod->slot.ordinal;
     reader->done_slots |= (uint32_t)is_done << pod->slot.ordinal;
     reader->entry.active_count += !is_done && !has_failed && !is_stopping;
     /* A rank that has succeeded keeps its requests until its gang ends. */
@@ -202,6 +218,10 @@ static void read_slots(const struct sim *sim, const struct sim_node *node, struc
     struct view_entry *entry = &reader.entry;
     STORE_ASSIGNMENTS_FOREACH (pod, core_store(node->core), .workload_uid = workload->uid)
         read_assignment(&reader, pod);
+    /* Once an attempt has lost a rank, those that have succeeded must run again in the next one. */
+    if (workload->is_gang && !view_attempt_is_whole(&reader.attempt, workload->slots_count))
+        reader.done_slots = 0;
+    reader.taken_slots |= reader.done_slots;
     /* A Job without retries fails if a lost disk may have recorded its start. */
     reader.is_disrupted |=
         !workload->has_retries && !workload->is_calm && durability_lost_disks(sim);
