@@ -1,6 +1,7 @@
 /* Tells the queue what a workload's pods hold. That decides the share of its namespace, and how
  * much of its quotas is left (proto/queue.md 1, 2). It is read from the assignments, because a
  * tenant could otherwise hide pods from it by editing, resizing or deleting something. */
+#include "base/memory.h"
 #include "base/minmax.h"
 #include "src/core/controllers/admission/admission.h"
 #include "src/core/controllers/candidates/candidates.h"
@@ -38,6 +39,8 @@ void usage_record(struct quota_meter *meter, struct control_workload *workload,
     const struct reconcile_context *ctx = meter->ctx;
     const struct store *store = ctx->view->store;
     struct wire_assignment space;
+    MEM_AUTO uint64_t *kept_nodes = NULL;
+    uint32_t kept_capacity = 0;
     bool has_others = false;
     own.running_count = count_turned_down(ctx, workload);
     STORE_BRIEFS_FOREACH (pod, store, .workload_uid = workload->uid) {
@@ -50,7 +53,12 @@ void usage_record(struct quota_meter *meter, struct control_workload *workload,
         else
             has_others = true;
         quota_meter_add_pod(meter, workload, pod);
+        if (workload->is_gang && pod->state == WIRE_ASSIGNMENT_STATE_INTENT) {
+            MEM_GROW(kept_nodes, own.kept_count, kept_capacity);
+            kept_nodes[own.kept_count++] = pod->node;
+        }
     }
+    own.kept_nodes = kept_nodes;
     place_account_reset(ctx->control->queue, &workload->account, &own);
     place_account_charge_quotas(workload->account, meter->limits, meter->count);
     if (has_others)

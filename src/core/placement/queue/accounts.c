@@ -1,7 +1,10 @@
 /* Records what each workload runs and waits for. A workload's *account* has one *entry* for each
  * group of identical waiting pods. Entries of a namespace with the same requests and allowed nodes
  * share a *shape*, so a plan can skip all of them once one does not fit. */
+#include "base/array.h"
 #include "base/assert.h"
+#include "base/bisect.h"
+#include "base/compare.h"
 #include "base/integer.h"
 #include "base/memory.h"
 #include "base/minmax.h"
@@ -141,6 +144,25 @@ static void set_usage(struct place_account *account, const struct usage *usage)
     account->usage = *usage;
 }
 
+static void set_kept_nodes(struct place_account *account, const uint64_t *nodes, uint32_t count)
+{
+    mem_free(account->kept_nodes);
+    account->kept_nodes = count > 0 ? mem_dup(nodes, count * sizeof(*nodes)) : NULL;
+    account->kept_count = count;
+    if (count > 0)
+        ARRAY_SORT(account->kept_nodes, count, compare_u64_items);
+}
+
+uint32_t account_places_left(const struct place_account *account, uint64_t node,
+                             uint32_t places_count)
+{
+    size_t at = 0;
+    BISECT(at, account->kept_count, account->kept_nodes[at] < node);
+    for (; at < account->kept_count && account->kept_nodes[at] == node && places_count > 0; at++)
+        places_count--;
+    return places_count;
+}
+
 static void remove_entries(struct place_account *account)
 {
     while (account->entries_count > 0) {
@@ -187,6 +209,7 @@ void place_account_reset(struct place_queue *queue, struct place_account **accou
     own->is_offer = workload->is_offer;
     own->is_batch = workload->is_batch;
     own->missing_count = workload->missing_count;
+    set_kept_nodes(own, workload->kept_nodes, workload->kept_count);
     if (workload->assigned_wall_ms > own->assigned_wall_ms)
         note_assigned(own, workload);
     remove_entries(own);
@@ -278,6 +301,7 @@ void place_account_commit(struct place_account **account)
         mem_free(tenant);
     }
     mem_free(own->charges);
+    mem_free(own->kept_nodes);
     mem_free(own->entries);
     mem_free(own);
     *account = NULL;

@@ -228,10 +228,13 @@ bool place_account_will_fit(const struct place_account *account, uint32_t entry_
     uint64_t missing_count = shape->traits.is_gang ? shape->gang_count : 1;
     for (size_t i = 0; i < shape->set->count && missing_count > 0; i++) {
         const size_t node = queue_find_node(queue, shape->set->nodes[i]);
-        if (node != SIZE_MAX && (!queue->nodes[node].has_pressure || shape->traits.has_volumes))
-            missing_count -= min_u64(
-                shape->traits.is_exclusive ? 1 : missing_count,
-                queue_places(queue, queue_row(queue, node, ROW_EVENTUAL), &shape->requests));
+        if (node == SIZE_MAX || (queue->nodes[node].has_pressure && !shape->traits.has_volumes))
+            continue;
+        uint32_t count =
+            queue_places(queue, queue_row(queue, node, ROW_EVENTUAL), &shape->requests);
+        count = shape->traits.is_exclusive && count > 1 ? 1 : count;
+        missing_count -=
+            min_u64(missing_count, account_places_left(account, queue->nodes[node].id, count));
     }
     return missing_count == 0;
 }

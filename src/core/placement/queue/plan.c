@@ -100,22 +100,25 @@ static void select_nodes(struct planner *planner, const struct shape *shape)
     planner->comparisons_count += queue->nodes_count;
 }
 
-static uint32_t places_on(const struct place_queue *queue, const struct shape *shape, uint32_t node,
+static uint32_t places_on(const struct place_queue *queue, const struct entry *entry, uint32_t node,
                           enum row row)
 {
+    const struct shape *shape = entry->shape;
     struct amounts space;
-    const uint32_t count =
+    uint32_t count =
         queue_places(queue, row_for(queue, shape, node, row, &space), &shape->requests);
-    return shape->traits.is_exclusive && count > 1 ? 1 : count;
+    count = shape->traits.is_exclusive && count > 1 ? 1 : count;
+    return row == ROW_EVENTUAL ? account_places_left(entry->account, queue->nodes[node].id, count)
+                               : count;
 }
 
 /* Counts the places on the selected nodes, up to `count_max`. */
-static uint32_t count_places(const struct planner *planner, const struct shape *shape, enum row row,
+static uint32_t count_places(const struct planner *planner, const struct entry *entry, enum row row,
                              uint32_t count_max)
 {
     uint64_t count = 0;
     for (size_t i = 0; i < planner->nodes_count && count < count_max; i++)
-        count += places_on(planner->queue, shape, planner->nodes[i], row);
+        count += places_on(planner->queue, entry, planner->nodes[i], row);
     return (uint32_t)min_u64(count, count_max);
 }
 
@@ -149,7 +152,7 @@ static void allot_best(struct planner *planner, struct entry *entry, enum row ro
     const uint64_t seed = seed_of(entry, 0);
     for (size_t i = 0; i < planner->nodes_count; i++) {
         const uint32_t node = planner->nodes[i];
-        const uint32_t places = places_on(planner->queue, entry->shape, node, row);
+        const uint32_t places = places_on(planner->queue, entry, node, row);
         for (uint32_t j = 0; j < places && j < count; j++) {
             MEM_GROW(options, options_count, capacity);
             options[options_count++] = option_of(planner->queue, entry->shape, node, j, seed);
@@ -168,7 +171,7 @@ static void allot_best(struct planner *planner, struct entry *entry, enum row ro
 
 static uint32_t place_gang(struct planner *planner, struct entry *entry, uint32_t missing_count)
 {
-    const uint32_t count = count_places(planner, entry->shape, ROW_UNALLOTTED, missing_count);
+    const uint32_t count = count_places(planner, entry, ROW_UNALLOTTED, missing_count);
     if (count == 0 || missing_count < entry->count ||
         (count < missing_count && entry->shape->traits.is_atomic))
         return 0;
@@ -183,7 +186,7 @@ static uint32_t place_pod(struct planner *planner, struct entry *entry, uint32_t
     size_t found_count = 0;
     for (size_t i = 0; i < planner->nodes_count; i++) {
         const uint32_t node = planner->nodes[i];
-        if (places_on(planner->queue, entry->shape, node, ROW_UNALLOTTED) == 0)
+        if (places_on(planner->queue, entry, node, ROW_UNALLOTTED) == 0)
             continue;
         const struct option option = option_of(planner->queue, entry->shape, node, 0, seed);
         if (found_count++ == 0 || compare_options(&option, &best) < 0)
@@ -223,12 +226,12 @@ static void blame_reservations(const struct planner *planner, const struct entry
                                uint32_t count)
 {
     const struct place_queue *queue = planner->queue;
-    if (count_places(planner, entry->shape, ROW_UNPLANNED, count) < count)
+    if (count_places(planner, entry, ROW_UNPLANNED, count) < count)
         return;
     for (size_t i = 0; i < planner->nodes_count; i++) {
         const uint32_t node = planner->nodes[i];
-        if (places_on(queue, entry->shape, node, ROW_UNPLANNED) !=
-            places_on(queue, entry->shape, node, ROW_UNALLOTTED))
+        if (places_on(queue, entry, node, ROW_UNPLANNED) !=
+            places_on(queue, entry, node, ROW_UNALLOTTED))
             blame_on_node(queue, entry, node);
     }
 }
@@ -265,12 +268,12 @@ static void reserve_places(struct planner *planner, struct entry *entry, uint32_
            planner->reservations_count < PLACE_RESERVATIONS_MAX);
     const struct place_queue *queue = planner->queue;
     const uint32_t first = queue->allotments_count;
-    if (count_places(planner, entry->shape, ROW_EVENTUAL, count) < count)
+    if (count_places(planner, entry, ROW_EVENTUAL, count) < count)
         return;
     entry->plan.is_behind = follows_competitor(queue, entry);
     allot_best(planner, entry, ROW_EVENTUAL, count);
     entry->plan.yields =
-        planner->has_placed && count_places(planner, entry->shape, ROW_FREE, count) == count;
+        planner->has_placed && count_places(planner, entry, ROW_FREE, count) == count;
     for (uint32_t i = first; i < queue->allotments_count; i++)
         entry->plan.yields |=
             queue_row(queue, queue->allotments[i].node, ROW_UNPLANNED)[COLUMN_PODS] <

@@ -148,6 +148,8 @@ struct place_account {
     struct charge *charges;
     uint32_t charges_count, charges_capacity;
     uint32_t missing_count;
+    uint64_t *kept_nodes; /* Owned, and ascending; see `struct place_workload`. */
+    uint32_t kept_count;
     struct entry **entries;
     uint32_t entries_count, entries_capacity;
 };
@@ -199,6 +201,12 @@ struct place_queue {
     struct allotment *allotments;
     uint32_t allotments_count, allotments_capacity;
 };
+
+/* ---- accounts.c */
+/* Returns how many of a node's `places_count` eventual places the account's own pods do not keep.
+ * Those count as ending, but a gang's pods cannot end before the missing ones have started. */
+uint32_t account_places_left(const struct place_account *account, uint64_t node,
+                             uint32_t places_count);
 
 /* ---- nodes.c */
 static inline int64_t *queue_row(const struct place_queue *queue, size_t node, enum row row)

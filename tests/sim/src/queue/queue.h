@@ -69,6 +69,7 @@ struct queue_view {
     struct view_entry {
         const struct queued *workload;
         uint32_t active_count, missing_count;
+        uint32_t kept_counts[QUEUE_NODES_MAX]; /* A gang's pods that wait for the missing ones. */
         bool is_recent;  /* The node may not have reconciled its last update. */
         bool waits;      /* It has missing pods, and they wait for nothing but capacity. */
         bool has_ticket; /* Set only by `view_read_tickets`. */

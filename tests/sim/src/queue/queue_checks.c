@@ -297,6 +297,7 @@ static bool names_reservation(const struct queue_view *view, const struct view_n
 {
     VIEW_FOREACH (entry, view) {
         const struct queued *holder = entry->workload;
+        const uint32_t pods_count = 1u + entry->kept_counts[node - view->nodes];
         char text[96];
         TEXT_FORMAT(text, "is reserved for %s",
                     share_namespace(holder, denied) ? strrchr(holder->key, '/') + 1
@@ -304,7 +305,8 @@ static bool names_reservation(const struct queue_view *view, const struct view_n
         const char *found = strstr(verdict, text);
         if (found != NULL && strspn(found + strlen(text), "0123456789") == 0 && holder != denied &&
             holder->priority >= denied->priority && view_allows(node, holder) &&
-            node->eventual >= (int32_t)holder->units && view_fits(view, entry, VIEW_EVENTUAL))
+            node->eventual >= (int32_t)(pods_count * holder->units) &&
+            view_fits(view, entry, VIEW_EVENTUAL))
             return true;
     }
     return false;

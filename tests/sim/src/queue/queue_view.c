@@ -131,6 +131,8 @@ static void read_assignment(struct slot_reader *reader, const struct wire_assign
     for (uint32_t i = 0; i < reader->sim->options.nodes; i++) {
         const int32_t units =
             reader->sim->nodes[i].node_id == pod->node ? units_of(reader->sim, &pod->requests) : 0;
+        reader->entry.kept_counts[i] += reader->entry.workload->is_gang && units > 0 &&
+                                        pod->state == WIRE_ASSIGNMENT_STATE_INTENT;
         reader->view->nodes[i].unused -= units;
         reader->view->nodes[i].eventual -= reader->entry.workload->is_job ? 0 : units;
     }

@@ -28,7 +28,8 @@ struct job {
     wall_ms_t written_wall_ms, assigned_wall_ms;
     uint64_t quota; /* The GPUs that the namespace may have; 0 if the pods are outside its scope. */
     uint64_t cpus;
-    uint32_t barred; /* Missing pods that no node may run. */
+    uint32_t barred;            /* Missing pods that no node may run. */
+    const uint64_t *kept_nodes; /* For a gang, the node of each of the `running` pods; or NULL. */
 };
 
 static void set(uint16_t number, struct job job)
@@ -41,17 +42,20 @@ static void set(uint16_t number, struct job job)
     const uint64_t held = (uint64_t)job.running * job.gpus;
     const struct place_quota_limit limit = {
         "q", "gpu", job.quota, job.gpus, .usage = {held, .uncharged = job.is_service ? 0 : held}};
-    place_account_reset(queue, &accounts[number],
-                        &(struct place_workload){.uid = uid,
-                                                 .namespace_name = job.tenant,
-                                                 .created_wall_ms = number,
-                                                 .written_wall_ms = job.written_wall_ms,
-                                                 .assigned_wall_ms = job.assigned_wall_ms,
-                                                 .priority = job.priority,
-                                                 .is_batch = !job.is_service,
-                                                 .requests = &requests,
-                                                 .running_count = job.running,
-                                                 .missing_count = job.waiting + job.barred});
+    place_account_reset(
+        queue, &accounts[number],
+        &(struct place_workload){.uid = uid,
+                                 .namespace_name = job.tenant,
+                                 .created_wall_ms = number,
+                                 .written_wall_ms = job.written_wall_ms,
+                                 .assigned_wall_ms = job.assigned_wall_ms,
+                                 .priority = job.priority,
+                                 .is_batch = !job.is_service,
+                                 .requests = &requests,
+                                 .running_count = job.running,
+                                 .missing_count = job.waiting + job.barred,
+                                 .kept_nodes = job.kept_nodes,
+                                 .kept_count = job.kept_nodes != NULL ? job.running : 0});
     place_account_charge_quotas(accounts[number], &limit, job.quota > 0);
     const struct place_demand demand = {
         .requests = &requests,
@@ -429,6 +433,20 @@ START_TEST(work_that_cannot_fit_blocks_nobody)
 }
 END_TEST
 
+/* The first and the last node lack the least, but only for the gang's own pods. In the second run,
+ * a service has the other node, so the gang cannot start at all. */
+START_TEST(a_gang_does_not_reserve_the_places_of_its_own_pods)
+{
+    set(1, (struct job){"a", 3, 1, 2, .is_gang = true, .kept_nodes = (uint64_t[]){3, 1}});
+    submit(2, "a", 1);
+    lasting[1] = _i == 0 ? 0 : GPUS;
+    use(3, GPUS, 3);
+    ck_assert(!room(2, 1).is_reserved && !room(2, 3).is_reserved);
+    ck_assert_uint_eq(placed(2), 1);
+    ck_assert(place_account_will_fit(accounts[1], 1) == (_i == 0));
+}
+END_TEST
+
 START_TEST(a_gang_reserves_all_of_its_places)
 {
     set(1, (struct job){"a", GPUS, 2, .is_gang = true});
@@ -519,6 +537,7 @@ int main(void)
     tcase_add_loop_test(tests, a_ticket_covers_no_other_devices, 0, 2);
     tcase_add_test(tests, an_older_job_does_not_renew_a_ticket);
     tcase_add_test(tests, work_that_cannot_fit_blocks_nobody);
+    tcase_add_loop_test(tests, a_gang_does_not_reserve_the_places_of_its_own_pods, 0, 2);
     tcase_add_test(tests, a_gang_reserves_all_of_its_places);
     tcase_add_test(tests, a_reservation_lapses_without_progress_and_returns_for_longer);
     tcase_add_test(tests, random_plans_neither_overcommit_nor_waste);

@@ -69,6 +69,9 @@ struct place_workload {
         *requests; /* Of each of the `running_count` pods, if there are any. */
     uint32_t running_count;
     uint32_t missing_count; /* A gang needs quota for this many pods, whatever its entries are. */
+    /* The node of each pod of a gang that waits for the missing ones, in any order. */
+    const uint64_t *kept_nodes;
+    uint32_t kept_count;
     bool is_offer; /* A second account of the workload, whose pod precedes those of the first. */
 };
 
