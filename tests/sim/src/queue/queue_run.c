@@ -100,15 +100,18 @@ static void submit_any(struct sim *sim)
     submit(sim, what);
 }
 
-/* Keeps a few small Jobs waiting. */
+/* Keeps a few small Jobs waiting. Those that have had no pod count even if they may be held back,
+ * or every second of a fault would add more. */
 static void submit_fillers(struct sim *sim, const struct queue_view *view, uint32_t priority,
                            uint32_t tenant)
 {
     uint32_t count = 0;
-    VIEW_FOREACH (entry, view)
-        count += entry->workload->is_filler && entry->waits && entry->workload->priority == priority
-                     ? entry->missing_count
-                     : 0;
+    VIEW_FOREACH (entry, view) {
+        const struct queued *job = entry->workload;
+        if (job->is_filler && job->priority == priority &&
+            (entry->waits || job->assigned_slots == 0))
+            count += entry->missing_count;
+    }
     while (count < 3 + sim->options.nodes) {
         const uint32_t pods = roll(sim, 1, 3);
         submit(sim, (struct submission){1, pods, .priority = priority, .is_filler = true,
