@@ -325,6 +325,24 @@ bool room_allows_growth(const struct reconcile_context *ctx,
     return room_of_guest(ctx, room_workload(ctx->view, workload, spec), demand).ahead == NULL;
 }
 
+bool room_allows_preemption(const struct reconcile_context *ctx,
+                            const struct control_workload *workload,
+                            const struct model_workload *spec, uint32_t ordinal, uint64_t node,
+                            const uint64_t *freed, size_t freed_count)
+{
+    const struct place_seeker seeker = seeker_of(workload, spec, ordinal);
+    if (!key_has_tenants(ctx->view->store, workload->key))
+        return true;
+    ctx->control->run_bytes += room_plan(ctx->control, ctx->view);
+    for (size_t i = 0; i < freed_count; i++) {
+        const struct model_resource *wanted = &spec->requests.extended[i];
+        if (place_queue_devices_are_due(ctx->control->queue, &seeker, node, wanted->name,
+                                        wanted->count - min_u64(wanted->count, freed[i])))
+            return false;
+    }
+    return true;
+}
+
 void room_take(struct control_workload *workload, uint32_t ordinal, uint64_t template_hash)
 {
     const struct vacancy *vacancy = vacancy_find(workload, ordinal, template_hash);

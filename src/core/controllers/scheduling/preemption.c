@@ -363,6 +363,21 @@ static bool is_resolvable(struct bytes reason)
            bytes_have_prefix(reason, PLACE_ANTI_AFFINITY_PREFIX);
 }
 
+/* Returns true if the pod needs more devices than the chosen victims have, and the free ones are a
+ * neighbor's. A tenant could otherwise take them by displacing a small pod of its own. */
+static bool takes_devices_out_of_turn(struct preemptor *preemptor, uint32_t ordinal, uint64_t node)
+{
+    uint64_t freed[PLACE_AMOUNTS_MAX] = {0};
+    for (size_t i = 0; i < preemptor->count; i++)
+        for (size_t j = 0; j < preemptor->need.count && preemptor->occupants[i].is_victim; j++)
+            freed[j] += preemptor->occupants[i].amounts[j];
+    const bool is_allowed = room_allows_preemption(
+        preemptor->ctx, preemptor->workload, preemptor->spec, ordinal, node,
+        freed + PLACE_EXTENDED_AT, preemptor->need.count - PLACE_EXTENDED_AT);
+    preemptor->is_provisional |= !is_allowed; /* The neighbor may stop waiting. */
+    return !is_allowed;
+}
+
 /* Returns the node where preemption costs the least. Returns 0 if preemption cannot help or is not
  * needed. */
 static uint64_t cheapest_node(struct preemptor *preemptor, struct candidates *candidates,
@@ -395,7 +410,8 @@ static uint64_t cheapest_node(struct preemptor *preemptor, struct candidates *ca
         preemptor->is_provisional |= price.count == 0;
         if (price.count == 0)
             return 0;
-        if (best_node == 0 || place_cost_is_less(&price, &best)) {
+        if ((best_node == 0 || place_cost_is_less(&price, &best)) &&
+            !takes_devices_out_of_turn(preemptor, ordinal, node)) {
             best = price;
             best_node = node;
         }

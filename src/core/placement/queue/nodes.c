@@ -14,8 +14,7 @@
 /* Larger amounts count as this one, so that no sum of allotments overflows. It is 256 TiB. */
 #define AMOUNT_MAX (UINT64_C(1) << 48)
 
-/* Returns `columns_count` if the resource has no column. */
-static size_t column_of(const struct place_queue *queue, struct bytes name)
+size_t queue_column_of(const struct place_queue *queue, struct bytes name)
 {
     size_t column = COLUMN_EXTENDED;
     while (column < queue->columns_count && !bytes_equal_string(name, queue->names[column]))
@@ -25,7 +24,7 @@ static size_t column_of(const struct place_queue *queue, struct bytes name)
 
 static void add_column(struct place_queue *queue, struct bytes name)
 {
-    if (queue->columns_count == COLUMNS_MAX || column_of(queue, name) < queue->columns_count)
+    if (queue->columns_count == COLUMNS_MAX || queue_column_of(queue, name) < queue->columns_count)
         return;
     char *text = mem_strndup((const char *)name.data, name.size_bytes);
     queue->is_device[queue->columns_count] = model_extended_unit_bytes(text) == 0;
@@ -57,7 +56,7 @@ struct amounts queue_amounts(const struct place_queue *queue, const struct model
     struct amounts amounts = {{1, bounded(requests->cpu_milli), bounded(requests->memory_bytes),
                                bounded(requests->ephemeral_bytes)}};
     for (size_t i = 0; i < requests->extended_count; i++) {
-        const size_t column = column_of(queue, bytes_of_string(requests->extended[i].name));
+        const size_t column = queue_column_of(queue, bytes_of_string(requests->extended[i].name));
         if (column < queue->columns_count)
             amounts.of[column] = bounded(requests->extended[i].count);
     }
@@ -71,7 +70,7 @@ static struct amounts amounts_of_resources(const struct place_queue *queue,
                                bounded(resources->memory_bytes),
                                bounded(resources->ephemeral_bytes)}};
     for (size_t i = 0; i < resources->devices_count; i++) {
-        const size_t column = column_of(queue, resources->devices[i].name);
+        const size_t column = queue_column_of(queue, resources->devices[i].name);
         if (column < queue->columns_count)
             amounts.of[column] = resources->devices[i].count;
     }
@@ -126,8 +125,8 @@ bool queue_add_shared_gpu(const struct place_queue *queue, size_t node, uint64_t
     for (size_t i = 0; i < known->shared_gpus_count && group != 0; i++) {
         if (known->shared_gpus[i].group != group)
             continue;
-        const size_t gpus = column_of(queue, bytes_of_string(MODEL_GPU)),
-                     memory = column_of(queue, bytes_of_string(MODEL_GPU_MEMORY));
+        const size_t gpus = queue_column_of(queue, bytes_of_string(MODEL_GPU)),
+                     memory = queue_column_of(queue, bytes_of_string(MODEL_GPU_MEMORY));
         if (gpus == queue->columns_count || (memory < queue->columns_count &&
                                              requests->of[memory] > known->shared_gpus[i].free_mib))
             return false;

@@ -4,6 +4,8 @@
 
 #include "base/assert.h"
 #include "base/bisect.h"
+#include "base/bytes.h"
+#include "base/text.h"
 #include "src/core/placement/published_hash.h"
 #include "src/core/placement/queue/queue_internal.h"
 
@@ -94,14 +96,24 @@ static void note_lack_of_quota(const struct entry *entry, struct place_room *roo
     room->quota_resource = limit->resource;
 }
 
+static const struct entry *entry_of(const struct place_seeker *seeker)
+{
+    return seeker->entry != 0 ? seeker->account->entries[seeker->entry - 1] : NULL;
+}
+
+/* Returns the number of the first allotment that does not precede the entry, which may be NULL. */
+static uint32_t horizon_of(const struct entry *entry)
+{
+    return entry != NULL && entry->plan.horizon != 0 ? entry->plan.horizon : UINT32_MAX;
+}
+
 struct place_room place_queue_room(const struct place_queue *queue,
                                    const struct place_seeker *seeker, uint64_t node)
 {
     ASSERT(queue->has_plan);
     const size_t index = queue_find_node(queue, node);
-    const struct entry *own =
-        seeker->entry != 0 ? seeker->account->entries[seeker->entry - 1] : NULL;
-    const uint32_t horizon = own != NULL && own->plan.horizon != 0 ? own->plan.horizon : UINT32_MAX;
+    const struct entry *own = entry_of(seeker);
+    const uint32_t horizon = horizon_of(own);
     const struct amounts requests =
         own != NULL ? own->shape->requests : queue_amounts(queue, seeker->requests);
     struct place_room room = {.ahead = NULL};
@@ -146,6 +158,28 @@ struct place_room place_queue_room(const struct place_queue *queue,
         room.is_reserved = ahead->is_reservation;
     }
     return room;
+}
+
+bool place_queue_devices_are_due(const struct place_queue *queue, const struct place_seeker *seeker,
+                                 uint64_t node, const char *name, uint64_t count)
+{
+    ASSERT(queue->has_plan);
+    const size_t index = queue_find_node(queue, node),
+                 column = queue_column_of(queue, bytes_of_string(name));
+    const uint32_t horizon = horizon_of(entry_of(seeker));
+    int64_t due = 0;
+    if (count == 0 || index == SIZE_MAX || column == queue->columns_count ||
+        !queue->is_device[column])
+        return false;
+    for (uint32_t at = queue->nodes[index].last_allotment; at != 0;
+         at = queue->allotments[at - 1].previous) {
+        const struct allotment *allotment = &queue->allotments[at - 1];
+        if (at < horizon &&
+            !string_equal(allotment->entry->account->tenant->name, seeker->namespace_name))
+            due += allotment->entry->shape->requests.of[column] * allotment->count;
+    }
+    const int64_t left = queue_row(queue, index, ROW_FREE)[column] - due;
+    return due > 0 && (left <= 0 || (uint64_t)left < count);
 }
 
 const uint8_t *place_queue_reserved_for(const struct place_queue *queue, uint64_t node)

@@ -213,6 +213,8 @@ static inline int64_t *queue_row(const struct place_queue *queue, size_t node, e
 {
     return queue->rows + (node * ROWS_COUNT + row) * queue->columns_count;
 }
+/* Returns `columns_count` if the resource has no column. */
+size_t queue_column_of(const struct place_queue *queue, struct bytes name);
 void queue_add_columns(struct place_queue *queue, const struct model_requests *requests);
 struct amounts queue_amounts(const struct place_queue *queue,
                              const struct model_requests *requests);

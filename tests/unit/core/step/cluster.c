@@ -234,7 +234,8 @@ void cluster_start(struct cluster *cluster, size_t index)
     config->self.address.port = address.port;
     config->self.capacity =
         (struct wire_resources){.cpu_milli = 1000, .memory_bytes = 1 << 30, .pods = 10};
-    struct wire_device_count gpu = {.name = bytes_of_string("example.com/gpu"), .count = 1};
+    struct wire_device_count gpu = {.name = bytes_of_string("example.com/gpu"),
+                                    .count = 1u + peer->more_gpus};
     config->self.capacity.devices = &gpu;
     config->self.capacity.devices_count = peer->has_gpu;
     config->self.unschedulable = peer->cordoned;

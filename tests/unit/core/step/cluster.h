@@ -54,6 +54,7 @@ struct peer {
     struct signer signer;        /* Likewise. */
     bool behind_nat;             /* Likewise. Only its record says so. */
     bool has_gpu;                /* Applies from the next start. */
+    uint8_t more_gpus;           /* Likewise. How many it has beside the first. */
     bool cordoned;               /* Applies from the next start. */
     bool safe_mode;              /* Applies from the next start. */
     bool has_object;             /* The next start finds an object on disk. */

@@ -452,6 +452,42 @@ static void start_cluster(bool has_second_gpu)
     cluster_run(&c, 1000);
 }
 
+static void put_job_for_all_gpus(char name)
+{
+    char text[600];
+    TEXT_FORMAT(text,
+                "{'apiVersion':'batch/v1','kind':'Job','metadata':{'name':'@'},'spec':{'template':{"
+                "'spec':{'restartPolicy':'Never','containers':[{'name':'c','image':'a/b:1',"
+                "'resources':{'limits':{'example.com/gpu':'%d'}}}]}}}}",
+                1 + c.peers[0].more_gpus);
+    put("jobs.batch", name, text);
+}
+
+/* The tenant's model has one of two GPUs, and the other is reserved for the neighbor. In the second
+ * run, the node has only the model's. */
+START_TEST(a_tenant_takes_no_reserved_gpu_by_displacing_its_own_model)
+{
+    cluster_fini(&c);
+    cluster_init(&c, NODES, 1000);
+    c.pods_run = c.peers[0].has_gpu = true;
+    c.peers[0].more_gpus = _i == 0;
+    for (size_t i = 0; i < NODES; i++)
+        cluster_start(&c, i);
+    cluster_agree(&c, 10000);
+    enter_tenant('a');
+    put_model('a');
+    enter_tenant('b');
+    put_job_for_all_gpus('n');
+    space = "ta";
+    put_job_for_all_gpus('j');
+    (void)survey(40000, false);
+    ck_assert(runs("jobs.batch/ta/j") == (_i == 1));
+    delete_object("jobs.batch/tb/n");
+    (void)survey(5000, false);
+    ck_assert(runs("jobs.batch/ta/j"));
+}
+END_TEST
+
 static void put_update(const char *resource)
 {
     char text[700];
@@ -911,6 +947,7 @@ int main(void)
                         0, 3);
     tcase_add_loop_test(tcase, a_tenant_does_not_skip_the_queue_with_an_update, 0, 2);
     tcase_add_loop_test(tcase, a_tenant_does_not_skip_the_queue, 0, 3);
+    tcase_add_loop_test(tcase, a_tenant_takes_no_reserved_gpu_by_displacing_its_own_model, 0, 2);
     tcase_add_loop_test(tcase, jobs_wait_for_their_quota, 0, 2);
     tcase_add_loop_test(tcase, a_model_takes_its_quota_back_from_a_lower_priority, 0, 3);
     tcase_add_loop_test(tcase, a_job_that_a_quota_forbids_never_has_a_place, 0, 4);
