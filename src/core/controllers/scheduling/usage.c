@@ -48,6 +48,7 @@ void usage_record(struct quota_meter *meter, struct control_workload *workload,
             own.assigned_wall_ms = max_u64(own.assigned_wall_ms, pod->created_wall_ms);
         if (!pod_holds_resources(store, pod))
             continue;
+        own.has_started |= pod->attempt > 0;
         if (is_plain(store, workload, &own, pod))
             own.running_count++;
         else

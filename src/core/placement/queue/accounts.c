@@ -210,6 +210,8 @@ void place_account_reset(struct place_queue *queue, struct place_account **accou
     own->is_batch = workload->is_batch;
     own->missing_count = workload->missing_count;
     set_kept_nodes(own, workload->kept_nodes, workload->kept_count);
+    if (workload->has_started)
+        own->began_behind = own->keeps_position = false;
     if (workload->assigned_wall_ms > own->assigned_wall_ms)
         note_assigned(own, workload);
     remove_entries(own);

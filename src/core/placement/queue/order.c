@@ -23,22 +23,35 @@ bool entry_is_of_ticket_kind(const struct entry *entry)
     return reservation->is_ahead && (entry->shape->kinds & ~reservation->kinds) == 0;
 }
 
+/* A pod that cannot reserve is not covered. Only its own node knows that the pod of a DaemonSet
+ * waits, so it could spend the same ticket on every node. */
 uint64_t entry_ticket(const struct entry *entry)
 {
     const struct reservation *reservation = &entry->account->tenant->reservation;
     const bool is_covered =
         reservation->account != NULL && reservation->priority == entry->priority &&
-        entry_is_of_ticket_kind(entry) &&
+        entry_is_of_ticket_kind(entry) && entry->shape->traits.may_reserve &&
         (entry->standing == PLACE_AWAITED ||
          (entry->standing == PLACE_NEW && compare_ages(entry->account, reservation->account) <= 0));
     return is_covered ? reservation->ticket : 0;
 }
 
+/* Returns the entry's ticket at this point of a walk. A ticket gives one pod or gang its place. */
+static uint64_t unspent_ticket(const struct entry *entry)
+{
+    const struct place_account *spender = entry->account->tenant->walk.spender;
+    const bool is_left =
+        spender == NULL || (spender == entry->account && entry->shape->traits.is_gang);
+    return is_left ? entry_ticket(entry) : 0;
+}
+
 /* Returns the standing that counts between namespaces. */
 static enum place_standing standing_of(const struct entry *entry)
 {
-    if (entry_ticket(entry) != 0)
+    if (unspent_ticket(entry) != 0)
         return PLACE_BEGUN;
+    if (entry->standing == PLACE_BEGUN && entry->account->keeps_position)
+        return PLACE_NEW;
     return entry->standing == PLACE_AWAITED ? PLACE_NEW : entry->standing;
 }
 
@@ -66,7 +79,7 @@ static int compare_tenants(const struct tenant *left, const struct tenant *right
     const struct entry *a = left->walk.entry, *b = right->walk.entry;
     int order = compare_u64(standing_of(a), standing_of(b));
     if (order == 0)
-        order = standing_of(a) == PLACE_BEGUN ? compare_u64(entry_ticket(a), entry_ticket(b))
+        order = standing_of(a) == PLACE_BEGUN ? compare_u64(unspent_ticket(a), unspent_ticket(b))
                                               : compare_u64(left->walk.share, right->walk.share);
     if (order == 0 && standing_of(a) == PLACE_NEW)
         order = compare_u64(waiting_since(left), waiting_since(right));
@@ -136,6 +149,8 @@ static struct entry *advance_tenant(struct tenant *tenant, uint32_t count)
 {
     struct entry *entry = tenant->walk.entry, *next = NULL;
     if (count > 0) {
+        if (unspent_ticket(entry) != 0)
+            tenant->walk.spender = entry->account;
         usage_add(&tenant->walk.usage, &entry->shape->requests, count);
         tenant->walk.placed_count += count;
         if (tenant->walk.placed_count < entry->count)

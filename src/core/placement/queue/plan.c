@@ -248,18 +248,31 @@ static bool may_reserve(const struct planner *planner, const struct entry *entry
            queue_places(planner->queue, planner->most_eventual.of, &entry->shape->requests) > 0;
 }
 
-/* Returns true if another namespace has reserved what the entry needs, at the same priority. The
- * node does not matter, because both reservations move to whichever node frees capacity first. */
+/* Returns true if another namespace has a place or a reservation at the same priority. Its node
+ * and its devices do not matter, because precedence counts on all nodes, and for their CPUs too. */
 static bool follows_competitor(const struct place_queue *queue, const struct entry *entry)
 {
     for (uint32_t i = 0; i < queue->allotments_count; i++) {
         const struct entry *other = queue->allotments[i].entry;
-        if (queue->allotments[i].is_reservation && other->priority == entry->priority &&
-            other->account->tenant != entry->account->tenant &&
-            (other->shape->kinds == 0 || (other->shape->kinds & entry->shape->kinds) != 0))
+        if (other->priority == entry->priority && other->account->tenant != entry->account->tenant)
             return true;
     }
     return false;
+}
+
+/* A gang can begin on a node that an earlier pod cannot use, which must not take its other pods
+ * past that one. An atomic gang still goes ahead while it has its places, because its first pods
+ * raise its share. The last plan before it has begun decides whether it was behind. */
+static void note_beginning(const struct place_queue *queue, const struct entry *entry,
+                           bool has_place)
+{
+    struct place_account *account = entry->account;
+    if (entry->standing == PLACE_BEGUN) {
+        account->keeps_position |= account->began_behind && !has_place;
+        return;
+    }
+    account->began_behind = follows_competitor(queue, entry);
+    account->keeps_position = account->began_behind && !entry->shape->traits.is_atomic;
 }
 
 static void reserve_places(struct planner *planner, struct entry *entry, uint32_t count)
@@ -270,7 +283,7 @@ static void reserve_places(struct planner *planner, struct entry *entry, uint32_
     const uint32_t first = queue->allotments_count;
     if (count_places(planner, entry, ROW_EVENTUAL, count) < count)
         return;
-    entry->plan.is_behind = follows_competitor(queue, entry);
+    entry->plan.is_behind = entry->account->keeps_position || follows_competitor(queue, entry);
     allot_best(planner, entry, ROW_EVENTUAL, count);
     entry->plan.yields =
         planner->has_placed && count_places(planner, entry, ROW_FREE, count) == count;
@@ -325,6 +338,8 @@ static uint32_t plan_step(void *context, struct entry *entry, uint32_t placed_co
                         : (uint32_t)min_u64(place_pod(planner, entry, placed_count), allowed_count);
     entry->plan.outcome = (struct place_outcome){placed_count + count, .is_next = count == 0};
     planner->has_placed |= count > 0;
+    if (traits->is_gang)
+        note_beginning(queue, entry, count > 0);
     shape_plan_quota(entry->shape, count, 0);
     if (count == 0)
         blame_reservations(planner, entry, traits->is_atomic ? missing_count : 1);

@@ -47,7 +47,7 @@ struct entry {
         uint64_t shortfall;  /* What its reservation lacks; see `struct option`. */
         bool keeps_idle;     /* Its reservation denies a later pod a place. */
         bool yields;         /* A ticket would take the place of an earlier pod. */
-        bool is_behind;      /* An earlier reservation competes with its own. */
+        bool is_behind;      /* An earlier place or reservation competes with it. */
         bool delays_service;
     } plan, reported;
     uint64_t reported_epoch;
@@ -131,6 +131,7 @@ struct tenant {
         uint32_t placed_count;
         struct usage usage;
         uint64_t share;
+        const struct place_account *spender; /* The ticket has given it a place; or NULL. */
         bool has_reserved;
     } walk;
     char text[];
@@ -144,6 +145,8 @@ struct place_account {
     uint64_t hlc;
     bool is_batch, is_offer;
     bool has_waited; /* One of its entries has lacked a place. */
+    /* A competitor preceded its gang, which then may gain no precedence; see `note_beginning`. */
+    bool began_behind, keeps_position;
     struct usage usage;
     struct charge *charges;
     uint32_t charges_count, charges_capacity;

@@ -1,6 +1,6 @@
 /* Tracks reservations from one plan to the next. A reservation holds capacity for a pod that does
  * not fit yet, and is free until that denies a later pod a place. It then gets a *ticket*, which
- * lapses unless the shortfall keeps shrinking. Once no competing reservation precedes it, the
+ * lapses unless the shortfall keeps shrinking. Once no competitor precedes it, the
  * ticket also ranks it ahead of the fair-share order. Otherwise a newcomer could take the capacity
  * that was kept idle. */
 #include "base/minmax.h"
@@ -30,20 +30,25 @@ static void release_ticket(struct reservation *reservation)
 }
 
 /* A ticket is one turn ahead of the shares. If it outlasted the start of a pod that it covers, a
- * namespace could pass any number of older Jobs through the capacity that it keeps idle. */
+ * namespace could pass any number of older Jobs, or of the holder's other pods, through the
+ * capacity that it keeps idle. A gang needs it until its last pod. */
 void reservation_spend(const struct place_account *account, int32_t priority)
 {
     struct reservation *reservation = &account->tenant->reservation;
-    if (reservation->account == NULL || reservation->account == account ||
-        reservation->priority != priority)
+    const bool is_holder = reservation->account == account;
+    if (reservation->account == NULL || reservation->priority != priority ||
+        (is_holder && account->entries_count > 0 && account->entries[0]->shape->traits.is_gang))
         return;
-    bool is_covered = account->is_batch && compare_ages(account, reservation->account) < 0;
+    bool is_covered =
+        is_holder || (account->is_batch && compare_ages(account, reservation->account) < 0);
     for (uint32_t i = 0; i < account->entries_count; i++)
         is_covered |= entry_ticket(account->entries[i]) != 0;
     if (!is_covered)
         return;
     release_ticket(reservation);
     reservation->until_boot_ms = 0;
+    if (is_holder)
+        reservation->lapses_count = 0;
     account->queue->has_plan = false;
 }
 

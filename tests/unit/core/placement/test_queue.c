@@ -30,6 +30,9 @@ struct job {
     uint64_t cpus;
     uint32_t barred;            /* Missing pods that no node may run. */
     const uint64_t *kept_nodes; /* For a gang, the node of each of the `running` pods; or NULL. */
+    uint64_t node;              /* The only one that may run its pods; or 0. */
+    bool is_daemon, has_started;
+    bool is_loose; /* A gang whose pods get their places one by one. */
 };
 
 static void set(uint16_t number, struct job job)
@@ -51,6 +54,7 @@ static void set(uint16_t number, struct job job)
                                  .assigned_wall_ms = job.assigned_wall_ms,
                                  .priority = job.priority,
                                  .is_batch = !job.is_service,
+                                 .has_started = job.has_started,
                                  .requests = &requests,
                                  .running_count = job.running,
                                  .missing_count = job.waiting + job.barred,
@@ -59,12 +63,15 @@ static void set(uint16_t number, struct job job)
     place_account_charge_quotas(accounts[number], &limit, job.quota > 0);
     const struct place_demand demand = {
         .requests = &requests,
-        .nodes = nodes,
-        .nodes_count = NODES_COUNT,
+        .nodes = job.node != 0 ? &job.node : nodes,
+        .nodes_count = job.node != 0 ? 1 : NODES_COUNT,
         .count = job.waiting,
         .priority = job.priority,
-        .standing = job.is_lost ? PLACE_LOST : PLACE_NEW,
-        .traits = {job.is_gang, job.is_gang, .may_reserve = true, .is_charged = job.is_service},
+        .standing = job.is_lost                      ? PLACE_LOST
+                    : job.is_gang && job.running > 0 ? PLACE_BEGUN
+                                                     : PLACE_NEW,
+        .traits = {job.is_gang, job.is_gang && !job.is_loose && job.running == 0,
+                   .may_reserve = !job.is_daemon, .is_charged = job.is_service},
         .limits = &limit,
         .limits_count = job.quota > 0};
     if (job.waiting > 0)
@@ -309,11 +316,13 @@ START_TEST(a_ticket_lets_only_one_older_job_go_ahead)
     set(9, (struct job){"a", 1, .running = 10});
     submit(3, "a", GPUS);
     submit(4, "a", 1);
-    use(2, GPUS, GPUS);
+    use(3, GPUS, GPUS);
     ck_assert_str_eq(order(), "3*4");
     submit(5, "b", 1);
     submit(2, "a", 1);
     ck_assert(placed(2) == 1 && placed(5) == 0);
+    use(2, GPUS, GPUS);
+    ck_assert(placed(2) == 1 && placed(5) == 1);
     set(2, (struct job){"a", 1, .running = 1, .assigned_wall_ms = 10});
     use(3, GPUS, GPUS);
     submit(1, "a", 1);
@@ -397,11 +406,118 @@ START_TEST(a_ticket_covers_no_other_devices)
     set(0, (struct job){"a", 1, .running = 12});
     set(2, (struct job){"a", .waiting = 1, .cpus = CPUS});
     set(3, (struct job){"a", .waiting = NODES_COUNT, .cpus = 2});
-    submit(4, "b", 1);
     ck_assert_int_eq(strncmp(order(), "2*", 2), 0);
+    submit(4, "b", 1);
     submit(_i == 0 ? 1 : 2, "a", 1);
     use(GPUS - 1, GPUS, GPUS);
     ck_assert_uint_eq(placed(4), 1);
+}
+END_TEST
+
+/* Namespace "a" has the larger share. Its workload 2 reserves node 2, which workload 3 wants. */
+static void reserve_second_node(void)
+{
+    set(0, (struct job){"a", 1, .running = 10});
+    set(2, (struct job){"a", GPUS, .waiting = 1, .node = 2});
+    set(3, (struct job){"a", 1, .waiting = 1, .node = 2});
+    use(GPUS, 2, GPUS);
+    ck_assert_uint_eq(placed(3), 0);
+}
+
+/* The neighbor's reservation turns into a place, which it keeps until its pod is assigned. */
+START_TEST(a_ticket_overtakes_no_earlier_place)
+{
+    set(4, (struct job){"b", 1, .waiting = 1, .node = 1});
+    reserve_second_node();
+    use(GPUS - 1, 2, GPUS);
+    ck_assert_uint_eq(placed(4), 1);
+    set(1, (struct job){"a", 1, .waiting = 1, .node = 1});
+    ck_assert(placed(4) == 1 && placed(1) == 0);
+}
+END_TEST
+
+/* The neighbor needs the same CPUs, beside its GPU. */
+START_TEST(a_ticket_for_cpus_overtakes_no_pod_with_devices)
+{
+    used_cpus = 2;
+    use(0, 0, 0);
+    set(0, (struct job){"a", .running = 2, .cpus = 2});
+    set(1, (struct job){"b", 1, .waiting = 1, .cpus = CPUS, .node = 1});
+    set(2, (struct job){"a", .waiting = 1, .cpus = CPUS, .node = 2});
+    set(3, (struct job){"a", .waiting = 1, .cpus = 2, .node = 2});
+    ck_assert_uint_eq(placed(3), 0);
+    ck_assert_int_eq(order()[0], '1');
+}
+END_TEST
+
+START_TEST(a_ticket_covers_no_pod_of_a_daemonset)
+{
+    set(1, (struct job){"a", 1, .waiting = 1, .node = 1, .is_service = true, .is_daemon = true});
+    reserve_second_node();
+    set(4, (struct job){"b", 1, .waiting = 1, .node = 1});
+    use(GPUS - 1, 2, GPUS);
+    ck_assert(placed(4) == 1 && placed(1) == 0);
+}
+END_TEST
+
+/* The holder has several pods, which would all fit at once. */
+START_TEST(a_ticket_gives_one_place)
+{
+    set(0, (struct job){"a", 1, .running = 8});
+    set(1, (struct job){"a", 1, .waiting = GPUS, .cpus = 1});
+    set(2, (struct job){"a", .waiting = NODES_COUNT, .cpus = CPUS});
+    ck_assert_str_eq(order(), "1*2");
+    set(3, (struct job){"b", 1, .waiting = GPUS});
+    use(0, GPUS, GPUS);
+    ck_assert(placed(1) == 1 && placed(3) == GPUS - 1);
+}
+END_TEST
+
+/* The holder's first slot stays vacant, for example because its volume is on a full node. */
+START_TEST(a_ticket_ends_with_any_pod_of_its_holder)
+{
+    reserve_second_node();
+    set(4, (struct job){"b", 1, .waiting = 1, .node = 1});
+    ck_assert_int_eq(order()[0], '2');
+    set(2, (struct job){"a", GPUS, .waiting = 1, .running = 1, .assigned_wall_ms = 10, .node = 2});
+    ck_assert_int_eq(order()[0], '4');
+}
+END_TEST
+
+/* The first rank takes a GPU that the neighbor cannot use, and the second needs the neighbor's. In
+ * the second run, the neighbor arrives after the gang has begun. */
+START_TEST(a_gang_overtakes_nobody_by_beginning)
+{
+    const struct job neighbor = {"b", 1, .waiting = 1, .node = 1};
+    set(0, (struct job){"a", 1, .running = 8});
+    if (_i == 0)
+        set(1, neighbor);
+    set(2, (struct job){"a", 1, .waiting = 2, .is_gang = true, .is_loose = true});
+    use(GPUS, GPUS - 1, GPUS);
+    ck_assert_uint_eq(placed(2), 1);
+    set(2, (struct job){"a", 1, .waiting = 1, .running = 1, .is_gang = true, .is_loose = true});
+    set(1, neighbor);
+    use(GPUS - 1, GPUS, GPUS);
+    ck_assert(placed(1) == (_i == 0) && placed(2) == (_i == 1));
+}
+END_TEST
+
+/* The gang fits beside the neighbor's reservation, and its namespace then fills one of its places.
+ * In the second run, it has run by then. In the third, it keeps the place. */
+START_TEST(a_gang_overtakes_nobody_by_giving_up_a_place)
+{
+    set(0, (struct job){"a", 1, .running = 8});
+    set(1, (struct job){"b", 1, .waiting = 1, .node = 1});
+    set(2, (struct job){"a", 1, .waiting = 2, .is_gang = true});
+    use(GPUS, GPUS - 1, GPUS - 1);
+    ck_assert_uint_eq(placed(2), 2);
+    if (_i < 2)
+        set(2, (struct job){"a", 1, .running = 2, .is_gang = true, .has_started = _i == 1});
+    set(2, (struct job){"a", 1, .waiting = 1, .running = 1, .is_gang = true});
+    use(GPUS, GPUS, GPUS - (_i == 2));
+    ck_assert_uint_eq(placed(2), _i == 2);
+    use(GPUS - 1, GPUS, GPUS - (_i == 2));
+    ck_assert_int_eq(order()[0], _i == 0 ? '1' : '2');
 }
 END_TEST
 
@@ -535,6 +651,13 @@ int main(void)
     tcase_add_test(tests, a_reservation_behind_another_gets_no_ticket);
     tcase_add_test(tests, a_ticket_overtakes_no_earlier_reservation);
     tcase_add_loop_test(tests, a_ticket_covers_no_other_devices, 0, 2);
+    tcase_add_test(tests, a_ticket_overtakes_no_earlier_place);
+    tcase_add_test(tests, a_ticket_for_cpus_overtakes_no_pod_with_devices);
+    tcase_add_test(tests, a_ticket_covers_no_pod_of_a_daemonset);
+    tcase_add_test(tests, a_ticket_gives_one_place);
+    tcase_add_test(tests, a_ticket_ends_with_any_pod_of_its_holder);
+    tcase_add_loop_test(tests, a_gang_overtakes_nobody_by_beginning, 0, 2);
+    tcase_add_loop_test(tests, a_gang_overtakes_nobody_by_giving_up_a_place, 0, 3);
     tcase_add_test(tests, an_older_job_does_not_renew_a_ticket);
     tcase_add_test(tests, work_that_cannot_fit_blocks_nobody);
     tcase_add_loop_test(tests, a_gang_does_not_reserve_the_places_of_its_own_pods, 0, 2);

@@ -64,7 +64,8 @@ struct place_workload {
     wall_ms_t written_wall_ms;  /* The time of that write. */
     wall_ms_t assigned_wall_ms; /* When its newest pod was assigned; 0 if it has none. */
     int32_t priority;
-    bool is_batch; /* Its pods end by themselves. */
+    bool is_batch;    /* Its pods end by themselves. */
+    bool has_started; /* It is a gang whose ranks hold their resources for an attempt. */
     const struct model_requests
         *requests; /* Of each of the `running_count` pods, if there are any. */
     uint32_t running_count;
