@@ -85,6 +85,14 @@ void h2_schedule(struct h2 *h2)
 
 /* ---- nghttp2 callbacks; nghttp2 has already validated the fields (RFC 9113 8) */
 
+/* Returns the result of a callback that may have taken long. One read can hold thousands of
+ * requests or DATA frames. Routing a request can take milliseconds, and each frame is a write. */
+static int pause_if_overdue(struct h2 *h2)
+{
+    h2->is_interrupted = read_scheduler_is_overdue();
+    return h2->is_interrupted ? NGHTTP2_ERR_PAUSE : 0;
+}
+
 static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame, void *user)
 {
     struct h2 *h2 = user;
@@ -117,9 +125,7 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
     if (frame->headers.cat == NGHTTP2_HCAT_REQUEST)
         h2_request_add_field(request, (struct bytes){name, name_bytes},
                              (struct bytes){value, value_bytes});
-    /* One read can hold thousands of requests, and routing each can take milliseconds. */
-    h2->is_interrupted = read_scheduler_is_overdue();
-    return h2->is_interrupted ? NGHTTP2_ERR_PAUSE : 0;
+    return pause_if_overdue(h2);
 }
 
 static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *user)
@@ -145,7 +151,7 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const ui
     (void)nghttp2_session_consume_connection(session, size_bytes);
     if (request != NULL)
         h2_request_add_body(request, (struct bytes){data, size_bytes});
-    return 0;
+    return pause_if_overdue(user);
 }
 
 static int on_stream_close(nghttp2_session *session, int32_t id, uint32_t code, void *user)

@@ -335,21 +335,34 @@ static void deliver_postponed(struct stream *stream)
     stream_end_read();
 }
 
-/* Reads without libuv, so that the scheduler can measure the time that the input takes. */
+/* Reads without libuv, so that the scheduler can measure the time that the input takes. Returns
+ * true if the kernel may have more. */
+static bool read_once(struct stream *stream)
+{
+    const uv_buf_t buffer = read_buffer(stream);
+    int fd;
+    if (stream->paused || uv_fileno((uv_handle_t *)&stream->tcp, &fd) < 0)
+        return false;
+    const ssize_t count = read(fd, buffer.base, buffer.len);
+    if (count >= 0 || (errno != EAGAIN && errno != EINTR))
+        on_read((uv_stream_t *)&stream->tcp, count > 0 ? count : UV_EOF, &buffer);
+    return count == (ssize_t)buffer.len;
+}
+
+/* libuv reports further input only after the time slice. A stream that waited for that would get
+ * one read in each slice, and a flood from many connections would get the rest. */
 static void on_scheduled(void *user)
 {
     struct stream *stream = user;
-    const uv_buf_t buffer = read_buffer(stream);
-    int fd;
+    bool may_have_more = true;
     if (!stream->paused)
         (void)uv_read_start((uv_stream_t *)&stream->tcp, on_alloc, on_read);
-    if (stream->is_interrupted) {
+    if (stream->is_interrupted)
         deliver_postponed(stream);
-    } else if (!stream->paused && uv_fileno((uv_handle_t *)&stream->tcp, &fd) == 0) {
-        const ssize_t count = read(fd, buffer.base, buffer.len);
-        if (count >= 0 || (errno != EAGAIN && errno != EINTR))
-            on_read((uv_stream_t *)&stream->tcp, count > 0 ? count : UV_EOF, &buffer);
-    }
+    else
+        may_have_more = read_once(stream);
+    if (may_have_more && !stream->closed && !stream->paused)
+        await_scheduler(stream);
 }
 
 void stream_pause(struct stream *stream)

@@ -171,6 +171,23 @@ class IngressPort(TlsPort, unittest.TestCase):
                 continue
         self.expect_to_wait(flood)
 
+    def test_one_connection_gets_the_whole_time_of_its_address(self):
+        """With one read in each time slice, the upload would outlast the flood."""
+        port, process = self.start("rsa:4096")
+        self.edge.feed(routes("m", ("m", "/", False, "a"), model="chat"))
+        flood, other = [self.connect(port, "127.0.0.2") for _ in range(400)], self.connect(self.edge.http, "127.0.0.3")
+        body = b'{"a":"%s","model":"none"}' % (b"a" * 4000000)
+        request = b"POST / HTTP/1.1\r\nHost: m\r\nContent-Length: %d\r\n\r\n" % len(body) + body
+        for _ in range(6):  # The proxy uses small reads while it holds this much.
+            self.connect(self.edge.http, "127.0.0.2").sendall(request[:-20])
+        self.handshake(port)
+        with stopped(process):
+            for link in flood:
+                link.sendall(hello("a"))
+        other.sendall(request)
+        self.assertIn(b" 404 ", other.recv(99))
+        self.expect_to_wait(flood)
+
     def expect_pod_not_to_delay_another(self, is_http2, clients_count, response):
         self.start("ec")
         hostile = self.enterContext(socket.create_server(("127.0.0.2", 0), backlog=clients_count))
@@ -213,6 +230,24 @@ class IngressPort(TlsPort, unittest.TestCase):
             self.assertEqual(sorted(streams), [0, *range(1, 240, 2)])
             # nghttp2 sends the reply to a PING first, unless the proxy has stopped reading before it.
             self.assertNotEqual(streams[0], 0)
+
+    def test_small_http2_data_frames_are_interrupted_and_resumed(self):
+        """Each frame of 10 bytes causes a write to a pod."""
+        _, process = self.start("ec")
+        link, count, size = self.connect(self.edge.http), 125, 48
+        link.sendall(PREFACE + b"".join(frame2(1, 4, 2 * i + 1, GET + b"a") for i in range(count)))
+        upstreams = [self.enterContext(self.pod.accept()[0]) for _ in range(count)]
+        for upstream in upstreams:
+            upstream.recv(65536)
+        with stopped(process):
+            link.sendall(frame2(1, 5, 2 * count + 1, GET + b"n") + b"".join(frame2(0, 0, 2 * i + 1, b"x") for i in range(count)) * size +
+                         frame2(6, 0, 0, bytes(8)))
+        reader = self.enterContext(link.makefile("rb"))
+        while (kind := read_frame(reader)[0]) not in (1, 6):
+            continue
+        self.assertEqual(kind, 1)  # The response precedes the reply to the PING.
+        for upstream in upstreams:
+            self.assertEqual(upstream.recv(6 * size, socket.MSG_WAITALL), b"1\r\nx\r\n" * size)
 
     def test_http2_trailers_have_the_limit_of_a_head(self):
         self.start("ec")
