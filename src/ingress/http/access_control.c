@@ -24,11 +24,22 @@ static void await_login(struct downstream *client)
     client->deadline_ms = uv_now(client->http->loop) + LOGIN_MS;
 }
 
+/* Thousands of requests may have waited for the same password. */
 static void on_login_done(void *user, bool matches)
 {
     struct downstream *client = user;
     client->login = NULL;
-    if (matches) {
+    client->has_valid_password = matches;
+    downstream_ready(client);
+}
+
+void access_control_conclude(struct downstream *client)
+{
+    if (client->subrequest != NULL) {
+        subrequest_conclude(client);
+        return;
+    }
+    if (client->has_valid_password) {
         downstream_admit(client);
         return;
     }
@@ -113,6 +124,7 @@ static void end_login(struct downstream *client)
     client->subrequest = NULL;
     client->login = NULL;
     client->realm = NULL;
+    client->has_valid_password = false;
 }
 
 bool access_control_begin(struct downstream *client, const struct route *route,

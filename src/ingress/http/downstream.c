@@ -46,6 +46,7 @@ static void leave_charge(struct downstream *client)
 void downstream_free(struct downstream *client)
 {
     downstream_unready(client);
+    read_scheduler_cancel(&client->timeout);
     exchange_end(client, false);
     leave_charge(client);
     stream_close(client->stream);
@@ -448,8 +449,10 @@ static void on_ready(void *user)
 {
     struct downstream *client = user;
     struct http *http = client->http;
-    if (client->state == CLIENT_LOGIN && client->subrequest != NULL)
-        subrequest_conclude(client);
+    if (client->state == CLIENT_LOGIN)
+        access_control_conclude(client);
+    else if (client->state == CLIENT_HELD)
+        holding_resume(client);
     else if (client->state == CLIENT_MODEL)
         downstream_find_model(client);
     else
@@ -577,6 +580,8 @@ static void on_ended(void *user)
     downstream_free(client);
 }
 
+static void on_timeout(void *user);
+
 struct downstream *downstream_begin(struct http *http, struct stream *stream, struct charge *charge,
                                     bool secure, const char *address)
 {
@@ -590,6 +595,7 @@ struct downstream *downstream_begin(struct http *http, struct stream *stream, st
     stream_set_events(stream, &events);
     client->http = http;
     client->next_step = (struct reader){.read = on_ready, .user = client};
+    client->timeout = (struct reader){.read = on_timeout, .user = client};
     client->charge = charge;
     if (charge->request == NULL) /* Otherwise this is the subrequest of that request. */
         charge->request = client;
@@ -631,15 +637,12 @@ static bool is_late(const struct downstream *client, uint64_t time_ms)
     return time_ms >= client->deadline_ms;
 }
 
-void downstream_check_time(struct downstream *client, uint64_t time_ms)
+/* Does nothing if the client has made progress while it waited for the scheduler. */
+static void on_timeout(void *user)
 {
-    if (!is_late(client, time_ms)) {
-        if (client->state == CLIENT_EXCHANGE || client->state == CLIENT_TUNNEL)
-            exchange_check_pod(client);
-        else if (client->state == CLIENT_HELD && stream_has_hung_up(client->stream))
-            downstream_free(client);
+    struct downstream *client = user;
+    if (filters_enforce_limit(client) || !is_late(client, now_ms(client)))
         return;
-    }
     if (client->state == CLIENT_PROXY_HEADER)
         downstream_free(client);
     else if (client->state == CLIENT_LOGIN)
@@ -650,4 +653,22 @@ void downstream_check_time(struct downstream *client, uint64_t time_ms)
         reject(client, 408);
     else
         finish(client);
+}
+
+void downstream_time_out(struct downstream *client)
+{
+    if (client->connection != NULL)
+        stream_schedule(client->connection, &client->timeout);
+    else /* All mirrored requests count as one address. */
+        read_scheduler_wait(&client->timeout, READ_CLIENTS, (struct reader_key){.ip = {0}});
+}
+
+void downstream_check_time(struct downstream *client, uint64_t time_ms)
+{
+    if (is_late(client, time_ms))
+        downstream_time_out(client);
+    else if (client->state == CLIENT_EXCHANGE || client->state == CLIENT_TUNNEL)
+        exchange_check_pod(client);
+    else if (client->state == CLIENT_HELD && stream_has_hung_up(client->stream))
+        downstream_free(client);
 }

@@ -48,21 +48,31 @@ void filters_write_response(const struct downstream *client, const struct route 
 }
 
 /* A tunnel has no limit, because its response is complete. */
+static bool has_limit(const struct downstream *client)
+{
+    return client->limit_ms != 0 && client->target != NULL && client->state != CLIENT_TUNNEL;
+}
+
+bool filters_enforce_limit(struct downstream *client)
+{
+    if (!has_limit(client) || uv_now(client->http->loop) < client->limit_ms)
+        return false;
+    if (client->responded)
+        downstream_free(client);
+    else
+        downstream_respond(client, 504, "The request has exceeded the timeout of its route.");
+    return true;
+}
+
 static void on_limits(uv_timer_t *timer)
 {
     struct http *http = timer->data;
-    struct downstream *client, *next;
+    struct downstream *client;
     bool has_limits = false;
-    LIST_FOREACH_SAFE(client, &http->clients, entry, next)
-    {
-        if (client->limit_ms == 0 || client->target == NULL || client->state == CLIENT_TUNNEL)
-            continue;
-        if (uv_now(http->loop) < client->limit_ms)
-            has_limits = true;
-        else if (client->responded)
-            downstream_free(client);
-        else
-            downstream_respond(client, 504, "The request has exceeded the timeout of its route.");
+    LIST_FOREACH (client, &http->clients, entry) {
+        has_limits = has_limits || has_limit(client);
+        if (has_limit(client) && uv_now(http->loop) >= client->limit_ms)
+            downstream_time_out(client);
     }
     if (!has_limits)
         uv_timer_stop(timer);

@@ -54,7 +54,9 @@ struct h2_pod {
     struct stream *stream;
     nghttp2_session *session;
     struct h2_heap heap;
-    uv_timer_t later;
+    uint32_t ip;
+    struct reader later; /* Delivers the events of the calls. */
+    uv_timer_t closer; /* Never runs. Closing it frees the connection after the current callback. */
     struct call_list calls;
     size_t requests_count; /* The calls that have a stream. Without any, `stream` has a charge. */
     struct account *idle_account;
@@ -64,12 +66,12 @@ struct h2_pod {
 
 static LIST_HEAD(, h2_pod) open_pods;
 
-static void on_later(uv_timer_t *timer);
 static void on_ended(void *user);
 
 static void schedule(struct h2_pod *pod)
 {
-    uv_timer_start(&pod->later, on_later, 0, 0);
+    if (!uv_is_closing((uv_handle_t *)&pod->closer))
+        read_scheduler_wait_for_pod(&pod->later, pod->ip);
 }
 
 static void flush(struct h2_pod *pod)
@@ -123,8 +125,9 @@ static void disconnect(struct h2_pod *pod)
 static void close_pod(struct h2_pod *pod)
 {
     disconnect(pod);
-    if (!uv_is_closing((uv_handle_t *)&pod->later))
-        uv_close((uv_handle_t *)&pod->later, on_timer_closed);
+    read_scheduler_cancel(&pod->later);
+    if (!uv_is_closing((uv_handle_t *)&pod->closer))
+        uv_close((uv_handle_t *)&pod->closer, on_timer_closed);
 }
 
 /* Closes a retired connection after its last call. */
@@ -309,16 +312,16 @@ static void deliver(struct call *call)
 
 /* Delivers a pending event to one call each time. Iterating is safe: only nghttp2 frees other open
  * calls, and it does not run while `busy` is set. */
-static void on_later(uv_timer_t *timer)
+static void on_later(void *user)
 {
-    struct h2_pod *pod = timer->data;
+    struct h2_pod *pod = user;
     struct call *call, *next;
     LIST_FOREACH_SAFE(call, &pod->calls, entry, next)
     {
         if (call->stream != NULL && pod->connected && !call->connect_notified) {
             call->connect_notified = true;
             stream_part_connected(call->stream);
-            /* The callback may have changed `calls`, so continue in the next loop iteration. */
+            /* The callback may have changed `calls`, so continue in another step. */
             schedule(pod);
             return;
         }
@@ -495,7 +498,7 @@ static void on_received(void *user, struct bytes data)
     if (pod->is_interrupted)
         stream_interrupt(pod->stream, (struct bytes){data.data + taken_bytes,
                                                      data.size_bytes - (size_t)taken_bytes});
-    on_later(&pod->later);
+    on_later(pod);
 }
 
 static void on_drained(void *user)
@@ -538,8 +541,10 @@ static struct h2_pod *pod_new(struct h2_pod **link, uv_loop_t *loop, uint32_t ip
     *link = pod;
     pod->session = session_new(pod);
     LIST_INIT(&pod->calls);
-    ASSERT(uv_timer_init(loop, &pod->later) == 0);
-    pod->later.data = pod;
+    pod->ip = ip;
+    pod->later = (struct reader){.read = on_later, .user = pod};
+    ASSERT(uv_timer_init(loop, &pod->closer) == 0);
+    pod->closer.data = pod;
     pod->stream = stream_connect_pod(loop, ip, port, &events);
     LIST_INSERT_HEAD(&open_pods, pod, entry);
     return pod;

@@ -240,39 +240,43 @@ static bool is_due(const struct http *http, const struct target *target)
                                         target->held.released_count < target->held.window));
 }
 
-/* May free the target. */
+void holding_resume(struct downstream *client)
+{
+    client->held_ms = uv_now(client->http->loop) - client->started_ms;
+    /* With a new number, the request may try every pod again. */
+    client->request = downstream_next_number(client->http);
+    client->tries = 0;
+    exchange_begin(client);
+}
+
+/* Thousands of routes may try again at every tick, so each request waits for the scheduler. */
 static void release(struct http *http, struct target *target)
 {
-    target->references++;
     while (is_due(http, target)) {
         struct downstream *client = TAILQ_FIRST(&target->held.waiting);
         move(client, &target->held.released);
-        client->held_ms = uv_now(http->loop) - client->started_ms;
-        /* With a new number, the request may try every pod again. */
-        client->request = downstream_next_number(http);
-        client->tries = 0;
-        exchange_begin(client);
+        downstream_ready(client);
     }
     if (target->held.waiting_count > 0 && backend_ready_count(target->backend) > 0)
         start_ticking(http);
-    target_release(http, target);
 }
 
 static bool has_slow_connection(const struct http *http, const struct hold_queue *queue)
 {
     const struct downstream *client;
     TAILQ_FOREACH (client, &queue->released, in_held)
-        if (client->state == CLIENT_CONNECT &&
-            client->started_ms + client->held_ms + TICK_MS <= uv_now(http->loop))
+        if (client->next_step.group != NULL ||
+            (client->state == CLIENT_CONNECT &&
+             client->started_ms + client->held_ms + TICK_MS <= uv_now(http->loop)))
             return true;
     return false;
 }
 
 static void release_all(struct http *http)
 {
-    struct target *target, *next;
-    TAILQ_FOREACH_SAFE(target, &http->holding.targets, held.entry, next)
-    release(http, target);
+    struct target *target;
+    TAILQ_FOREACH (target, &http->holding.targets, held.entry)
+        release(http, target);
 }
 
 static void on_tick(uv_timer_t *timer)

@@ -11,7 +11,6 @@
 
 #include "base/array.h"
 #include "base/assert.h"
-#include "base/big_endian.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "src/ingress/heaps/tls_memory.h"
@@ -243,14 +242,12 @@ static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_
 
 void stream_schedule(const struct stream *stream, struct reader *reader)
 {
-    struct reader_key key = {.ip = {[10] = 0xff, [11] = 0xff}};
-    if (stream->accepted) {
-        ARRAY_COPY(key.ip, stream->charge.address.ip);
-        key.is_preferred = stream->charge.is_preferred;
-    } else {
-        store_be(key.ip + 12, stream->pod_ip, 4);
-    }
-    read_scheduler_wait(reader, lane_of(stream), key);
+    struct reader_key key = {.is_preferred = stream->charge.is_preferred};
+    ARRAY_COPY(key.ip, stream->charge.address.ip);
+    if (stream->accepted)
+        read_scheduler_wait(reader, READ_CLIENTS, key);
+    else
+        read_scheduler_wait_for_pod(reader, stream->pod_ip);
 }
 
 static void await_scheduler(struct stream *stream)
@@ -355,6 +352,10 @@ static void on_scheduled(void *user)
 {
     struct stream *stream = user;
     bool may_have_more = true;
+    if (stream->has_failed) {
+        notify_end(stream);
+        return;
+    }
     if (!stream->paused)
         (void)uv_read_start((uv_stream_t *)&stream->tcp, on_alloc, on_read);
     if (stream->is_interrupted)
@@ -469,6 +470,16 @@ struct stream *stream_accept(uv_stream_t *listener, struct account *account,
     return stream;
 }
 
+/* The request will try the next pod, which costs as much as input does. */
+static void fail_to_connect(struct stream *stream)
+{
+    stream->has_failed = true;
+    if (must_wait(stream))
+        stream_schedule(stream, &stream->reader);
+    else
+        notify_end(stream);
+}
+
 static void on_connected(uv_connect_t *request, int status)
 {
     struct stream *stream = request->data;
@@ -476,7 +487,7 @@ static void on_connected(uv_connect_t *request, int status)
     if (stream->closed)
         return;
     if (status < 0) {
-        notify_end(stream);
+        fail_to_connect(stream);
         return;
     }
     stream_set_options(stream);
@@ -487,7 +498,7 @@ static void on_connected(uv_connect_t *request, int status)
 
 static void on_failed(uv_timer_t *timer)
 {
-    notify_end(timer->data);
+    fail_to_connect(timer->data);
 }
 
 struct stream *stream_connect(uv_loop_t *loop, uint32_t ip, uint16_t port,

@@ -37,7 +37,7 @@ struct stream {
     /* Only for scheduled streams, which are the accepted ones and those to pods: */
     struct reader reader;
     uint32_t pod_ip;
-    bool is_interrupted;
+    bool is_interrupted, has_failed;
     struct buf postponed; /* The input that `stream_interrupt` has returned. */
     bool is_probed, was_full, paused, finishing, closed;
 };

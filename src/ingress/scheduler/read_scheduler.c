@@ -3,6 +3,7 @@
 #include <netinet/in.h>
 
 #include "base/assert.h"
+#include "base/big_endian.h"
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/tree.h"
@@ -148,6 +149,13 @@ void read_scheduler_wait(struct reader *reader, enum read_lane lane, struct read
     TAILQ_INSERT_TAIL(&reader->group->readers, reader, entry);
     scheduler.lanes[lane].readers_count++;
     uv_idle_start(&scheduler.serve, serve_readers);
+}
+
+void read_scheduler_wait_for_pod(struct reader *reader, uint32_t ip)
+{
+    struct reader_key key = {.ip = {[10] = 0xff, [11] = 0xff}};
+    store_be(key.ip + 12, ip, 4);
+    read_scheduler_wait(reader, READ_PODS, key);
 }
 
 void read_scheduler_cancel(struct reader *reader)

@@ -45,6 +45,8 @@ bool read_scheduler_is_overdue(void);
 /* Calls `reader->read` once, after the current callback has returned. Does nothing if the reader is
  * waiting already. O(log addresses). */
 void read_scheduler_wait(struct reader *reader, enum read_lane lane, struct reader_key key);
+/* The same in READ_PODS. `ip` is an IPv4 address in host byte order. */
+void read_scheduler_wait_for_pod(struct reader *reader, uint32_t ip);
 /* Does nothing unless the reader is waiting. */
 void read_scheduler_cancel(struct reader *reader);
 

@@ -14,7 +14,7 @@ import sys
 import unittest
 
 from hostile import ACCEPTED_GROUPS, GROUPS, hello, is_answered, survives_key_updates
-from rig import (BEGIN, DOMAIN, END, PROXY_PROTOCOL, Edge, access, backend, certificate, cidrs, frame, frame2, listen, make_certificate,
+from rig import (BEGIN, DOMAIN, END, ON_DEMAND, PROXY_PROTOCOL, Edge, access, backend, certificate, cidrs, frame, frame2, listen, make_certificate,
                  name, routes, start_api_proxy, text)
 
 EXE = sys.argv.pop(1)
@@ -187,6 +187,64 @@ class IngressPort(TlsPort, unittest.TestCase):
         other.sendall(request)
         self.assertIn(b" 404 ", other.recv(99))
         self.expect_to_wait(flood)
+
+    def expect_to_follow_the_flood(self, *table, field=b"", then=(), count=100):
+        """The proxy continues a request without further input. It must still charge that to the request's address."""
+        port, process = self.start("rsa:4096")
+        self.edge.feed(*table)
+        link, flood = self.connect(self.edge.http, "127.0.0.2"), [self.connect(port, "127.0.0.2") for _ in range(count)]
+        self.handshake(port)
+        with stopped(process):
+            link.sendall(b"GET / HTTP/1.1\r\nHost: w\r\n%s\r\n" % field)
+            for other in flood:
+                other.sendall(hello("a"))
+        flood[0].recv(1, socket.MSG_PEEK)
+        self.edge.feed(*then)
+        self.assertTrue(link.recv(1))
+        self.assertGreater(len(select.select(flood, [], [], 0)[0]), len(flood) * 3 / 4)
+
+    def test_held_requests_are_released_in_the_time_of_their_address(self):
+        self.expect_to_follow_the_flood(routes("w", ("w", "/", False, "w")), frame(ON_DEMAND, b"b/w", b"1"),
+                                        then=[backend("w", ("127.0.0.1", 1)), frame(ON_DEMAND, b"b/w")])
+
+    def test_passwords_are_concluded_in_the_time_of_their_address(self):
+        users = "a:$2y$08$7hhf24ZKy.kGe0hTzhDKSeVDISPsHwOBJ1.cCitbTFTw4LdbypWee\n"
+        self.expect_to_follow_the_flood(routes("w", ("w", "/", False, "a"), rules_of_access=access(users=users)),
+                                        field=b"Authorization: Basic YTpi\r\n")
+
+    def test_requests_time_out_in_the_time_of_their_address(self):
+        self.expect_to_follow_the_flood(routes("w", ("w", "/", False, "w"), silence_ms=1), frame(ON_DEMAND, b"b/w", b"1"), count=400)
+
+    def flood_from_pod(self, request):
+        """Sends the request while the pod at 127.0.0.2 has a backlog. Returns the clients of that backlog, and that of the request."""
+        hostile = self.enterContext(socket.create_server(("127.0.0.2", 0), backlog=200))
+        self.edge.feed(backend("h", hostile.getsockname()), routes("h", ("h", "/", False, "h")))
+        *flood, other = (self.connect(self.edge.http) for _ in range(201))
+        for link in flood:
+            link.sendall(b"GET / HTTP/1.1\r\nHost: h\r\n\r\n")
+        upstreams = [self.enterContext(hostile.accept()[0]) for _ in flood]
+        for upstream in upstreams:
+            upstream.recv(65536)
+        with stopped(self.edge.process):
+            for upstream in upstreams:
+                upstream.sendall(b"HTTP/1.1 102\n\n" * 2000 + b"HTTP/1.1 204 X\r\n\r\n")
+            other.sendall(request)
+        return flood, other
+
+    def test_refused_connections_are_handled_in_the_time_of_their_pod(self):
+        self.start("ec")
+        self.edge.feed(backend("w", ("127.0.0.2", 1)), routes("w", ("w", "/", False, "w")))
+        flood, other = self.flood_from_pod(b"GET / HTTP/1.1\r\nHost: w\r\n\r\n")
+        self.assertIn(b" 502 ", other.recv(99))
+        self.assertGreater(len(select.select(flood, [], [], 0)[0]), len(flood) * 3 / 4)
+
+    def test_http2_calls_are_handled_in_the_time_of_their_pod(self):
+        self.start("ec")
+        pod = self.enterContext(socket.create_server(("127.0.0.2", 0)))
+        self.edge.feed(backend("w", pod.getsockname()), routes("w", ("w", "/", False, "w"), h2=True))
+        flood, _ = self.flood_from_pod(b"GET / HTTP/1.1\r\nHost: w\r\n\r\n")
+        self.assertEqual(self.enterContext(pod.accept()[0]).recv(3), b"PRI")
+        self.assertGreater(len(select.select(flood, [], [], 0)[0]), len(flood) * 3 / 4)
 
     def expect_pod_not_to_delay_another(self, is_http2, clients_count, response):
         self.start("ec")
