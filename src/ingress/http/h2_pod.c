@@ -18,8 +18,9 @@
 
 /* Request body bytes that are buffered before the client is paused. */
 #define OUT_BYTES_MAX ((size_t)16 << 10)
-/* Maximum memory that canceled calls may hold while the pod is not reading. Exceeding it closes the
- * connection. */
+/* Maximum memory that canceled calls may hold while the pod is not reading. Beyond it, the
+ * connection gets no new calls. It stays open for the remaining ones, which may be other clients'.
+ */
 #define CANCELED_BYTES_MAX ((size_t)1 << 20)
 
 struct call {
@@ -337,10 +338,12 @@ static void on_later(void *user)
         }
     }
     flush(pod);
-    if (canceled_bytes(pod) > CANCELED_BYTES_MAX)
-        on_ended(pod);
-    else
+    if (canceled_bytes(pod) <= CANCELED_BYTES_MAX)
         close_if_unused(pod);
+    else if (pod->requests_count > 0)
+        retire(pod);
+    else
+        on_ended(pod);
 }
 
 static struct call *call_of(nghttp2_session *session, int32_t id)

@@ -294,6 +294,22 @@ class Isolation(unittest.TestCase):
         larger.sendall(body[-20:])
         self.assertIn(b" 200 ", larger.recv(4096))
 
+    def test_canceled_requests_do_not_end_those_of_others_to_an_http2_pod(self):
+        """The pod allows one stream, so the canceled requests stay in the proxy's queue."""
+        pod = self.enterContext(listen())
+        self.start(backend("one", pod.getsockname()), self.route("one", h2=True))
+        other = self.connect(get("a"), source="127.0.0.2")
+        upstream = self.enterContext(pod.accept()[0])
+        upstream.sendall(frame2(4, 0, 0, struct.pack(">HI", 3, 1)))
+        received = b""
+        while frame2(4, 1, 0) not in received or b"\1\5\0\0\0\1" not in received:  # Until it has the head of stream 1.
+            received += upstream.recv(65536) or self.fail("closed")
+        for _ in range(60):
+            with self.connect(get("a", "X: " + "a" * 30000)):
+                self.assertEqual(ask(self.edge.http, Host="site")[0], 200)
+        upstream.sendall(frame2(1, END_STREAM | END_HEADERS, 1, b"\x89"))
+        self.assertIn(b" 204 ", other.recv(99))
+
     def test_an_address_does_not_displace_the_new_connection_of_another(self):
         self.start()
         slow = self.connect(get("site")[:-2], source="127.0.0.2")
