@@ -73,10 +73,12 @@ struct api {
     struct issuer *issuer; /* See auth/issuer.h. NULL until needed. */
     struct oidc *oidc;
     struct change_log *change_log;
-    uint8_t change_log_key[32]; /* Encrypts the Secrets in the log. Never leaves this process. */
-    struct changes *changes;    /* Changes that are not in the log yet. */
-    json_t *node_names;         /* By node ID, to report the deletion of a forgotten node. */
-    struct wire_arena arena;    /* For temporary decoding. */
+    uint8_t change_log_key[32];   /* Encrypts the Secrets in the log. Never leaves this process. */
+    struct changes *changes;      /* Changes that are not in the log yet. */
+    json_t *node_names;           /* By node ID, to report the deletion of a forgotten node. */
+    json_t *node_stamps;          /* By node ID; see server/dependents.c. */
+    uint64_t reconciled_position; /* For `core_each_reconciled`. */
+    struct wire_arena arena;      /* For temporary decoding. */
     /* Included in revisions to show which agent process issued them; 0 until known. */
     uint64_t peer;
     uint64_t services_revision; /* All Service changes up to this revision are reported. */

@@ -7,6 +7,7 @@
 #include "src/api/changes/changes.h"
 #include "src/api/events/events.h"
 #include "src/api/leases/leases.h"
+#include "src/api/watch/watches.h"
 
 static const struct backend *const backends[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_EVENT] = &events_backend, [MODEL_KIND_LEASE] = &leases_backend};
@@ -74,7 +75,7 @@ static void report(struct cache *cache, struct text_entry *entry, enum effect_ch
     change_note(cache->api, entry->object.key, change,
                 change == EFFECT_VANISHED ? bytes_of_string(entry->object.text)
                                           : (struct bytes){.data = NULL});
-    api_stepped(cache->api);
+    watches_flush(cache->api);
     cache->api->host.wake(cache->api->host.context);
 }
 

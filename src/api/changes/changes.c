@@ -11,6 +11,7 @@
 #include "base/minmax.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
+#include "model/pod/identity.h"
 #include "src/api/changes/notes.h"
 
 static int compare(const struct note *a, const struct note *b)
@@ -96,6 +97,8 @@ void changes_free(struct changes *changes)
 {
     while (!RB_EMPTY(&changes->notes))
         note_remove(changes, RB_ROOT(&changes->notes));
+    for (size_t kind = 0; kind < MODEL_KINDS_COUNT; kind++)
+        mem_free(changes->kinds[kind].recheck.after);
     mem_free(changes);
 }
 
@@ -145,6 +148,7 @@ static struct note *report(struct api *api, const char *key, enum effect_change 
     struct note *note = note_find(changes, key);
     if (note == NULL)
         note = note_add(changes, kind, key, change != EFFECT_APPEARED);
+    note->report.is_recheck = false;
     /* An earlier report can name a new object, such as the workload of a pod in the same step. */
     if (change == EFFECT_APPEARED && !note->report.vanished)
         note->report.existed = false;
@@ -170,6 +174,29 @@ static struct note *report(struct api *api, const char *key, enum effect_change 
 void change_note(struct api *api, const char *key, enum effect_change change, struct bytes last)
 {
     (void)report(api, key, change, last, false);
+}
+
+void change_recheck(struct api *api, const char *key)
+{
+    struct note *note = note_find(api->changes, key) == NULL
+                            ? report(api, key, EFFECT_CHANGED, (struct bytes){.data = NULL}, false)
+                            : NULL;
+    if (note != NULL)
+        note->report.is_recheck = true;
+}
+
+void change_recheck_pod(struct api *api, const struct wire_assignment *assignment)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    change_recheck(api, model_pod_key(assignment->workload_key, assignment->pod_name, key));
+}
+
+void changes_mark_kind(const struct api *api, enum model_kind kind)
+{
+    struct interest *interest = &api->changes->kinds[kind];
+    if (interest->watches_count > 0 && !recheck_is_pending(&interest->recheck))
+        interest->recheck.due_boot_ms = api_now(api).boot_ms + CHANGES_RECHECK_MS;
+    interest->recheck.is_marked = true;
 }
 
 void change_note_written(struct api *api, const char *key, enum effect_change change,

@@ -24,6 +24,12 @@ void change_note_pod(struct api *api, const char *key, enum effect_change change
 /* Adds to a pod's report that its object or its assignment has appeared. Either alone may only
  * change the pod, but if both are new, so is the pod. */
 void change_note_pod_part(struct api *api, const char *key, enum effect_table table);
+/* Reports that a computed field of an object may have changed, but not whether it exists. */
+void change_recheck(struct api *api, const char *key);
+void change_recheck_pod(struct api *api, const struct wire_assignment *assignment);
+/* Reports that a computed field of any object of the kind may have changed. O(1). Watches see the
+ * result later (watch/recheck.c). */
+void changes_mark_kind(const struct api *api, enum model_kind kind);
 bool changes_are_logged(const struct api *api, enum model_kind kind);
 /* Returns the slot of a pod whose change is not logged yet. This avoids a search by name. */
 bool changes_pod_slot(const struct api *api, const char *key, struct wire_slot *ret_slot);

@@ -11,10 +11,11 @@
 struct change_report {
     const struct model_kind_info *kind;
     const char *key;
-    bool existed;  /* Clients could see the object before the first report. */
-    bool written;  /* Its stored version changed. */
-    bool vanished; /* It was deleted. It may have been created again. */
-    bool assigned; /* `last` is an assignment. */
+    bool existed;    /* Clients could see the object before the first report. */
+    bool written;    /* Its stored version changed. */
+    bool vanished;   /* It was deleted. It may have been created again. */
+    bool assigned;   /* `last` is an assignment. */
+    bool is_recheck; /* All reports came from `change_recheck`. */
     struct buf last;
     struct buf replaced; /* The first version that was replaced, if a paged list may need it. */
 };
@@ -37,7 +38,24 @@ struct note {
     char key[];
 };
 
+/* The pause before each slice of a pass over a kind. It also lets the core finish what the change
+ * has started, such as planning its queue. */
+#define CHANGES_RECHECK_MS 250
+
+/* See watch/recheck.c. */
+struct recheck {
+    bool is_marked; /* A pass has to begin. */
+    char *after;    /* The last key of the pass in progress, or NULL. */
+    boot_ms_t due_boot_ms;
+};
+
+static inline bool recheck_is_pending(const struct recheck *recheck)
+{
+    return recheck->is_marked || recheck->after != NULL;
+}
+
 struct interest {
+    struct recheck recheck;
     size_t watches_count;
     uint64_t paged_position; /* Of the latest list that has further pages, or 0. */
     boot_ms_t until_boot_ms; /* When logging ends without a watch; 0 if the kind is not logged. */

@@ -16,12 +16,16 @@
 #include "model/units/timestamp.h"
 #include "shoal/evictions.h"
 #include "shoal/quarantine.h"
+#include "src/api/changes/changes.h"
 
 static bool budget_pod_is_evicted(const struct api *api, const json_t *pod)
 {
     uint8_t uid[16] = {0};
     (void)model_uid_parse(field_text(pod, "metadata.uid"), uid);
-    return core_is_evicting(api->host.core, api_now(api).boot_ms, uid);
+    const bool is_evicted = core_is_evicting(api->host.core, api_now(api).boot_ms, uid);
+    if (is_evicted) /* Nothing reports that an eviction has expired. */
+        changes_mark_kind(api, MODEL_KIND_PODDISRUPTIONBUDGET);
+    return is_evicted;
 }
 
 static bool budget_pod_is_terminating(const json_t *pod)
@@ -114,6 +118,8 @@ static void add_to_replica(struct tally *tally, const json_t *pod)
     const bool may_have_stopped =
         !string_equal(key, own_key) && model_uid_parse(own_key, uid) &&
         core_is_evicting_replacement(api->host.core, api_now(api).boot_ms, uid);
+    if (may_have_stopped)
+        changes_mark_kind(api, MODEL_KIND_PODDISRUPTIONBUDGET);
     if (!budget_pod_is_terminating(pod) && budget_pod_is_evicted(api, pod))
         json_object_set(tally->replicas, key, json_false());
     else if (budget_pod_is_healthy(api, pod) && !may_have_stopped &&

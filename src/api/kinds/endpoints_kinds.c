@@ -324,16 +324,12 @@ static bool note_service(void *context, const struct service *service)
         endpoints_slice_name(service, i, &name);
         note(api, MODEL_KIND_ENDPOINTSLICE, service->namespace_name, buf_text(&name), i < count);
     }
-    /* The Service's node list or address may have changed as well. */
-    if (api->services_known && service->spec != NULL &&
-        (service->spec->type == KUBE_SERVICE_TYPE_LOAD_BALANCER || service->address_taken ||
-         service->port_taken)) {
-        char text[MODEL_KEY_TEXT_BYTES_MAX];
-        struct model_key key;
-        if (model_key_set(&key, MODEL_KIND_SERVICE, service->namespace_name, service->name))
-            change_note(api, model_key_format(&key, text), EFFECT_CHANGED,
-                        (struct bytes){.data = NULL});
-    }
+    /* The Service's addresses and conditions may have changed as well. */
+    struct model_key key;
+    if (api->services_known &&
+        model_key_set(&key, MODEL_KIND_SERVICE, service->namespace_name, service->name) &&
+        core_get(api->host.core, MODEL_KEY_TEXT(&key)) != NULL)
+        change_recheck(api, MODEL_KEY_TEXT(&key));
     return true;
 }
 

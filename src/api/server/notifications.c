@@ -1,5 +1,5 @@
-/* Translates the core's change notifications into changes of API objects. A changed
- * assignment changes both a pod and its workload's status.  */
+/* Translates the core's change notifications into changes of API objects. dependents.c adds the
+ * objects whose status follows from those. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -8,17 +8,13 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/json_text.h"
-#include "model/object/adoption.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
-#include "model/object/revision.h"
-#include "model/object/scale_decision.h"
 #include "model/object/status_register.h"
 #include "model/pod/mirror.h"
 #include "src/api/aggregation/aggregation.h"
 #include "src/api/auth/authorize.h"
 #include "src/api/autoscaling/rescaler.h"
-#include "src/api/changes/change_log.h"
 #include "src/api/changes/changes.h"
 #include "src/api/custom/definitions.h"
 #include "src/api/events/recorder.h"
@@ -30,7 +26,9 @@
 #include "src/api/lookup/lookup.h"
 #include "src/api/pods/lost_pods.h"
 #include "src/api/pods/missing_versions.h"
+#include "src/api/server/dependents.h"
 #include "src/api/server/notifications.h"
+#include "src/api/watch/watches.h"
 
 static uint64_t node_of(struct bytes key)
 {
@@ -60,8 +58,11 @@ static void know_node(struct api *api, const struct core_member *member)
 void changes_know_nodes(struct api *api)
 {
     api->node_names = json_object();
-    CORE_MEMBERS_FOREACH (member, api->host.core)
+    api->node_stamps = json_object();
+    CORE_MEMBERS_FOREACH (member, api->host.core) {
         know_node(api, member);
+        dependents_of_member(api, member->node);
+    }
 }
 
 static void note_node_name(struct api *api, const char *name, enum effect_change change)
@@ -87,73 +88,7 @@ static void note_node(struct api *api, uint64_t node)
     }
 }
 
-/* ---- Objects whose status is computed from others */
-
-static void note_changed(struct api *api, const char *key)
-{
-    change_note(api, key, EFFECT_CHANGED, (struct bytes){.data = NULL});
-}
-
-/* Reports all objects of a kind in a namespace. It visits them only if the kind is logged, because
- * this runs for every change on every node. */
-static void note_all(struct api *api, enum model_kind kind, const char *namespace_name)
-{
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    model_key_prefix(model_kind_info(kind), namespace_name, prefix);
-    if (!changes_are_logged(api, kind))
-        change_log_skip(api->change_log, api_now(api), kind);
-    else
-        CORE_OBJECTS_FOREACH (object, api->host.core, prefix)
-            note_changed(api, object->key);
-}
-
-static bool note_floating_service(void *context, const struct service *service)
-{
-    struct model_key key;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    if (service->floating_ip != 0 &&
-        model_key_set(&key, MODEL_KIND_SERVICE, service->namespace_name, service->name))
-        change_note(context, model_key_format(&key, text), EFFECT_CHANGED,
-                    (struct bytes){.data = NULL});
-    return true;
-}
-
-void api_floating_changed(struct api *api, bool ingress_changed)
-{
-    note_all(api, MODEL_KIND_ADDRESSPOOL, NULL);
-    if (ingress_changed)
-        note_all(api, MODEL_KIND_INGRESS, NULL);
-    services_each(core_services(api->host.core), NULL, note_floating_service, api);
-    api_stepped(api);
-    api->host.wake(api->host.context);
-}
-
-/* Reports the objects whose status counts a pod, other than its workload: its revision, and the
- * namespace's PodDisruptionBudgets and ResourceQuotas. */
-static void note_aggregates(struct api *api, const struct model_key *workload,
-                            uint64_t template_hash)
-{
-    struct model_key key;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    if (model_revision_key(workload, template_hash, &key) &&
-        core_get(api->host.core, model_key_format(&key, text)) != NULL)
-        note_changed(api, text);
-    note_all(api, MODEL_KIND_PODDISRUPTIONBUDGET, workload->namespace_name);
-    note_all(api, MODEL_KIND_RESOURCEQUOTA, workload->namespace_name);
-}
-
 /* ---- Assignments */
-
-/* Marks the workloads that count this one's pods as changed: a Pod's ReplicaSet, and its
- * Deployment. */
-static void note_adopters(struct api *api, const struct store_object *workload)
-{
-    struct model_owner owner;
-    while (model_controller_of(workload->body, &owner) &&
-           model_adopted_kind(model_key_kind(owner.key)) == model_key_kind(workload->key) &&
-           (workload = core_get(api->host.core, owner.key)) != NULL)
-        note_changed(api, owner.key);
-}
 
 /* If two nodes have started the same Pending pod, one copy gets a separate UID and a suffix to its
  * name (docs/adr/0181). Reports that this copy has lost its old name, and returns the change to
@@ -185,14 +120,9 @@ static void note_assignment(struct api *api, enum effect_change change, struct b
     memcpy(name, assignment.pod_name.data, assignment.pod_name.size_bytes);
     name[assignment.pod_name.size_bytes] = '\0';
     struct model_key pod;
-    const struct store_object *workload = core_get(api->host.core, model_key_format(&key, text));
-    const bool exists = workload != NULL;
+    const bool exists = core_get(api->host.core, model_key_format(&key, text)) != NULL;
     bool standalone = model_kind_info(key.kind)->standalone;
-    if (!standalone && exists)
-        change_note(api, text, EFFECT_CHANGED, (struct bytes){.data = NULL});
-    if (exists)
-        note_adopters(api, workload);
-    note_aggregates(api, &key, assignment.template_hash);
+    dependents_of_assignment(api, &key, assignment.template_hash);
     if (!model_key_set(&pod, MODEL_KIND_POD, key.namespace_name, name))
         return;
     model_key_format(&pod, text);
@@ -253,8 +183,8 @@ static bool is_still_shown(struct api *api, const char *text, const struct effec
     return pods_in_slot(api, &slot, key.name, &assignment);
 }
 
-/* Marks the object's owners as changed, because their status includes data from owned objects. */
-static void note_owners(struct api *api, const char *key, bool is_new)
+/* Records an Event for each owner of a new object. */
+static void record_for_owners(struct api *api, const char *key)
 {
     const struct core *core = api->host.core;
     const struct store_object *object = core_get(core, key);
@@ -262,10 +192,7 @@ static void note_owners(struct api *api, const char *key, bool is_new)
     size_t count = object != NULL ? model_owners_of(object->body, owners) : 0;
     for (size_t i = 0; i < count; i++) {
         const struct store_object *owner = core_get(core, owners[i].key);
-        if (owner == NULL || !ARRAY_EQUAL(owner->uid, owners[i].uid))
-            continue;
-        note_changed(api, owners[i].key);
-        if (is_new)
+        if (owner != NULL && ARRAY_EQUAL(owner->uid, owners[i].uid))
             record_created(api, owner, object);
     }
 }
@@ -282,31 +209,6 @@ static struct bytes last_body(struct api *api, const char *key, const struct eff
         wire_object_decode(effect->payload, &api->arena, &deleted) == WIRE_OK)
         return deleted.body;
     return (struct bytes){.data = NULL};
-}
-
-/* Reports the objects whose status counts a Pod even if it has no assignment. */
-static void note_pod_aggregates(struct api *api, const char *namespace_name, struct bytes pod)
-{
-    struct model_mirror mirror;
-    struct model_owner owner;
-    struct model_key key;
-    note_all(api, MODEL_KIND_PODDISRUPTIONBUDGET, namespace_name);
-    if (pod.size_bytes == 0) {
-        for (enum model_kind kind = 0; kind < MODEL_KINDS_COUNT; kind++)
-            if (api_kind(model_kind_info(kind))->status == workload_status)
-                note_all(api, kind, namespace_name);
-    } else if (model_pod_mirror_read(pod, &mirror)) {
-        /* Find the workload by its UID, because the ReplicaSet that owns the pod may be gone. */
-        const struct store_object *workload =
-            store_object_by_uid(core_store(api->host.core), mirror.workload_uid);
-        if (workload == NULL || !model_key_parse(workload->key, &key))
-            return;
-        note_changed(api, workload->key);
-        note_adopters(api, workload);
-        if (model_controller_of(pod, &owner) && core_get(api->host.core, owner.key) != NULL)
-            note_changed(api, owner.key);
-        note_aggregates(api, &key, mirror.template_hash);
-    }
 }
 
 /* Finds the key of the object whose status is stored under `key`. */
@@ -345,10 +247,12 @@ void api_changed(struct api *api, const struct effect *effect)
         record_member(api, node_of(effect->key));
         note_node(api, node_of(effect->key));
         endpoints_note_api_service(api);
+        dependents_of_member(api, node_of(effect->key));
     } else if (effect->table == EFFECT_TABLE_ASSIGNMENT && effect->payload.size_bytes > 0) {
         note_assignment(api, effect->change, effect->payload);
     } else if (effect->table == EFFECT_TABLE_ASSIGNMENT) {
         note_node(api, node_of(effect->key));
+        dependents_of_node_status(api);
     } else if (effect->key.size_bytes < sizeof(key)) {
         credentials_on_change(api, effect->key);
         memcpy(key, effect->key.data, effect->key.size_bytes);
@@ -363,9 +267,7 @@ void api_changed(struct api *api, const struct effect *effect)
                                 effect->payload);
         if (effect->change == EFFECT_APPEARED)
             change_note_pod_part(api, key, EFFECT_TABLE_OBJECT);
-        if (model_decision_target(key, target))
-            change_note(api, target, EFFECT_CHANGED, (struct bytes){.data = NULL});
-        else if (status_find_object(api, key, target))
+        if (status_find_object(api, key, target))
             change_note_written(api, target, EFFECT_CHANGED, (struct bytes){.data = NULL});
         const struct model_kind_info *kind = model_key_kind(key);
         if (kind != NULL && observers[kind->kind] != NULL)
@@ -374,13 +276,24 @@ void api_changed(struct api *api, const struct effect *effect)
             deleted_pods_add(api, kind, effect->payload);
         early_pods_release(api);
         implicit_note_namespace(api, key, effect->change);
-        struct model_key parsed;
-        if (kind != NULL && kind->namespaced && model_key_parse(key, &parsed))
-            note_all(api, MODEL_KIND_RESOURCEQUOTA, parsed.namespace_name);
-        if (kind != NULL && kind->standalone && model_key_parse(key, &parsed))
-            note_pod_aggregates(api, parsed.namespace_name, last_body(api, key, effect));
-        note_owners(api, key, effect->change == EFFECT_APPEARED);
+        dependents_of_object(api, key, effect->change, last_body(api, key, effect));
+        if (effect->change == EFFECT_APPEARED)
+            record_for_owners(api, key);
     }
+}
+
+void api_stepped(struct api *api)
+{
+    credentials_on_step(api);
+    dependents_of_reconciled(api);
+    watches_flush(api);
+}
+
+void api_floating_changed(struct api *api, bool ingress_changed)
+{
+    dependents_of_floating(api, ingress_changed);
+    api_stepped(api);
+    api->host.wake(api->host.context);
 }
 
 void api_services_changed(struct api *api)

@@ -31,6 +31,7 @@
 #include "src/api/server/connection.h"
 #include "src/api/server/notifications.h"
 #include "src/api/server/route.h"
+#include "src/api/watch/recheck.h"
 #include "src/api/watch/watches.h"
 
 struct api *api_new(const struct api_host *host)
@@ -97,6 +98,7 @@ void api_free(struct api *api)
     changes_free(api->changes);
     change_log_free(api->change_log);
     json_decref(api->node_names);
+    json_decref(api->node_stamps);
     keyset_fini(&api->endpoints);
     wire_arena_fini(&api->arena);
     paged_lists_free(api);
@@ -147,6 +149,7 @@ static const struct {
     {definitions_tick, definitions_deadline},
     {webhooks_tick, webhooks_deadline},
     {paged_lists_tick, paged_lists_deadline},
+    {recheck_tick, recheck_deadline},
     {watches_tick, watches_deadline},
 };
 

@@ -1,6 +1,9 @@
 /* Renders the reported changes within a time budget, and decides which kinds are logged. */
 #include "src/api/watch/flush.h"
+#include "base/bytes.h"
 #include "base/hash.h"
+#include "base/memory.h"
+#include "model/encoding/json_writer.h"
 #include "src/api/kinds/endpoints.h"
 #include "src/api/kinds/kinds.h"
 #include "src/api/watch/render.h"
@@ -109,8 +112,15 @@ void changes_collect(struct api *api, const struct model_kind_info *kind)
 
 void changes_follow(struct api *api, const struct model_kind_info *kind)
 {
+    struct interest *interest = &api->changes->kinds[kind->kind];
     changes_collect(api, kind);
-    api->changes->kinds[kind->kind].until_boot_ms = api_now(api).boot_ms + CHANGE_LOG_KEEP_MS;
+    /* The log has forgotten what clients know, so no pass can tell them what they have missed. */
+    if (interest->until_boot_ms == 0 && recheck_is_pending(&interest->recheck)) {
+        change_log_skip(api->change_log, api_now(api), kind->kind);
+        mem_free(interest->recheck.after);
+        interest->recheck = (struct recheck){.after = NULL};
+    }
+    interest->until_boot_ms = api_now(api).boot_ms + CHANGE_LOG_KEEP_MS;
     (void)changes_flush(api);
 }
 
@@ -150,20 +160,34 @@ uint64_t changes_client(const struct api_request *request)
     return hash64_string(request->user.name, note_key_hash(request->api, buf_text(program)));
 }
 
+static uint64_t digest_of(struct presented item)
+{
+    buf_auto_t text = BUF_INIT;
+    if (item.text != NULL)
+        return render_digest(item.text->state.text);
+    model_json_write(item.tree, &text);
+    return render_digest(bytes_of_buf(&text));
+}
+
 void changes_shown(struct api *api, const struct model_kind_info *kind, const char *key,
                    struct presented item)
 {
-    if (!model_kind_is_workload(kind) || kind->standalone)
+    if (api_kind(kind)->status == NULL || !presented_exists(item))
         return;
     struct logged_object *object = change_log_object(api->change_log, kind->kind, key);
-    if (object != NULL && object->revision < presented_revision(item))
-        object->revision = presented_revision(item);
-    if (object != NULL || !presented_exists(item) || render_is_generated(api, kind, key))
-        return;
-    buf_auto_t attributes = BUF_INIT;
-    changes_remember(api, kind, key,
-                     item.text != NULL ? item.text->state
-                                       : render_state(kind, item.tree, &attributes));
+    if (object != NULL) {
+        if (model_kind_is_workload(kind) && object->revision < presented_revision(item))
+            object->revision = presented_revision(item);
+        /* The client is ahead of the log, and needs an event even if the object changes back. */
+        if (object->digest != digest_of(item))
+            object->digest = 0;
+    } else if (!render_is_generated(api, kind, key)) {
+        buf_auto_t attributes = BUF_INIT;
+        struct object_state state =
+            item.text != NULL ? item.text->state : render_state(kind, item.tree, &attributes);
+        state.digest = digest_of(item);
+        changes_remember(api, kind, key, state);
+    }
 }
 
 void changes_served(struct api_request *request, const struct model_kind_info *kind,

@@ -18,6 +18,11 @@
 /* Maximum time that a revision takes to propagate: one second, in HLC units. */
 #define LATE (UINT64_C(1000) << 16)
 
+uint64_t render_digest(struct bytes text)
+{
+    return hash64(text.data, text.size_bytes, 0);
+}
+
 static void set_revision(json_t *item, uint64_t revision)
 {
     json_object_set_new(json_object_get(item, "metadata"), "resourceVersion",
@@ -203,7 +208,7 @@ static void append(const struct rendering *rendering, enum change_type type, jso
     buf_auto_t attributes = BUF_INIT, text = BUF_INIT, previous = BUF_INIT;
     struct object_state state = render_state(report->kind, item, &attributes);
     model_json_write(item, &text);
-    state.digest = hash64(text.data, text.size_bytes, 0);
+    state.digest = render_digest(bytes_of_buf(&text));
     state.revision = revision_for(rendering, type, state.own_revision);
     bool differs = type != CHANGE_MODIFIED || known == NULL || known->digest != state.digest;
     if (differs && state.revision != state.own_revision) {
@@ -339,6 +344,8 @@ static void render_key(struct api *api, const struct change_report *report,
     const struct logged_object *known = known_of(&rendering);
     bool existed = known != NULL ? known->exists : report->existed;
     json_auto_t *item = find_current(&rendering);
+    if (report->is_recheck && known == NULL && item == NULL)
+        return; /* It is hidden, or its deletion has been reported. */
     if (report->kind->standalone && known == NULL && item == NULL && !report->vanished &&
         core_get(api->host.core, report->key) == NULL)
         return; /* The mirror of a hidden pod was deleted. */

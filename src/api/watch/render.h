@@ -7,6 +7,8 @@
 #include "src/api/resource/resource.h"
 
 void render_change(struct api *api, const struct change_report *report);
+/* Returns the `digest` of an object with this text. */
+uint64_t render_digest(struct bytes text);
 /* Returns the last state in which a watch selected an object that no longer matches, with the
  * revision of `change`. The result is a new reference. */
 json_t *render_unselected(struct api *api, const struct model_kind_info *kind,

@@ -8,7 +8,6 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "shoal/majority.h"
-#include "src/api/auth/authorize.h"
 #include "src/api/changes/changes.h"
 #include "src/api/custom/definitions.h"
 #include "src/api/request/upgrade.h"
@@ -240,9 +239,8 @@ static void follow_all(struct api *api)
     }
 }
 
-void api_stepped(struct api *api)
+void watches_flush(struct api *api)
 {
-    credentials_on_step(api);
     if (changes_flush(api))
         follow_all(api);
 }

@@ -58,6 +58,7 @@ struct control *control_new(const struct control_config *config)
     RB_INIT(&control->workloads);
     TAILQ_INIT(&control->idle);
     TAILQ_INIT(&control->with_rules);
+    TAILQ_INIT(&control->reconciled);
     RB_INIT(&control->names);
     RB_INIT(&control->due);
     RB_INIT(&control->pods);

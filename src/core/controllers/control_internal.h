@@ -52,6 +52,7 @@ RB_HEAD(control_placed, control_workload);
 RB_HEAD(control_due, control_workload);
 TAILQ_HEAD(control_idle, control_workload);
 TAILQ_HEAD(control_with_rules, control_workload);
+TAILQ_HEAD(control_reconciled, control_workload);
 TAILQ_HEAD(control_waiting, control_pod);
 struct control_query;
 TAILQ_HEAD(control_queries, control_query);
@@ -117,7 +118,6 @@ struct control {
     boot_ms_t releases_due_boot_ms; /* When to release the leases that have lost their pods. */
 
     /* ---- reconcile/ */
-    uint64_t reconciles_count;
     bool is_reconciling;
 
     /* ---- state/ */
@@ -126,6 +126,8 @@ struct control {
     struct control_unfinished unfinished; /* In the same order. */
     struct control_placed placed;
     struct control_due due;
+    struct control_reconciled reconciled; /* Least recently reconciled first. */
+    uint64_t reconciles_count;
     size_t pods_count;
     uint64_t pods_created_count;
     LIST_HEAD(, control_workload) awaiting;

@@ -9,6 +9,7 @@
 #include "controllers/priority.h"
 #include "controllers/queue_report.h"
 #include "controllers/quota_usage.h"
+#include "controllers/statuses.h"
 #include "controllers/successors.h"
 #include "controllers/volume_moves.h"
 #include "shoal/autoscaling.h"
@@ -20,6 +21,7 @@
 #include "shoal/priority.h"
 #include "shoal/queue.h"
 #include "shoal/quotas.h"
+#include "shoal/statuses.h"
 #include "shoal/stranded_pods.h"
 #include "shoal/successors.h"
 #include "shoal/volume_moves.h"
@@ -447,6 +449,18 @@ const char *core_gang_wait(const struct core *core, const uint8_t pod_uid[static
 int32_t core_priority(const struct core *core, const char *class_name)
 {
     return control_priority(core->store, class_name).value;
+}
+
+void core_each_reconciled(const struct core *core, uint64_t *position, core_workload_visit visit,
+                          void *context)
+{
+    control_each_reconciled(core->control, position, visit, context);
+}
+
+const char *core_next_waiting(const struct core *core, const char *prefix, const char *after,
+                              core_workload_visit visit, void *context)
+{
+    return control_next_waiting(core->control, core->store, prefix, after, visit, context);
 }
 
 bool core_is_passive(const struct core *core, const uint8_t uid[static 16])

@@ -361,7 +361,7 @@ void workload_reconcile(const struct reconcile_context *ctx, struct control_work
     workload_set_settled(workload, workload->pending != NULL); /* Its owner reconciles it. */
     ASSERT(workload->due_boot_ms == BOOT_MS_NEVER && !workload->is_steady);
     workload->awaits_capacity = false;
-    ctx->control->reconciles_count++;
+    workload_note_reconciled(ctx->control, workload);
     workload_refresh(ctx, workload);
     models_follow(ctx, workload);
     affinity_refresh(ctx, workload);

@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "controllers/control.h"
+#include "controllers/statuses.h"
 #include "src/core/controllers/state/assignment_order.h"
 #include "src/core/controllers/state/workloads.h"
 
@@ -99,6 +100,29 @@ void workload_unschedule(struct control *control, struct control_workload *workl
     workload->due_boot_ms = BOOT_MS_NEVER;
 }
 
+void workload_note_reconciled(struct control *control, struct control_workload *workload)
+{
+    if (workload->reconciled_position != 0)
+        TAILQ_REMOVE(&control->reconciled, workload, reconciled);
+    TAILQ_INSERT_TAIL(&control->reconciled, workload, reconciled);
+    workload->reconciled_position = ++control->reconciles_count;
+}
+
+void control_each_reconciled(const struct control *control, uint64_t *position,
+                             control_workload_visit visit, void *context)
+{
+    const struct control_workload *first = NULL, *workload = NULL;
+    TAILQ_FOREACH_REVERSE(workload, &control->reconciled, control_reconciled, reconciled)
+    {
+        if (workload->reconciled_position <= *position)
+            break;
+        first = workload;
+    }
+    *position = control->reconciles_count;
+    for (workload = first; workload != NULL; workload = TAILQ_NEXT(workload, reconciled))
+        visit(context, workload->key, workload->uid);
+}
+
 void workload_insert(struct control *control, struct control_workload *workload,
                      const uint8_t uid[static 16], const char *key)
 {
@@ -140,6 +164,8 @@ void workload_remove(struct control *control, struct control_workload *workload)
     RB_REMOVE(control_names, &control->names, workload);
     if (workload->is_awaiting)
         LIST_REMOVE(workload, awaiting);
+    if (workload->reconciled_position != 0)
+        TAILQ_REMOVE(&control->reconciled, workload, reconciled);
     place_account_close(&workload->account);
     workload_unschedule(control, workload);
 }

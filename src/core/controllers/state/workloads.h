@@ -126,8 +126,10 @@ struct control_workload {
     RB_ENTRY(control_workload) unfinished_by_key;
     RB_ENTRY(control_workload) placed_by_uid;
     LIST_ENTRY(control_workload) awaiting; /* Links `control.awaiting` while `is_awaiting`. */
-    bool is_finished;                      /* See `workload_set_finished`. */
-    bool is_placed;                        /* See `placed_from`. */
+    TAILQ_ENTRY(control_workload) reconciled;
+    uint64_t reconciled_position; /* `control.reconciles_count` after its last one, or 0. */
+    bool is_finished;             /* See `workload_set_finished`. */
+    bool is_placed;               /* See `placed_from`. */
     bool is_awaiting;
     bool settled;      /* See `workload_set_settled`. */
     bool is_contended; /* See `workload_set_contended`. */
@@ -274,6 +276,8 @@ void workload_schedule(struct control *control, struct control_workload *workloa
 /* Returns true if the time has come. Otherwise schedules a reconciliation for it. */
 bool workload_reached_or_schedule(const struct reconcile_context *ctx,
                                   struct control_workload *workload, boot_ms_t boot_ms);
+/* Counts a reconciliation, after which readers render the workload again (shoal/statuses.h). */
+void workload_note_reconciled(struct control *control, struct control_workload *workload);
 /* Cancels the scheduled reconciliation. */
 void workload_unschedule(struct control *control, struct control_workload *workload);
 /* Returns the first of the workloads that are due at `boot_ms` or later. */

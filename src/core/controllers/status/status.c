@@ -3,7 +3,9 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "controllers/finished.h"
+#include "controllers/statuses.h"
 #include "src/core/controllers/admission/admission.h"
+#include "src/core/controllers/state/assignment_order.h"
 #include "src/core/controllers/state/vacancies.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/status/pending_counts.h"
@@ -80,6 +82,32 @@ json_t *control_status(const struct control *control, const struct control_view 
     admission_status(view->store, workload, status);
     workload_view_fini(&workload_view);
     return status;
+}
+
+static bool is_waiting(const struct store *store, const struct control_workload *workload)
+{
+    if (workload->awaits_node || workload->pending != NULL)
+        return true;
+    if (!workload->controller->standalone)
+        return !workload->complete;
+    return !workload->has_ended && unfinished_pod_node(store, workload->uid) == 0 &&
+           store_assignment_of_pod(store, workload->uid) == NULL;
+}
+
+const char *control_next_waiting(const struct control *control, const struct store *store,
+                                 const char *prefix, const char *after,
+                                 control_workload_visit visit, void *context)
+{
+    const struct control_workload *workload =
+        unfinished_from(control, strcmp(after, prefix) > 0 ? after : prefix);
+    for (; workload != NULL && string_has_prefix(workload->key, prefix);
+         workload = unfinished_after(workload))
+        if (!workload->deleted && !string_equal(workload->key, after) &&
+            is_waiting(store, workload)) {
+            visit(context, workload->key, workload->uid);
+            return workload->key;
+        }
+    return NULL;
 }
 
 int64_t control_steady_replicas(const struct control *control, const struct store *store,

@@ -243,15 +243,20 @@ static void note_record(struct api *api, const struct effect *effect)
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     const struct store_object *object = NULL;
     struct model_backup_record record;
-    if (effect->table != EFFECT_TABLE_OBJECT ||
-        !bytes_have_prefix(effect->key, MODEL_BACKUP_VOLUME_PREFIX))
+    if (effect->table != EFFECT_TABLE_OBJECT)
+        return;
+    const bool is_record = bytes_have_prefix(effect->key, MODEL_BACKUP_VOLUME_PREFIX);
+    if (bytes_equal_string(effect->key, MODEL_BACKUP_SETTINGS_KEY) ||
+        (is_record && effect->change == EFFECT_VANISHED))
+        changes_mark_kind(api, MODEL_KIND_PERSISTENTVOLUMECLAIM);
+    if (!is_record)
         return;
     TEXT_FORMAT(key, "%.*s", (int)effect->key.size_bytes, (const char *)effect->key.data);
     if ((object = core_get(api->host.core, key)) == NULL)
         return;
     model_backup_record_decode(object->body, &record);
     if (core_get(api->host.core, record.claim) != NULL)
-        change_note(api, record.claim, EFFECT_CHANGED, (struct bytes){.data = NULL});
+        change_recheck(api, record.claim);
 }
 
 static void add_summary(struct api *api, json_t *gossip_status)

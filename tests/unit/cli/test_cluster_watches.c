@@ -1,0 +1,229 @@
+/* Tests that a watch ends up equal to a list when a computed field changes without a write. */
+#include <string.h>
+
+#include "base/array.h"
+#include "base/json_foreach.h"
+#include "base/text.h"
+#include "model/encoding/json_field.h"
+#include "tests/unit/api/watcher.h"
+#include "tests/unit/cli/cluster.h"
+
+#define WATCHING_NODE             2
+#define IN_DEFAULT(group, plural) group "/namespaces/default/" plural
+#define JOBS                      IN_DEFAULT("/apis/batch/v1", "jobs")
+#define REPLICA_SETS              IN_DEFAULT("/apis/apps/v1", "replicasets")
+
+static struct rig_connection watch;
+static const char *watched_url;
+static json_t *known; /* What the watch has shown, by name. */
+
+/* Returns the objects by name. */
+static json_t *list_objects(struct buf *ret_version)
+{
+    struct rig_connection connection;
+    struct response response;
+    json_t *objects = json_object();
+    rig_connect(&nodes[WATCHING_NODE].rig, &connection);
+    put_request(&connection, "GET", watched_url, "", "");
+    cluster_run(50);
+    take_response(&connection, &response);
+    rig_hang_up(&connection);
+    watcher_add_items(objects, response.json);
+    buf_printf(ret_version, "&resourceVersion=%s", at(&response, "metadata.resourceVersion"));
+    response_free(&response);
+    return objects;
+}
+
+static void begin_watch(const char *url)
+{
+    buf_auto_t query = BUF_INIT;
+    watched_url = url;
+    known = list_objects(&query);
+    watcher_open(&nodes[WATCHING_NODE].rig, &watch, url, buf_text(&query), "");
+}
+
+/* Returns the number of events. */
+static size_t run_watch(uint64_t duration_ms)
+{
+    cluster_run(duration_ms);
+    json_auto_t *events = watcher_take(&watch, NULL);
+    JSON_ARRAY_FOREACH (event, events) {
+        ck_assert_str_ne(field_text(event, "type"), "ERROR");
+        watcher_apply(known, event);
+    }
+    return json_array_size(events);
+}
+
+static void expect_watch_equals_list(void)
+{
+    buf_auto_t version = BUF_INIT;
+    json_auto_t *listed = list_objects(&version);
+    ck_assert_uint_eq(json_object_size(listed), json_object_size(known));
+    JSON_OBJECT_FOREACH (name, object, listed) {
+        json_t *copy = json_object_get(known, name);
+        json_object_del(json_object_get(object, "metadata"), "resourceVersion");
+        json_object_del(json_object_get(copy, "metadata"), "resourceVersion");
+        const char *part =
+            json_equal(field_at(object, "status"), field_at(copy, "status")) ? "spec" : "status";
+        ck_assert_msg(json_equal(object, copy),
+                      "%s is listed with\n%.1500s\nbut watched with\n%.1500s", name,
+                      json_dumps(field_at(object, part), 0), json_dumps(field_at(copy, part), 0));
+    }
+    rig_hang_up(&watch);
+    json_decref(known);
+}
+
+/* ---- Jobs */
+
+/* More than the controllers keep decoded. A Job whose spec has left that cache shows its recorded
+ * result only after the next reconciliation. */
+#define JOBS_COUNT 400
+
+static struct {
+    int node;
+    struct event end;
+} started[JOBS_COUNT];
+static size_t started_count;
+
+static void note_start(const struct effect *effect)
+{
+    if (effect->kind != EFFECT_POD_START)
+        return;
+    ck_assert_uint_lt(started_count, JOBS_COUNT);
+    started[started_count].node = cluster_running_node();
+    struct event *end = &started[started_count++].end;
+    *end =
+        (struct event){.kind = EVENT_POD_STATUS, .pod = {.state = WIRE_ASSIGNMENT_STATE_SUCCEEDED}};
+    memcpy(end->pod.pod_uid, effect->pod_uid, sizeof(end->pod.pod_uid));
+}
+
+START_TEST(a_watch_shows_the_end_of_every_job)
+{
+    started_count = 0;
+    for (int n = 1; n <= NODES; n++)
+        nodes[n].rig.on_pod_effect = note_start;
+    for (int i = 0; i < JOBS_COUNT; i++) {
+        char manifest[256];
+        TEXT_FORMAT(manifest,
+                    "{apiVersion: batch/v1, kind: Job, metadata: {name: j%d}, spec: {template: "
+                    "{spec: {restartPolicy: Never, containers: [{name: main, image: i}]}}}}",
+                    i);
+        APPLY(1, manifest);
+    }
+    cluster_run(5000);
+    begin_watch(JOBS);
+    for (size_t i = 0; i < started_count; i++)
+        cluster_event(started[i].node, &started[i].end);
+    run_watch(10000);
+    JSON_OBJECT_FOREACH (name, job, known)
+        ck_assert_msg(field_at(job, "status.completionTime") != NULL, "%s has not ended", name);
+    expect_watch_equals_list();
+}
+END_TEST
+
+/* ---- Other computed fields */
+
+#define TEMPLATE(spec, pod)                                                                        \
+    "metadata: {name: web}, spec: {" spec " selector: {matchLabels: {app: web}}, template: "       \
+    "{metadata: {labels: {app: web}}, spec: {" pod " containers: [{name: main, image: i}]}}}}\n"
+#define WEB(spec, pod) "---\n{apiVersion: apps/v1, kind: Deployment, " TEMPLATE(spec, pod)
+#define DAEMONS        "---\n{apiVersion: apps/v1, kind: DaemonSet, " TEMPLATE("", "")
+#define AUTOSCALER                                                                                 \
+    "---\n{apiVersion: autoscaling/v2, kind: HorizontalPodAutoscaler, metadata: {name: a}, spec: " \
+    "{maxReplicas: 9, scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: web}}}\n"
+#define INGRESS                                                                                    \
+    "---\n{apiVersion: networking.k8s.io/v1, kind: Ingress, metadata: {name: a}, spec: "           \
+    "{ingressClassName: nginx, defaultBackend: {service: {name: s, port: {number: 80}}}}}\n"
+#define OTHER_CLASS                                                                                \
+    "{apiVersion: networking.k8s.io/v1, kind: IngressClass, metadata: {name: nginx}, spec: "       \
+    "{controller: example.com/other}}"
+#define POD(name, cpu)                                                                             \
+    "---\n{apiVersion: v1, kind: Pod, metadata: {name: " name "}, spec: {nodeSelector: "           \
+    "{kubernetes.io/hostname: n1}, containers: [{name: main, image: i, resources: {requests: "     \
+    "{cpu: " cpu "}}}]}}\n"
+#define HELD(name)                                                                                 \
+    "---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: " name ", namespace: old, "           \
+    "finalizers: [example.com/hold]}}\n"
+#define VOLUME                                                                                     \
+    "---\n{apiVersion: v1, kind: PersistentVolume, metadata: {name: v}, spec: {capacity: "         \
+    "{storage: 1Gi}, accessModes: [ReadWriteOnce], storageClassName: manual, hostPath: {path: "    \
+    "/data}}}\n"
+#define PVC                                                                                        \
+    "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: c}, spec: {accessModes: "      \
+    "[ReadWriteOnce], storageClassName: manual, volumeName: v, resources: {requests: {storage: "   \
+    "1Gi}}}}"
+
+/* The watch begins after `before` and `prepare`. Then comes one of the remaining changes. */
+static const struct {
+    const char *url, *before, *prepare;
+    const char *manifest, *command;
+    bool loses_node;
+} changes[] = {
+    {DEPLOYMENTS, WEB("minReadySeconds: 3,", ""), .command = "delete pods --all"},
+    {REPLICA_SETS, WEB("minReadySeconds: 3,", ""), .command = "delete pods --all"},
+    {IN_DEFAULT("/apis/apps/v1", "daemonsets"), DAEMONS, .loses_node = true},
+    {IN_DEFAULT("/apis/autoscaling/v2", "horizontalpodautoscalers"), WEB("", "") AUTOSCALER,
+     .command = "delete deployment web"},
+    {IN_DEFAULT("/apis/networking.k8s.io/v1", "ingresses"), INGRESS, .manifest = OTHER_CLASS},
+    {IN_DEFAULT("/apis/networking.k8s.io/v1", "ingresses"), INGRESS, .loses_node = true},
+    {"/api/v1/persistentvolumes", VOLUME, .manifest = PVC},
+    {"/api/v1/namespaces",
+     "{apiVersion: v1, kind: Namespace, metadata: {name: old}}\n" HELD("a") HELD("b"),
+     "delete namespace old --wait=false",
+     .command = "patch -n old configmap a --type merge -p {\"metadata\":{\"finalizers\":null}}"},
+    {PODS, POD("large", "6") POD("waiting", "4"), .manifest = POD("small", "1")},
+    {DEPLOYMENTS, WEB("", "nodeSelector: {a: b},"), .loses_node = true},
+    {PODS, WEB("", ""),
+     .manifest = "{apiVersion: v1, kind: ServiceAccount, metadata: {name: default}, "
+                 "automountServiceAccountToken: false}"},
+    {PODS, WEB("", ""),
+     .manifest = "{apiVersion: scheduling.k8s.io/v1, kind: PriorityClass, metadata: {name: usual}, "
+                 "value: 5, globalDefault: true}"},
+    {PODS, WEB("", ""), .command = "delete replicasets --all"},
+};
+
+START_TEST(a_watch_shows_a_change_of_a_computed_field)
+{
+    if (changes[_i].before != NULL)
+        APPLY(1, changes[_i].before);
+    if (changes[_i].prepare != NULL)
+        SHOAL(1, "%s", changes[_i].prepare);
+    cluster_run(5000);
+    begin_watch(changes[_i].url);
+    if (changes[_i].manifest != NULL)
+        APPLY(1, changes[_i].manifest);
+    if (changes[_i].command != NULL)
+        SHOAL(1, "%s", changes[_i].command);
+    nodes[NODES].is_suspended = changes[_i].loses_node;
+    const size_t events_count = run_watch(changes[_i].loses_node ? 30000 : 10000);
+    expect_watch_equals_list();
+    ck_assert_uint_gt(events_count, 0);
+}
+END_TEST
+
+static const char *const quiet_urls[] = {IN_DEFAULT("/apis/apps/v1", "daemonsets"), DEPLOYMENTS,
+                                         REPLICA_SETS, "/api/v1/persistentvolumes"};
+
+START_TEST(a_change_that_concerns_no_object_causes_no_event)
+{
+    APPLY(1, DAEMONS WEB("", "nodeSelector: {a: b},") VOLUME);
+    cluster_run(5000);
+    begin_watch(quiet_urls[_i]);
+    SHOAL(1, "label node n1 c=d");
+    APPLY(1, "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: other}, spec: "
+             "{accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}");
+    ck_assert_uint_eq(run_watch(5000), 0);
+    expect_watch_equals_list();
+}
+END_TEST
+
+int main(void)
+{
+    TCase *tcase = tcase_create("watches");
+    tcase_add_test(tcase, a_watch_shows_the_end_of_every_job);
+    tcase_add_loop_test(tcase, a_watch_shows_a_change_of_a_computed_field, 0,
+                        ARRAY_LENGTH(changes));
+    tcase_add_loop_test(tcase, a_change_that_concerns_no_object_causes_no_event, 0,
+                        ARRAY_LENGTH(quiet_urls));
+    return cluster_main("cli/cluster_watches", tcase);
+}
