@@ -29,14 +29,13 @@ static void complete_deployment(json_t *item)
     json_object_del(json_object_get(item, "status"), "revision");
 }
 
-/* Sets the missing spec.replicas of a Deployment's ReplicaSet to the number of pods of that
- * revision. */
+/* A Deployment's ReplicaSet stores no spec.replicas, because the Deployment decides it. */
 static void complete_replicaset(json_t *item)
 {
-    if (field_at(item, "spec.replicas") != NULL)
-        return;
-    json_object_set_new(json_object_get(item, "spec"), "replicas",
-                        json_integer(field_number(item, "status.replicas", 0)));
+    if (field_at(item, "spec.replicas") == NULL)
+        json_object_set_new(json_object_get(item, "spec"), "replicas",
+                            json_integer(field_number(item, "status.wantedReplicas", 0)));
+    json_object_del(json_object_get(item, "status"), "wantedReplicas");
 }
 
 static json_t *empty_status(const json_t *item)

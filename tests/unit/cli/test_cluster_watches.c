@@ -217,6 +217,40 @@ START_TEST(a_change_that_concerns_no_object_causes_no_event)
 }
 END_TEST
 
+/* ---- The ReplicaSets of a Deployment */
+
+static json_int_t sum_of(const char *path)
+{
+    buf_auto_t version = BUF_INIT;
+    json_int_t sum = 0;
+    watched_url = REPLICA_SETS;
+    json_auto_t *listed = list_objects(&version);
+    JSON_OBJECT_FOREACH (name, object, listed)
+        sum += field_number(object, path, 0);
+    return sum;
+}
+
+/* Clients read spec.replicas once, and wait until status.replicas has reached it. */
+START_TEST(a_replica_set_asks_for_pods_that_do_not_exist_yet)
+{
+    begin_watch(REPLICA_SETS);
+    APPLY(WATCHING_NODE, WEB("replicas: 20,", ""));
+    cluster_run(5000);
+    json_auto_t *events = watcher_take(&watch, NULL);
+    ck_assert_int_lt(field_number(json_array_get(events, 0), "object.status.replicas", 0), 20);
+    JSON_ARRAY_FOREACH (event, events)
+        ck_assert_int_eq(field_number(event, "object.spec.replicas", 0), 20);
+    rig_hang_up(&watch);
+    json_decref(known);
+    APPLY(1, WEB("replicas: 20,", "hostname: other,"));
+    cluster_run(20000);
+    ck_assert_int_eq(sum_of("spec.replicas"), 20);
+    SHOAL(1, "scale deployment web --replicas 0");
+    cluster_run(5000);
+    ck_assert_int_eq(sum_of("spec.replicas"), 0);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tcase = tcase_create("watches");
@@ -225,5 +259,6 @@ int main(void)
                         ARRAY_LENGTH(changes));
     tcase_add_loop_test(tcase, a_change_that_concerns_no_object_causes_no_event, 0,
                         ARRAY_LENGTH(quiet_urls));
+    tcase_add_test(tcase, a_replica_set_asks_for_pods_that_do_not_exist_yet);
     return cluster_main("cli/cluster_watches", tcase);
 }

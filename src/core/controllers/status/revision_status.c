@@ -27,17 +27,25 @@ struct revision_use {
     uint32_t min_ready_seconds;
     wall_ms_t now_wall_ms;
     json_int_t all, ready, available;
+    bool has_others; /* Other revisions have pods too. */
 };
+
+static bool is_template_of(const struct revision_use *use, uint64_t template_hash)
+{
+    char hash[MODEL_REVISION_HASH_BYTES];
+    return string_equal(model_revision_hash(use->workload, template_hash, hash), use->hash);
+}
 
 static void count_pod(struct revision_use *use, const struct store_assignment_brief *assignment)
 {
     const struct pod_info pod_info = pod_info_of(assignment);
-    char hash[MODEL_REVISION_HASH_BYTES];
     uint64_t in_ms;
-    if (!string_equal(model_revision_hash(use->workload, assignment->template_hash, hash),
-                      use->hash) ||
-        !state_is_active(pod_info.state))
+    if (!state_is_active(pod_info.state))
         return;
+    if (!is_template_of(use, assignment->template_hash)) {
+        use->has_others = true;
+        return;
+    }
     use->all++;
     use->ready += pod_info.ready;
     use->available +=
@@ -47,8 +55,7 @@ static void count_pod(struct revision_use *use, const struct store_assignment_br
 static void count_pending_pod(void *context, uint32_t slot, uint64_t template_hash)
 {
     struct revision_use *use = context;
-    char hash[MODEL_REVISION_HASH_BYTES];
-    use->all += string_equal(model_revision_hash(use->workload, template_hash, hash), use->hash);
+    use->all += is_template_of(use, template_hash);
 }
 
 static void count_pending_pods(const struct control *control, const struct control_view *view,
@@ -63,6 +70,35 @@ static void count_pending_pods(const struct control *control, const struct contr
     workload_view_init(control, view, workload, version.spec, &workload_view);
     pending_each(control, view->store, workload, &workload_view, count_pending_pod, use);
     workload_view_fini(&workload_view);
+}
+
+/* Returns how many pods the revision should have. Where no plan says that, because an update has
+ * just begun or the workload is being deleted, it returns how many it has. */
+static json_int_t count_wanted(const struct control *control, const struct store *store,
+                               const uint8_t workload_uid[static 16],
+                               const struct revision_use *use)
+{
+    const struct control_workload *workload = workload_find(control, workload_uid);
+    json_int_t count = 0;
+    if (workload == NULL || !workload->spec_valid) { /* It has just arrived. */
+        const struct model_workload *spec =
+            MODEL_WORKLOAD_OF(store_object_by_uid(store, workload_uid));
+        return spec != NULL && !use->has_others && is_template_of(use, spec->template_hash)
+                   ? spec->replicas
+                   : use->all;
+    }
+    const bool is_rolling = workload_is_rolling(workload);
+    uint64_t template_hash = workload->template_hash;
+    for (uint32_t i = 0; is_rolling && i < workload->recorded->plan.templates_count; i++)
+        if (is_template_of(use, workload->recorded->plan.templates[i]))
+            template_hash = workload->recorded->plan.templates[i];
+    if (workload->terminating || !is_template_of(use, template_hash) ||
+        (!is_rolling && use->has_others))
+        return use->all;
+    for (uint32_t i = 0; i < workload->slots_count; i++)
+        count += workload_has_slot(workload, i) &&
+                 (!is_rolling || workload_plans_pod(workload, i, template_hash));
+    return count;
 }
 
 bool revision_status(const struct control *control, const struct control_view *view,
@@ -85,6 +121,9 @@ bool revision_status(const struct control *control, const struct control_view *v
                                     use.ready, "availableReplicas", use.available,
                                     "observedGeneration", (json_int_t)object->generation);
     json_object_update(status, counts);
+    if (model_kind_is_workload(workload->revisions)) /* The API turns this into spec.replicas. */
+        json_object_set_new(status, "wantedReplicas",
+                            json_integer(count_wanted(control, view->store, owners[0].uid, &use)));
     return true;
 }
 
