@@ -1,5 +1,6 @@
 /* Sets up a simulation, and runs it in the chosen mode. */
 #include "tests/sim/src/sim.h"
+#include "tests/sim/src/workloads/every_kind.h"
 
 #include <inttypes.h>
 
@@ -59,11 +60,13 @@ static void plan(struct sim *sim)
 static void settle(struct sim *sim)
 {
     static void (*const checks[])(struct sim *sim) = {
-        check_settled,   leases_check,       check_watches,  check_one_death,   check_rollouts,
-        check_priority,  check_undo,         check_canary,   check_drains,      check_alone,
-        check_services,  check_duplicates,   check_copies,   check_counter,     check_clocks,
-        check_deletions, check_certificates, check_floating, check_quotas,      check_evictions,
-        check_alerts,    check_scale_down,   check_identity, check_reservations};
+        check_settled,         leases_check,     check_watches,  check_one_death,
+        check_rollouts,        check_priority,   check_undo,     check_canary,
+        check_drains,          check_alone,      check_services, check_duplicates,
+        check_copies,          check_counter,    check_clocks,   check_deletions,
+        check_certificates,    check_floating,   check_quotas,   check_evictions,
+        check_alerts,          check_scale_down, check_identity, check_reservations,
+        check_status_over_time};
     uint64_t begin_ms = sim->now_ms;
     faults_end(sim);
     if (sim->options.run_once) {
@@ -159,6 +162,7 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result)
     struct sim *sim = MEM_NEW(struct sim);
     *ret_result = (struct sim_result){.broken = false};
     init(sim, options, ret_result);
+    every_kind_start(sim);
     if (options->script != NULL)
         run_scenario(sim);
     else if (options->replicas || options->slow)
@@ -187,6 +191,8 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result)
         soak_run(sim);
     else
         run_swarm(sim);
+    every_kind_check(sim, "at the end");
+    every_kind_stop(sim);
     if (options->csv != NULL)
         write_csv(sim, options->csv);
     if (options->svg != NULL)

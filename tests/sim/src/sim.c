@@ -43,6 +43,8 @@ bool sim_run_until(struct sim *sim, uint64_t until_ms)
             sim_connection_deliver(sim, &event);
         else if (event.kind != SIM_WRITE)
             node_deliver(sim, &sim->nodes[event.to], &event);
+        if (sim->after_event != NULL)
+            sim->after_event(sim);
         sim_api_flush(sim);
     }
     if (!sim->result->broken)
@@ -55,8 +57,11 @@ bool sim_await_quiet(struct sim *sim, const char *when)
     char reason[SIM_REASON_BYTES] = "";
     const uint64_t begin_ms = sim->now_ms;
     while (requests_await(sim) && sim_run_until(sim, sim->now_ms + 1000)) {
-        if (check_quiet(sim, reason))
-            return true;
+        if (check_quiet(sim, reason)) {
+            if (sim->when_quiet != NULL)
+                sim->when_quiet(sim, when);
+            return !sim->result->broken;
+        }
         const uint64_t wait_ms_max =
             max_u64(SETTLE_MS_MAX, backoff_delay_ms(sim, NULL, begin_ms) + START_MS_MAX);
         if (sim->now_ms > begin_ms + wait_ms_max)

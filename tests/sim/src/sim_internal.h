@@ -305,7 +305,10 @@ struct sim {
     bool *replied; /* Indexed by request ID. */
     size_t replied_count, replied_capacity;
     struct sim_leases *leases;
-    struct sim_watches *watches;           /* NULL unless checks/watches.c is running. */
+    struct sim_watches *watches;          /* NULL unless checks/watches.c is running. */
+    struct sim_every_kind *every_kind;    /* NULL unless workloads/every_kind.c is running. */
+    void (*after_event)(struct sim *sim); /* Both may be NULL. */
+    void (*when_quiet)(struct sim *sim, const char *when);
     struct sim_phases *phases;             /* NULL unless checks/phases.c is running. */
     struct sim_counter *counter;           /* NULL unless workloads/counter.c is running. */
     struct sim_certificates *certificates; /* NULL unless workloads/certificates.c is running. */

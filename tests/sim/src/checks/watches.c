@@ -9,6 +9,7 @@
 
 #include "base/array.h"
 #include "base/hash.h"
+#include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
@@ -310,22 +311,6 @@ void watchers_stop(struct sim *sim)
 
 /* ---- The final state */
 
-static bool has_same_objects(json_t *some, const json_t *others, char *reason)
-{
-    const char *name = NULL;
-    json_t *object = NULL;
-    json_object_foreach(some, name, object)
-    {
-        const json_t *other = json_object_get(others, name);
-        const char *path = other != NULL ? find_difference(object, other) : "existence";
-        if (path != NULL) {
-            snprintf(reason, SIM_REASON_BYTES, "differs from a list in the %s of %s", path, name);
-            return false;
-        }
-    }
-    return true;
-}
-
 /* Compares the informer's copy with a list from its node. */
 static bool is_current(struct sim *sim, struct informer *informer, char *reason)
 {
@@ -336,15 +321,16 @@ static bool is_current(struct sim *sim, struct informer *informer, char *reason)
     sim_http_send(sim, &http, informer->node,
                   &(struct sim_http_request){.method = "GET", .target = target});
     (void)sim_run_until(sim, sim->now_ms + TICK_MS);
-    json_t *list = sim_http_json(&http), *listed = json_object();
-    informer_index(list, listed);
-    bool same = list != NULL && informer_is_watching(informer) &&
-                has_same_objects(listed, informer->objects, reason) &&
-                has_same_objects(informer->objects, listed, reason);
-    json_decref(listed);
-    json_decref(list);
+    json_auto_t *list = sim_http_json(&http);
+    json_auto_t *differences =
+        list != NULL && informer_is_watching(informer) ? informer_compare(informer, list) : NULL;
+    JSON_OBJECT_FOREACH (name, difference, differences) {
+        char text[SIM_REASON_BYTES];
+        snprintf(reason, SIM_REASON_BYTES, "has %s, which %s", name,
+                 informer_describe(difference, text));
+    }
     sim_http_reset(&http);
-    return same;
+    return differences != NULL && json_object_size(differences) == 0;
 }
 
 static void await_informers(struct sim *sim, const char *when)

@@ -1,6 +1,7 @@
 /* Implements `struct api_host` in virtual time. It has no logs, images, volumes or keys, so
  * simulated clients must not request them. */
 #include "tests/sim/src/cluster/api_host.h"
+#include "service/floating.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,6 +9,8 @@
 #include <sys/queue.h>
 
 #include "api/api.h"
+#include "api/floating.h"
+#include "api/host/https.h"
 #include "api/host/ingress.h"
 #include "api/host/keys.h"
 #include "api/host/node.h"
@@ -39,7 +42,7 @@ struct sim_api {
     struct prng prng;
     struct submissions waiting, replied;
     TAILQ_ENTRY(sim_api) woken_link;
-    bool is_woken, services_changed, is_delivering, is_stopping;
+    bool is_woken, services_changed, floating_changed, is_delivering, is_stopping;
     uint64_t tick_at_ms; /* Virtual time of the next SIM_API_TICK, or UINT64_MAX. */
 };
 
@@ -161,6 +164,7 @@ static const struct api_host_peers host_peers = {.open = peer_open,
                                                  .close = peer_close};
 static const struct api_host_node host_node = {.authority = no_authority};
 static const struct api_host_keys host_keys = {.find = no_key};
+static const struct api_host_https host_https = {.front_proxy_authority = no_authority};
 static const struct api_host_ingress host_ingress = {.each_route = no_routes};
 
 /* ---- The core's effects */
@@ -195,6 +199,10 @@ void sim_api_effect(struct sim_node *node, const struct effect *effect)
     struct api *api = sim_api_of(node);
     if (api == NULL)
         return;
+    /* An agent chooses the holders of floating addresses again after any report of a node. */
+    node->api->floating_changed |= effect->kind == EFFECT_NOTIFY &&
+                                   effect->table != EFFECT_TABLE_OBJECT &&
+                                   effect->payload.size_bytes == 0;
     if (effect->kind == EFFECT_NOTIFY)
         api_changed(api, effect);
     else if (effect->kind == EFFECT_OBJECT_EVENT)
@@ -257,7 +265,10 @@ void sim_api_flush(struct sim *sim)
     while ((host = TAILQ_FIRST(&sim->woken)) != NULL) {
         if (host->services_changed)
             api_services_changed(host->api);
-        host->services_changed = false;
+        if ((host->services_changed || host->floating_changed) &&
+            services_have_pools(core_services(host->node->core)))
+            api_floating_changed(host->api, true);
+        host->services_changed = host->floating_changed = false;
         api_flush(host->api);
         TAILQ_REMOVE(&sim->woken, host, woken_link);
         host->is_woken = false;
@@ -309,6 +320,7 @@ void sim_api_start(struct sim *sim, struct sim_node *node)
                                            .node = &host_node,
                                            .peers = &host_peers,
                                            .keys = &host_keys,
+                                           .https = &host_https,
                                            .ingress = &host_ingress});
     sim_api_services_changed(node);
 }

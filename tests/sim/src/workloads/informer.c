@@ -1,11 +1,17 @@
 #include "tests/sim/src/workloads/informer.h"
 
+#include <ctype.h>
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/json_foreach.h"
+#include "base/json_text.h"
+#include "base/memory.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
+#include "model/kind.h"
 
 #define PAGE_ITEMS_MAX 8
 #define TIMEOUT_S_MAX  5
@@ -47,12 +53,26 @@ bool informer_is_watching(const struct informer *informer)
 
 /* ---- Responses */
 
-void informer_index(const json_t *list, json_t *objects)
+/* Qualifies the name unless the object is in the namespace `default`, or in none. */
+static const char *name_of(const json_t *object, char text[static MODEL_KEY_TEXT_BYTES_MAX])
+{
+    const char *namespace_name = field_text(object, "metadata.namespace");
+    if (field_at(object, "metadata.name") == NULL) /* Some checks write to the core directly. */
+        return field_text(object, "metadata.uid");
+    if (STRING_IS_ONE_OF(namespace_name, "", "default"))
+        return field_text(object, "metadata.name");
+    snprintf(text, MODEL_KEY_TEXT_BYTES_MAX, "%s/%s", namespace_name,
+             field_text(object, "metadata.name"));
+    return text;
+}
+
+static void index_items(const json_t *list, json_t *objects)
 {
     const json_t *items = json_object_get(list, "items");
     for (size_t i = 0; i < json_array_size(items); i++) {
         json_t *item = json_array_get(items, i);
-        json_object_set(objects, field_text(item, "metadata.name"), item);
+        char text[MODEL_KEY_TEXT_BYTES_MAX];
+        json_object_set(objects, name_of(item, text), item);
     }
 }
 
@@ -67,7 +87,7 @@ static void take_page(struct informer *informer)
         informer->pages = json_object();
     if (informer->on_page != NULL)
         informer->on_page(informer, list);
-    informer_index(list, informer->pages);
+    index_items(list, informer->pages);
     informer->revision = revision_of(list);
     buf_clear(&informer->continue_token);
     buf_append_text(&informer->continue_token, field_text(list, "metadata.continue"));
@@ -83,14 +103,16 @@ static void take_page(struct informer *informer)
 
 static void take_change(struct informer *informer, const char *type, json_t *object)
 {
-    const char *name = field_text(object, "metadata.name");
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    const char *name = name_of(object, text);
     const bool is_reported = json_object_get(informer->reported, name) != NULL;
-    informer->on_event(informer,
-                       &(struct informer_event){.type = type,
-                                                .name = name,
-                                                .before = json_object_get(informer->objects, name),
-                                                .object = object,
-                                                .follows_list = !is_reported});
+    if (informer->on_event != NULL)
+        informer->on_event(
+            informer, &(struct informer_event){.type = type,
+                                               .name = name,
+                                               .before = json_object_get(informer->objects, name),
+                                               .object = object,
+                                               .follows_list = !is_reported});
     json_object_set(informer->reported, name, json_true());
     if (string_equal(type, "DELETED"))
         json_object_del(informer->objects, name);
@@ -117,7 +139,7 @@ static void take_event(struct informer *informer, const json_t *event)
         take_change(informer, type, object);
         /* A version that two events share is the hardest to resume from, and too rare for random
          * disconnections to meet. */
-        if (is_shared)
+        if (is_shared && informer->prng != NULL)
             disconnect(informer);
     }
 }
@@ -142,10 +164,10 @@ static void format_query(struct informer *informer, struct buf *target)
     struct prng *prng = informer->prng;
     if (informer->objects != NULL) {
         buf_printf(target, "&watch=true&resourceVersion=%" PRIu64, informer->revision);
-        if (prng_below(prng, 2) == 0)
+        if (prng != NULL && prng_below(prng, 2) == 0)
             buf_printf(target, "&allowWatchBookmarks=true&timeoutSeconds=%" PRIu64,
                        prng_between(prng, 1, TIMEOUT_S_MAX));
-    } else if (informer->pages != NULL || prng_below(prng, 3) == 0) {
+    } else if (informer->pages != NULL || (prng != NULL && prng_below(prng, 3) == 0)) {
         buf_printf(target, "&limit=%" PRIu64 "&continue=%s", prng_between(prng, 1, PAGE_ITEMS_MAX),
                    buf_text(&informer->continue_token));
     }
@@ -188,4 +210,67 @@ void informer_poll(struct informer *informer)
         send_request(informer);
     else
         disconnect(informer);
+}
+
+/* ---- Comparing the copy with a list */
+
+/* Appends `text` without the number in "in 25 s" and the like. */
+static void append_without_countdowns(const char *text, struct buf *out)
+{
+    while (*text != '\0') {
+        const size_t digits = strspn(text, "0123456789");
+        const char *after = text + digits;
+        const bool is_countdown =
+            digits > 0 && string_has_prefix(after, " s") && !islower(after[2]);
+        buf_append(out, text, is_countdown ? 0 : digits > 0 ? digits : 1);
+        text += digits > 0 ? digits : 1;
+    }
+}
+
+/* Returns the object's text without what a watch does not promise (docs/reference/consistency.md),
+ * and without its type, which the items of a list lack. Returns "" for NULL. */
+static json_t *comparable_text(const json_t *object)
+{
+    json_auto_t *copy = json_deep_copy(object);
+    buf_auto_t text = BUF_INIT;
+    json_object_del(copy, "apiVersion");
+    json_object_del(copy, "kind");
+    json_object_del(json_object_get(copy, "metadata"), "resourceVersion");
+    const bool is_node = json_object_del(field_at(copy, "status.shoal"), "forMs") == 0;
+    JSON_ARRAY_FOREACH (condition, is_node ? field_at(copy, "status.conditions") : NULL) {
+        json_object_del(condition, "lastHeartbeatTime");
+        json_object_del(condition, "lastTransitionTime");
+    }
+    MEM_AUTO char *dump = json_dumps(copy, JSON_COMPACT | JSON_SORT_KEYS);
+    append_without_countdowns(string_or_empty(dump), &text);
+    return json_string(buf_text(&text));
+}
+
+json_t *informer_compare(const struct informer *informer, const json_t *list)
+{
+    json_auto_t *listed = json_object();
+    json_t *differences = json_object();
+    index_items(list, listed);
+    json_auto_t *both = json_copy(listed);
+    json_object_update(both, informer->objects);
+    JSON_OBJECT_FOREACH (name, object, both) {
+        json_auto_t *own = comparable_text(json_object_get(informer->objects, name));
+        json_auto_t *other = comparable_text(json_object_get(listed, name));
+        if (!json_equal(own, other))
+            json_object_set_new(differences, name, json_pack("[O, O]", own, other));
+    }
+    return differences;
+}
+
+const char *informer_describe(const json_t *difference, char text[static SIM_REASON_BYTES])
+{
+    const char *own = json_text(json_array_get(difference, 0));
+    const char *other = json_text(json_array_get(difference, 1));
+    size_t at = 0;
+    while (own[at] == other[at])
+        at++;
+    at = at > 30 ? at - 30 : 0;
+    snprintf(text, SIM_REASON_BYTES, "is watched as `%.80s`, but listed as `%.80s`", own + at,
+             other + at);
+    return text;
 }

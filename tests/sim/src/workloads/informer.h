@@ -18,12 +18,12 @@ struct informer_event {
 /* The caller sets the members up to `on_page`, and zeroes the others. */
 struct informer {
     struct sim *sim;
-    struct prng *prng;
+    struct prng *prng; /* If it is NULL, lists have one page and watches stay open. */
     char name[16];
     const char *path;      /* Such as "/api/v1/namespaces/default/pods". */
     const char *selector;  /* A label selector, or "". */
     struct sim_node *node; /* For the next request. Change it with `informer_move`. */
-    /* Called before the event changes the copy. */
+    /* Called before the event changes the copy. May be NULL. */
     void (*on_event)(struct informer *informer, const struct informer_event *event);
     /* Called with each page of a list. May be NULL. */
     void (*on_page)(struct informer *informer, const json_t *list);
@@ -48,7 +48,10 @@ void informer_move(struct informer *informer, struct sim_node *node);
 /* Frees the copy and drops the connection. The next poll lists again. */
 void informer_reset(struct informer *informer);
 bool informer_is_watching(const struct informer *informer);
-/* Adds the items of a list to `objects`, by name. */
-void informer_index(const json_t *list, json_t *objects);
+/* Returns a new map from the name of each object that differs between the copy and `list` to an
+ * array of its two texts. */
+json_t *informer_compare(const struct informer *informer, const json_t *list);
+/* Describes one value of that map. Returns `text`. */
+const char *informer_describe(const json_t *difference, char text[static SIM_REASON_BYTES]);
 
 #endif
