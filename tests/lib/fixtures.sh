@@ -15,6 +15,7 @@ given_cluster() {
     if [[ ! -e $MACHINES_DIR/baseline ]]; then
         _create_cluster
         cluster_state record >"$MACHINES_DIR/baseline"
+        _follow_watches
     fi
 }
 
@@ -45,7 +46,20 @@ _create_cluster() {
 }
 
 # verify_cluster: fails, and names the differences, if the shared cluster does not return to its baseline.
-verify_cluster() { [[ ! -e $MACHINES_DIR/baseline ]] || cluster_state verify <"$MACHINES_DIR/baseline"; }
+# It also fails if a watch has lost an event.
+verify_cluster() {
+    [[ -e $MACHINES_DIR/baseline ]] || return 0
+    cluster_state verify <"$MACHINES_DIR/baseline" || return
+    : >"$MACHINES_DIR/watches.due"
+    await 60 test ! -e "$MACHINES_DIR/watches.due" || fail "the watches were not compared: $(<"$MACHINES_DIR/watches.log")"
+    [[ ! -s $MACHINES_DIR/watches.log ]] || fail "a watch differs from a list: $(<"$MACHINES_DIR/watches.log")"
+}
+
+# The process exits by itself when the baseline is removed.
+_follow_watches() {
+    setsid --fork /usr/bin/python3 -BS "$SHOAL_ROOT/tests/cluster/watches.py" "$MACHINES_DIR" "m$CLUSTER_SIZE" \
+        </dev/null &>"$MACHINES_DIR/watches.log"
+}
 
 # clear_earlier_output: removes the Events, kubectl's cache, the machines' logs and the contents of their shared directory,
 # so that a case sees only its own.
