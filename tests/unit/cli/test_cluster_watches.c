@@ -251,6 +251,50 @@ START_TEST(a_replica_set_asks_for_pods_that_do_not_exist_yet)
 }
 END_TEST
 
+/* ---- The order of a rollout's changes */
+
+static size_t count_endpoints(int node, bool are_terminating)
+{
+    const struct service *service =
+        services_find(core_services(nodes[node].rig.core), "default", "web");
+    size_t count = 0;
+    for (size_t i = 0; i < service->endpoints_count; i++)
+        count += are_terminating ? service->endpoints[i].terminating : service->endpoints[i].ready;
+    return count;
+}
+
+/* The node misses the broadcast that the new pod is Ready. It is then told that the old one stops.
+ */
+START_TEST(a_node_that_misses_a_broadcast_keeps_an_endpoint)
+{
+    static const struct core_pod ready = {.state = WIRE_ASSIGNMENT_STATE_RUNNING,
+                                          .ready = true,
+                                          .ip = {[10] = 0xff, 0xff, 10, 244, 0, 2}};
+    nodes[1].rig.pods_become = &ready;
+    APPLY(1, WEB("", "nodeSelector: {kubernetes.io/hostname: n1},") "---\n{apiVersion: v1, kind: "
+                                                                    "Service, metadata: {name: "
+                                                                    "web}, spec: {selector: {app: "
+                                                                    "web}, ports: [{port: 80}]}}");
+    cluster_run(5000);
+    nodes[1].rig.pods_become = &(struct core_pod){.state = WIRE_ASSIGNMENT_STATE_RUNNING};
+    APPLY(1,
+          WEB("minReadySeconds: 1,", "nodeSelector: {kubernetes.io/hostname: n1}, hostname: new,"));
+    cluster_run(3000);
+    nodes[WATCHING_NODE].deaf_until_boot_ms = BOOT_MS_NEVER;
+    struct event event = {.kind = EVENT_POD_STATUS, .pod = ready};
+    memcpy(event.pod.pod_uid, nodes[1].rig.pod_uid, sizeof(event.pod.pod_uid));
+    cluster_event(1, &event);
+    for (int ms = 0; ms < 5000 && count_endpoints(1, true) == 0; ms++)
+        cluster_run(1);
+    ck_assert_uint_eq(count_endpoints(1, true), 1);
+    nodes[WATCHING_NODE].deaf_until_boot_ms = 0;
+    for (int ms = 0; ms < 3000; ms++) {
+        ck_assert_msg(count_endpoints(WATCHING_NODE, false) > 0, "no endpoint after %d ms", ms);
+        cluster_run(1);
+    }
+}
+END_TEST
+
 int main(void)
 {
     TCase *tcase = tcase_create("watches");
@@ -260,5 +304,6 @@ int main(void)
     tcase_add_loop_test(tcase, a_change_that_concerns_no_object_causes_no_event, 0,
                         ARRAY_LENGTH(quiet_urls));
     tcase_add_test(tcase, a_replica_set_asks_for_pods_that_do_not_exist_yet);
+    tcase_add_test(tcase, a_node_that_misses_a_broadcast_keeps_an_endpoint);
     return cluster_main("cli/cluster_watches", tcase);
 }

@@ -16,6 +16,8 @@
 #define QUERY_AGAIN_MS 200
 /* Further queries are dropped, and their senders repeat them. */
 #define WAITING_QUERIES_MAX 1024
+/* A workload with more pods has enough endpoints that a member knows. */
+#define EXAMINED_PODS_MAX 256
 
 /* Invariant: this node has an assignment for the pod, or had one at the last query. */
 struct withdrawal {
@@ -82,6 +84,32 @@ void withdrawals_begin(void *context, const uint8_t pod_uid[static 16], boot_ms_
     add_members(core, withdrawal, true);
 }
 
+/* Appends the assignment of the workload's pod that became Ready last, if there is one. In a
+ * rolling update, that is why a pod may stop. A member that has missed its broadcast would
+ * otherwise confirm the removal of the only endpoint that it knows. */
+static void put_newest_ready(const struct core *core, const uint8_t workload_uid[static 16],
+                             struct buf *packet)
+{
+    uint8_t pod_uid[16] = {0};
+    uint64_t node = 0;
+    wall_ms_t ready_wall_ms = 0;
+    size_t examined_count = 0;
+    STORE_BRIEFS_FOREACH (pod, core->store, .workload_uid = workload_uid) {
+        if (++examined_count > EXAMINED_PODS_MAX)
+            break;
+        if (pod->state == WIRE_ASSIGNMENT_STATE_RUNNING && pod->ready && !pod->awaited &&
+            pod->ready_wall_ms >= ready_wall_ms) {
+            memcpy(pod_uid, pod->pod_uid, sizeof(pod_uid));
+            node = pod->node;
+            ready_wall_ms = pod->ready_wall_ms;
+        }
+    }
+    const struct wire_assignment *newest =
+        node != 0 ? store_assignment(core->store, node, pod_uid) : NULL;
+    if (newest != NULL)
+        wire_put_assignment(packet, newest);
+}
+
 /* Sends the assignment and the query to members that have not confirmed, and drops evictable
  * members. */
 static void send_queries(struct core *core, struct withdrawal *withdrawal,
@@ -92,7 +120,10 @@ static void send_queries(struct core *core, struct withdrawal *withdrawal,
     size_t kept_count = 0;
     ASSERT(assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING);
     ARRAY_COPY(query.pod_uid, withdrawal->pod_uid);
-    wire_put_assignment(&packet, assignment);
+    const struct wire_slot slot = assignment->slot;
+    put_newest_ready(core, slot.workload_uid, &packet);
+    /* That has read other assignments, which invalidates the first. */
+    wire_put_assignment(&packet, store_assignment(core->store, core->node, withdrawal->pod_uid));
     wire_put_withdraw(&packet, &query);
     for (size_t i = 0; i < withdrawal->nodes_count; i++) {
         struct member_view view;
