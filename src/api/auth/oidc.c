@@ -21,7 +21,9 @@
 /* A key that the provider has withdrawn is accepted for at most this long, if the provider
  * responds. */
 #define OIDC_REFRESH_MS (10 * UINT64_C(60000))
-/* The pause after each fetch. Anyone can cause one, with a token that names an unknown key. */
+/* Anyone can cause a fetch, with a token that names an unknown key, so this pause follows it. It
+ * also follows a failure. After any other fetch, a pause would only reject the tokens of a key that
+ * the provider has just added. */
 #define OIDC_PAUSE_MS           10000
 #define OIDC_REDIRECTS_MAX      4
 #define OIDC_CALL_MS            10000
@@ -37,6 +39,7 @@ struct oidc {
     struct call *call;
     struct buf origin;                       /* Of that call. */
     unsigned redirects_count;                /* Of the current fetch. */
+    bool is_awaited;                         /* A token has been waiting for the current fetch. */
     boot_ms_t due_boot_ms, earliest_boot_ms; /* Of the next fetch. */
     struct error error;                      /* Of the last fetch. */
 };
@@ -155,7 +158,9 @@ static void oidc_end_fetch(struct api *api)
     struct oidc *oidc = api->oidc;
     const boot_ms_t now_boot_ms = api_now(api).boot_ms;
     oidc->redirects_count = 0;
-    oidc->earliest_boot_ms = now_boot_ms + OIDC_PAUSE_MS;
+    if (oidc->is_awaited || oidc->error.code != ERROR_NONE)
+        oidc->earliest_boot_ms = now_boot_ms + OIDC_PAUSE_MS;
+    oidc->is_awaited = false;
     oidc->due_boot_ms =
         now_boot_ms + (oidc->error.code == ERROR_NONE ? OIDC_REFRESH_MS : OIDC_PAUSE_MS);
 }
@@ -271,6 +276,7 @@ bool oidc_find_user(struct api *api, const char *token, struct access_user *ret_
         return false;
     }
     oidc_fetch(api, oidc->earliest_boot_ms);
+    oidc->is_awaited = oidc->call != NULL;
     if (oidc->error.code != ERROR_NONE)
         error_set(error, ERROR_DENIED, "this node cannot fetch the identity provider's keys");
     else if (oidc->call != NULL)

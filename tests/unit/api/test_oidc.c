@@ -243,9 +243,10 @@ START_TEST(a_user_does_not_get_the_role_of_a_credential_with_the_same_name)
 }
 END_TEST
 
+/* The first round follows the node's own fetch at once. */
 START_TEST(an_unknown_key_causes_one_fetch)
 {
-    rig_skip(&rig, 10000);
+    rig_skip(&rig, _i == 0 ? 0 : 10000);
     provider.key_index = 1;
     sign(1, "{}");
     ck_assert_int_eq(as_user("POST", WHOAMI), 503);
@@ -505,7 +506,7 @@ int main(void)
     tcase_add_test(tcase, groups_get_their_roles_from_bindings);
     tcase_add_test(tcase, a_peer_passes_the_groups_on);
     tcase_add_test(tcase, a_user_does_not_get_the_role_of_a_credential_with_the_same_name);
-    tcase_add_test(tcase, an_unknown_key_causes_one_fetch);
+    tcase_add_loop_test(tcase, an_unknown_key_causes_one_fetch, 0, 2);
     tcase_add_test(tcase, keys_outlast_an_outage_but_not_their_withdrawal);
     tcase_add_test(tcase, a_session_ends_with_the_provider);
     tcase_add_test(tcase, the_metadata_is_not_trusted);
