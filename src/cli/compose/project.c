@@ -50,6 +50,41 @@ int compose_project_find(const struct compose_options *options,
     return load_or_find(options, true, ret_project);
 }
 
+static void find_build_inputs(struct compose_source *source, const json_t *build)
+{
+    const char *context = field_text(build, "context"), *name = field_text(build, "dockerfile");
+    if (context[0] != '/')
+        return;
+    json_auto_t *dockerfile = path_absolute(source, context, name[0] != '\0' ? name : "Dockerfile"),
+                *own_rules = json_sprintf("%s.dockerignore", json_text(dockerfile)),
+                *rules = path_absolute(source, context, ".dockerignore");
+    (void)source_find_input(source, json_text(dockerfile));
+    (void)source_find_input(source, json_text(own_rules));
+    (void)source_find_input(source, json_text(rules));
+}
+
+json_t *compose_project_inputs(const char *directory, const char *file,
+                               const char *(*environment)(const char *name))
+{
+    const struct compose_options options = {
+        .files = {.items = &file, .count = file != NULL},
+        .profiles = {.items = (const char *[]){"*"}, .count = 1},
+        .environment = environment};
+    json_auto_t *valid = json_string(directory);
+    if (valid == NULL) /* No command can load a project there. */
+        return json_object();
+    struct compose_project *project = MEM_NEW(struct compose_project);
+    json_auto_t *simple = path_simplify(directory);
+    project->source = source_new(&options);
+    project->source->working_directory = mem_strdup(json_text(simple));
+    discover_project(project, &options);
+    JSON_OBJECT_FOREACH (name, service, json_object_get(project->model, "services"))
+        find_build_inputs(project->source, json_object_get(service, "build"));
+    json_t *inputs = json_incref(project->source->inputs);
+    compose_project_free(project);
+    return inputs;
+}
+
 static void clear_services(struct compose_project *project)
 {
     for (size_t i = 0; i < project->services_count; i++) {

@@ -1,6 +1,8 @@
 #include "src/cli/compose/source.h"
 
+#include <fcntl.h>
 #include <stdarg.h>
+#include <sys/stat.h>
 
 #include "base/bytes.h"
 #include "base/json_foreach.h"
@@ -27,6 +29,7 @@ struct compose_source *source_new(const struct compose_options *options)
                                       .variable_values = json_object(),
                                       .private_texts = json_object(),
                                       .local_paths = json_object(),
+                                      .inputs = json_object(),
                                       .kept = json_array()};
     return source;
 }
@@ -47,6 +50,7 @@ void source_free(struct compose_source *source)
     json_decref(source->variable_values);
     json_decref(source->private_texts);
     json_decref(source->local_paths);
+    json_decref(source->inputs);
     json_decref(source->kept);
     mem_free(source);
 }
@@ -124,7 +128,7 @@ json_t *source_error(struct compose_source *source, const struct model_path *pat
     buf_auto_t line = BUF_INIT;
     va_list arguments;
     source->errors_count++;
-    if (json_object_size(source->errors) >= MESSAGES_MAX)
+    if (source->err == NULL || json_object_size(source->errors) >= MESSAGES_MAX)
         return NULL;
     va_start(arguments, format);
     format_message(source, path, "", &line, format, arguments);
@@ -211,15 +215,24 @@ static int read_stream(FILE *stream, struct buf *text, struct error *error)
     return ferror(stream) ? error_set(error, ERROR_IO, "cannot read the standard input") : 0;
 }
 
+bool source_find_input(struct compose_source *source, const char *name)
+{
+    struct stat status;
+    put(source->inputs, name, json_null());
+    return stat(name, &status) == 0 && S_ISREG(status.st_mode);
+}
+
 bool source_read(struct compose_source *source, const char *name, const struct model_path *path,
                  struct buf *text)
 {
     struct error error = ERROR_INIT;
-    if (!source_charge(source, 0))
+    const bool is_stream = string_equal(name, "-");
+    const bool may_block = is_stream || !source_find_input(source, name);
+    if (!source_charge(source, 0) || (may_block && source->err == NULL))
         return false;
-    int result = string_equal(name, "-")
-                     ? read_stream(source->in, text, &error)
-                     : file_read(AT_FDCWD, name, 0, SOURCE_FILE_BYTES_MAX, text, &error);
+    int result = is_stream ? read_stream(source->in, text, &error)
+                           : file_read(AT_FDCWD, name, source->err == NULL ? O_NONBLOCK : 0,
+                                       SOURCE_FILE_BYTES_MAX, text, &error);
     if (result == 0 && utf8_valid_bytes(bytes_of_buf(text)) != text->size_bytes)
         result = error_set(&error, ERROR_INVALID, "%s is not encoded in UTF-8", name);
     if (result < 0)

@@ -22,7 +22,7 @@ struct source_file {
 /* A set is a JSON object whose values are null. */
 struct compose_source {
     const char *(*environment)(const char *name);
-    FILE *in, *err;
+    FILE *in, *err; /* Without `err`, loading is silent, and skips the files that may block. */
     char *working_directory;
     char *project_name; /* NULL until it is known. */
     struct source_file **files;
@@ -39,6 +39,7 @@ struct compose_source {
     json_t *variable_values; /* The set of values that interpolation has inserted. */
     json_t *private_texts;   /* The set of strings that contain such a value. */
     json_t *local_paths;     /* The set of paths that were relative to a project or to "~". */
+    json_t *inputs;          /* The set of files that loading has looked for. */
     json_t *kept;            /* Values that `struct compose_project` points into. */
     /* By name, the services without an active profile. One of `kept`. */
     json_t *inactive_services;
@@ -69,6 +70,8 @@ void source_detail(struct compose_source *source, const struct model_path *path,
 bool source_charge(struct compose_source *source, size_t size_bytes);
 bool source_charge_json(struct compose_source *source, const json_t *json);
 
+/* Returns true if there is a regular file at the path. Either way, it becomes one of `inputs`. */
+bool source_find_input(struct compose_source *source, const char *name);
 /* Appends a UTF-8 file to `text`. "-" is the standard input. Errors are reported at `path`. */
 bool source_read(struct compose_source *source, const char *name, const struct model_path *path,
                  struct buf *text);

@@ -122,7 +122,7 @@ static void read_variables(const struct scope *scope, struct compose_strings fil
     for (size_t i = 0; i < files.count; i++)
         dotenv_read(scope, absolute(scope->source, files.items[i]), false, MODEL_PATH_ROOT,
                     variables);
-    if (files.count == 0 && is_regular_file(json_text(usual)))
+    if (files.count == 0 && source_find_input(scope->source, json_text(usual)))
         dotenv_read(scope, json_text(usual), false, MODEL_PATH_ROOT, variables);
     json_object_update_missing(scope->variables, variables);
 }
@@ -210,7 +210,8 @@ static void load(struct compose_project *project, const struct compose_options *
 void discover_project(struct compose_project *project, const struct compose_options *options)
 {
     struct compose_source *source = project->source;
-    find_working_directory(source);
+    if (source->working_directory == NULL)
+        find_working_directory(source);
     if (source->errors_count > 0)
         return;
     const char *first = options->files.count > 0 ? options->files.items[0] : NULL;

@@ -194,7 +194,7 @@ static json_t *included_variables(const struct scope *outer, const char *directo
                                   const json_t *files, const struct model_path *path)
 {
     json_t *variables = json_object(), *name = path_absolute(outer->source, directory, ".env");
-    if (json_array_size(files) == 0 && is_regular_file(json_text(name)))
+    if (json_array_size(files) == 0 && source_find_input(outer->source, json_text(name)))
         dotenv_read(outer, json_text(name), false, path, variables);
     json_decref(name);
     for (size_t i = 0; i < json_array_size(files); i++) {

@@ -133,6 +133,7 @@ static void read_env_files(const struct scope *outer, json_t *service,
     json_array_foreach(files, index, item)
     {
         const char *file = field_text(item, "path");
+        (void)source_find_input(outer->source, file);
         if (!json_is_false(json_object_get(item, "required")) || access(file, F_OK) == 0 ||
             errno != ENOENT)
             dotenv_read(&scope, file, has_key(item, "format"), MODEL_PATH_INDEX(path, index),

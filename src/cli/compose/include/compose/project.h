@@ -125,6 +125,11 @@ struct compose_project *compose_project_load(const struct compose_options *optio
 /* Like compose_project_load(), but succeeds with NULL if there is no Compose file to be found. */
 int compose_project_find(const struct compose_options *options,
                          struct compose_project **ret_project);
+/* Loads the project with all profiles, as a command in the absolute `directory` would, but
+ * silently. `file` is the value of -f, or NULL. Returns a new object whose keys are the files that
+ * steer it, whether or not they exist. After an error, it has only those up to that point. */
+json_t *compose_project_inputs(const char *directory, const char *file,
+                               const char *(*environment)(const char *name));
 void compose_project_free(struct compose_project *project); /* Accepts NULL. */
 /* Returns a new copy of the model, with "$" escaped so that it is a valid Compose file. */
 json_t *compose_project_public_model(const struct compose_project *project);
