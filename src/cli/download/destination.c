@@ -51,6 +51,7 @@ struct destination {
     struct gitignore *ignore; /* NULL until a link arrives. */
     struct survey *survey;    /* NULL until the first decision, which precedes the first write. */
     json_t *created;   /* The keys are the topmost directories that this download has created. */
+    json_t *sent;      /* For the survey. */
     json_t *inspected; /* For links_lead_to_known(). */
     json_t *omissions; /* Maps each heading to a set of names. */
 };
@@ -129,6 +130,7 @@ struct destination *destination_open(const char *directory,
                                         .fd = -1,
                                         .homes = homes_list(options->environment("HOME")),
                                         .created = json_object(),
+                                        .sent = json_object(),
                                         .inspected = json_object(),
                                         .omissions = json_object()};
     if ((destination->root = real_directory(directory)) == NULL ||
@@ -152,6 +154,7 @@ void destination_free(struct destination *destination)
     gitignore_free(destination->ignore);
     survey_free(destination->survey);
     json_decref(destination->created);
+    json_decref(destination->sent);
     json_decref(destination->inspected);
     json_decref(destination->omissions);
     mem_free(destination);
@@ -201,6 +204,12 @@ int destination_open_directory(struct destination *destination, const char *path
 
 /* ---- The policy */
 
+void destination_note_sent(struct destination *destination, const char *path)
+{
+    for (const char *slash = path; (slash = strchr(slash, '/')) != NULL; slash++)
+        json_object_setn_new_nocheck(destination->sent, path, (size_t)(slash - path), json_true());
+}
+
 static const struct survey *survey_of(struct destination *destination)
 {
     if (destination->survey == NULL)
@@ -208,6 +217,7 @@ static const struct survey *survey_of(struct destination *destination)
             survey_new(&(struct survey_request){.root = destination->root,
                                                 .environment = destination->options.environment,
                                                 .kubeconfig = destination->options.kubeconfig,
+                                                .sent = destination->sent,
                                                 .is_downloaded = is_downloaded,
                                                 .user = destination});
     return destination->survey;

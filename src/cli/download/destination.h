@@ -33,6 +33,10 @@ struct destination *destination_open(const char *directory,
 void destination_free(struct destination *destination);    /* Accepts NULL. */
 int destination_fd(const struct destination *destination); /* The descriptor is borrowed. */
 
+/* Makes the settings in the directories of a sent file count, however deep they are. It has no
+ * effect after the first decision. */
+void destination_note_sent(struct destination *destination, const char *path);
+
 /* Returns true for a relative path without empty components, "." and "..". */
 bool destination_path_is_plain(const char *path);
 

@@ -4,6 +4,7 @@
 #ifndef SHOAL_CLI_DOWNLOAD_SURVEY_H
 #define SHOAL_CLI_DOWNLOAD_SURVEY_H
 
+#include <jansson.h>
 #include <stdbool.h>
 
 #include "src/cli/download/path_set.h"
@@ -15,14 +16,15 @@ struct survey_request {
     const char *root; /* Absolute, without links, and with a final "/". */
     local_records_environment *environment;
     const char *kubeconfig; /* The value of --kubeconfig, or NULL. */
+    const json_t *sent; /* The keys are the directories that a run has sent, as relative paths. */
     /* Returns true for a directory that came from a pod, whose files must not be read. Its path is
      * relative to the root. */
     bool (*is_downloaded)(void *user, const char *path);
     void *user;
 };
 
-/* Reads the root, its parent directories, and three levels of subdirectories. Skips what it cannot
- * read. Blocks, and may start git. */
+/* Reads the root, its parent directories, three levels of subdirectories, and those of each sent
+ * directory. Skips what it cannot read. Blocks, and may start git. */
 struct survey *survey_new(const struct survey_request *request);
 void survey_free(struct survey *survey); /* Accepts NULL. */
 

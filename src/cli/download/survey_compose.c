@@ -1,6 +1,6 @@
-/* The survey does not load Compose projects. Loading stops at the first variable that is not set,
- * and skips inactive profiles, whereas the user may deploy with other variables and options later.
- * Each reference becomes a pattern for the end of a path instead, which errs toward omitting. */
+/* The loader tells which files a project reads now. That is not enough: it stops at the first
+ * error, and the user may deploy with other variables and options later. Each reference therefore
+ * also becomes a pattern for the end of a path, which errs toward omitting. */
 #include "src/cli/download/survey_compose.h"
 
 #include <fcntl.h>
@@ -12,6 +12,7 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "compose/project.h"
 #include "model/encoding/json_field.h"
 #include "os/file.h"
 #include "src/cli/download/file_kinds.h"
@@ -154,10 +155,11 @@ static void add_reference_in(const struct referrer *from, const char *text, cons
     }
 }
 
-/* `value` is a path, or a list of paths or of mappings with the member "path". */
+/* `value` is a path, a mapping with the member "path", or a list of those. */
 static void add_references(const struct referrer *from, const json_t *value)
 {
     add_reference(from, json_text(value));
+    add_reference(from, field_text(value, "path"));
     JSON_ARRAY_FOREACH (item, value) {
         add_reference(from, json_text(item));
         add_reference(from, field_text(item, "path"));
@@ -246,17 +248,28 @@ void survey_compose_variables(const struct survey_compose *survey, const char *d
         survey_compose_list(survey, directory, list, ":;, ");
 }
 
-static void survey_file(const struct referrer *from, const char *path)
+void survey_compose_project(const struct survey_compose *survey, const char *directory,
+                            const char *file)
+{
+    json_auto_t *inputs = compose_project_inputs(directory, file, survey->environment);
+    JSON_OBJECT_FOREACH (path, unused, inputs)
+        path_set_add(survey->set, "", path);
+}
+
+/* Returns true for a Compose file. An escape sequence can hide a key. */
+static bool survey_file(const struct referrer *from, const char *path)
 {
     buf_auto_t text = BUF_INIT;
     if (!read_regular_file(path, &text) ||
-        (strstr(buf_text(&text), "services") == NULL && strstr(buf_text(&text), "include") == NULL))
-        return;
+        (strstr(buf_text(&text), "services") == NULL &&
+         strstr(buf_text(&text), "include") == NULL && strchr(buf_text(&text), '\\') == NULL))
+        return false;
     json_auto_t *models = file_compose_models(buf_text(&text));
     JSON_ARRAY_FOREACH (model, models) {
         path_set_add(from->survey->set, "", path);
         survey_model(from, model);
     }
+    return json_array_size(models) > 0;
 }
 
 /* References are relative to the directory in which a file was found, even if it is a link. Each
@@ -273,6 +286,7 @@ void survey_compose_files(const struct survey_compose *survey)
         if (real == NULL || json_object_get(visited, buf_text(&place)) != NULL)
             continue;
         json_object_set_new_nocheck(visited, buf_text(&place), json_true());
-        survey_file(&(struct referrer){survey, directory, true}, path);
+        if (survey_file(&(struct referrer){survey, directory, true}, path))
+            survey_compose_project(survey, real, name);
     }
 }

@@ -21,6 +21,10 @@ void survey_compose_list(const struct survey_compose *survey, const char *direct
                          const char *list, const char *separators);
 /* Adds the ".env" in `directory` to `variables`, and the files in its COMPOSE_FILE. */
 void survey_compose_variables(const struct survey_compose *survey, const char *directory);
+/* Adds what the loader reads for a command in `directory`, which must be absolute. `file` is the
+ * value of -f, or NULL. */
+void survey_compose_project(const struct survey_compose *survey, const char *directory,
+                            const char *file);
 /* Adds the Compose files among `files`, and what they refer to. Extends `files` with those that
  * they include. */
 void survey_compose_files(const struct survey_compose *survey);

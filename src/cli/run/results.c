@@ -201,6 +201,8 @@ void results_plan(struct results *results, const json_t *listing)
                 (struct listed){field_text(item, "path"),
                                 min_u64((uint64_t)field_number(item, "sizeBytes", 0), INT64_MAX),
                                 string_equal(field_text(item, "type"), "link")};
+    JSON_OBJECT_FOREACH (path, unused, results->record)
+        destination_note_sent(results->destination, path);
     ARRAY_SORT(files, count, compare_smallest_first);
     for (size_t i = 0; i < count; i++)
         plan_result(results, files[i].path, files[i].size_bytes);

@@ -31,6 +31,10 @@ static const char *environment(const char *name)
         return "exported";
     if (string_equal(name, "LD_LIBRARY_PATH"))
         return "/usr/local/cuda/lib64:p/lib";
+    if (string_equal(name, "LD_PRELOAD"))
+        return "libc.so.6 p/first.so:p/allocator";
+    if (string_equal(name, "GIT_CONFIG_SYSTEM"))
+        return "p/system";
     return string_equal(name, "HOME") ? fake_directory() : NULL;
 }
 
@@ -298,6 +302,39 @@ static const struct {
      "mkdir ../.kube && echo 'users: [{name: a, user: {tokenFile: ../p/token}}]' >../.kube/config",
      NULL},
     {"code", "mkdir ../.ssh && ln -s ../p/code ../.ssh/config", NULL},
+    {"vars", SERVICE("env_file: {path: vars}, user: \"${UNSET:?}\"") "compose.yaml", NULL},
+    {"vars", "printf %s '{\"\\x73ervices\": {a: {env_file: vars}}}' >stack.yaml", NULL},
+    {"vars",
+     SERVICE("env_file: [{path: \"${EXPORTED:+vars}\", required: false}], profiles: [x]") "a.yml",
+     NULL},
+    {"p", SERVICE("env_file: $COMPOSE_PROJECT_NAME") "compose.yaml", NULL},
+    {"sub/vars",
+     "echo 'include: [{path: sub/a, env_file: b}]' >compose.yaml && echo F=vars >b && " SERVICE(
+         "env_file: $F") "sub/a",
+     NULL},
+    {"vars", "echo 'include: [~/p/a]' >compose.yaml && " SERVICE("env_file: vars") "a", NULL},
+    {"b", "printf 'COMPOSE_PATH_SEPARATOR=+\\nCOMPOSE_FILE=a+b' >.env && touch a b", NULL},
+    {"code",
+     "ln -s ../p/code ../outside/.env && echo 'include: [../outside/a]' >compose.yaml && " SERVICE(
+         "") "../outside/a",
+     NULL},
+    {"code",
+     "ln -s ../p/code ../outside/.dockerignore && " SERVICE("build: ../outside") "compose.yaml",
+     NULL},
+    {"code", "ln -s code vars && " SERVICE("env_file: vars") "sub/override.yaml", NULL},
+    {"code", "ln -s code vars.prod && " SERVICE("env_file: vars.$STAGE") "compose.yaml", NULL},
+    {"sub/team", REPOSITORY "ln -s sub conf && git config include.path ../conf/team", NULL},
+    {"more",
+     REPOSITORY "git config includeIf.onbranch:x.path ../team && git config -f team include.path "
+                "more && git config -f team --add include.path team",
+     NULL},
+    {"system", NULL, NULL},
+    {"hosts", "mkdir ../.ssh && echo ' include = \"a b\" ~/p/hosts' >../.ssh/config", NULL},
+    {"sub/new.conf",
+     "mkdir ../.ssh && echo 'Include c*' >../.ssh/config && echo \"Include $PWD/sub/*.conf\" "
+     ">'../.ssh/c d'",
+     NULL},
+    {"allocator", NULL, NULL},
     {"bin/shoal", NULL, NULL},
     {"lib/libz.so.1", NULL, NULL},
     {"lib/glibc-hwcaps/x86-64-v2/libz.so.1", NULL, NULL},
@@ -384,6 +421,17 @@ START_TEST(the_settings_of_the_current_directory_count_too)
     results_plan(&results, listing);
     ck_assert_int_eq(chdir(fake_directory()), 0);
     expect_omitted("obey them: vars");
+}
+END_TEST
+
+START_TEST(the_settings_beside_a_sent_file_count_at_any_depth)
+{
+    SHELL("mkdir -p p/a/b/c/d/e && cd p/a/b/c/d/e && touch f && ln -s ../../../../../code "
+          ".gitignore");
+    record_sent(results.record, "a/b/c/d/e/f", false);
+    offer("code", "!key\n\n");
+    results_plan(&results, listing);
+    expect_omitted("obey them: code");
 }
 END_TEST
 
@@ -599,6 +647,7 @@ int main(void)
     tcase_add_test(tcase, files_that_only_resemble_obeyed_ones_arrive);
     tcase_add_test(tcase, the_settings_of_a_training_are_not_taken_for_compose_files);
     tcase_add_test(tcase, the_settings_of_the_current_directory_count_too);
+    tcase_add_test(tcase, the_settings_beside_a_sent_file_count_at_any_depth);
     tcase_add_test(tcase, a_path_that_no_upload_could_read_is_omitted);
     tcase_add_test(tcase, a_result_is_not_executable);
     tcase_add_loop_test(tcase, a_link_to_something_that_the_pod_did_not_have_is_omitted, 0,
