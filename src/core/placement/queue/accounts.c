@@ -3,7 +3,6 @@
  * share a *shape*, so a plan can skip all of them once one does not fit. */
 #include "base/array.h"
 #include "base/assert.h"
-#include "base/bisect.h"
 #include "base/compare.h"
 #include "base/integer.h"
 #include "base/memory.h"
@@ -151,16 +150,6 @@ static void set_kept_nodes(struct place_account *account, const uint64_t *nodes,
     account->kept_count = count;
     if (count > 0)
         ARRAY_SORT(account->kept_nodes, count, compare_u64_items);
-}
-
-uint32_t account_places_left(const struct place_account *account, uint64_t node,
-                             uint32_t places_count)
-{
-    size_t at = 0;
-    BISECT(at, account->kept_count, account->kept_nodes[at] < node);
-    for (; at < account->kept_count && account->kept_nodes[at] == node && places_count > 0; at++)
-        places_count--;
-    return places_count;
 }
 
 static void remove_entries(struct place_account *account)

@@ -108,6 +108,16 @@ uint32_t queue_places(const struct place_queue *queue, const int64_t *row,
     return (uint32_t)count;
 }
 
+uint32_t account_places_left(const struct place_account *account, uint64_t node,
+                             uint32_t places_count)
+{
+    size_t at = 0;
+    BISECT(at, account->kept_count, account->kept_nodes[at] < node);
+    for (; at < account->kept_count && account->kept_nodes[at] == node && places_count > 0; at++)
+        places_count--;
+    return places_count;
+}
+
 uint32_t queue_free_devices(const struct place_queue *queue, const int64_t *row,
                             const struct amounts *requests)
 {

@@ -205,12 +205,6 @@ struct place_queue {
     uint32_t allotments_count, allotments_capacity;
 };
 
-/* ---- accounts.c */
-/* Returns how many of a node's `places_count` eventual places the account's own pods do not keep.
- * Those count as ending, but a gang's pods cannot end before the missing ones have started. */
-uint32_t account_places_left(const struct place_account *account, uint64_t node,
-                             uint32_t places_count);
-
 /* ---- nodes.c */
 static inline int64_t *queue_row(const struct place_queue *queue, size_t node, enum row row)
 {
@@ -229,6 +223,10 @@ bool queue_fits(const struct place_queue *queue, const int64_t *row,
                 const struct amounts *requests);
 uint32_t queue_places(const struct place_queue *queue, const int64_t *row,
                       const struct amounts *requests);
+/* Returns how many of a node's `places_count` eventual places the account's own pods do not keep.
+ * Those count as ending, but a gang's pods cannot end before the missing ones have started. */
+uint32_t account_places_left(const struct place_account *account, uint64_t node,
+                             uint32_t places_count);
 uint32_t queue_free_devices(const struct place_queue *queue, const int64_t *row,
                             const struct amounts *requests);
 /* If the pod can join a shared GPU of the node, adds that to `row` as a free one and returns true.
