@@ -93,7 +93,7 @@ static void survey_git_settings(struct survey *survey, const char *directory, co
                                 json_t *queue)
 {
     static const char keys[] =
-        "^(core\\.(excludes|attributes)file|include\\.path|includeif\\..*\\.path)$";
+        "^(core\\.((excludes|attributes)file|hookspath)|include\\.path|includeif\\..*\\.path)$";
     buf_auto_t text = BUF_INIT, source = BUF_INIT;
     buf_printf(&source, "%s%s", file != NULL ? "--file=" : "--includes", string_or_empty(file));
     (void)git_query(directory,
@@ -105,6 +105,9 @@ static void survey_git_settings(struct survey *survey, const char *directory, co
         const char *entry = buf_text(&text) + at, *value = strchr(entry, '\n');
         if (string_has_prefix(entry, "file:")) {
             origin = entry + strlen("file:");
+        } else if (string_has_prefix(entry, "core.hookspath\n")) {
+            if (git_is_repository(directory)) /* A relative path starts at the top of the tree. */
+                survey_git_directory(survey, directory, value + 1);
         } else if (value != NULL && string_has_prefix(entry, "core.")) {
             path_set_add(survey->paths, directory, value + 1);
             path_set_add_ending(survey->paths, value + 1);

@@ -328,6 +328,10 @@ static const struct {
      REPOSITORY "git config includeIf.onbranch:x.path ../team && git config -f team include.path "
                 "more && git config -f team --add include.path team",
      NULL},
+    {"sub/pre-commit",
+     REPOSITORY "git config includeIf.onbranch:other.path ../team && "
+                "git config -f team core.hooksPath sub",
+     NULL},
     {"system", NULL, NULL},
     {"hosts", "mkdir ../.ssh && echo ' include = \"a b\" ~/p/hosts' >../.ssh/config", NULL},
     {"sub/new.conf",
