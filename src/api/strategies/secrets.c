@@ -14,6 +14,7 @@
 #include "src/api/kinds/kinds.h"
 #include "src/api/lookup/lookup.h"
 #include "src/api/strategies/strategies.h"
+#include "src/api/write/stages.h"
 
 #define ANNOTATION "kubernetes.io/service-account.name"
 /* Token lifetime: ten years, to approximate the non-expiring tokens of Kubernetes. */
@@ -48,6 +49,7 @@ static bool create_token(struct api_request *request, const json_t *secret, cons
 {
     const char *namespace_name = field_text(secret, "metadata.namespace");
     const struct api_host *host = &request->api->host;
+    struct buf *previous = &request->write->token;
     char creators[CREATORS_TEXT_BYTES];
     buf_auto_t token = BUF_INIT, authority = BUF_INIT;
     uint64_t now_wall_s = request->arrived_wall_ms / 1000;
@@ -62,10 +64,12 @@ static bool create_token(struct api_request *request, const json_t *secret, cons
                                         .issued_wall_s = now_wall_s,
                                         .expires_wall_s = now_wall_s + TTL_S};
     if (!host->node->authority(host->context, &authority) ||
-        !token_issue(request->api, &claims, "", &token)) {
+        !token_issue(request->api, &claims, buf_text(previous), &token)) {
         respond_error(request, ERROR_UNAVAILABLE, TOKEN_NO_KEY "; try again in a few seconds");
         return false;
     }
+    buf_clear(previous);
+    buf_append_text(previous, buf_text(&token));
     put(data, "token", buf_text(&token));
     put(data, "namespace", namespace_name);
     json_object_set_new(data, "ca.crt", json_string(buf_text(&authority)));

@@ -113,6 +113,7 @@ void write_free(struct write *write)
     drop_documents(write);
     json_decref(write->response);
     json_decref(write->answers);
+    buf_fini(&write->token);
     mem_free(write);
 }
 

@@ -131,6 +131,19 @@ START_TEST(an_unrelated_change_repeats_neither_reviews_nor_warnings)
     ck_assert_uint_eq(count_in(response.head, "unknown field"), 1);
 }
 
+/* Signatures are random, so a new token would be a new object to review. */
+START_TEST(a_token_secret_is_reviewed_once)
+{
+    POST(TEAM "/serviceaccounts", "{metadata: {name: robot}}");
+    suspend(_i, "POST", TEAM "/secrets", "",
+            "{metadata: {name: a, annotations: {kubernetes.io/service-account.name: robot}}, "
+            "type: kubernetes.io/service-account-token}");
+    POST(TEAM "/serviceaccounts", "{metadata: {name: other}}"); /* It makes the write read again. */
+    resume(201, "");
+    ck_assert_str_ne(at(&response, "data.token"), "");
+    ck_assert_uint_eq(reviews_count, 1);
+}
+
 START_TEST(a_patch_is_applied_to_the_changed_object)
 {
     POST(CONFIGMAPS, "{metadata: {name: a}}");
@@ -410,6 +423,7 @@ int main(void)
 {
     const TTest *const changes[] = {
         an_unrelated_change_repeats_neither_reviews_nor_warnings,
+        a_token_secret_is_reviewed_once,
         a_patch_is_applied_to_the_changed_object,
         an_apply_is_merged_into_the_changed_object,
         scaling_keeps_a_change_of_the_workload,
