@@ -125,6 +125,33 @@ static bool has_requests_of(const struct wire_resources *held, const struct mode
     return is_same;
 }
 
+static uint8_t count_started(const struct store *store, const struct control_workload *workload,
+                             uint32_t ordinal, bool is_stale)
+{
+    const struct wire_slot slot = workload_slot(workload, ordinal);
+    uint8_t count = 0;
+    STORE_BRIEFS_FOREACH (pod, store, .slot = &slot, .is_stale = is_stale)
+        if (pod->state != WIRE_ASSIGNMENT_STATE_INTENT && count < UINT8_MAX)
+            count++;
+    return count;
+}
+
+void room_note_replacements(const struct store *store, struct control_workload *workload)
+{
+    if (workload->controller->per_node || place_is_batch(workload->spec))
+        return;
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
+        uint8_t *count = &workload->slots[i].replaced_count;
+        if (*count > 0) /* A node may have returned, or been forgotten. */
+            *count = (uint8_t)min_u64(*count, count_started(store, workload, i, true));
+    }
+    STORE_BRIEFS_FOREACH (pod, store, .workload_uid = workload->uid, .is_stale = true)
+        if (pod->ordinal < workload->slots_count &&
+            count_started(store, workload, pod->ordinal, false) > 0)
+            workload->slots[pod->ordinal].replaced_count =
+                count_started(store, workload, pod->ordinal, true);
+}
+
 bool room_replaces_lost_pod(const struct store *store, const struct control_workload *workload,
                             const struct model_workload *spec, uint32_t ordinal)
 {
@@ -132,11 +159,10 @@ bool room_replaces_lost_pod(const struct store *store, const struct control_work
     struct wire_assignment space;
     wall_ms_t newest_wall_ms = 0;
     bool is_alike = false;
-    if (workload->controller->per_node)
+    if (workload->controller->per_node || ordinal >= workload->slots_count ||
+        count_started(store, workload, ordinal, false) > 0 ||
+        count_started(store, workload, ordinal, true) <= workload->slots[ordinal].replaced_count)
         return false;
-    STORE_BRIEFS_FOREACH (pod, store, .slot = &slot)
-        if (pod->state != WIRE_ASSIGNMENT_STATE_INTENT)
-            return false;
     STORE_BRIEFS_FOREACH (pod, store, .slot = &slot, .is_stale = true) {
         if (pod->state == WIRE_ASSIGNMENT_STATE_INTENT || pod->created_wall_ms < newest_wall_ms)
             continue;

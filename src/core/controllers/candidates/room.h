@@ -15,6 +15,9 @@ size_t room_plan(const struct control *control, const struct control_view *view)
  * of a tenant. */
 bool room_is_ignored(const struct control_view *view, const struct control_workload *workload,
                      const struct model_workload *spec);
+/* Remembers which lost pods have been replaced. Their assignments stay for as long as the dead node
+ * is known, so a tenant could otherwise go first again whenever it empties the slot. */
+void room_note_replacements(const struct store *store, struct control_workload *workload);
 /* Returns true if the slot's last pod was lost with its node, and had the requests of `spec`. The
  * templates can differ, because a rollout also updates vacant slots. */
 bool room_replaces_lost_pod(const struct store *store, const struct control_workload *workload,

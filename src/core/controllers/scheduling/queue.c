@@ -352,6 +352,7 @@ void queue_update(const struct reconcile_context *ctx, struct control_workload *
     if (view->pods.active > 0 && view->pods.updated == view->pods.active &&
         workload->vacancies_count == 0)
         workload->settled_size = room_size(workload->spec);
+    room_note_replacements(ctx->view->store, workload);
     if (workload->vacancies_count > 0 && !place_is_batch(workload->spec))
         STORE_BRIEFS_FOREACH (assignment, ctx->view->store, .workload_uid = workload->uid,
                               .is_stale = true) {

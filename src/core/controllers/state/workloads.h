@@ -25,6 +25,7 @@ struct control_slot {
     bool is_empty_since_edit : 1; /* It has had no pod since the template changed. */
     bool history_persisted : 1;   /* The history entry is persisted. */
     bool scaled_down : 1;         /* A scale-down removed this slot, and kept a higher one. */
+    uint8_t replaced_count;       /* Its pods on dead nodes that another has since replaced. */
 };
 
 /* The last pod that a slot had. While a rollout gives it two, this is the older one. */

@@ -815,6 +815,32 @@ START_TEST(the_replica_that_a_tenant_lost_with_its_node_goes_first)
 }
 END_TEST
 
+/* The tenant gives up the replacement while the dead node is still known. */
+START_TEST(a_lost_replica_goes_first_only_once)
+{
+    cluster_fini(&c);
+    start_cluster(true);
+    put_job('i', "'nodeName':'p0',");
+    enter_tenant('a');
+    put_server('a', "", "example.com/gpu", 1);
+    cluster_kill(&c, 1);
+    (void)survey(30000, false);
+    delete_object("jobs.batch/default/i");
+    (void)survey(5000, false);
+    ck_assert(runs("deployments.apps/ta/a"));
+    put_server('a', "'replicas':0,", "example.com/gpu", 1);
+    space = "default";
+    put_job('k', "");
+    (void)survey(10000, false);
+    ck_assert(runs("jobs.batch/default/k"));
+    put_neighbor();
+    put_server('a', "", "example.com/gpu", 1);
+    delete_object("jobs.batch/default/k");
+    (void)survey(5000, false);
+    ck_assert(runs("jobs.batch/tb/n"));
+}
+END_TEST
+
 /* The GPU's node declines the tenant's Job, because another pod has its host port. */
 START_TEST(a_declined_pod_counts_toward_the_share)
 {
@@ -956,6 +982,7 @@ int main(void)
     tcase_add_test(tcase, a_terminating_pod_counts_toward_the_share);
     tcase_add_test(tcase, a_tenant_that_updates_its_pod_waits_for_its_turn);
     tcase_add_test(tcase, the_replica_that_a_tenant_lost_with_its_node_goes_first);
+    tcase_add_test(tcase, a_lost_replica_goes_first_only_once);
     tcase_add_test(tcase, a_declined_pod_counts_toward_the_share);
     tcase_add_test(tcase, a_job_that_exceeds_its_quota_says_so);
     tcase_add_loop_test(tcase, the_volume_of_a_displaced_job_moves_to_a_free_gpu, 0, 3);
