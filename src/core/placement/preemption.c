@@ -9,6 +9,7 @@
 #include "base/array.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "base/text.h"
 #include "model/pod/gpu_sharing.h"
 #include "placement/allocator.h"
@@ -191,7 +192,24 @@ bool place_choose_victims(const struct place_need *need, const uint64_t *capacit
             continue;
         memcpy(occupants, trial, size_bytes);
         *ret_cost = cost;
+        ret_cost->joins_card = true;
         is_found = true;
     }
     return is_found;
+}
+
+void place_taken_from_free(const struct place_need *need, const struct place_occupant *occupants,
+                           size_t count, const struct place_cost *cost,
+                           uint64_t ret_amounts[static PLACE_AMOUNTS_MAX])
+{
+    memcpy(ret_amounts, need->amounts, sizeof(need->amounts));
+    if (cost->joins_card)
+        ret_amounts[need->gpus_at] = 0;
+    for (size_t i = 0; i < count; i++) {
+        const struct place_occupant *occupant = &occupants[i];
+        const bool frees_gpus = occupant->gpu_card == 0 || is_first_on_card(occupants, i);
+        for (size_t j = 0; j < need->count && occupant->is_victim; j++)
+            if (frees_gpus || need->gpus_at == 0 || j != need->gpus_at)
+                ret_amounts[j] -= min_u64(ret_amounts[j], occupant->amounts[j]);
+    }
 }

@@ -365,15 +365,14 @@ static bool is_resolvable(struct bytes reason)
 
 /* Returns true if the pod needs more devices than the chosen victims have, and the free ones are a
  * neighbor's. A tenant could otherwise take them by displacing a small pod of its own. */
-static bool takes_devices_out_of_turn(struct preemptor *preemptor, uint32_t ordinal, uint64_t node)
+static bool takes_devices_out_of_turn(struct preemptor *preemptor, uint32_t ordinal, uint64_t node,
+                                      const struct place_cost *price)
 {
-    uint64_t freed[PLACE_AMOUNTS_MAX] = {0};
-    for (size_t i = 0; i < preemptor->count; i++)
-        for (size_t j = 0; j < preemptor->need.count && preemptor->occupants[i].is_victim; j++)
-            freed[j] += preemptor->occupants[i].amounts[j];
+    uint64_t taken[PLACE_AMOUNTS_MAX];
+    place_taken_from_free(&preemptor->need, preemptor->occupants, preemptor->count, price, taken);
     const bool is_allowed = room_allows_preemption(
         preemptor->ctx, preemptor->workload, preemptor->spec, ordinal, node,
-        freed + PLACE_EXTENDED_AT, preemptor->need.count - PLACE_EXTENDED_AT);
+        taken + PLACE_EXTENDED_AT, preemptor->need.count - PLACE_EXTENDED_AT);
     preemptor->is_provisional |= !is_allowed; /* The neighbor may stop waiting. */
     return !is_allowed;
 }
@@ -411,7 +410,7 @@ static uint64_t cheapest_node(struct preemptor *preemptor, struct candidates *ca
         if (price.count == 0)
             return 0;
         if ((best_node == 0 || place_cost_is_less(&price, &best)) &&
-            !takes_devices_out_of_turn(preemptor, ordinal, node)) {
+            !takes_devices_out_of_turn(preemptor, ordinal, node, &price)) {
             best = price;
             best_node = node;
         }

@@ -56,11 +56,33 @@ START_TEST(victims_are_minimal_and_lowest_priority)
 }
 END_TEST
 
+/* Two victims share one of two GPUs. The new pod needs both GPUs, or joins a third pod there. */
+START_TEST(a_shared_gpu_is_freed_once)
+{
+    const bool joins = _i == 1;
+    const struct model_requests requests = {.gpu_group = joins};
+    const struct place_need need = {&requests, .priority = 1, .amounts = {2, joins ? 1 : 2},
+                                    .count = 2, .gpus_at = 1};
+    const uint64_t capacity[] = {2, joins ? 1 : 2};
+    const struct place_occupant victim = {.amounts = {1, 1}, .gpu_card = 1, .is_in_group = joins};
+    struct place_occupant occupants[] = {
+        victim, victim, {.amounts = {0, 1}, .priority = 1, .gpu_card = 1, .is_in_group = true}};
+    uint64_t taken[PLACE_AMOUNTS_MAX];
+    struct place_cost price;
+    ck_assert(place_choose_victims(&need, capacity, occupants, 2 + joins, &price));
+    ck_assert_uint_eq(price.count, 2);
+    place_taken_from_free(&need, occupants, 2 + joins, &price, taken);
+    ck_assert_uint_eq(taken[0], 0);
+    ck_assert_uint_eq(taken[1], joins ? 0 : 1);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/placement/preemption");
     TCase *tcase = tcase_create("preemption");
     tcase_add_loop_test(tcase, victims_are_minimal_and_lowest_priority, 0, ARRAY_LENGTH(cases));
+    tcase_add_loop_test(tcase, a_shared_gpu_is_freed_once, 0, 2);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

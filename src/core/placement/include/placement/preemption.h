@@ -47,6 +47,7 @@ struct place_cost {
     uint32_t downloads_count; /* The sources that the node lacks. The caller sets it. */
     uint64_t turn_wall_ms;    /* The latest among those of that priority. */
     uint32_t count;
+    bool joins_card; /* Not compared. The pod shares a GPU that is in use. */
 };
 bool place_cost_is_less(const struct place_cost *a, const struct place_cost *b);
 
@@ -60,5 +61,9 @@ void place_sort_occupants(struct place_occupant *occupants, size_t count);
 bool place_choose_victims(const struct place_need *need, const uint64_t *capacity,
                           struct place_occupant *occupants, size_t count,
                           struct place_cost *ret_cost);
+/* Computes what the pod needs beyond what those victims free. O(n * (n + amounts)). */
+void place_taken_from_free(const struct place_need *need, const struct place_occupant *occupants,
+                           size_t count, const struct place_cost *cost,
+                           uint64_t ret_amounts[static PLACE_AMOUNTS_MAX]);
 
 #endif
