@@ -26,9 +26,11 @@ struct budget {
 struct credentials {
     struct token_owner *users; /* See auth/authenticate.c. */
     size_t count, capacity;
-    struct keyset ids;         /* Of all credentials, even expired ones. See auth/creators.h. */
-    bool known;                /* False if the table must be reloaded on the next lookup. */
-    bool changed;              /* Requests in progress must be authorized again. */
+    struct keyset ids; /* Of all credentials, even expired ones. See auth/creators.h. */
+    bool known;        /* False if the table must be reloaded on the next lookup. */
+    /* Increases with each change after which the requests in progress must be checked again. */
+    uint64_t generation;
+    uint64_t rechecked_generation; /* As of the last pass over all open requests. */
     uint64_t changes_count;    /* Counts changes of credentials, accounts, roles and bindings. */
     bool is_rechecking;        /* Open requests are being checked after a change. */
     boot_ms_t recheck_boot_ms; /* The earliest time for the next such pass. */

@@ -188,12 +188,12 @@ void credentials_on_change(struct api *api, struct bytes key)
     trust_on_change(api, key);
     api->credentials.changes_count += changes_rights;
     if (changes_rights || is_namespace || bytes_have_prefix(key, SESSION_PREFIX))
-        api->credentials.changed = true;
+        api->credentials.generation++;
     uint64_t hash = hash64(key.data, key.size_bytes, 0);
     const struct api_request *at = NULL;
     LIST_FOREACH (at, &api->requests, link)
         if (at->state < REQUEST_RESPONDED && at->user.bound_hash == hash)
-            api->credentials.changed = true;
+            api->credentials.generation++;
 }
 
 void credentials_on_step(struct api *api)
@@ -201,7 +201,7 @@ void credentials_on_step(struct api *api)
     if (!core_is_in_safe_mode(api->host.core))
         rbac_index_refresh(api); /* So that no request has to catch up with many changes. */
     if (issuer_follow_keys(api))
-        api->credentials.changed = true;
+        api->credentials.generation++;
 }
 
 /* ---- Service accounts */
@@ -526,6 +526,7 @@ void access_authenticate(struct api_request *request)
     *user = (struct access_user){.role = ACCESS_NOBODY};
     request->impersonating = false;
     request->token_error = ERROR_INIT;
+    request->credentials_generation = request->api->credentials.generation;
     if (request->client.needs_auth)
         authenticate_bearer(request);
     else if (request->client.from_peer)
@@ -558,11 +559,16 @@ static bool is_revocable(const struct api_request *request)
            (route == NULL || (route->handle != session_create && route->handle != session_delete));
 }
 
+static bool needs_recheck(const struct credentials *credentials)
+{
+    return credentials->rechecked_generation != credentials->generation;
+}
+
 boot_ms_t access_due(const struct api_request *request, struct instant now)
 {
     const struct api *api = request->api;
     wall_ms_t ends_wall_ms = request->user.ends_wall_ms;
-    if (!is_revocable(request) || (ends_wall_ms == 0 && !api->credentials.changed))
+    if (!is_revocable(request) || (ends_wall_ms == 0 && !needs_recheck(&api->credentials)))
         return BOOT_MS_NEVER;
     if (ends_wall_ms != 0 && ends_wall_ms <= now.wall_ms)
         return now.boot_ms;
@@ -571,16 +577,17 @@ boot_ms_t access_due(const struct api_request *request, struct instant now)
     const boot_ms_t recheck_boot_ms = api->credentials.recheck_boot_ms > now.boot_ms
                                           ? api->credentials.recheck_boot_ms
                                           : now.boot_ms;
-    return api->credentials.changed && recheck_boot_ms < ends_boot_ms ? recheck_boot_ms
-                                                                      : ends_boot_ms;
+    return needs_recheck(&api->credentials) && recheck_boot_ms < ends_boot_ms ? recheck_boot_ms
+                                                                              : ends_boot_ms;
 }
 
 uint64_t access_begin_recheck(struct api *api)
 {
     struct credentials *credentials = &api->credentials;
     credentials->is_rechecking =
-        credentials->changed && api_now(api).boot_ms >= credentials->recheck_boot_ms;
-    credentials->changed = credentials->changed && !credentials->is_rechecking;
+        needs_recheck(credentials) && api_now(api).boot_ms >= credentials->recheck_boot_ms;
+    if (credentials->is_rechecking)
+        credentials->rechecked_generation = credentials->generation;
     return rbac_index_charge(api, 0);
 }
 

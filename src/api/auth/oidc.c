@@ -72,7 +72,7 @@ void oidc_on_change(struct api *api, struct bytes key)
     if (!bytes_equal_string(key, OIDC_KEY))
         return;
     api->oidc->is_current = false;
-    api->credentials.changed = true;
+    api->credentials.generation++;
 }
 
 static struct oidc *current_oidc(struct api *api)
@@ -177,7 +177,7 @@ static void on_provider_keys(void *user, const struct call_result *result)
         jwt_keys_fini(&oidc->keys); /* The provider may have withdrawn all of them. */
         (void)jwt_keys_parse(document, &oidc->keys, &oidc->error);
         json_auto_t *after = jwt_keys_publish(&oidc->keys);
-        api->credentials.changed = api->credentials.changed || !json_equal(before, after);
+        api->credentials.generation += !json_equal(before, after);
     } else if (document != NULL) {
         error_set(&oidc->error, ERROR_CORRUPT, "the provider's jwks_uri has no list of keys");
     }

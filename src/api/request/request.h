@@ -127,8 +127,9 @@ struct api_request {
     struct api_response response;
 
     struct api_client client;
-    struct access_user user;   /* The authenticated user. */
-    bool impersonating;        /* True if the client is impersonating `user`. */
+    uint64_t credentials_generation; /* The API's, when the user was last authenticated. */
+    struct access_user user;         /* The authenticated user. */
+    bool impersonating;              /* True if the client is impersonating `user`. */
     struct access_user caller; /* `user`, before impersonation or ?asEditorOf has changed it. */
     struct error token_error;  /* Why a token of the identity provider was rejected. */
     bool lacks_permission;     /* A handler has denied what the URL alone allowed. */

@@ -535,7 +535,8 @@ void route(struct api_request *request)
 {
     /* The user may have lost the permission while the request waited. A write that has conflicted
      * with the revocation resumes before the open requests are checked again, and would undo it. */
-    if (request->client.needs_auth && request->api->credentials.changed)
+    if (request->client.needs_auth &&
+        request->credentials_generation != request->api->credentials.generation)
         access_authenticate(request);
     if (!route_authorize(request))
         return;
