@@ -32,10 +32,11 @@ void place_queue_each_changed(struct place_queue *queue,
     for (struct entry *entry = LIST_FIRST(&queue->visited), *next; entry != NULL; entry = next) {
         const struct entry_plan *plan = &entry->plan, *old = &entry->reported;
         const bool preempts = entry->shape->traits.may_preempt && plan->outcome.is_next;
-        const bool is_urgent =
-            plan->outcome.placed_count != old->outcome.placed_count ||
-            (entry->account->has_waited && plan->nodes_hash != old->nodes_hash) ||
-            (preempts && !old->outcome.is_next);
+        /* A node that had no room for the pod has no timer for it. If a reservation then moves
+         * away, that node gets the place without freeing anything, and must still be woken. */
+        const bool is_urgent = plan->outcome.placed_count != old->outcome.placed_count ||
+                               plan->nodes_hash != old->nodes_hash ||
+                               (preempts && !old->outcome.is_next);
         if (is_urgent ||
             ((preempts || entry->standing == PLACE_BEGUN) && entry->reported_epoch != queue->epoch))
             visit(context, entry->account->uid, is_urgent);

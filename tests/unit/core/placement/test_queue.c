@@ -218,6 +218,21 @@ START_TEST(a_free_place_wakes_one_job_and_its_cost_ignores_the_others)
 }
 END_TEST
 
+/* The second node frees nothing, so only the plan can tell it that it should now take the pod. */
+START_TEST(a_place_that_moves_wakes_a_job_that_has_never_waited)
+{
+    char woken[8] = "";
+    use(GPUS - 1, GPUS - 2, GPUS);
+    set(1, (struct job){"a", GPUS, .waiting = 1});
+    submit(2, "a", 1);
+    ck_assert(placed(1) == 0 && placed(2) == 1 && room(2, 2).is_reserved);
+    use(1, GPUS - 2, GPUS);
+    ck_assert(room(2, 1).is_reserved && room(2, 2).planned_count == 1);
+    place_queue_each_changed(queue, append_number, woken);
+    ck_assert_str_eq(woken, "2");
+}
+END_TEST
+
 START_TEST(devices_go_to_the_fullest_node)
 {
     use(0, 2, 1);
@@ -636,6 +651,7 @@ int main(void)
     tcase_add_test(tests, shares_above_the_capacity_still_differ);
     tcase_add_test(tests, the_pods_of_two_sweeps_alternate);
     tcase_add_test(tests, a_free_place_wakes_one_job_and_its_cost_ignores_the_others);
+    tcase_add_test(tests, a_place_that_moves_wakes_a_job_that_has_never_waited);
     tcase_add_test(tests, devices_go_to_the_fullest_node);
     tcase_add_test(tests, a_large_pod_reserves_one_node_even_against_a_smaller_share);
     tcase_add_test(tests, a_ticket_takes_no_place_from_an_earlier_pod);
