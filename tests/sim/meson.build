@@ -72,6 +72,7 @@ foreach name, options : {
   'pod-outlasts-its-failed-job': '--nodes 8 --seed 15377035200225 --duration 30 --queue --no-faults --linger',
   'offer-at-the-end-of-a-minority': '--nodes 3 --seed 880113 --duration 60 --loss 1 --faults bridge,flap,stall,clock,slow-disk,power,lost-disk,all-restart,mass-start,slow-cpu --queue',
   'turn-at-the-end-of-a-minority': '--nodes 5 --seed 660051 --duration 60 --loss 1 --faults loss,partition,one-way,bridge,stall,drift,slow-disk,full-disk,crash,power,lost-disk,all-restart,versions,slow-sync --queue --linger',
+  'watch-after-two-creations-of-one-name': '--nodes 20 --seed 34 --duration 6 --loss 1 --faults duplicate,partition,one-way,bridge,clock,drift,slow-disk,full-disk,crash,power,all-restart,mass-start,slow-cpu,slow-sync',
   'backoffs-end-together': '--nodes 1 --seed 31026 --queue',
   'coordinator-never-knew-the-holder': '--nodes 6 --seed 36059 --queue',
   'paused-undo-after-restart': '--nodes 4 --seed 2293 --edits',

@@ -6,6 +6,7 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
+#include "model/object/adoption.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
 #include "model/pod/mirror.h"
@@ -196,6 +197,21 @@ static bool add_assigned_pods(struct pod_listing *listing)
     return true;
 }
 
+/* Returns true if another pod is assigned under the name of this Pod, such as that of a StatefulSet
+ * that has replaced the Pod's own. A get and a watch then show that one. The search visits all pods
+ * of a workload, so it is left out for names with a random part. */
+static bool is_name_taken(struct api *api, const struct store_object *object)
+{
+    struct wire_assignment namesake;
+    struct model_owner owner;
+    struct model_key key;
+    if (model_pod_is_mirror(object->body) && model_controller_of(object->body, &owner) &&
+        model_key_kind(owner.key) != &model_kind_statefulset)
+        return false;
+    return model_key_parse(object->key, &key) &&
+           pods_assignment(api, key.namespace_name, key.name, &namesake);
+}
+
 static bool add_pending_pods(struct pod_listing *listing, const char *prefix)
 {
     struct api *api = listing->api;
@@ -205,7 +221,7 @@ static bool add_pending_pods(struct pod_listing *listing, const char *prefix)
             lost_pods_find_key(api, pod->key) != NULL ||
             (cursor->is_summary && (core_is_passive(api->host.core, pod->uid) ||
                                     core_pod_is_pending(api->host.core, pod->uid))) ||
-            pods_is_assigned(api, pod);
+            pods_is_assigned(api, pod) || is_name_taken(api, pod);
         if (!pass_pod(listing, is_hidden ? no_pod : present_pending(listing, pod)))
             return false;
         TEXT_COPY(cursor->after, pod->key);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/bytes.h"
 #include "base/hash.h"
 #include "base/text.h"
 #include "model/encoding/json_slice.h"
@@ -205,22 +206,8 @@ void dependents_of_reconciled(struct api *api)
 
 /* ---- Objects */
 
-/* A pod's owner reference has the UID of its revision, which changes when that is replaced. */
-static void note_pods_of_revision(struct api *api, const char *key,
-                                  const struct model_owner *workload)
-{
-    struct model_key parsed, revision;
-    if (model_key_parse(workload->key, &parsed) && is_logged_or_skip(api, MODEL_KIND_POD))
-        STORE_ASSIGNMENTS_FOREACH (assignment, core_store(api->host.core),
-                                   .workload_uid = workload->uid)
-            if (model_revision_key(&parsed, assignment->template_hash, &revision) &&
-                string_equal(MODEL_KEY_TEXT(&revision), key))
-                change_recheck_pod(api, assignment);
-}
-
 /* The status of an owner includes data from the objects that it owns. */
-static void note_owners(struct api *api, const char *key, enum effect_change change,
-                        struct bytes body)
+static void note_owners(struct api *api, struct bytes body)
 {
     struct model_owner owners[MODEL_OWNERS_MAX];
     const size_t count = model_owners_of(body, owners);
@@ -229,8 +216,67 @@ static void note_owners(struct api *api, const char *key, enum effect_change cha
         if (owner != NULL && ARRAY_EQUAL(owner->uid, owners[i].uid))
             change_recheck(api, owners[i].key);
     }
-    if (change != EFFECT_CHANGED && count > 0 && model_is_revision(key, body))
-        note_pods_of_revision(api, key, &owners[0]);
+}
+
+struct revision_search {
+    struct api *api;
+    const struct model_key *key;
+};
+
+static bool note_pod_of_revision(void *context, const struct wire_assignment *assignment)
+{
+    const struct revision_search *search = context;
+    struct model_key workload, revision;
+    if (model_workload_key(assignment->workload_key, &workload) &&
+        model_revision_key(&workload, assignment->template_hash, &revision) &&
+        revision.kind == search->key->kind && string_equal(revision.name, search->key->name))
+        change_recheck_pod(search->api, assignment);
+    return true;
+}
+
+static bool have_same_owner(struct bytes a, struct bytes b)
+{
+    struct model_owner owners[2][MODEL_OWNERS_MAX];
+    const size_t count = model_owners_of(a, owners[0]);
+    return a.size_bytes > 0 && count == model_owners_of(b, owners[1]) &&
+           (count == 0 || ARRAY_EQUAL(owners[0][0].uid, owners[1][0].uid));
+}
+
+/* A pod's owner reference has the UID of its revision, but only while that belongs to the pod's
+ * workload. A revision can pass between workloads of one name, so the pods are found by name. */
+static void note_pods_of_revision(struct api *api, const struct model_key *key)
+{
+    if (is_logged_or_skip(api, MODEL_KIND_POD))
+        core_each_assignment_by_name(api->host.core, key->namespace_name, key->name,
+                                     note_pod_of_revision, &(struct revision_search){api, key});
+}
+
+struct workload_search {
+    struct api *api;
+    const char *key;
+    uint64_t generation_min;
+};
+
+static bool note_pod_of_workload(void *context, const struct wire_assignment *assignment)
+{
+    const struct workload_search *search = context;
+    if (assignment->object_generation >= search->generation_min &&
+        bytes_equal_string(assignment->workload_key, search->key))
+        change_recheck_pod(search->api, assignment);
+    return true;
+}
+
+/* A pod shows the template of its workload, which can arrive after the pod, be deleted before it,
+ * or lose to another of the same name. An update does not concern the pods of earlier versions. */
+static void note_pods_of_workload(struct api *api, const struct model_key *key, const char *text,
+                                  enum effect_change change)
+{
+    const struct store_object *object = core_get(api->host.core, text);
+    struct workload_search search = {
+        api, text, change == EFFECT_CHANGED && object != NULL ? object->version.hlc : 0};
+    if (is_logged_or_skip(api, MODEL_KIND_POD))
+        core_each_assignment_by_name(api->host.core, key->namespace_name, key->name,
+                                     note_pod_of_workload, &search);
 }
 
 /* These objects provide the fields that pods/pod_defaults.c adds to a pod. */
@@ -263,12 +309,12 @@ static void (*const notes_by_kind[MODEL_KINDS_COUNT])(struct api *api, const str
 };
 
 void dependents_of_object(struct api *api, const char *key, enum effect_change change,
-                          struct bytes body)
+                          struct bytes before, struct bytes body)
 {
     char target[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key parsed, scaled;
     mark_waiting(api);
-    note_owners(api, key, change, body);
+    note_owners(api, body);
     if (model_decision_target(key, target) && model_key_parse(target, &scaled)) {
         change_recheck(api, target);
         note_autoscalers(api, &scaled);
@@ -281,6 +327,11 @@ void dependents_of_object(struct api *api, const char *key, enum effect_change c
         note_autoscalers(api, &parsed);
     if (parsed.namespace_name[0] != '\0')
         note_namespace_totals(api, parsed.namespace_name);
+    if (model_kind_is_workload(kind) && !kind->standalone)
+        note_pods_of_workload(api, &parsed, key, change);
+    if (parsed.kind == MODEL_KIND_REPLICASET &&
+        (change != EFFECT_CHANGED || !have_same_owner(before, body)))
+        note_pods_of_revision(api, &parsed);
     if (notes_by_kind[parsed.kind] != NULL)
         notes_by_kind[parsed.kind](api, &parsed, change, body);
 }

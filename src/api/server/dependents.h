@@ -4,9 +4,10 @@
 
 #include "src/api/request/request.h"
 
-/* `body` is that of the changed or deleted object. It is empty if a deleted one is unknown. */
+/* `before` is the object's body before the change, and `body` the current one or, after a deletion,
+ * the last. Either is empty if it is unknown. */
 void dependents_of_object(struct api *api, const char *key, enum effect_change change,
-                          struct bytes body);
+                          struct bytes before, struct bytes body);
 void dependents_of_assignment(struct api *api, const struct model_key *workload,
                               uint64_t template_hash);
 void dependents_of_member(struct api *api, uint64_t node);

@@ -197,18 +197,16 @@ static void record_for_owners(struct api *api, const char *key)
     }
 }
 
-/* Returns the body of a changed or deleted object. It is empty if a deleted one is unknown. */
-static struct bytes last_body(struct api *api, const char *key, const struct effect *effect)
+static void note_dependents(struct api *api, const char *key, const struct effect *effect)
 {
-    const struct store_object *object = core_get(api->host.core, key);
-    struct wire_object deleted;
+    const struct store_object *object =
+        effect->change != EFFECT_VANISHED ? core_get(api->host.core, key) : NULL;
+    struct wire_object last;
     wire_arena_reset(&api->arena);
-    if (effect->change != EFFECT_VANISHED && object != NULL)
-        return object->body;
-    if (effect->payload.size_bytes > 0 &&
-        wire_object_decode(effect->payload, &api->arena, &deleted) == WIRE_OK)
-        return deleted.body;
-    return (struct bytes){.data = NULL};
+    const bool is_known = effect->payload.size_bytes > 0 &&
+                          wire_object_decode(effect->payload, &api->arena, &last) == WIRE_OK;
+    const struct bytes before = is_known ? last.body : (struct bytes){.data = NULL};
+    dependents_of_object(api, key, effect->change, before, object != NULL ? object->body : before);
 }
 
 /* Finds the key of the object whose status is stored under `key`. */
@@ -276,7 +274,7 @@ void api_changed(struct api *api, const struct effect *effect)
             deleted_pods_add(api, kind, effect->payload);
         early_pods_release(api);
         implicit_note_namespace(api, key, effect->change);
-        dependents_of_object(api, key, effect->change, last_body(api, key, effect));
+        note_dependents(api, key, effect);
         if (effect->change == EFFECT_APPEARED)
             record_for_owners(api, key);
     }

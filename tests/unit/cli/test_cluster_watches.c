@@ -201,6 +201,30 @@ START_TEST(a_watch_shows_a_change_of_a_computed_field)
 }
 END_TEST
 
+/* Each side of a partition creates `web`, or a Pod with the name of its pod. */
+#define STATEFUL(pod) "{apiVersion: apps/v1, kind: StatefulSet, " TEMPLATE("", pod)
+static const char *const duplicates[][2] = {
+    {WEB("", ""), WEB("", "")},
+    {WEB("", ""), WEB("", "hostname: other,")},
+    {STATEFUL(""), STATEFUL("nodeSelector: {a: b},")},
+    {STATEFUL(""), POD("web-0", "999")},
+};
+
+START_TEST(a_watch_follows_two_creations_of_one_name)
+{
+    const int first = _i % 2 == 0 ? WATCHING_NODE : 1;
+    begin_watch(PODS);
+    nodes[WATCHING_NODE].side = 1;
+    for (int i = 0; i < 2; i++) {
+        APPLY(i == 0 ? first : WATCHING_NODE + 1 - first, duplicates[_i / 4][i ^ (_i / 2 % 2)]);
+        run_watch(15000);
+    }
+    nodes[WATCHING_NODE].side = 0;
+    run_watch(30000);
+    expect_watch_equals_list();
+}
+END_TEST
+
 static const char *const quiet_urls[] = {IN_DEFAULT("/apis/apps/v1", "daemonsets"), DEPLOYMENTS,
                                          REPLICA_SETS, "/api/v1/persistentvolumes"};
 
@@ -301,6 +325,8 @@ int main(void)
     tcase_add_test(tcase, a_watch_shows_the_end_of_every_job);
     tcase_add_loop_test(tcase, a_watch_shows_a_change_of_a_computed_field, 0,
                         ARRAY_LENGTH(changes));
+    tcase_add_loop_test(tcase, a_watch_follows_two_creations_of_one_name, 0,
+                        4 * ARRAY_LENGTH(duplicates));
     tcase_add_loop_test(tcase, a_change_that_concerns_no_object_causes_no_event, 0,
                         ARRAY_LENGTH(quiet_urls));
     tcase_add_test(tcase, a_replica_set_asks_for_pods_that_do_not_exist_yet);
