@@ -60,7 +60,7 @@ static void add_included(struct survey *survey, const char *path, json_t *queue)
 
 /* ---- Git */
 
-/* Adds a directory of a repository, and the targets of its links, as those of hooks often are. */
+/* Adds a directory of Git's, and the targets of its links, as hooks and dotfiles often are. */
 static void survey_git_directory(struct survey *survey, const char *top, const char *name)
 {
     buf_auto_t path = BUF_INIT;
@@ -72,6 +72,16 @@ static void survey_git_directory(struct survey *survey, const char *top, const c
     for (const struct dirent *entry; (entry = readdir(listing)) != NULL;)
         survey_link(survey, buf_text(&path), entry->d_name);
     closedir(listing);
+}
+
+/* `parent` is the value of a variable, or NULL. */
+static void survey_git_of_user(struct survey *survey, const char *parent, const char *name)
+{
+    buf_auto_t top = BUF_INIT;
+    if (parent == NULL || parent[0] == '\0')
+        return;
+    buf_printf(&top, "%s/", parent);
+    survey_git_directory(survey, buf_text(&top), name);
 }
 
 static void survey_repository(struct survey *survey, const char *top)
@@ -246,10 +256,11 @@ static void survey_programs(struct survey *survey, local_records_environment *en
 static void survey_environment(struct survey *survey, const struct survey_request *request)
 {
     /* Each variable names a file, or a directory whose listed entry is protected. */
-    static const char *const settings[][2] = {
-        {"GIT_CONFIG_GLOBAL", ""}, {"XDG_CONFIG_HOME", "/git/*"}, {"DOCKER_CONFIG", "/config.json"},
-        {"HOME", "/.gitconfig"},   {"HOME", "/.config/git/*"},    {"HOME", "/.docker/config.json"},
-        {"GIT_CONFIG_SYSTEM", ""}};
+    static const char *const settings[][2] = {{"GIT_CONFIG_GLOBAL", ""},
+                                              {"GIT_CONFIG_SYSTEM", ""},
+                                              {"DOCKER_CONFIG", "/config.json"},
+                                              {"HOME", "/.gitconfig"},
+                                              {"HOME", "/.docker/config.json"}};
     local_records_environment *environment = request->environment;
     const char *separator = environment("COMPOSE_PATH_SEPARATOR");
     buf_auto_t path = BUF_INIT, usual_kubeconfig = BUF_INIT;
@@ -260,6 +271,8 @@ static void survey_environment(struct survey *survey, const struct survey_reques
     survey_kubeconfigs(survey, string_or_empty(request->kubeconfig));
     survey_kubeconfigs(survey, string_or_empty(environment("KUBECONFIG")));
     survey_programs(survey, environment);
+    survey_git_of_user(survey, environment("HOME"), ".config/git");
+    survey_git_of_user(survey, environment("XDG_CONFIG_HOME"), "git");
     survey_ssh(survey, string_or_empty(environment("HOME")));
     if (local_records_path(environment, "", &path))
         path_set_add_tree(survey->paths, "", buf_text(&path));

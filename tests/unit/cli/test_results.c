@@ -35,6 +35,8 @@ static const char *environment(const char *name)
         return "libc.so.6 p/first.so:p/allocator";
     if (string_equal(name, "GIT_CONFIG_SYSTEM"))
         return "p/system";
+    if (string_equal(name, "XDG_CONFIG_HOME"))
+        return "xdg";
     return string_equal(name, "HOME") ? fake_directory() : NULL;
 }
 
@@ -69,7 +71,7 @@ static void begin(void)
 
 static void end(void)
 {
-    SHELL("rm -rf outside p before .local .kube .ssh");
+    SHELL("rm -rf outside p before .config xdg .local .kube .ssh");
     destination_free(results.destination);
     tar_writer_free(writer);
     json_decref(listing);
@@ -333,6 +335,8 @@ static const struct {
                 "git config -f team core.hooksPath sub",
      NULL},
     {"system", NULL, NULL},
+    {"code", "mkdir -p ../.config/git && ln -s ../../p/code ../.config/git/ignore", NULL},
+    {"sub/new", "mkdir -p ../xdg/git && ln -s ../../p/sub/new ../xdg/git/config", NULL},
     {"hosts", "mkdir ../.ssh && echo ' include = \"a b\" ~/p/hosts' >../.ssh/config", NULL},
     {"sub/new.conf",
      "mkdir ../.ssh && echo 'Include c*' >../.ssh/config && echo \"Include $PWD/sub/*.conf\" "
