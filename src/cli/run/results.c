@@ -295,6 +295,8 @@ static int commit_partial(struct receiver *receiver, const struct tar_member *me
             S_ISREG(local.status.st_mode) && (local.status.st_mode & S_IXUSR) != 0;
         if ((member->mode & S_IXUSR) != 0 && !was_executable)
             destination_note_not_executable(results->destination, member->path);
+    } else if (json_object_get(results->record, member->path) == NULL) {
+        return 0; /* The file is still the user's. A record would let the next fetch replace it. */
     }
     record_version(results->record, member->path, member->size_bytes, checksum, false);
     return 0;

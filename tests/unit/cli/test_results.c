@@ -166,6 +166,18 @@ START_TEST(a_later_version_replaces_an_earlier_result)
 }
 END_TEST
 
+/* The node sends an equal file if the pod changes it between the checksum and the transfer. */
+START_TEST(an_equal_copy_does_not_make_an_unsent_file_replaceable)
+{
+    offer("unsent", "old\n");
+    ck_assert_int_eq(transfer(), 0);
+    start_over();
+    offer("unsent", "TOKEN\n");
+    (void)transfer();
+    expect_no_change();
+}
+END_TEST
+
 START_TEST(the_version_of_a_lower_rank_is_not_called_a_local_change)
 {
     json_auto_t *lower = json_object();
@@ -647,6 +659,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, begin, end);
     tcase_add_test(tcase, new_and_changed_files_arrive);
     tcase_add_test(tcase, a_later_version_replaces_an_earlier_result);
+    tcase_add_test(tcase, an_equal_copy_does_not_make_an_unsent_file_replaceable);
     tcase_add_test(tcase, the_version_of_a_lower_rank_is_not_called_a_local_change);
     tcase_add_loop_test(tcase, a_hostile_member_changes_nothing, 0, 2 * ARRAY_LENGTH(hostile));
     tcase_add_loop_test(tcase, a_file_that_would_be_obeyed_is_omitted, 0, ARRAY_LENGTH(obeyed));
