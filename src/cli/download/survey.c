@@ -48,6 +48,18 @@ static void survey_link(struct survey *survey, const char *directory, const char
         path_set_add(survey->paths, directory, name);
 }
 
+/* Adds the links in `directory`, which ends with a slash, whose names match `pattern`. */
+static void survey_links(struct survey *survey, const char *directory, const char *pattern)
+{
+    DIR *listing = opendir(directory);
+    if (listing == NULL)
+        return;
+    for (const struct dirent *entry; (entry = readdir(listing)) != NULL;)
+        if (fnmatch(pattern, entry->d_name, 0) == 0)
+            survey_link(survey, directory, entry->d_name);
+    closedir(listing);
+}
+
 /* Adds a file of settings, and appends it to `queue` if it has yet to be read. */
 static void add_included(struct survey *survey, const char *path, json_t *queue)
 {
@@ -66,12 +78,7 @@ static void survey_git_directory(struct survey *survey, const char *top, const c
     buf_auto_t path = BUF_INIT;
     buf_printf(&path, "%s%s/", name[0] == '/' ? "" : top, name);
     path_set_add_tree(survey->paths, top, name);
-    DIR *listing = opendir(buf_text(&path));
-    if (listing == NULL)
-        return;
-    for (const struct dirent *entry; (entry = readdir(listing)) != NULL;)
-        survey_link(survey, buf_text(&path), entry->d_name);
-    closedir(listing);
+    survey_links(survey, buf_text(&path), "*");
 }
 
 /* `parent` is the value of a variable, or NULL. */
@@ -224,8 +231,11 @@ static void survey_search_path(struct survey *survey, const char *list, const ch
     for (char *rest = copy, *entry; (entry = strsep(&rest, ":")) != NULL;) {
         buf_auto_t directory = BUF_INIT;
         buf_printf(&directory, "%s/", entry[0] != '\0' ? entry : ".");
-        for (size_t i = 0; i < count; i++)
+        for (size_t i = 0; i < count; i++) {
             path_set_add(survey->paths, buf_text(&directory), names[i]);
+            if (strchr(names[i], '*') != NULL) /* The set follows only a link that is named. */
+                survey_links(survey, buf_text(&directory), names[i]);
+        }
     }
 }
 

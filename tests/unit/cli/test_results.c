@@ -30,7 +30,7 @@ static const char *environment(const char *name)
     if (string_equal(name, "EXPORTED"))
         return "exported";
     if (string_equal(name, "LD_LIBRARY_PATH"))
-        return "/usr/local/cuda/lib64:p/lib";
+        return "/usr/local/cuda/lib64:p/lib:outside";
     if (string_equal(name, "LD_PRELOAD"))
         return "libc.so.6 p/first.so:p/allocator";
     if (string_equal(name, "GIT_CONFIG_SYSTEM"))
@@ -347,6 +347,7 @@ static const struct {
                 "git config -f team core.hooksPath sub",
      NULL},
     {"system", NULL, NULL},
+    {"code", "ln -s ../p/code ../outside/libz.so.1", NULL},
     {"code", "mkdir -p ../.config/git && ln -s ../../p/code ../.config/git/ignore", NULL},
     {"sub/new", "mkdir -p ../xdg/git && ln -s ../../p/sub/new ../xdg/git/config", NULL},
     {"hosts", "mkdir ../.ssh && echo ' include = \"a b\" ~/p/hosts' >../.ssh/config", NULL},
