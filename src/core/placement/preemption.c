@@ -198,18 +198,30 @@ bool place_choose_victims(const struct place_need *need, const uint64_t *capacit
     return is_found;
 }
 
-void place_taken_from_free(const struct place_need *need, const struct place_occupant *occupants,
-                           size_t count, const struct place_cost *cost,
+void place_unused_amounts(const struct place_need *need, const uint64_t *capacity,
+                          const struct place_occupant *occupants, size_t count,
+                          uint64_t ret_amounts[static PLACE_AMOUNTS_MAX])
+{
+    memcpy(ret_amounts, capacity, need->count * sizeof(capacity[0]));
+    for (size_t i = 0; i < count; i++) {
+        const bool holds_gpus = occupants[i].gpu_card == 0 || is_first_on_card(occupants, i);
+        for (size_t j = 0; j < need->count; j++)
+            if (holds_gpus || need->gpus_at == 0 || j != need->gpus_at)
+                ret_amounts[j] -= min_u64(ret_amounts[j], occupants[i].amounts[j]);
+    }
+}
+
+void place_taken_from_free(const struct place_need *need, const uint64_t *unused,
+                           const struct place_occupant *occupants, size_t count,
+                           const struct place_cost *cost,
                            uint64_t ret_amounts[static PLACE_AMOUNTS_MAX])
 {
     memcpy(ret_amounts, need->amounts, sizeof(need->amounts));
+    for (size_t i = 0; i < count; i++)
+        for (size_t j = 0; j < PLACE_EXTENDED_AT && occupants[i].is_victim; j++)
+            ret_amounts[j] -= min_u64(ret_amounts[j], occupants[i].amounts[j]);
+    for (size_t j = PLACE_EXTENDED_AT; j < need->count; j++)
+        ret_amounts[j] = min_u64(ret_amounts[j], unused[j]);
     if (cost->joins_card)
         ret_amounts[need->gpus_at] = 0;
-    for (size_t i = 0; i < count; i++) {
-        const struct place_occupant *occupant = &occupants[i];
-        const bool frees_gpus = occupant->gpu_card == 0 || is_first_on_card(occupants, i);
-        for (size_t j = 0; j < need->count && occupant->is_victim; j++)
-            if (frees_gpus || need->gpus_at == 0 || j != need->gpus_at)
-                ret_amounts[j] -= min_u64(ret_amounts[j], occupant->amounts[j]);
-    }
 }

@@ -354,17 +354,13 @@ bool room_allows_growth(const struct reconcile_context *ctx,
 bool room_allows_preemption(const struct reconcile_context *ctx,
                             const struct control_workload *workload,
                             const struct model_workload *spec, uint32_t ordinal, uint64_t node,
-                            const uint64_t *taken, size_t taken_count)
+                            const struct model_requests *taken)
 {
     const struct place_seeker seeker = seeker_of(workload, spec, ordinal);
     if (!key_has_tenants(ctx->view->store, workload->key))
         return true;
     ctx->control->run_bytes += room_plan(ctx->control, ctx->view);
-    for (size_t i = 0; i < taken_count; i++)
-        if (place_queue_devices_are_due(ctx->control->queue, &seeker, node,
-                                        spec->requests.extended[i].name, taken[i]))
-            return false;
-    return true;
+    return !place_queue_is_due(ctx->control->queue, &seeker, node, taken);
 }
 
 void room_take(struct control_workload *workload, uint32_t ordinal, uint64_t template_hash)

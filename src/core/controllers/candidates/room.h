@@ -54,13 +54,12 @@ bool room_is_here(const struct reconcile_context *ctx, const struct control_work
 bool room_allows_growth(const struct reconcile_context *ctx,
                         const struct control_workload *workload, const struct model_workload *spec,
                         const struct model_requests *growth);
-/* Returns false if a tenant's pod would take free devices of the node that the plan gives to, or
- * reserves for, earlier pods of other namespaces. `taken` has what it needs of each of its extended
- * resources, beyond what its victims free. */
+/* Returns false if a tenant's pod would take free capacity of the node that the plan gives to, or
+ * reserves for, earlier pods of other namespaces. For `taken`, see `place_taken_from_free`. */
 bool room_allows_preemption(const struct reconcile_context *ctx,
                             const struct control_workload *workload,
                             const struct model_workload *spec, uint32_t ordinal, uint64_t node,
-                            const uint64_t *taken, size_t taken_count);
+                            const struct model_requests *taken);
 /* Removes a pod that this node has assigned from the queue. */
 void room_take(struct control_workload *workload, uint32_t ordinal, uint64_t template_hash);
 /* Returns the workload for which the node's status reserves it, or NULL. It needs no plan. */

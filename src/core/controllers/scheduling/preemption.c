@@ -66,6 +66,7 @@ struct preemptor {
     struct budgets budgets;
     struct place_occupant *occupants; /* Those of the node that was examined last. */
     size_t count, capacity;
+    uint64_t unused[PLACE_AMOUNTS_MAX]; /* What they leave. */
     /* The result may change without an event: a profile is missing, a decline will expire, or the
      * room of a terminating pod may pass straight to another of its size. */
     bool is_provisional;
@@ -309,6 +310,8 @@ static bool choose_victims(struct preemptor *preemptor, const struct control_mem
                                     (size_t)(member - preemptor->ctx->view->members));
     mark_protected(preemptor, member->node);
     place_amounts_of(&preemptor->need, &member->record->capacity, capacity);
+    place_unused_amounts(&preemptor->need, capacity, preemptor->occupants, preemptor->count,
+                         preemptor->unused);
     return place_choose_victims(&preemptor->need, capacity, preemptor->occupants, preemptor->count,
                                 ret_cost);
 }
@@ -363,16 +366,24 @@ static bool is_resolvable(struct bytes reason)
            bytes_have_prefix(reason, PLACE_ANTI_AFFINITY_PREFIX);
 }
 
-/* Returns true if the pod needs more devices than the chosen victims have, and the free ones are a
- * neighbor's. A tenant could otherwise take them by displacing a small pod of its own. */
-static bool takes_devices_out_of_turn(struct preemptor *preemptor, uint32_t ordinal, uint64_t node,
-                                      const struct place_cost *price)
+/* Returns true if the pod would take free capacity that is a neighbor's. A tenant could otherwise
+ * take it by displacing a small pod of its own. */
+static bool takes_out_of_turn(struct preemptor *preemptor, uint32_t ordinal, uint64_t node,
+                              const struct place_cost *price)
 {
-    uint64_t taken[PLACE_AMOUNTS_MAX];
-    place_taken_from_free(&preemptor->need, preemptor->occupants, preemptor->count, price, taken);
-    const bool is_allowed = room_allows_preemption(
-        preemptor->ctx, preemptor->workload, preemptor->spec, ordinal, node,
-        taken + PLACE_EXTENDED_AT, preemptor->need.count - PLACE_EXTENDED_AT);
+    const struct place_need *need = &preemptor->need;
+    uint64_t amounts[PLACE_AMOUNTS_MAX];
+    struct model_resource extended[PLACE_AMOUNTS_MAX];
+    place_taken_from_free(need, preemptor->unused, preemptor->occupants, preemptor->count, price,
+                          amounts);
+    struct model_requests taken = {amounts[0], amounts[1], amounts[2], .extended = extended};
+    for (size_t i = PLACE_EXTENDED_AT; i < need->count; i++) {
+        extended[taken.extended_count] = need->requests->extended[i - PLACE_EXTENDED_AT];
+        extended[taken.extended_count].count = amounts[i];
+        taken.extended_count += amounts[i] > 0;
+    }
+    const bool is_allowed = room_allows_preemption(preemptor->ctx, preemptor->workload,
+                                                   preemptor->spec, ordinal, node, &taken);
     preemptor->is_provisional |= !is_allowed; /* The neighbor may stop waiting. */
     return !is_allowed;
 }
@@ -410,7 +421,7 @@ static uint64_t cheapest_node(struct preemptor *preemptor, struct candidates *ca
         if (price.count == 0)
             return 0;
         if ((best_node == 0 || place_cost_is_less(&price, &best)) &&
-            !takes_devices_out_of_turn(preemptor, ordinal, node, &price)) {
+            !takes_out_of_turn(preemptor, ordinal, node, &price)) {
             best = price;
             best_node = node;
         }

@@ -161,26 +161,30 @@ struct place_room place_queue_room(const struct place_queue *queue,
     return room;
 }
 
-bool place_queue_devices_are_due(const struct place_queue *queue, const struct place_seeker *seeker,
-                                 uint64_t node, const char *name, uint64_t count)
+bool place_queue_is_due(const struct place_queue *queue, const struct place_seeker *seeker,
+                        uint64_t node, const struct model_requests *taken)
 {
     ASSERT(queue->has_plan);
-    const size_t index = queue_find_node(queue, node),
-                 column = queue_column_of(queue, bytes_of_string(name));
+    const size_t index = queue_find_node(queue, node);
     const uint32_t horizon = horizon_of(entry_of(seeker));
-    int64_t due = 0;
-    if (count == 0 || index == SIZE_MAX || column == queue->columns_count ||
-        !queue->is_device[column])
+    const struct amounts wanted = queue_amounts(queue, taken);
+    struct amounts due = {.of = {0}};
+    if (index == SIZE_MAX)
         return false;
     for (uint32_t at = queue->nodes[index].last_allotment; at != 0;
          at = queue->allotments[at - 1].previous) {
         const struct allotment *allotment = &queue->allotments[at - 1];
-        if (at < horizon &&
-            !string_equal(allotment->entry->account->tenant->name, seeker->namespace_name))
-            due += allotment->entry->shape->requests.of[column] * allotment->count;
+        if (at >= horizon ||
+            string_equal(allotment->entry->account->tenant->name, seeker->namespace_name))
+            continue;
+        for (size_t i = 0; i < queue->columns_count; i++)
+            due.of[i] += allotment->entry->shape->requests.of[i] * allotment->count;
     }
-    const int64_t left = queue_row(queue, index, ROW_FREE)[column] - due;
-    return due > 0 && (left <= 0 || (uint64_t)left < count);
+    for (size_t i = COLUMN_CPU; i < queue->columns_count; i++)
+        if ((i < COLUMN_EXTENDED || queue->is_device[i]) && wanted.of[i] > 0 && due.of[i] > 0 &&
+            queue_row(queue, index, ROW_FREE)[i] - due.of[i] < wanted.of[i])
+            return true;
+    return false;
 }
 
 const uint8_t *place_queue_reserved_for(const struct place_queue *queue, uint64_t node)

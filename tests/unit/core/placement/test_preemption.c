@@ -61,19 +61,25 @@ START_TEST(a_shared_gpu_is_freed_once)
 {
     const bool joins = _i == 1;
     const struct model_requests requests = {.gpu_group = joins};
-    const struct place_need need = {&requests, .priority = 1, .amounts = {2, joins ? 1 : 2},
-                                    .count = 2, .gpus_at = 1};
-    const uint64_t capacity[] = {2, joins ? 1 : 2};
-    const struct place_occupant victim = {.amounts = {1, 1}, .gpu_card = 1, .is_in_group = joins};
+    const size_t gpus_at = PLACE_EXTENDED_AT;
+    const struct place_need need = {&requests, .priority = 1,
+                                    .amounts = {2, [PLACE_EXTENDED_AT] = joins ? 1 : 2},
+                                    .count = gpus_at + 1, .gpus_at = gpus_at};
+    const uint64_t capacity[] = {2, [PLACE_EXTENDED_AT] = joins ? 1 : 2};
+    const struct place_occupant victim = {
+        .amounts = {1, [PLACE_EXTENDED_AT] = 1}, .gpu_card = 1, .is_in_group = joins};
     struct place_occupant occupants[] = {
-        victim, victim, {.amounts = {0, 1}, .priority = 1, .gpu_card = 1, .is_in_group = true}};
-    uint64_t taken[PLACE_AMOUNTS_MAX];
+        victim,
+        victim,
+        {.amounts = {[PLACE_EXTENDED_AT] = 1}, .priority = 1, .gpu_card = 1, .is_in_group = true}};
+    uint64_t unused[PLACE_AMOUNTS_MAX], taken[PLACE_AMOUNTS_MAX];
     struct place_cost price;
+    place_unused_amounts(&need, capacity, occupants, 2 + joins, unused);
     ck_assert(place_choose_victims(&need, capacity, occupants, 2 + joins, &price));
     ck_assert_uint_eq(price.count, 2);
-    place_taken_from_free(&need, occupants, 2 + joins, &price, taken);
+    place_taken_from_free(&need, unused, occupants, 2 + joins, &price, taken);
     ck_assert_uint_eq(taken[0], 0);
-    ck_assert_uint_eq(taken[1], joins ? 0 : 1);
+    ck_assert_uint_eq(taken[gpus_at], joins ? 0 : 1);
 }
 END_TEST
 

@@ -44,7 +44,8 @@ static void put(const char *resource, char name, const char *format)
     mem_free(body);
 }
 
-static void put_server(char name, const char *fields, const char *resource, int version)
+static void put_server_with(char name, const char *fields, const char *resource, int count,
+                            int version)
 {
     char text[600];
     TEXT_FORMAT(text,
@@ -56,9 +57,14 @@ static void put_server(char name, const char *fields, const char *resource, int 
                 "{'apiVersion':'apps/v1','kind':'Deployment','metadata':{'name':'@'},'spec':{%s"
                 "'selector':{'matchLabels':{'app':'@'}},'template':{'metadata':{'labels':{"
                 "'app':'@'}},'spec':{'containers':[{'name':'c','image':'a/b:%d','resources':{"
-                "'limits':{'%s':'1'}}}]}}}}",
-                fields, version, resource);
+                "'limits':{'%s':'%d'}}}]}}}}",
+                fields, version, resource, count);
     put("deployments.apps", name, text);
+}
+
+static void put_server(char name, const char *fields, const char *resource, int version)
+{
+    put_server_with(name, fields, resource, 1, version);
 }
 
 static void put_autoscaler(char name)
@@ -484,6 +490,51 @@ START_TEST(a_tenant_takes_no_reserved_gpu_by_displacing_its_own_model)
     ck_assert(runs("jobs.batch/ta/j") == (_i == 1));
     delete_object("jobs.batch/tb/n");
     (void)survey(5000, false);
+    ck_assert(runs("jobs.batch/ta/j"));
+}
+END_TEST
+
+static void put_sized_job(char name, const char *fields, int gpus, int cpu_milli)
+{
+    char text[700];
+    TEXT_FORMAT(text,
+                "{'apiVersion':'batch/v1','kind':'Job','metadata':{'name':'@','annotations':{"
+                "'shoal.dev/gang':'%s'}},'spec':{%s'template':{'spec':{'restartPolicy':'Never',"
+                "'containers':[{'name':'c','image':'a/b:1','resources':{'limits':{"
+                "'example.com/gpu':'%d','cpu':'%dm'}}}]}}}}",
+                fields[0] != '\0' ? "true" : "false", fields, gpus, cpu_milli);
+    put("jobs.batch", name, text);
+}
+
+/* A Job of a third namespace delays the neighbor's, for which the rest of the node is reserved. The
+ * tenant's gang has two ranks that each need no more GPUs than its model has. In the second run,
+ * its Job needs the model's GPU, and the reserved CPU. */
+START_TEST(displacing_its_own_model_gains_a_tenant_nothing_that_is_reserved)
+{
+    const bool is_gang = _i == 0;
+    cluster_fini(&c);
+    cluster_init(&c, NODES, 1000);
+    c.pods_run = c.peers[0].has_gpu = true;
+    c.peers[0].more_gpus = is_gang ? 4 : 1;
+    for (size_t i = 0; i < NODES; i++)
+        cluster_start(&c, i);
+    cluster_agree(&c, 10000);
+    enter_tenant('c');
+    put_sized_job('t', "", 1, 10);
+    enter_tenant('a');
+    put_server_with('a', "", "example.com/gpu", is_gang ? 3 : 1, 1);
+    put_autoscaler('a');
+    enter_tenant('b');
+    put_sized_job('n', "", is_gang ? 2 : 1, 900);
+    space = "ta";
+    put_sized_job('j', is_gang ? "'completionMode':'Indexed','completions':2,'parallelism':2," : "",
+                  is_gang ? 2 : 1, is_gang ? 0 : 500);
+    (void)survey(40000, false);
+    delete_object("jobs.batch/tc/t");
+    (void)survey(5000, false);
+    ck_assert(runs("jobs.batch/tb/n"));
+    delete_object("jobs.batch/tb/n");
+    (void)survey(10000, false);
     ck_assert(runs("jobs.batch/ta/j"));
 }
 END_TEST
@@ -974,6 +1025,8 @@ int main(void)
     tcase_add_loop_test(tcase, a_tenant_does_not_skip_the_queue_with_an_update, 0, 2);
     tcase_add_loop_test(tcase, a_tenant_does_not_skip_the_queue, 0, 3);
     tcase_add_loop_test(tcase, a_tenant_takes_no_reserved_gpu_by_displacing_its_own_model, 0, 2);
+    tcase_add_loop_test(tcase, displacing_its_own_model_gains_a_tenant_nothing_that_is_reserved, 0,
+                        2);
     tcase_add_loop_test(tcase, jobs_wait_for_their_quota, 0, 2);
     tcase_add_loop_test(tcase, a_model_takes_its_quota_back_from_a_lower_priority, 0, 3);
     tcase_add_loop_test(tcase, a_job_that_a_quota_forbids_never_has_a_place, 0, 4);

@@ -61,9 +61,17 @@ void place_sort_occupants(struct place_occupant *occupants, size_t count);
 bool place_choose_victims(const struct place_need *need, const uint64_t *capacity,
                           struct place_occupant *occupants, size_t count,
                           struct place_cost *ret_cost);
-/* Computes what the pod needs beyond what those victims free. O(n * (n + amounts)). */
-void place_taken_from_free(const struct place_need *need, const struct place_occupant *occupants,
-                           size_t count, const struct place_cost *cost,
+/* Computes what the occupants leave of `capacity`. Call it before `place_choose_victims`, which
+ * changes their amounts. O(n * (n + amounts)). */
+void place_unused_amounts(const struct place_need *need, const uint64_t *capacity,
+                          const struct place_occupant *occupants, size_t count,
+                          uint64_t ret_amounts[static PLACE_AMOUNTS_MAX]);
+/* Computes what the pod takes of those `unused` amounts. Of CPU, memory and storage, that is what
+ * it needs beyond its victims. Their devices do not count, because the pod holds the unused ones
+ * until they have stopped, and other pods may count on the same victims. O(n + amounts). */
+void place_taken_from_free(const struct place_need *need, const uint64_t *unused,
+                           const struct place_occupant *occupants, size_t count,
+                           const struct place_cost *cost,
                            uint64_t ret_amounts[static PLACE_AMOUNTS_MAX]);
 
 #endif

@@ -172,10 +172,11 @@ struct place_room {
 };
 struct place_room place_queue_room(const struct place_queue *queue,
                                    const struct place_seeker *seeker, uint64_t node);
-/* Returns true if taking `count` of the node's free devices of this kind would leave too few for
- * the places and reservations of earlier pods of other namespaces. */
-bool place_queue_devices_are_due(const struct place_queue *queue, const struct place_seeker *seeker,
-                                 uint64_t node, const char *name, uint64_t count);
+/* Returns true if taking this much of the node's free capacity would leave too little for the
+ * places and reservations of earlier pods of other namespaces. Of the extended resources, only
+ * devices count. */
+bool place_queue_is_due(const struct place_queue *queue, const struct place_seeker *seeker,
+                        uint64_t node, const struct model_requests *taken);
 /* Returns the UID of the first workload that reserves the node and has a ticket, or NULL. */
 const uint8_t *place_queue_reserved_for(const struct place_queue *queue, uint64_t node);
 /* Returns true if the pod requests a device. Huge pages are none. */
