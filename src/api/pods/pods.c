@@ -205,8 +205,9 @@ static bool is_name_taken(struct api *api, const struct store_object *object)
     struct wire_assignment namesake;
     struct model_owner owner;
     struct model_key key;
-    if (model_pod_is_mirror(object->body) && model_controller_of(object->body, &owner) &&
-        model_key_kind(owner.key) != &model_kind_statefulset)
+    const struct model_kind_info *kind =
+        model_controller_of(object->body, &owner) ? model_key_kind(owner.key) : NULL;
+    if (kind != NULL && kind->name_label == NULL && model_pod_is_mirror(object->body))
         return false;
     return model_key_parse(object->key, &key) &&
            pods_assignment(api, key.namespace_name, key.name, &namesake);

@@ -329,7 +329,7 @@ void dependents_of_object(struct api *api, const char *key, enum effect_change c
         note_namespace_totals(api, parsed.namespace_name);
     if (model_kind_is_workload(kind) && !kind->standalone)
         note_pods_of_workload(api, &parsed, key, change);
-    if (parsed.kind == MODEL_KIND_REPLICASET &&
+    if (kind->revision_label != NULL && !kind->shares_revisions &&
         (change != EFFECT_CHANGED || !have_same_owner(before, body)))
         note_pods_of_revision(api, &parsed);
     if (notes_by_kind[parsed.kind] != NULL)

@@ -130,7 +130,7 @@ static void step(struct rig *rig, const struct event *event)
             take_reply(rig, effect);
             break;
         case EFFECT_NOTIFY:
-            if (rig->api != NULL)
+            if (rig->api != NULL && !rig->loses_notifications)
                 api_changed(rig->api, effect);
             break;
         case EFFECT_POD_START:

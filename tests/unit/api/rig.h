@@ -91,6 +91,7 @@ struct rig {
     uint64_t stopped_grace_ms; /* Grace period of the most recently stopped pod. */
     bool pods_linger;          /* While true, stopped pods do not exit. */
     bool disk_is_slow;         /* While true, writes do not complete. */
+    bool loses_notifications;  /* While true, the API is not told of changes. */
     uint64_t sequence;
     uint8_t keys_made_count;
     uint16_t secrets_made_count;

@@ -424,13 +424,29 @@ static json_t *list_and_watch(const char *selector, size_t count, const struct b
     return json_incref(json_array_get(events, 0));
 }
 
-/* The version gives the pod its labels, which nothing reports. */
+START_TEST(a_late_version_reports_the_labels_of_its_pod)
+{
+    show_without_version();
+    deliver(&versions[1]);
+    json_auto_t *events = watcher_take(&watch, NULL);
+    ck_assert_str_eq(field_text(json_array_get(events, 0), "object.metadata.labels.app"), "web");
+}
+END_TEST
+
+/* Gives a pod its labels without an entry in the log, as a bug in server/dependents.c would. */
+static void label_without_a_report(void)
+{
+    show_without_version();
+    rig.loses_notifications = true;
+    deliver(&versions[1]);
+    rig.loses_notifications = false;
+}
+
 START_TEST(a_list_that_contradicts_the_log_cannot_be_watched)
 {
     const char *selector = _i == 0 ? "app" : "!app";
     const size_t count = _i == 0 ? 1 : 0;
-    show_without_version();
-    deliver(&versions[1]);
+    label_without_a_report();
     json_auto_t *refusal = list_and_watch(selector, count, NULL);
     ck_assert_int_eq(field_number(refusal, "object.code", 0), 410);
     json_auto_t *repairs = watcher_take(&watch, NULL);
@@ -444,8 +460,7 @@ START_TEST(initial_events_that_contradict_the_log_end_the_watch)
 {
     struct rig_connection selective;
     bool has_ended = false;
-    show_without_version();
-    deliver(&versions[1]);
+    label_without_a_report();
     watcher_open(&rig, &selective, PODS, "&labelSelector=app", "");
     rig_turn(&rig, 1);
     json_auto_t *events = watcher_take(&selective, &has_ended);
@@ -502,6 +517,7 @@ int main(void)
     tcase_add_test(tcase, a_pod_is_not_hidden_for_long);
     tcase_add_test(tcase, a_pod_without_its_version_does_not_affect_others_in_a_list);
     tcase_add_loop_test(tcase, a_list_that_pauses_after_a_separate_pod_has_its_duplicate, 0, 2);
+    tcase_add_test(tcase, a_late_version_reports_the_labels_of_its_pod);
     tcase_add_loop_test(tcase, a_list_that_contradicts_the_log_cannot_be_watched, 0, 2);
     tcase_add_test(tcase, initial_events_that_contradict_the_log_end_the_watch);
     suite_add_tcase(suite, tcase);
