@@ -39,6 +39,11 @@ def stopped(process):
     process.send_signal(signal.SIGCONT)
 
 
+def await_headers(reader):
+    while read_frame(reader)[0] != 1:
+        continue
+
+
 class TlsPort:
     """The tests of every TLS port. `start` returns the port and process of a server with a certificate for "a"."""
 
@@ -242,8 +247,13 @@ class IngressPort(TlsPort, unittest.TestCase):
         self.start("ec")
         pod = self.enterContext(socket.create_server(("127.0.0.2", 0)))
         self.edge.feed(backend("w", pod.getsockname()), routes("w", ("w", "/", False, "w"), h2=True))
+        # An earlier call opens the connection, because on a slow host the backlog outlasts the timeout for connecting.
+        self.connect(self.edge.http).sendall(b"GET / HTTP/1.1\r\nHost: w\r\n\r\n")
+        reader = self.enterContext(self.enterContext(pod.accept()[0]).makefile("rb"))
+        self.assertEqual(reader.read(24)[:3], b"PRI")
+        await_headers(reader)
         flood, _ = self.flood_from_pod(b"GET / HTTP/1.1\r\nHost: w\r\n\r\n")
-        self.assertEqual(self.enterContext(pod.accept()[0]).recv(3), b"PRI")
+        await_headers(reader)
         self.assertGreater(len(select.select(flood, [], [], 0)[0]), len(flood) * 3 / 4)
 
     def expect_pod_not_to_delay_another(self, is_http2, clients_count, response):
