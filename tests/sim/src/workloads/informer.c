@@ -34,8 +34,8 @@ void informer_reset(struct informer *informer)
     disconnect(informer);
     json_decref(informer->objects);
     json_decref(informer->pages);
-    json_decref(informer->reported);
-    informer->objects = informer->pages = informer->reported = NULL;
+    json_decref(informer->unreported);
+    informer->objects = informer->pages = informer->unreported = NULL;
     buf_fini(&informer->continue_token);
 }
 
@@ -94,7 +94,7 @@ static void take_page(struct informer *informer)
     if (informer->continue_token.size_bytes == 0) {
         informer->objects = informer->pages;
         informer->pages = NULL;
-        informer->reported = json_object();
+        informer->unreported = json_copy(informer->objects);
         sim_trace(informer->sim, "%s lists %zu objects at %" PRIu64, informer->name,
                   json_object_size(informer->objects), informer->revision);
     }
@@ -105,15 +105,14 @@ static void take_change(struct informer *informer, const char *type, json_t *obj
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     const char *name = name_of(object, text);
-    const bool is_reported = json_object_get(informer->reported, name) != NULL;
+    const bool follows_list = json_object_del(informer->unreported, name) == 0;
     if (informer->on_event != NULL)
         informer->on_event(
             informer, &(struct informer_event){.type = type,
                                                .name = name,
                                                .before = json_object_get(informer->objects, name),
                                                .object = object,
-                                               .follows_list = !is_reported});
-    json_object_set(informer->reported, name, json_true());
+                                               .follows_list = follows_list});
     if (string_equal(type, "DELETED"))
         json_object_del(informer->objects, name);
     else

@@ -12,7 +12,7 @@ struct informer_event {
     const char *name;
     const json_t *before; /* The informer's copy, or NULL. */
     const json_t *object;
-    bool follows_list; /* It is the object's first event since the list. */
+    bool follows_list; /* It is the first event of an object that was in the list. */
 };
 
 /* The caller sets the members up to `on_page`, and zeroes the others. */
@@ -36,8 +36,8 @@ struct informer {
      * node saw, whichever node delivers it. */
     struct sim_node *source;
     uint32_t lists_count;
-    json_t *reported; /* The names that have had an event since the list. */
-    bool is_sent;     /* `http` holds a request, or its response. */
+    json_t *unreported; /* The listed objects that have had no event since. */
+    bool is_sent;       /* `http` holds a request, or its response. */
     struct sim_http http;
 };
 
