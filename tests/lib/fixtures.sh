@@ -124,6 +124,12 @@ _named_images='.items[] | select(.prefetched | not) | .references | splits(" ") 
 # A node releases a pod's images some time after its processes have exited. Until then, they cannot be removed.
 _images_are_unused() { machine_exec "$1" shoal image list -o json | jq -e 'all(.items[]; .containers == 0)'; }
 
+# An agent removes its copy of an image that the cluster has forgotten by itself, possibly after the image was listed.
+_remove_image() {
+    local result
+    result=$(machine_exec "$1" shoal image rm "$2" 2>&1) || expect_match "the removal of $2" "is not on node $1\$" "$result"
+}
+
 # remove_added_images: removes the images that the case has loaded, pulled or built, after its pods have stopped.
 remove_added_images() {
     local name image
@@ -131,7 +137,7 @@ remove_added_images() {
     for name in $(cluster_names); do
         expect_soon 30 "$name releases its images" _images_are_unused "$name"
         for image in $(machine_exec "$name" shoal image list -o json | jq -r "$_named_images"); do
-            [[ " ${fixture_images[*]/-/:} " == *" ${image#shoal.example/} "* ]] || machine_exec "$name" shoal image rm "$image"
+            [[ " ${fixture_images[*]/-/:} " == *" ${image#shoal.example/} "* ]] || _remove_image "$name" "$image"
         done
         machine_exec "$name" shoal image prune # Removes the images that have no name.
     done
