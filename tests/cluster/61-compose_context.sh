@@ -92,6 +92,7 @@ YAML
 
 # compose_in_background LOG COMMAND...: like compose_editor. compose_interrupt ends it, and returns its exit status.
 compose_in_background() {
+    : >"$1" # The redirection below happens in the background, so the caller could still read an earlier log.
     machine_exec m6 setpriv --reuid 65534 --regid 65534 --clear-groups env -C "$MACHINES_DIR/shared/one" \
         KUBECONFIG="$MACHINES_DIR/shared/editor.conf" sh -c 'echo $$ >/tmp/compose.pid; exec shoal "$@"' - "${@:2}" \
         </dev/null >"$1" 2>&1 &
