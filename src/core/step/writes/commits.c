@@ -250,8 +250,9 @@ static void transmit(struct core *core, struct commit *commit)
         buf_clear(&payload);
         wire_put_commit(&payload, &message);
         const struct bytes bytes = {payload.data, payload.size_bytes};
-        follows_pages |= bytes.size_bytes > DATAGRAM_BYTES_MAX &&
-                         digests_should_spare(core, message.target, bytes.size_bytes);
+        /* A peer that is receiving the state responds late. Even a small message is then costly to
+         * repeat, because each response may contain the whole object. */
+        follows_pages |= digests_should_spare(core, message.target, bytes.size_bytes);
         if (core->now.boot_ms >= commit->round_boot_ms + path_overdue_ms(core, message.target))
             path_doubt(core, message.target);
         datagram_outbox_add(core, message.target, bytes);
