@@ -15,15 +15,20 @@
 /* Covers the refresh period and the longest restart that pods with the shortest lease survive. */
 #define ALONE_VALID_MS 20000
 
+static void set_state(struct core *core, enum sole_voter_state state)
+{
+    if (core->sole_voter.state == SOLE_VOTER_WAITING)
+        majority_voters_changed(core);
+    core->sole_voter.state = state;
+    registers_set_abstaining(core->registers, state == SOLE_VOTER_WAITING);
+}
+
 static void store_sole_voter(struct core *core, enum sole_voter_state state)
 {
     struct sole_voter *voter = &core->sole_voter;
     uint8_t record[SOLE_VOTER_BYTES] = {(uint8_t)state};
-    if (voter->state == SOLE_VOTER_WAITING)
-        majority_voters_changed(core);
-    voter->state = state;
+    set_state(core, state);
     voter->stored_at = core->now;
-    registers_set_abstaining(core->registers, state == SOLE_VOTER_WAITING);
     store_be(record + 1, voter->peer, 8);
     store_be(record + 9, core->now.boot_ms, 8);
     store_be(record + 17, core->now.wall_ms, 8);
@@ -81,11 +86,10 @@ static bool was_just_voting(const struct core *core)
 }
 
 /* A damaged disk may have lost the records of the members. --join may name former nodes. */
-static bool may_have_other_voters(struct core *core)
+static bool may_have_lost_members(const struct core *core)
 {
-    return count_possible_voters(core, &core->sole_voter.peer) > 0 ||
-           (core->damage.has_lost_objects && !core->damage.had_no_peers &&
-            core->config.seeds_count > 0);
+    return core->damage.has_lost_objects && !core->damage.had_no_peers &&
+           core->config.seeds_count > 0;
 }
 
 void sole_voter_start(struct core *core)
@@ -94,12 +98,20 @@ void sole_voter_start(struct core *core)
     if (!is_sole_voter(core)) {
         if (voter->state != SOLE_VOTER_NONE)
             store_sole_voter(core, SOLE_VOTER_NONE);
-    } else if (voter->state == SOLE_VOTER_WAITING ||
-               (voter->state != SOLE_VOTER_CONFIRMED && !was_just_voting(core) &&
-                may_have_other_voters(core))) {
-        store_sole_voter(core, SOLE_VOTER_WAITING);
-        query_possible_voter(core);
+        return;
     }
+    if (voter->state == SOLE_VOTER_CONFIRMED || was_just_voting(core))
+        return;
+    if (voter->state == SOLE_VOTER_WAITING || count_possible_voters(core, &voter->peer) > 0)
+        store_sole_voter(core, SOLE_VOTER_WAITING);
+    else if (may_have_lost_members(core))
+        /* The node knows of no peer, and waits only because of the mark that the repair has left on
+         * its disk. The wait is not stored, so that it ends when an administrator accepts the loss,
+         * which removes that mark. */
+        set_state(core, SOLE_VOTER_WAITING);
+    else
+        return;
+    query_possible_voter(core);
 }
 
 void sole_voter_timer(struct core *core)

@@ -161,8 +161,8 @@ START_TEST(an_outdated_peer_does_not_end_the_join)
 }
 END_TEST
 
-/* Its --join still names the former nodes. */
-START_TEST(the_last_node_keeps_voting_and_takes_writes)
+/* Removes the nodes other than peer 1, whose --join still names them. */
+static void remove_other_nodes(void)
 {
     char key[CORE_REMOVAL_KEY_BYTES];
     cluster_kill(&c, 0);
@@ -173,9 +173,29 @@ START_TEST(the_last_node_keeps_voting_and_takes_writes)
         (void)cluster_write(&c, 1, CORE_APPLY, core_removal_key(c.peers[peer].node, key), "{}",
                             CORE_ACK_LOCAL, 0);
     cluster_run(&c, 30000);
+}
+
+START_TEST(the_last_node_keeps_voting_and_takes_writes)
+{
+    remove_other_nodes();
     lose_objects(1, CORE_LOST_ALONE);
     cluster_run(&c, 5000);
     ck_assert(core_awaits_administrator(c.peers[1].core));
+    ck_assert_int_eq(call(1, CORE_REGISTER_WRITE, "counter", "x"), ERROR_NONE);
+    ck_assert_int_eq(write_object(1), ERROR_NONE);
+}
+END_TEST
+
+/* The repair believed that the node has peers. Accepting the loss removes the marks. */
+START_TEST(the_last_node_votes_again_once_its_loss_is_accepted)
+{
+    remove_other_nodes();
+    lose_objects(1, "1");
+    cluster_run(&c, 5000);
+    ck_assert_int_ne(call(1, CORE_REGISTER_WRITE, "counter", "x"), ERROR_NONE);
+    cluster_kill(&c, 1);
+    cluster_start(&c, 1);
+    cluster_run(&c, 5000);
     ck_assert_int_eq(call(1, CORE_REGISTER_WRITE, "counter", "x"), ERROR_NONE);
     ck_assert_int_eq(write_object(1), ERROR_NONE);
 }
@@ -191,6 +211,7 @@ int main(void)
     tcase_add_loop_test(tcase, one_takeover_replaces_a_damaged_voter_and_one_that_is_gone, 0, 4);
     tcase_add_test(tcase, an_outdated_peer_does_not_end_the_join);
     tcase_add_test(tcase, the_last_node_keeps_voting_and_takes_writes);
+    tcase_add_test(tcase, the_last_node_votes_again_once_its_loss_is_accepted);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
