@@ -1,4 +1,5 @@
 /* Finds the assignments of pods. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/array.h"
@@ -8,6 +9,7 @@
 #include "model/pod/mirror.h"
 #include "src/api/changes/changes.h"
 #include "src/api/lookup/lookup.h"
+#include "store/pods.h"
 
 const char *pods_uid(const struct wire_assignment *assignment, enum model_kind kind,
                      char text[static MODEL_UID_TEXT_BYTES])
@@ -33,6 +35,27 @@ bool pods_exist_of(const struct api *api, const uint8_t workload_uid[static 16])
     STORE_BRIEFS_FOREACH (brief, core_store(api->host.core), .workload_uid = workload_uid)
         return true;
     return false;
+}
+
+const char *pods_ordinal_of(const char *name)
+{
+    const char *dash = strrchr(name, '-');
+    return dash != NULL && dash[1] != '\0' && dash[1 + strspn(dash + 1, "0123456789")] == '\0'
+               ? dash + 1
+               : NULL;
+}
+
+/* Returns true if several assignments have this name. Unless it has a random part, it is that of a
+ * standalone Pod or of a StatefulSet's pod, and gives their slots. */
+static bool is_ambiguous(const struct api *api, const char *namespace_name, const char *name)
+{
+    const struct store *store = core_store(api->host.core);
+    const char *ordinal = pods_ordinal_of(name);
+    size_t count = store_count_pods_named(store, namespace_name, name, strlen(name), 0);
+    if (ordinal != NULL)
+        count += store_count_pods_named(store, namespace_name, name, (size_t)(ordinal - 1 - name),
+                                        (uint32_t)strtoul(ordinal, NULL, 10));
+    return count > 1;
 }
 
 struct assignment_search {
@@ -74,7 +97,8 @@ static bool find_assignment(struct api *api, const char *namespace_name,
     struct wire_slot slot;
     if (!model_key_set(&key, MODEL_KIND_POD, namespace_name, search.name))
         return false;
-    if (changes_pod_slot(api, model_key_format(&key, text), &slot))
+    if (changes_pod_slot(api, model_key_format(&key, text), &slot) &&
+        !is_ambiguous(api, namespace_name, search.name))
         STORE_ASSIGNMENTS_FOREACH (assignment, core_store(api->host.core), .slot = &slot)
             if (!match_assignment(&search, assignment))
                 break;
@@ -90,6 +114,20 @@ bool pods_assignment(struct api *api, const char *namespace_name, const char *na
     return find_assignment(
         api, namespace_name,
         (struct assignment_search){.name = name, .uid = "", .assignment = ret_assignment});
+}
+
+bool pods_is_shadowed(struct api *api, const struct model_key *workload,
+                      const struct wire_assignment *assignment)
+{
+    const struct model_kind_info *kind = model_kind_info(workload->kind);
+    char name[MODEL_NAME_CHARS_MAX + 1];
+    struct wire_assignment shown;
+    if (!kind->standalone && kind->name_label == NULL)
+        return false;
+    TEXT_FORMAT(name, "%.*s", BYTES_ARGS(assignment->pod_name));
+    return is_ambiguous(api, workload->namespace_name, name) &&
+           pods_assignment(api, workload->namespace_name, name, &shown) &&
+           !ARRAY_EQUAL(shown.pod_uid, assignment->pod_uid);
 }
 
 bool pods_exists(struct api *api, const char *namespace_name, const char *name, const char *uid)

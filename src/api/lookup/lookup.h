@@ -51,11 +51,17 @@ const char *pods_uid(const struct wire_assignment *assignment, enum model_kind k
 struct store_assignment_cursor pods_cursor_at(const struct wire_assignment *assignment);
 /* Returns true if the workload has a visible assignment. */
 bool pods_exist_of(const struct api *api, const uint8_t workload_uid[static 16]);
+/* Returns the digits after the last dash of a pod's name, or NULL if it does not end in those. */
+const char *pods_ordinal_of(const char *name);
 /* Finds the pod with this name in a slot. */
 bool pods_in_slot(struct api *api, const struct wire_slot *slot, const char *name,
                   struct wire_assignment *ret_assignment);
 bool pods_assignment(struct api *api, const char *namespace_name, const char *name,
                      struct wire_assignment *ret_assignment);
+/* Returns true if `pods_assignment` finds another pod under this one's name. A StatefulSet's pod
+ * has the name of its replacement, and both are assigned for a moment when its node returns. */
+bool pods_is_shadowed(struct api *api, const struct model_key *workload,
+                      const struct wire_assignment *assignment);
 /* Returns true if a pod has this name and UID. An empty `uid` matches any. */
 bool pods_exists(struct api *api, const char *namespace_name, const char *name, const char *uid);
 

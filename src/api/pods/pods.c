@@ -130,9 +130,11 @@ static bool add_pod(struct pod_listing *listing, const struct wire_assignment *a
     /* Two nodes have taken one Pending pod, and have yet to hear of each other. */
     const bool is_repeated = !is_separate && !listing->is_at_separate &&
                              memcmp(assignment->pod_uid, listing->at.pod_uid, 16) == 0;
-    bool is_listed = !is_repeated && model_workload_key(assignment->workload_key, &key) &&
-                     !early_pods_contain(listing->api, assignment) &&
-                     lost_pods_find(listing->api, key.namespace_name, assignment->pod_name) == NULL;
+    bool is_listed =
+        !is_repeated && model_workload_key(assignment->workload_key, &key) &&
+        !early_pods_contain(listing->api, assignment) &&
+        lost_pods_find(listing->api, key.namespace_name, assignment->pod_name) == NULL &&
+        !pods_is_shadowed(listing->api, &key, assignment);
     if (!pass_pod(listing, is_listed ? present_listed(listing, assignment, &key) : no_pod))
         return false;
     listing->at = pods_cursor_at(assignment);

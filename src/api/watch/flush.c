@@ -6,6 +6,7 @@
 #include "model/encoding/json_writer.h"
 #include "src/api/kinds/endpoints.h"
 #include "src/api/kinds/kinds.h"
+#include "src/api/lookup/lookup.h"
 #include "src/api/watch/render.h"
 
 #include <string.h>
@@ -169,10 +170,21 @@ static uint64_t digest_of(struct presented item)
     return render_digest(bytes_of_buf(&text));
 }
 
+/* Returns true if a report alone does not tell which event a client needs. That of a workload's pod
+ * does, unless it has a stored object or a name that another pod can take. There are too many to
+ * remember them all. */
+static bool needs_state(const struct api *api, const struct model_kind_info *kind, const char *key)
+{
+    return kind->standalone ? pods_ordinal_of(key) != NULL || core_get(api->host.core, key) != NULL
+                            : !render_is_generated(api, kind, key);
+}
+
 void changes_shown(struct api *api, const struct model_kind_info *kind, const char *key,
                    struct presented item)
 {
-    if (api_kind(kind)->status == NULL || !presented_exists(item))
+    const bool is_computed =
+        api_kind(kind)->status != NULL || api_kind(kind)->follows_services || kind->standalone;
+    if (!is_computed || !presented_exists(item))
         return;
     struct logged_object *object = change_log_object(api->change_log, kind->kind, key);
     if (object != NULL) {
@@ -181,7 +193,7 @@ void changes_shown(struct api *api, const struct model_kind_info *kind, const ch
         /* The client is ahead of the log, and needs an event even if the object changes back. */
         if (object->digest != digest_of(item))
             object->digest = 0;
-    } else if (!render_is_generated(api, kind, key)) {
+    } else if (needs_state(api, kind, key)) {
         buf_auto_t attributes = BUF_INIT;
         struct object_state state =
             item.text != NULL ? item.text->state : render_state(kind, item.tree, &attributes);

@@ -26,7 +26,7 @@ uint64_t changes_client(const struct api_request *request);
  * from its version. */
 void changes_served(struct api_request *request, const struct model_kind_info *kind,
                     struct presented item);
-/* Remembers the computed status that a client has read, so that it gets an event only if that
+/* Remembers the computed object that a client has read, so that it gets an event only if that
  * changes. The next event also gets a higher revision. A workload's revision can rise without a
  * report, as when a pod that this node never saw is released. A write that is older than the newest
  * pod changes only the hash in the revision, which can then fall or stay the same. No report of

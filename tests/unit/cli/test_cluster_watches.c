@@ -29,6 +29,8 @@ static json_t *list_objects(struct buf *ret_version)
     take_response(&connection, &response);
     rig_hang_up(&connection);
     watcher_add_items(objects, response.json);
+    ck_assert_msg(json_object_size(objects) == json_array_size(field_at(response.json, "items")),
+                  "a name is listed twice");
     buf_printf(ret_version, "&resourceVersion=%s", at(&response, "metadata.resourceVersion"));
     response_free(&response);
     return objects;
@@ -42,13 +44,27 @@ static void begin_watch(const char *url)
     watcher_open(&nodes[WATCHING_NODE].rig, &watch, url, buf_text(&query), "");
 }
 
+static void expect_event_fits(const json_t *event)
+{
+    const char *type = field_text(event, "type"), *name = field_text(event, "object.metadata.name");
+    const json_t *before = json_object_get(known, name);
+    ck_assert_str_ne(type, "ERROR");
+    ck_assert_msg(string_equal(type, "ADDED") == (before == NULL), "unexpected %s %s", type, name);
+    if (before == NULL)
+        return;
+    ck_assert_str_eq(field_text(event, "object.metadata.uid"), field_text(before, "metadata.uid"));
+    ck_assert_str_ne(field_text(event, "object.metadata.resourceVersion"),
+                     field_text(before, "metadata.resourceVersion"));
+}
+
 /* Returns the number of events. */
 static size_t run_watch(uint64_t duration_ms)
 {
     cluster_run(duration_ms);
+    api_services_changed(nodes[WATCHING_NODE].rig.api); /* The agent calls this. */
     json_auto_t *events = watcher_take(&watch, NULL);
     JSON_ARRAY_FOREACH (event, events) {
-        ck_assert_str_ne(field_text(event, "type"), "ERROR");
+        expect_event_fits(event);
         watcher_apply(known, event);
     }
     return json_array_size(events);
@@ -180,6 +196,10 @@ static const struct {
      .manifest = "{apiVersion: scheduling.k8s.io/v1, kind: PriorityClass, metadata: {name: usual}, "
                  "value: 5, globalDefault: true}"},
     {PODS, WEB("", ""), .command = "delete replicasets --all"},
+    {PODS, POD("alone", "1"), .command = "delete pod alone --wait=false"},
+    {IN_DEFAULT("/api/v1", "endpoints"), "{apiVersion: v1, kind: Endpoints, metadata: {name: web}}",
+     .manifest = "{apiVersion: v1, kind: Service, metadata: {name: web}, spec: {selector: {app: "
+                 "web}, ports: [{port: 80}]}}"},
 };
 
 START_TEST(a_watch_shows_a_change_of_a_computed_field)
@@ -221,6 +241,69 @@ START_TEST(a_watch_follows_two_creations_of_one_name)
     }
     nodes[WATCHING_NODE].side = 0;
     run_watch(30000);
+    expect_watch_equals_list();
+}
+END_TEST
+
+/* The first manifest runs on the node that is cut off, and the second on the other side. */
+#define IMPATIENT                                                                                  \
+    "tolerations: [{key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, "    \
+    "tolerationSeconds: 0}],"
+static const struct {
+    const char *before, *after;
+} namesakes[] = {
+    {STATEFUL(IMPATIENT), NULL},
+    {"{apiVersion: v1, kind: Pod, metadata: {name: web-0}, spec: {containers: [{name: main, image: "
+     "i}]}}",
+     STATEFUL("")},
+};
+
+/* After the partition, both pods are assigned until one of them has stopped. */
+START_TEST(two_pods_of_one_name_are_shown_as_one)
+{
+    buf_auto_t version = BUF_INIT;
+    const bool is_watched = _i % 2 == 0;
+    const char *before = namesakes[_i / 2].before, *after = namesakes[_i / 2].after;
+    SHOAL(1, "cordon n1 n2 n3 n4");
+    cluster_run(1000);
+    nodes[NODES].rig.pods_linger = nodes[1].rig.pods_linger = true;
+    nodes[NODES].side = after != NULL;
+    APPLY(NODES, before);
+    cluster_run(5000);
+    nodes[NODES].side = 1;
+    SHOAL(1, "uncordon n1");
+    if (after != NULL)
+        APPLY(1, after);
+    cluster_run(30000);
+    watched_url = PODS;
+    if (is_watched)
+        begin_watch(PODS);
+    nodes[NODES].side = 0;
+    if (is_watched) {
+        run_watch(10000);
+        expect_watch_equals_list();
+    }
+    for (int i = 0; !is_watched && i < 200; i++)
+        json_decref(list_objects(&version));
+}
+END_TEST
+
+/* The reason why a pod waits is compared only while pods are watched. Until then, it can change
+ * and change back. */
+START_TEST(a_watch_corrects_a_list_that_was_ahead_of_the_log)
+{
+    buf_auto_t query = BUF_INIT;
+    begin_watch(PODS);
+    APPLY(1, POD("large", "6") POD("waiting", "4"));
+    run_watch(5000);
+    expect_watch_equals_list();
+    APPLY(1, POD("small", "1"));
+    cluster_run(1000);
+    known = list_objects(&query);
+    SHOAL(1, "delete pod small");
+    cluster_run(1000);
+    watcher_open(&nodes[WATCHING_NODE].rig, &watch, PODS, buf_text(&query), "");
+    run_watch(5000);
     expect_watch_equals_list();
 }
 END_TEST
@@ -327,6 +410,9 @@ int main(void)
                         ARRAY_LENGTH(changes));
     tcase_add_loop_test(tcase, a_watch_follows_two_creations_of_one_name, 0,
                         4 * ARRAY_LENGTH(duplicates));
+    tcase_add_loop_test(tcase, two_pods_of_one_name_are_shown_as_one, 0,
+                        2 * ARRAY_LENGTH(namesakes));
+    tcase_add_test(tcase, a_watch_corrects_a_list_that_was_ahead_of_the_log);
     tcase_add_loop_test(tcase, a_change_that_concerns_no_object_causes_no_event, 0,
                         ARRAY_LENGTH(quiet_urls));
     tcase_add_test(tcase, a_replica_set_asks_for_pods_that_do_not_exist_yet);

@@ -232,6 +232,24 @@ void store_each_assignment_by_name(const struct store *store, const char *namesp
     }
 }
 
+size_t store_count_pods_named(const struct store *store, const char *namespace_name,
+                              const char *pod_name, size_t workload_name_bytes, uint32_t ordinal)
+{
+    const uint64_t hash = workload_name_hash(
+        (struct bytes){(const uint8_t *)pod_name, min_u64(workload_name_bytes, PREFIX_BYTES_MAX)},
+        workload_name_hash(bytes_of_string(namespace_name), 0));
+    struct wire_slot slot = {.ordinal = ordinal};
+    size_t count = 0;
+    for (const struct workload *workload = NULL;
+         (workload = workload_next(store, BY_NAME, hash, workload)) != NULL;) {
+        memcpy(slot.workload_uid, workload->uid, sizeof(slot.workload_uid));
+        STORE_ASSIGNMENTS_FOREACH (assignment, store, .slot = &slot)
+            count += bytes_equal_string(assignment->pod_name, pod_name) &&
+                     is_in_namespace(assignment, namespace_name);
+    }
+    return count;
+}
+
 /* Returns the ID of the node's next assignment, stale or not, or `INDEX_NONE`. */
 static uint32_t node_walk_next(struct store_assignments_walk *walk)
 {

@@ -21,6 +21,10 @@
     STORE_LOOP(assignment, struct store_assignments_walk, store_next_pod_of_node,                  \
                .store = (store_), .node = (node_))
 
+/* Counts the assignments with this name in one slot of each workload whose name is the first
+ * `workload_name_bytes` of it. O(log n). */
+size_t store_count_pods_named(const struct store *store, const char *namespace_name,
+                              const char *pod_name, size_t workload_name_bytes, uint32_t ordinal);
 const struct wire_assignment *store_next_pod(struct store_assignments_walk *walk,
                                              const char *namespace_name, bool skips_passive);
 const struct wire_assignment *store_next_pod_of_node(struct store_assignments_walk *walk);
