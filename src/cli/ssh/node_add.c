@@ -10,13 +10,7 @@
 #include "src/cli/output/output.h"
 #include "src/cli/ssh/remote.h"
 
-#define ADD_FLAGS_FILE "/etc/shoal/agent.conf"
 #define ADD_TOKEN_FILE "/etc/shoal/token"
-/* Prints the saved options. The file has systemd's syntax, so a shell must never evaluate it. `tr`
- * removes double quotes, single quotes and backslashes. */
-#define ADD_PRINT_FLAGS                                                                            \
-    "grep -shv '^ *[#;]' " ADD_FLAGS_FILE " | sed -E 's/^ *SHOAL_AGENT=//; /^ *[A-Za-z_]+=/d' | "  \
-    "tr -d '\\042\\047\\134'"
 /* An agent that cannot reach the cluster retries. This leaves time to open a firewall. */
 #define ADD_TOKEN_TTL  "1h"
 #define ADD_TIMEOUT_MS 60000
@@ -124,7 +118,7 @@ static int check_host(struct addition *addition, struct error *error)
                          "guide");
     /* Skip the checks if Shoal is already installed: an agent that is still trying to join, or its
      * shim, holds ports that `shoal doctor` checks. */
-    if (ssh_test(host, "[ -e " ADD_FLAGS_FILE " ]"))
+    if (ssh_test(host, "[ -e " REMOTE_FLAGS_FILE " ]"))
         return 0;
     /* The cluster may have other nodes, and the context may be the user's only access to them. */
     if (addition->seed_view == NULL && addition->inventory.exists && !addition->replaces)
@@ -148,7 +142,7 @@ static int copy_token(struct addition *addition, struct error *error)
 {
     buf_auto_t token = BUF_INIT, out = BUF_INIT;
     int result = ssh_run(&addition->seed,
-                         "shoal token --ttl " ADD_TOKEN_TTL " $(" ADD_PRINT_FLAGS
+                         "shoal token --ttl " ADD_TOKEN_TTL " $(" REMOTE_PRINT_FLAGS
                          " | grep -o -e '--data-dir[ =][^ ]*' | tail -n 1)",
                          (struct bytes){.data = NULL}, &token, error);
     if (result < 0)
@@ -174,7 +168,7 @@ static void format_install(const struct addition *addition, struct buf *script)
     /* Adding --join must not discard the options of an earlier installation, such as --data-dir. */
     if (cli_operands_count(arguments) == 1)
         buf_append_text(script,
-                        " $(" ADD_PRINT_FLAGS " | sed -E 's/--(join|token-file)[ =]+[^ ]+//g')");
+                        " $(" REMOTE_PRINT_FLAGS " | sed -E 's/--(join|token-file)[ =]+[^ ]+//g')");
     buf_append_text(script, " --token-file " ADD_TOKEN_FILE);
     if (!passes_option(arguments, "--join")) {
         buf_append_text(script, " --join ");
@@ -245,7 +239,7 @@ static int add_host(struct addition *addition, struct error *error)
         result = await_join(addition, &view, error);
     if (result == 0 && was_running && cli_operands_count(addition->arguments) > 1)
         output_warning(addition->cli, "the node is already running, so its options are not "
-                                      "changed; edit " ADD_FLAGS_FILE " on it instead");
+                                      "changed; edit " REMOTE_FLAGS_FILE " on it instead");
     if (result == 0) {
         inventory_note(&addition->inventory, host, view);
         result = inventory_save(&addition->inventory,

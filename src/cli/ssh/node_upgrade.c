@@ -13,7 +13,6 @@
 #include "src/cli/ssh/remote.h"
 
 #define UPGRADE_TIMEOUT_TEXT "5m"
-#define UPGRADE_OPTIONS      "/etc/shoal/agent.conf"
 #define UPGRADE_PREVIOUS     "/usr/local/bin/shoal.previous"
 #define UPGRADE_RESTORE                                                                            \
     "echo Restoring the previous binary.; " UPGRADE_PREVIOUS " install && rm " UPGRADE_PREVIOUS
@@ -124,15 +123,12 @@ static int check_objects(struct ssh *host, unsigned long schema, struct error *e
     return 0;
 }
 
-/* With --help, the agent only parses its options. They are read in the form that `shoal install`
- * writes. After other edits, a rejected option is found when the agent does not start. */
+/* With --help, the agent only parses its options. */
 static int check_options(struct ssh *host, struct error *error)
 {
-    if (ssh_show(host,
-                 "sed -n 's/^SHOAL_AGENT=\"\\(.*\\)\"$/\\1/p' " UPGRADE_OPTIONS " 2>/dev/null | "
-                 "tail -n 1 | xargs " REMOTE_UPLOAD " agent --help >/dev/null",
+    if (ssh_show(host, REMOTE_PRINT_FLAGS " | xargs " REMOTE_UPLOAD " agent --help >/dev/null",
                  error) < 0)
-        return error_prefix(error, "the binary rejects the options in " UPGRADE_OPTIONS);
+        return error_prefix(error, "the binary rejects the options in " REMOTE_FLAGS_FILE);
     return 0;
 }
 

@@ -9,6 +9,13 @@
 /* Where the binary is copied before it installs itself. /tmp may be mounted with noexec. */
 #define REMOTE_UPLOAD "/usr/local/bin/shoal.upload"
 
+#define REMOTE_FLAGS_FILE "/etc/shoal/agent.conf"
+/* Prints the options of the last assignment. The file has systemd's syntax, so a shell must never
+ * evaluate it. `tr` removes double quotes, single quotes and backslashes. */
+#define REMOTE_PRINT_FLAGS                                                                         \
+    "grep -shv '^ *[#;]' " REMOTE_FLAGS_FILE " | tac | sed '/^ *SHOAL_AGENT=/q' | tac | "          \
+    "sed -E 's/^ *SHOAL_AGENT=//; /^ *[A-Za-z_]+=/d' | tr -d '\\042\\047\\134'"
+
 /* clang-format off */
 #define REMOTE_OPTION_BINARY \
     {"binary", "FILE", "Binary for hosts of its architecture (default: this binary)", '\0', true}
