@@ -120,8 +120,8 @@ def mapped_patterns():
 
 @functools.cache
 def patterns_of(name):
-    """Returns a part's patterns in paths.tsv, and everything that its command uses, directly or through other scripts."""
-    found, pending = set(), paths_in(parts()[name]['command'])
+    """Returns a part's patterns in paths.tsv, and everything that its command and its mapped tests use, directly or through other scripts."""
+    found, pending = set(), paths_in(parts()[name]['command']) | {pattern for pattern in mapped_patterns()[name] if pattern.startswith('tests/')}
     while pending:
         found |= pending
         pending = {path for pattern in pending for script in files_matching(pattern) for path in used_by(script)} - found

@@ -36,7 +36,7 @@ record_run() {
 # _record_detail LOG: prints the part's `record:` lines, its totals and, if it failed, its first failure message.
 _record_detail() {
     {
-        sed -nE 's/^record: //p; $ { /^[0-9]+ passed, [0-9]+ failed$/p }' -- "$1"
+        sed -nE 's/^record: //p; $ { /^[0-9]+ passed, [0-9]+ failed(, [0-9]+ skipped)?$/p }' -- "$1"
         [[ $record_result != failed ]] || grep -aE -m 1 '^ *(FAILED|failed: |replay: )' -- "$1" || tail -n 1 -- "$1"
     } | awk -v root="$SHOAL_ROOT/" 'NF && !seen[$0]++ {
             while (at = index($0, root)) $0 = substr($0, 1, at - 1) substr($0, at + length(root))

@@ -161,9 +161,24 @@ class Record(unittest.TestCase):
         self.assertIn("x-good", self.planned("--resume", *selection))
 
     def test_a_result_of_another_binary_is_not_current(self):
-        self.environment["SHOAL_BIN"] = "/bin/true"
-        self.release("store")
-        self.assertEqual(self.planned("--resume", "store"), ["store"])
+        for name in ["SHOAL_BIN", "SHOAL_SIM", "SHOAL_CLIENT_BIN"]:
+            with self.subTest(name):
+                self.environment[name] = "/bin/true"
+                self.release("store")
+                del self.environment[name]
+                self.assertEqual(self.planned("--resume", "store"), ["store"])
+
+    def test_the_record_shows_skipped_tests(self):
+        self.edit("tests/release/parts.tsv", "2 passed, 0 failed", "2 passed, 0 failed, 5 skipped")
+        self.release("x-good")
+        self.assertEqual(self.rows("detail"), ["3 rows; 2 passed, 0 failed, 5 skipped"])
+
+    def test_the_helpers_of_a_mapped_test_are_inputs(self):
+        self.edit("tests/cases/store.sh", new="source tests/lib/unused.sh\n")
+        self.edit("tests/release/paths.tsv", "src/core/store", "src/core/store tests/cases")
+        self.commit()
+        self.edit("tests/lib/unused.sh")
+        self.assertEqual(self.planned("--changed"), ["store", "store-long"])
 
     def test_saved_results_outlive_the_build_directory(self):
         self.release("x-*", "units")
