@@ -11,6 +11,7 @@
 #include "seal/at_rest.h"
 #include "shoal/quarantine.h"
 #include "src/api/changes/changes.h"
+#include "src/api/kinds/kinds.h"
 
 uint64_t render_uid_hash(const json_t *item)
 {
@@ -32,8 +33,10 @@ struct object_state render_state(const struct model_kind_info *kind, const json_
 bool render_is_generated(const struct api *api, const struct model_kind_info *kind, const char *key)
 {
     struct store_object stored;
-    return !kind->standalone && !kind->unreplicated && !kind->sealed &&
-           !core_raw_object(api->host.core, key, &stored);
+    /* The generated Endpoints of a Service can hide stored ones, so either may be shown. */
+    return api_kind(kind)->follows_services ||
+           (!kind->standalone && !kind->unreplicated && !kind->sealed &&
+            !core_raw_object(api->host.core, key, &stored));
 }
 
 bool change_matched_before(const struct change *change, const struct model_kind_info *kind,

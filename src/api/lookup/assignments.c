@@ -7,9 +7,9 @@
 #include "base/text.h"
 #include "model/object/owner.h"
 #include "model/pod/mirror.h"
+#include "shoal/finished.h"
 #include "src/api/changes/changes.h"
 #include "src/api/lookup/lookup.h"
-#include "store/pods.h"
 
 const char *pods_uid(const struct wire_assignment *assignment, enum model_kind kind,
                      char text[static MODEL_UID_TEXT_BYTES])

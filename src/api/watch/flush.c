@@ -182,9 +182,7 @@ static bool needs_state(const struct api *api, const struct model_kind_info *kin
 void changes_shown(struct api *api, const struct model_kind_info *kind, const char *key,
                    struct presented item)
 {
-    const bool is_computed =
-        api_kind(kind)->status != NULL || api_kind(kind)->follows_services || kind->standalone;
-    if (!is_computed || !presented_exists(item))
+    if ((api_kind(kind)->status == NULL && !kind->standalone) || !presented_exists(item))
         return;
     struct logged_object *object = change_log_object(api->change_log, kind->kind, key);
     if (object != NULL) {

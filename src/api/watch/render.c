@@ -245,21 +245,18 @@ static bool match_namesake(void *context, const struct wire_assignment *assignme
     return search->pod == NULL;
 }
 
-/* Finds an object that clients no longer see, although it or its assignment is still stored.
+/* Finds a pod that clients no longer see, although its assignment or its object is still stored.
  * A `uid_hash` of 0 matches any object. Returns a new reference, or NULL. */
 static json_t *find_namesake(const struct rendering *rendering, uint64_t uid_hash)
 {
     struct namesake_search search = {rendering, uid_hash, NULL};
     const struct core *core = rendering->api->host.core;
     const struct store_object *object = NULL;
-    const struct model_kind_info *kind = rendering->report->kind;
-    if (kind->standalone)
-        core_each_assignment_by_name(core, rendering->path.namespace_name, rendering->path.name,
-                                     match_namesake, &search);
+    core_each_assignment_by_name(core, rendering->path.namespace_name, rendering->path.name,
+                                 match_namesake, &search);
     if (search.pod != NULL || (object = core_get(core, rendering->report->key)) == NULL)
         return search.pod;
-    json_auto_t *stored = kind->standalone ? pods_present_object(rendering->api, object)
-                                           : present_object(rendering->api, object, kind);
+    json_auto_t *stored = pods_present_object(rendering->api, object);
     return uid_hash == 0 || render_uid_hash(stored) == uid_hash ? json_incref(stored) : NULL;
 }
 
@@ -275,10 +272,9 @@ static json_t *last_state(const struct rendering *rendering)
         return model_body_parse(known->text);
     json_t *last = change_last_state(rendering->api, &rendering->path,
                                      (struct bytes){report->last.data, report->last.size_bytes});
-    /* Pods can share a name or become hidden, and generated Endpoints hide stored ones. The report
-     * may then lack the object that clients know. */
+    /* Pods can share a name or become hidden, so the report may lack the one that clients know. */
     const uint64_t uid_hash = is_known ? known->uid_hash : 0;
-    if ((report->kind->standalone || api_kind(report->kind)->follows_services) &&
+    if (report->kind->standalone &&
         (render_uid_hash(last) == 0 || (is_known && render_uid_hash(last) != uid_hash))) {
         json_t *own = is_known && known->latest != NULL
                           ? render_object(rendering->api, report->kind, known->latest)

@@ -160,6 +160,10 @@ END_TEST
 #define HELD(name)                                                                                 \
     "---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: " name ", namespace: old, "           \
     "finalizers: [example.com/hold]}}\n"
+#define ENDPOINTS "---\n{apiVersion: v1, kind: Endpoints, metadata: {name: web}}\n"
+#define SERVICE                                                                                    \
+    "---\n{apiVersion: v1, kind: Service, metadata: {name: web}, spec: {selector: {app: web}, "    \
+    "ports: [{port: 80}]}}\n"
 #define VOLUME                                                                                     \
     "---\n{apiVersion: v1, kind: PersistentVolume, metadata: {name: v}, spec: {capacity: "         \
     "{storage: 1Gi}, accessModes: [ReadWriteOnce], storageClassName: manual, hostPath: {path: "    \
@@ -197,9 +201,8 @@ static const struct {
                  "value: 5, globalDefault: true}"},
     {PODS, WEB("", ""), .command = "delete replicasets --all"},
     {PODS, POD("alone", "1"), .command = "delete pod alone --wait=false"},
-    {IN_DEFAULT("/api/v1", "endpoints"), "{apiVersion: v1, kind: Endpoints, metadata: {name: web}}",
-     .manifest = "{apiVersion: v1, kind: Service, metadata: {name: web}, spec: {selector: {app: "
-                 "web}, ports: [{port: 80}]}}"},
+    {IN_DEFAULT("/api/v1", "endpoints"), ENDPOINTS, .manifest = SERVICE},
+    {IN_DEFAULT("/api/v1", "endpoints"), ENDPOINTS SERVICE, .command = "delete service web"},
 };
 
 START_TEST(a_watch_shows_a_change_of_a_computed_field)
