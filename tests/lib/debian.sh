@@ -4,6 +4,7 @@
 
 # debian_fetch EXAMPLE...: downloads and caches the base image's packages and those of the given directories in
 # examples/. This is the only step that needs network access.
+# shellcheck disable=SC2120 # Without an example, it fetches only the base image.
 debian_fetch() {
     local debian=$SHOAL_CACHE/debian-12.tar example
     if [[ ! -e $debian ]]; then
