@@ -56,6 +56,10 @@ cmd_dep = declare_dependency(link_with: cmd_lib, include_directories: cmd_inc, d
 
 # tests/unit/cmd/test_sbom.py checks the inventory against the link map.
 static_args = ['-static-pie', '-Wl,-Map=' + meson.current_build_dir() / 'shoal.map']
+# Packed relocations make the file 1 MB smaller. A static program applies them itself, which needs glibc 2.36.
+if cc.has_header_symbol('elf.h', 'DT_RELR')
+  static_args += cc.get_supported_link_arguments('-Wl,-z,pack-relative-relocs')
+endif
 shoal_deps = [cmd_dep, archive_dep, cares_dep, crypto_dep, lmdb_dep, nghttp2_dep, nl_dep, sodium_dep, xcrypt_dep, yaml_dep,
                  zlib_dep, zstd_dep, lzma_dep, bzip2_dep]
 shoal_exe = executable('shoal', files('build_info.c', 'main.c'), inventory, dependencies: shoal_deps,
