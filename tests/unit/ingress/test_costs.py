@@ -11,6 +11,7 @@ import ssl
 import struct
 import subprocess
 import sys
+import timeit
 import unittest
 
 from hostile import ACCEPTED_GROUPS, GROUPS, hello, is_answered, survives_key_updates
@@ -145,8 +146,11 @@ class IngressPort(TlsPort, unittest.TestCase):
         """The kernel drops everyone's new connections while that queue is full."""
         port, process = self.start("rsa:4096")
         self.handshake(port)  # The proxy has enlarged the queue.
+        # Emptying the queue takes about 0.1 s, or 0.6 s with one batch in each time slice. The flood has to last for a time
+        # in between, but the speed of a signature differs by a factor of two between versions of OpenSSL.
+        hello_s = min(timeit.repeat(lambda: is_answered(port, hello("a")), number=1, repeat=10))
         with stopped(process):
-            flood = [self.connect(port, "127.0.0.2") for _ in range(100)]
+            flood = [self.connect(port, "127.0.0.2") for _ in range(int(0.5 / hello_s))]
             for link in flood:
                 link.sendall(hello("a"))
             with open("/proc/sys/net/core/somaxconn", encoding="ascii") as limit:

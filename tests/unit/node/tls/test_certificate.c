@@ -3,7 +3,6 @@
 
 #include <check.h>
 #include <openssl/ec.h>
-#include <openssl/param_build.h>
 #include <openssl/pem.h>
 #include <openssl/rsa.h>
 #include <openssl/x509v3.h>
@@ -104,8 +103,21 @@ START_TEST(reads_traditional_keys_and_rejects_encrypted_ones)
 }
 END_TEST
 
+/* Appends a random odd number with this many bits, or zero. */
+static void push_integer(ASN1_SEQUENCE_ANY *sequence, int bits)
+{
+    BIGNUM *number = BN_new();
+    ASN1_TYPE *item = ASN1_TYPE_new();
+    ck_assert(bits == 0 || BN_rand(number, bits, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ODD) == 1);
+    ASN1_TYPE_set(item, V_ASN1_INTEGER, BN_to_ASN1_INTEGER(number, NULL));
+    ck_assert_int_gt(sk_ASN1_TYPE_push(sequence, item), 0);
+    BN_free(number);
+}
+
 /* Returns an RSA key whose numbers have the usual sizes, except the one named. The numbers do not
- * belong together, so the key cannot sign; generating a large key would take minutes. */
+ * belong together, so the key cannot sign; generating a large key would take minutes. The key is
+ * decoded from an RSAPrivateKey (RFC 8017, A.1.2), as a tenant's is, because OpenSSL 3.5 checks the
+ * sizes of numbers that are passed as parameters. */
 static EVP_PKEY *rsa_with_size(const char *name, int bits)
 {
     static const char *const names[] = {"n",
@@ -117,24 +129,17 @@ static EVP_PKEY *rsa_with_size(const char *name, int bits)
                                         "rsa-exponent2",
                                         "rsa-coefficient1"};
     static const int usual_bits[] = {4096, 17, 4096, 2048, 2048, 2048, 2048, 2048};
-    BIGNUM *numbers[ARRAY_LENGTH(names)];
-    OSSL_PARAM_BLD *builder = OSSL_PARAM_BLD_new();
-    for (size_t i = 0; i < ARRAY_LENGTH(names); i++) {
-        numbers[i] = BN_new();
-        ck_assert(BN_rand(numbers[i], string_equal(names[i], name) ? bits : usual_bits[i],
-                          BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ODD) == 1 &&
-                  OSSL_PARAM_BLD_push_BN(builder, names[i], numbers[i]) == 1);
-    }
-    OSSL_PARAM *parameters = OSSL_PARAM_BLD_to_param(builder);
-    EVP_PKEY_CTX *context = EVP_PKEY_CTX_new_from_name(NULL, "RSA", NULL);
-    EVP_PKEY *key = NULL;
-    ck_assert(EVP_PKEY_fromdata_init(context) == 1 &&
-              EVP_PKEY_fromdata(context, &key, EVP_PKEY_KEYPAIR, parameters) == 1);
-    EVP_PKEY_CTX_free(context);
-    OSSL_PARAM_free(parameters);
-    OSSL_PARAM_BLD_free(builder);
+    ASN1_SEQUENCE_ANY *sequence = sk_ASN1_TYPE_new_null();
+    push_integer(sequence, 0); /* The version. */
     for (size_t i = 0; i < ARRAY_LENGTH(names); i++)
-        BN_free(numbers[i]);
+        push_integer(sequence, string_equal(names[i], name) ? bits : usual_bits[i]);
+    unsigned char *der = NULL;
+    const int der_bytes = i2d_ASN1_SEQUENCE_ANY(sequence, &der);
+    const unsigned char *at = der;
+    EVP_PKEY *key = d2i_PrivateKey(EVP_PKEY_RSA, NULL, &at, der_bytes);
+    ck_assert_ptr_nonnull(key);
+    OPENSSL_free(der);
+    sk_ASN1_TYPE_pop_free(sequence, ASN1_TYPE_free);
     return key;
 }
 
