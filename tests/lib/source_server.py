@@ -114,7 +114,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
             stop = min(stop, start + size // 3 + 1)
         end = size // 2 if fault in ("cut", "rclone", "change", "die") and stop - start == size >= LARGE_BYTES else stop
         etag = None if fault == "untagged" else '"changed"' if fault == "change" and start else f'"{etag_of(path)}"'
-        self.close_connection |= end < stop or fault == "unsized"
+        # A response to HEAD is complete without a body, so the client may already be reusing its connection.
+        self.close_connection |= self.command == "GET" and (end < stop or fault == "unsized")
         self.respond(206 if wanted and fault != "rclone" else 200, **{
             "Content_Length": None if fault == "unsized" else stop - start + (fault == "longer"), "ETag": etag,
             "Content_Range": f"bytes {start}-{stop - 1}/{size}" if wanted else None, **headers})
