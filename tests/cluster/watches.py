@@ -119,10 +119,11 @@ def paths_of(directory):
 def main(run_directory, machine):
     directory, due = f"{run_directory}/machines/{machine}", run_directory + "/watches.due"
     with open(run_directory + "/baseline") as baseline:
-        watches = [Watch(directory, path) for path in paths_of(directory)]
-        next_s = 0
+        watches, next_s = [], 0
         while os.fstat(baseline.fileno()).st_nlink > 0:
-            is_due = os.path.exists(due)
+            with contextlib.suppress(OSError, ValueError):  # The first case may already have stopped the agent.
+                watches = watches or [Watch(directory, path) for path in paths_of(directory)]
+            is_due = bool(watches) and os.path.exists(due)
             if is_due or time.monotonic() >= next_s:
                 for watch in watches:
                     watch.step(is_due)
