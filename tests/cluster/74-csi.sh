@@ -194,7 +194,8 @@ spec:
       volumes: [{name: data, persistentVolumeClaim: {claimName: own}}]
       containers: [{name: main, image: 'shoal.example/busybox:1', command: [sleep, '1000'], volumeMounts: [{name: data, mountPath: /data, subPath: db}]}]
 YAML
-    expect_soon 90 "the pod writes" csi_exec db-0 'echo rows >/data/table'
+    await 90 csi_exec db-0 'echo rows >/data/table' ||
+        fail "the pod does not write: $(csi_waiting_message db-0); the controller: $(tail -n 1 "$(machine_log m1 csi)")"
     machine_exec m1 shoal patch pvc own --type merge -p '{"spec": {"resources": {"requests": {"storage": "2Gi"}}}}'
     expect_soon_equal 60 "the size of the PVC" 2Gi csi_get .status.capacity.storage pvc own
     expect_equal "NodeExpandVolume" '[2147483648,"sesame"]' "$(csi_calls 'first(.[] | select(.range)) | [.range.required, .secrets.key]')"

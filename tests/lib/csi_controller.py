@@ -100,7 +100,10 @@ while True:
         by_name = {volume["metadata"]["name"]: volume for volume in call("GET", "/api/v1/persistentvolumes")["items"]}
         claims = call("GET", "/api/v1/persistentvolumeclaims")["items"]
         attachments = call("GET", f"{STORAGE}/volumeattachments")["items"]
-        for step, objects in (provision, claims), (resize, claims), (attach, attachments), (reclaim, by_name.values()):
+        # external-provisioner deletes no volume that is still attached.
+        attached = {attachment["spec"]["source"]["persistentVolumeName"] for attachment in attachments}
+        detached = [volume for name, volume in by_name.items() if name not in attached]
+        for step, objects in (provision, claims), (resize, claims), (attach, attachments), (reclaim, detached):
             for item in objects:
                 step(item, by_name)
     except (OSError, KeyError) as error:
