@@ -1,6 +1,5 @@
 #include "src/core/controllers/pods/unreachable.h"
 
-#include "base/memory.h"
 #include "base/text.h"
 #include "model/object/owner.h"
 #include "src/core/controllers/claims/constraints.h"
@@ -136,24 +135,31 @@ static void update_wait(const struct reconcile_context *ctx, struct control_work
     workload->awaits_node |= awaited;
 }
 
-/* Decides which pods of unreachable nodes keep their slots. `lost_node` is the node that has just
- * become unreachable, or 0. */
+/* The pods to decide about. Zeroed for all pods of a workload. */
+struct scope {
+    uint64_t lost_node;           /* The node that has just become unreachable. */
+    const struct wire_slot *slot; /* One of its slots. */
+};
+
+/* Decides which pods of unreachable nodes keep their slots. */
 static void update_awaited(const struct reconcile_context *ctx, struct control_workload *workload,
-                           uint64_t lost_node)
+                           struct scope scope)
 {
     if (workload->controller->per_node) /* No other node could replace the pod. */
         return;
-    workload->awaits_node = false;
+    if (scope.slot == NULL)
+        workload->awaits_node = false;
     /* The store lists an awaited pod among those that are not stale. Its wait may end here. */
-    STORE_BRIEFS_FOREACH (pod, ctx->view->store, .workload_uid = workload->uid)
+    STORE_BRIEFS_FOREACH (pod, ctx->view->store, .workload_uid = workload->uid, .slot = scope.slot)
         if (pod->awaited)
             update_wait(ctx, workload, pod);
     if (!workload->spec_valid)
         return;
     /* A wait that has ended begins again only if the node has returned and is lost once more. For
      * a pod that runs once, a replicated verdict decides instead. */
-    STORE_BRIEFS_FOREACH (pod, ctx->view->store, .workload_uid = workload->uid, .is_stale = true)
-        if (!pod->wait_ended || pod->node == lost_node || workload->runs_once)
+    STORE_BRIEFS_FOREACH (pod, ctx->view->store, .workload_uid = workload->uid, .slot = scope.slot,
+                          .is_stale = true)
+        if (!pod->wait_ended || pod->node == scope.lost_node || workload->runs_once)
             update_wait(ctx, workload, pod);
 }
 
@@ -205,17 +211,17 @@ static enum store_presumption presume(const struct reconcile_context *ctx,
 
 /* A presumption only weakens during one silence, so that a dead pod never returns to a Service. */
 static void update_presumed(const struct reconcile_context *ctx, struct control_workload *workload,
-                            uint64_t lost_node)
+                            struct scope scope)
 {
     /* Visits the awaited pods, if there are any, and then the stale ones. */
     for (int is_stale = !workload->awaits_node; is_stale <= 1; is_stale++)
         STORE_BRIEFS_FOREACH (pod, ctx->view->store, .workload_uid = workload->uid,
-                              .is_stale = is_stale) {
+                              .slot = scope.slot, .is_stale = is_stale) {
             if (!is_stale && !pod->awaited)
                 continue;
             const enum store_presumption presumption =
                 presume(ctx, workload, pod,
-                        pod->node == lost_node ? STORE_PRESUMED_NOTHING : pod->presumption);
+                        pod->node == scope.lost_node ? STORE_PRESUMED_NOTHING : pod->presumption);
             if (presumption != pod->presumption)
                 ctx->output->presume(ctx->output->context, workload->uid, pod, presumption);
         }
@@ -227,41 +233,38 @@ void unreachable_reconcile(const struct reconcile_context *ctx, struct control_w
 {
     if (workload->awaits_node || workload->on_silence != SILENCE_START_SPARE ||
         profiles_have_toleration(workload))
-        update_awaited(ctx, workload, 0);
-    update_presumed(ctx, workload, 0);
+        update_awaited(ctx, workload, (struct scope){.slot = NULL});
+    update_presumed(ctx, workload, (struct scope){.slot = NULL});
     stop_deleted(ctx, workload);
 }
 
-struct affected {
-    struct control *control;
-    struct control_workload **items;
-    size_t count, capacity;
+struct loss {
+    const struct reconcile_context *ctx;
+    uint64_t node;
+    const struct control_workload *previous; /* The store visits a workload's slots together. */
 };
 
-static void note_affected(void *context, const uint8_t workload_uid[static 16], uint32_t ordinal)
+/* When many nodes fail at once, a scan of each affected workload for each node would block the
+ * event loop. Only the lost slots are urgent, and reconciliation follows for the others. */
+static void lose_slot(void *context, const uint8_t workload_uid[static 16], uint32_t ordinal)
 {
-    struct affected *affected = context;
-    struct control_workload *workload = workload_find(affected->control, workload_uid);
+    struct loss *loss = context;
+    struct control_workload *workload = workload_find(loss->ctx->control, workload_uid);
     if (workload == NULL || workload->is_finished)
         return;
-    for (size_t i = 0; i < affected->count; i++)
-        if (affected->items[i] == workload)
-            return;
-    MEM_GROW(affected->items, affected->count, affected->capacity);
-    affected->items[affected->count++] = workload;
+    if (workload != loss->previous && workload->on_silence == SILENCE_RESTART)
+        deaths_note(loss->ctx, workload); /* Back off during the wait. */
+    loss->previous = workload;
+    const struct wire_slot slot = workload_slot(workload, ordinal);
+    const struct scope scope = {.lost_node = loss->node, .slot = &slot};
+    update_awaited(loss->ctx, workload, scope);
+    update_presumed(loss->ctx, workload, scope);
 }
 
 void control_node_became_stale(struct control *control, const struct control_view *view,
                                uint64_t node, const struct control_output *output)
 {
     const struct reconcile_context ctx = {.control = control, .view = view, .output = output};
-    struct affected affected = {.control = control};
-    store_each_workload_of_node(view->store, node, note_affected, &affected);
-    for (size_t i = 0; i < affected.count; i++) {
-        if (affected.items[i]->on_silence == SILENCE_RESTART) /* Back off during the wait. */
-            deaths_note(&ctx, affected.items[i]);
-        update_awaited(&ctx, affected.items[i], node);
-        update_presumed(&ctx, affected.items[i], node);
-    }
-    mem_free(affected.items);
+    struct loss loss = {.ctx = &ctx, .node = node};
+    store_each_workload_of_node(view->store, node, lose_slot, &loss);
 }

@@ -280,7 +280,7 @@ void control_assignment_received(struct control *control, const struct wire_assi
 void control_node_changed(struct control *control, const struct store *store, uint64_t node,
                           boot_ms_t now_boot_ms);
 /* Reports that `node` became unreachable. Decides at once which of its pods keep their slots, so
- * that those pods never disappear from the API. O(assignments of the node's workloads). */
+ * that those pods never disappear from the API. O(assignments of the node). */
 void control_node_became_stale(struct control *control, const struct control_view *view,
                                uint64_t node, const struct control_output *output);
 /* Deletes a pod on an unreachable node. The pod is replaced now, and stopped if the node returns.
