@@ -101,6 +101,7 @@ struct core {
      * joins. */
     bool is_joining;
     bool members_changed;     /* Membership changed, so the controllers must be notified. */
+    bool controllers_lag;     /* They were paused then, and have not been notified yet. */
     bool candidates_stale;    /* `candidates` must be rebuilt, even at the same revision. */
     bool unknown_nodes_stale; /* The store may have records of nodes that membership does not know.
                                */
@@ -126,6 +127,7 @@ struct core {
     struct transfer_pace transfer;
     bool lacks_state; /* As in this node's status (proto/state.md 6.10). */
     struct bans bans;
+    struct evictable_nodes evictable_nodes;
     /* The `member_revision` to which the removals were last applied; 0 after one has changed. */
     uint64_t removals_revision;
     bool is_banned; /* This node is banned. */

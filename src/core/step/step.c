@@ -153,6 +153,7 @@ void core_free(struct core *core)
     mem_free(core->withdrawal_queries);
     mem_free(core->candidates);
     mem_free(core->bans.nodes);
+    mem_free(core->evictable_nodes.items);
     mem_free(core->evictions.items);
     mem_free(core->quarantines.items);
     mem_free(core->unrecorded.items);
@@ -490,12 +491,32 @@ static void notify_services(struct core *core)
     effects_services(core->effects);
 }
 
+/* Notifying the controllers is O(workloads), so it waits while they are paused. */
+static void notify_members_changed(struct core *core, const struct event *event)
+{
+    const bool may_heal = swim_may_heal(core);
+    core->controllers_lag |= may_heal != core->could_heal || core->members_changed;
+    core->could_heal = may_heal;
+    if (core->controllers_lag && !event->pauses_control) {
+        control_members_changed(core->control, core->now.boot_ms);
+        core->controllers_lag = false;
+    }
+    if (core->members_changed) {
+        keys_members_changed(core);
+        CORE_HOOKS_CALL(core, members_changed, core->now.boot_ms);
+        gateways_members_changed(core->gateways, core->now.boot_ms);
+    }
+    core->members_changed = false;
+}
+
 static void settle(struct core *core, const struct event *event)
 {
     /* Runs first, so that the digest can piggyback on the membership packets sent below. */
     rounds_due(core);
     member_timer(core->members, core->now, &core->member_output);
     swim_flush(core);
+    if (!event->pauses_control)
+        swim_evict_next(core);
     clocks_tick(core);
     removals_settle(core);
     outdated_settle(core);
@@ -516,16 +537,7 @@ static void settle(struct core *core, const struct event *event)
         resources_publish(core);
     node_health_settle(core);
     side_settle(core);
-    bool may_heal = swim_may_heal(core);
-    if (may_heal != core->could_heal || core->members_changed)
-        control_members_changed(core->control, core->now.boot_ms);
-    core->could_heal = may_heal;
-    if (core->members_changed) {
-        keys_members_changed(core);
-        CORE_HOOKS_CALL(core, members_changed, core->now.boot_ms);
-        gateways_members_changed(core->gateways, core->now.boot_ms);
-    }
-    core->members_changed = false;
+    notify_members_changed(core, event);
     volume_requests_settle(core);
     control_deliver_changes(core->control, core->store, core->now);
     if (!event->pauses_control && may_decide(core) &&
@@ -586,7 +598,7 @@ boot_ms_t core_deadline(const struct core *core)
     if (!core->started)
         return BOOT_MS_NEVER;
     if (core->status_unpublished || core->bans.is_due || core->resources_due ||
-        core->member_output.count > 0)
+        core->member_output.count > 0 || core->evictable_nodes.count > 0 || core->controllers_lag)
         return core->now.boot_ms;
     boot_ms_t deadline = member_deadline(core->members);
     deadline = min_u64(deadline, gossip_deadline(core->gossip));

@@ -32,6 +32,8 @@ void swim_start(struct core *core);
 void swim_moved(struct core *core, const struct address *address);
 void swim_pod_subnet(struct core *core, struct bytes subnet);
 void swim_flush(struct core *core);
+/* Makes the assignments of one evictable node stale, if there is such a node. */
+void swim_evict_next(struct core *core);
 /* Replaces and announces this node's member record. */
 void swim_update_self(struct core *core, const struct wire_member *record);
 

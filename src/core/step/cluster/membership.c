@@ -199,14 +199,26 @@ void swim_pod_subnet(struct core *core, struct bytes subnet)
 
 static void member_evictable(struct core *core, uint64_t node)
 {
+    struct evictable_nodes *nodes = &core->evictable_nodes;
+    MEM_GROW(nodes->items, nodes->count, nodes->capacity);
+    nodes->items[nodes->count++] = node;
+}
+
+/* The loss of a node with 100 pods takes about 10 ms to handle, and a rack loses power at once. */
+void swim_evict_next(struct core *core)
+{
     struct member_view view;
-    if (!member_find(core->members, node, &view) ||
-        store_assignment_is_stale(core->store, node, view.record->generation))
+    while (core->evictable_nodes.count > 0) {
+        const uint64_t node = core->evictable_nodes.items[--core->evictable_nodes.count];
+        if (!member_find(core->members, node, &view) || !view.evictable ||
+            store_assignment_is_stale(core->store, node, view.record->generation))
+            continue;
+        set_stale_up_to(core, node, view.record->generation);
+        core->members_changed = true;
+        effects_trace_member(core->effects, node, "evictable", "member %016llx may be replaced",
+                             (unsigned long long)node);
         return;
-    set_stale_up_to(core, node, view.record->generation);
-    core->members_changed = true;
-    effects_trace_member(core->effects, node, "evictable", "member %016llx may be replaced",
-                         (unsigned long long)node);
+    }
 }
 
 static void member_forgotten(struct core *core, uint64_t node)

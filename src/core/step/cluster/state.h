@@ -15,6 +15,12 @@ struct bans {
     uint64_t void_notice; /* A node whose notice must be deleted (cluster/outdated.c), or 0. */
 };
 
+/* Dead nodes that wait for `swim_evict_next`. */
+struct evictable_nodes {
+    uint64_t *items;
+    size_t count, capacity;
+};
+
 /* The agents that this node keeps out. See cluster/outdated.c. */
 #define OUTDATED_MAX 8
 struct outdated {

@@ -150,6 +150,7 @@ void cluster_step(struct cluster *cluster, size_t index, const struct event *eve
         cluster->step_begins();
     struct event input = *event;
     input.traces_messages = peer->traces_messages;
+    input.pauses_control |= peer->is_busy;
     core_step(peer->core, cluster_now(cluster, index), &input, &cluster->effects);
     if (watched && cluster->step_ended != NULL)
         cluster->step_ended(&cluster->effects);

@@ -43,6 +43,7 @@ struct peer {
     int64_t wall_ahead_ms;
     bool disk_stuck, traces_messages;
     bool is_paused;              /* It takes no steps, and loses what is sent to it. */
+    bool is_busy;                /* Its steps run no controllers. */
     bool blocks_udp, blocks_tcp; /* In both directions. */
     uint64_t distance_ms;        /* Delays each message from or to it. */
     uint64_t disk_extra_ms;      /* Added to the duration of each commit. */

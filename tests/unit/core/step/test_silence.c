@@ -277,6 +277,39 @@ START_TEST(a_spare_that_may_not_preempt_yet_blocks_no_other_spare)
 }
 END_TEST
 
+static size_t count_stale(size_t observer)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < c.peers_count; i++)
+        count +=
+            store_assignment_is_stale(core_store(c.peers[observer].core), c.peers[i].node, 2000);
+    return count;
+}
+
+static size_t stale_count;
+
+static void expect_one_loss_at_most(const struct effects *effects)
+{
+    ck_assert_uint_le(count_stale(0), stale_count + 1);
+    stale_count = count_stale(0);
+}
+
+START_TEST(a_busy_agent_handles_lost_nodes_later_and_one_at_a_time)
+{
+    start(5);
+    c.peers[0].is_busy = true;
+    const size_t before = stale_count = count_stale(0);
+    cluster_kill(&c, 3);
+    cluster_kill(&c, 4);
+    run_s(10);
+    ck_assert_uint_eq(count_stale(0), before);
+    c.step_ended = expect_one_loss_at_most;
+    c.peers[0].is_busy = false;
+    cluster_run(&c, 2);
+    ck_assert_uint_eq(stale_count, before + 2);
+}
+END_TEST
+
 /* ---- Sides with fewer than half of the nodes */
 
 START_TEST(a_lost_switch_starts_and_stops_nothing)
@@ -696,6 +729,7 @@ int main(void)
                         5);
     tcase_add_test(tcase, a_spare_preempts_once_the_node_returns_without_the_pod);
     tcase_add_test(tcase, a_standalone_pod_outlasts_its_spare);
+    tcase_add_test(tcase, a_busy_agent_handles_lost_nodes_later_and_one_at_a_time);
     tcase_add_test(tcase, a_spare_that_may_not_preempt_yet_blocks_no_other_spare);
     tcase_add_loop_test(tcase, a_lost_switch_starts_and_stops_nothing, 3, 9);
     tcase_add_loop_test(tcase, a_node_that_cannot_send_repeats_no_job, 3, 9);
