@@ -491,13 +491,14 @@ static void notify_services(struct core *core)
     effects_services(core->effects);
 }
 
-/* Notifying the controllers is O(workloads), so it waits while they are paused. */
+/* Notifying the controllers is O(workloads), so it waits while they are paused, and for the last
+ * of several nodes that were lost together. */
 static void notify_members_changed(struct core *core, const struct event *event)
 {
     const bool may_heal = swim_may_heal(core);
     core->controllers_lag |= may_heal != core->could_heal || core->members_changed;
     core->could_heal = may_heal;
-    if (core->controllers_lag && !event->pauses_control) {
+    if (core->controllers_lag && !event->pauses_control && core->evictable_nodes.count == 0) {
         control_members_changed(core->control, core->now.boot_ms);
         core->controllers_lag = false;
     }
