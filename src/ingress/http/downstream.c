@@ -610,11 +610,11 @@ struct downstream *downstream_begin(struct http *http, struct stream *stream, st
     return client;
 }
 
-void downstream_accept(struct http *http, uv_stream_t *listener, bool secure)
+void downstream_accept(struct http *http, int fd, bool secure)
 {
     static const struct stream_events none = {.user = NULL};
     char address[46];
-    struct stream *stream = stream_accept(listener, budget_listener(http->budget), &none);
+    struct stream *stream = stream_accept(http->loop, fd, budget_listener(http->budget), &none);
     if (stream == NULL)
         return;
     stream_peer(stream, address);

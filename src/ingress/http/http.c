@@ -1,6 +1,9 @@
 /* The HTTP proxy's listeners and timers. */
 #include "src/ingress/http/http.h"
 
+#include <sys/socket.h>
+#include <unistd.h>
+
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/hash.h"
@@ -31,41 +34,36 @@ static void on_sweep(uv_timer_t *timer)
     shed_memory(http);
 }
 
-/* All listeners of the API proxy use TLS. */
-static void accept_client(struct listener *listener)
+/* Accepts connections for one time slice. The kernel's queue treats all addresses alike, so with
+ * less, an address that keeps the loop busy could also keep that queue full. uv_listen() cannot do
+ * this: libuv 1.44 would never stop in a flood, and later versions accept one connection in each
+ * iteration of the loop. */
+static void on_connections(uv_poll_t *poll, int status, int events)
 {
-    struct http *http = listener->tcp.data;
-    downstream_accept(http, (uv_stream_t *)&listener->tcp,
-                      listener == &http->secure || http->dispatch != NULL);
-    shed_surplus(http);
+    struct listener *listener = (struct listener *)(void *)poll;
+    struct http *http = poll->data;
+    /* All listeners of the API proxy use TLS. */
+    const bool is_secure = listener == &http->secure || http->dispatch != NULL;
+    for (unsigned count = 1; count % ACCEPT_BATCH_COUNT != 0 || !read_scheduler_is_overdue();
+         count++) {
+        const int fd = accept4(listener->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+        if (fd < 0)
+            return;
+        downstream_accept(http, fd, is_secure);
+        shed_surplus(http);
+    }
 }
 
-static void accept_deferred(uv_idle_t *idle)
+static void start_listener(struct listener *listener)
 {
-    uv_idle_stop(idle);
-    accept_client(idle->data);
-}
-
-/* Accepts a connection. In a flood, libuv would keep accepting forever, so one connection is
- * deferred to end its loop. The kernel's queue treats all addresses alike, so accepting gets a
- * whole time slice: with less, an address that keeps the loop busy could also keep that queue full.
- */
-static void on_connection(uv_stream_t *tcp, int status)
-{
-    struct listener *listener = (struct listener *)(void *)tcp;
-    if (status < 0)
-        return;
-    if (++listener->accepted_count % ACCEPT_BATCH_COUNT == 0 && read_scheduler_is_overdue())
-        uv_idle_start(&listener->deferred, accept_deferred);
-    else
-        accept_client(listener);
+    ASSERT(listen(listener->fd, BACKLOG) == 0);
+    ASSERT(uv_poll_start(&listener->poll, UV_READABLE, on_connections) == 0);
 }
 
 static void close_listener(struct listener *listener)
 {
-    if (uv_is_active((uv_handle_t *)&listener->deferred))
-        accept_deferred(&listener->deferred);
-    uv_close((uv_handle_t *)&listener->tcp, NULL);
+    uv_close((uv_handle_t *)&listener->poll, NULL);
+    close(listener->fd);
 }
 
 static size_t slots_limit(size_t files_max)
@@ -76,11 +74,9 @@ static size_t slots_limit(size_t files_max)
 
 static void open_listener(struct http *http, struct listener *listener, int fd)
 {
-    ASSERT(uv_tcp_init(http->loop, &listener->tcp) == 0);
-    ASSERT(uv_idle_init(http->loop, &listener->deferred) == 0);
-    listener->tcp.data = http;
-    listener->deferred.data = listener;
-    ASSERT(uv_tcp_open(&listener->tcp, fd) == 0);
+    ASSERT(uv_poll_init(http->loop, &listener->poll, fd) == 0);
+    listener->poll.data = http;
+    listener->fd = fd;
 }
 
 static const char *owner_of(void *context, uint32_t ip, struct bytes host)
@@ -129,9 +125,9 @@ void http_start(struct http *http)
     http->started = true;
     tickets_start(http);
     if (http->has_plain)
-        ASSERT(uv_listen((uv_stream_t *)&http->plain.tcp, BACKLOG, on_connection) == 0);
+        start_listener(&http->plain);
     if (http->has_secure)
-        ASSERT(uv_listen((uv_stream_t *)&http->secure.tcp, BACKLOG, on_connection) == 0);
+        start_listener(&http->secure);
 }
 
 void http_stop(struct http *http)

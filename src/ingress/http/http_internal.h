@@ -204,9 +204,8 @@ struct h2;
 LIST_HEAD(h2_list, h2);
 
 struct listener {
-    uv_tcp_t tcp;       /* Must be first; callbacks get a pointer to it. */
-    uv_idle_t deferred; /* Active while accepting is postponed to the next loop iteration. */
-    unsigned accepted_count;
+    uv_poll_t poll; /* Must be first; callbacks get a pointer to it. */
+    int fd;
 };
 
 struct owned_ranges {
@@ -360,7 +359,7 @@ void downstream_ready(struct downstream *client);
 void downstream_unready(struct downstream *client);
 /* Continues a request that has passed its route's access rules. May free the client. */
 void downstream_admit(struct downstream *client);
-void downstream_accept(struct http *http, uv_stream_t *listener, bool secure);
+void downstream_accept(struct http *http, int fd, bool secure);
 /* Creates a client on the stream. `charge` must stay open until the client releases the stream. */
 struct downstream *downstream_begin(struct http *http, struct stream *stream, struct charge *charge,
                                     bool secure, const char *address);

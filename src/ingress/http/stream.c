@@ -452,12 +452,13 @@ void stream_restart(struct stream *stream, SSL *ssl, struct bytes data)
     stream_interrupt(stream, ssl != NULL ? bytes_of_string("") : data);
 }
 
-struct stream *stream_accept(uv_stream_t *listener, struct account *account,
+struct stream *stream_accept(uv_loop_t *loop, int fd, struct account *account,
                              const struct stream_events *events)
 {
     struct charge_address address;
-    struct stream *stream = stream_new(listener->loop, events);
-    if (uv_accept(listener, (uv_stream_t *)&stream->tcp) < 0) {
+    struct stream *stream = stream_new(loop, events);
+    if (uv_tcp_open(&stream->tcp, fd) < 0) {
+        close(fd);
         stream_close(stream);
         return NULL;
     }

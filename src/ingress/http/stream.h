@@ -27,9 +27,9 @@ struct stream_events {
     void (*ended)(void *user);   /* End of input, or an error. */
 };
 
-/* Accepts the next connection and charges it to `account`, or returns NULL. read_scheduler.h
+/* Takes over an accepted connection and charges it to `account`, or returns NULL. read_scheduler.h
  * decides when it is read. */
-struct stream *stream_accept(uv_stream_t *listener, struct account *account,
+struct stream *stream_accept(uv_loop_t *loop, int fd, struct account *account,
                              const struct stream_events *events);
 /* Takes ownership of `ssl`, a server session or NULL for plain TCP, and receives `data` again
  * through it. That waits for the scheduler, because the stream's client may be known only now. */
