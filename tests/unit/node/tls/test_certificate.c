@@ -150,7 +150,7 @@ static const struct {
 } key_sizes[] = {{"n", 4096, NULL},
                  {"n", 4104, "at most 4096 bits"},
                  {"e", 4000, "unusually large"},
-                 {"d", 6000, "unusually large"},
+                 {"d", 6000, "tls.key "}, /* OpenSSL 3.5 does not even decode it. */
                  {"rsa-factor1", 2176, NULL},
                  {"rsa-factor1", 4000, "unusually large"},
                  {"rsa-exponent2", 4000, "unusually large"},
