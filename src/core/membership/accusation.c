@@ -61,7 +61,16 @@ static enum member_verdict against_suspect(struct member_table *table, uint32_t 
 static void set_age(struct member_table *table, struct entry *entry, uint32_t age_s)
 {
     uint64_t age_ms = (uint64_t)age_s * 1000;
-    entry->settled_ms = (table->now_ms - min_u64(age_ms, table->now_ms)) & ENTRY_MS_MAX;
+    entry->settled_ms = table->now_ms - min_u64(age_ms, table->now_ms);
+}
+
+/* Adopts the age of a death that this node did not see. It omits the time in which the accuser was
+ * a minority, so that a minority's view moves no work when a partition heals. */
+static void continue_absence(struct member_table *table, struct entry *entry,
+                             const struct wire_accuse *accuse)
+{
+    const uint64_t age_ms = (uint64_t)accuse->age_s * 1000;
+    absence_begin(table, entry, age_ms, age_ms);
 }
 
 static enum member_verdict against_unknown(struct member_table *table, uint32_t slot,
@@ -74,22 +83,10 @@ static enum member_verdict against_unknown(struct member_table *table, uint32_t 
     (void)add_accusers(table, entry_inquiry(entry), from_node, accuse, output);
     change_dead(table, slot, MEMBER_CHANGE_REPORTED, output);
     set_age(table, entry, accuse->age_s);
-    entry->reported_s = min_u64(accuse->age_s, ENTRY_S_MAX) & ENTRY_S_MAX;
+    continue_absence(table, entry, accuse);
+    /* After a shorter time, the member's agent may only be restarting. */
+    entry->presumed_dead = accuse->age_s >= table->timing.restart_hold_ms / 1000;
     return MEMBER_OK;
-}
-
-/* Returns how long a dead member has been silent. A peer that has just started adopts this figure,
- * so it omits the time in which this node could not have heard the member. */
-static uint64_t silence_ms(const struct member_table *table, const struct entry *entry)
-{
-    if (table->listening_boot_ms > entry->since_boot_ms)
-        return table->now_boot_ms - min_u64(table->listening_boot_ms, table->now_boot_ms);
-    return table->now_boot_ms - entry->since_boot_ms + (uint64_t)entry->reported_s * 1000;
-}
-
-void member_count_silence_from(struct member_table *table, boot_ms_t boot_ms)
-{
-    table->listening_boot_ms = boot_ms;
 }
 
 static int compare_age(const struct wire_accuse *accuse, const struct wire_member *value)
@@ -141,7 +138,10 @@ enum member_verdict accuse_receive(struct member_table *table, uint64_t from_nod
     case MEMBER_SUSPECT:
         return against_suspect(table, slot, from_node, accuse, output);
     case MEMBER_DEAD:
-        entry->renewed = entry->renewed && accuse->status != WIRE_MEMBER_STATUS_DEAD;
+        if (entry->renewed && accuse->status == WIRE_MEMBER_STATUS_DEAD) {
+            entry->renewed = false;
+            continue_absence(table, entry, accuse);
+        }
         if (entry_inquiry(entry) != NULL)
             (void)add_accusers(table, entry_inquiry(entry), from_node, accuse, output);
         return MEMBER_DUPLICATE;
@@ -182,7 +182,7 @@ bool accuse_put(struct member_table *table, uint32_t slot, struct buf *buf)
     } else if (entry->status != MEMBER_SUSPECT) {
         bool dead = entry->status == MEMBER_DEAD;
         accuse.status = dead ? WIRE_MEMBER_STATUS_DEAD : WIRE_MEMBER_STATUS_LEFT;
-        const uint64_t age_ms = dead ? silence_ms(table, entry) : table->now_ms - entry->settled_ms;
+        const uint64_t age_ms = dead ? absence_waited_ms(table, entry) : table->now_ms - entry->settled_ms;
         accuse.age_s = (uint32_t)min_u64(age_ms / 1000, UINT32_MAX);
     }
     for (uint32_t i = 0; inquiry != NULL && i < inquiry->accusers_count; i++) {

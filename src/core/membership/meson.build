@@ -1,5 +1,6 @@
 membership_inc = include_directories('include')
 membership_lib = static_library('membership', files(
+    'absence.c',
     'accusation.c',
     'contact.c',
     'inquiry.c',

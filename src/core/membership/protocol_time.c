@@ -27,8 +27,9 @@ static uint32_t grace_ms(const struct member_table *table)
     return table->timing.period_ms / 5;
 }
 
-static void gap(struct member_table *table)
+static void gap(struct member_table *table, uint64_t late_ms)
 {
+    absence_skip_stall(table, late_ms);
     table->stats.gaps++;
     table->gap_ms = table->now_ms;
     table->muted_until_ms = table->now_ms + 2 * clock_period_ms(table);
@@ -52,7 +53,7 @@ void clock_enter(struct member_table *table, struct instant now)
         table->lost_ms += reading - resume;
         table->now_ms = resume;
         if (late_ms > 2 * table->timing.period_ms)
-            gap(table);
+            gap(table, late_ms);
         return;
     }
     table->now_ms = reading;

@@ -1,5 +1,5 @@
-/* The full membership exchange (push_pull) over a stream (proto/gossip.md 6). It runs at a join,
- * after a partition, and when two view hashes stay different. There is no periodic exchange: pings
+/* The full membership exchange (push_pull) over a stream (proto/gossip.md 6). It runs at each
+ * start, after a partition, and when two view hashes stay different. There is no periodic exchange: pings
  * and acks carry the hash, so a lost update is noticed within about two periods. */
 #include "base/backoff.h"
 #include "src/core/membership/table.h"
@@ -74,6 +74,7 @@ enum member_verdict exchange_receive(struct member_table *table, uint64_t from_n
 {
     if (table->left)
         return MEMBER_NOT_FOR_US;
+    table->has_exchanged = true;
     sync_with(table, from_node, output);
     if (push_pull->reply)
         return MEMBER_OK;

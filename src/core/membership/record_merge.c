@@ -157,6 +157,8 @@ static enum member_verdict take_newer(struct member_table *table, uint32_t slot,
         change_unknown(table, slot, output);
         contact_open(table, slot, from_node);
     } else {
+        if (status_old == MEMBER_DEAD) /* It has been back, so its earlier absence is over. */
+            absence_begin(table, entry, 0, 0);
         entry->renewed = status_old == MEMBER_DEAD;
         entry->restarted = status_old == MEMBER_DEAD && restarted;
         contact_now(table, slot, from_node, true);

@@ -333,9 +333,9 @@ void entry_forget_peer(struct entry *entry)
 
 void entry_settle(struct entry *entry, boot_ms_t now_ms, boot_ms_t now_boot_ms)
 {
-    entry->settled_ms = now_ms & ENTRY_MS_MAX;
+    entry->settled_ms = now_ms;
     entry->since_boot_ms = now_boot_ms & ENTRY_MS_MAX;
-    entry->reported_s = 0;
+    entry->presumed_dead = false;
 }
 
 void peer_rtt_sample(struct peer *peer, uint32_t rtt_us)

@@ -28,6 +28,7 @@ struct peer {
     boot_ms_t contacted_ms;
     boot_ms_t flapped_ms;    /* Protocol time at which the entry's `flaps` was last raised. */
     boot_ms_t unanswered_ms; /* Protocol time of the first of `unanswered_count` pings. */
+    int64_t died_listening_ms; /* While it is dead: when it died, in listening time (absence.c). */
     uint32_t srtt_us;        /* Smoothed round-trip time; 0 before the first sample. */
     uint32_t rttvar_us;
     uint32_t timed_seq;   /* The ping of `unanswered_ms`. Its ack is timed, however late it is. */
@@ -41,19 +42,18 @@ struct peer {
 };
 
 #define ENTRY_MS_MAX ((UINT64_C(1) << 40) - 1)
-#define ENTRY_S_MAX  ((1u << 24) - 1)
 
 /* One member. Kept at 32 bytes, because every node stores one per peer. */
 struct entry {
     const struct record *record; /* NULL if the slot is free. */
     struct peer *peer;           /* NULL before direct contact. */
-    uint64_t settled_ms : 40;    /* Protocol time of the last status change. */
-    uint64_t reported_s : 24;    /* If it was dead from the start, the age that a peer reported. */
-    /* Boot time of the last status change, for display. 40 bits cover 35 years. */
+    uint64_t settled_ms;    /* Protocol time of the last status change. */
+    /* Boot time of the last status change. 40 bits cover 35 years. */
     uint64_t since_boot_ms : 40;
     uint64_t status : 8; /* enum member_status */
     uint64_t flaps : 8;  /* Recent refutations (proto/gossip.md 4.7). */
     uint64_t evictable : 1;
+    uint64_t presumed_dead : 1; /* See `struct member_view`. */
     uint64_t needs_broadcast : 1; /* The record is new and has not been gossiped yet. */
     uint64_t first_met : 1;       /* Has responded since this process started. */
     uint64_t renewed : 1;         /* Marked dead, but peers reported a newer record. */

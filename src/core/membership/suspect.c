@@ -223,8 +223,7 @@ void dead_step(struct member_table *table, struct inquiry *inquiry, struct membe
         return;
     }
     ASSERT(inquiry->own_failed || inquiry->accusers_count >= 2);
-    entry->evictable = true;
-    (void)output_add(output, MEMBER_EVICTABLE, entry_node(entry));
+    change_evictable(table, inquiry->slot, output);
     inquiry_close(table, inquiry->slot);
 }
 

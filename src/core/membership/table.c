@@ -37,6 +37,7 @@ struct member_table *member_table_new(const struct member_config *config, struct
     table->leave_due_ms = PROTOCOL_MS_NEVER;
     table->duplicate_due_ms = PROTOCOL_MS_NEVER;
     table->differs_since_ms = PROTOCOL_MS_NEVER;
+    table->deaf_since_boot_ms = BOOT_MS_NEVER;
     table->exchange_gap_ms = table->timing.push_pull_min_ms;
     for (int i = 0; i < RELAYS_MAX; i++)
         table->relays[i].due_ms = PROTOCOL_MS_NEVER;

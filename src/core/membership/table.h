@@ -154,7 +154,10 @@ struct member_table {
     uint32_t unanswered_count;
     protocol_ms_t unanswered_ms;
     protocol_ms_t death_ms;      /* When a member was last declared dead. */
-    boot_ms_t listening_boot_ms; /* See `member_count_silence_from`. */
+    /* Since when listening time has stood still, or `BOOT_MS_NEVER`, and for how long it did
+     * before. */
+    boot_ms_t deaf_since_boot_ms;
+    uint64_t deaf_ms;
     uint32_t heal_count;
     size_t contacts_count; /* Number of contact attempts in progress, used to pace new ones. */
 
@@ -162,6 +165,7 @@ struct member_table {
     protocol_ms_t differs_since_ms;
     protocol_ms_t exchange_due_ms; /* The earliest time for the next exchange. */
     uint32_t exchange_gap_ms;
+    bool has_exchanged; /* A peer has sent its list of members since the start. */
     /* The node whose push_pull is answered once its record arrives; 0 if none. */
     uint64_t reply_to;
     uint64_t sync_with; /* The node to report in `MEMBER_SYNC_WITH` once it is alive; 0 if none. */
@@ -196,6 +200,15 @@ void clock_health(struct member_table *table, int32_t change);
 protocol_ms_t clock_due(const struct member_table *table); /* The earliest of all timers. */
 protocol_ms_t clock_earlier(protocol_ms_t a, protocol_ms_t b);
 
+/* ---- absence.c */
+/* Starts the absence of a dead member, of which these times have already passed. */
+void absence_begin(struct member_table *table, struct entry *entry, uint64_t silent_ms,
+                   uint64_t waited_ms);
+/* Returns `waited_ms` of `struct member_view`. */
+uint64_t absence_waited_ms(const struct member_table *table, const struct entry *entry);
+/* Leaves a stall of this process out of the listening time. */
+void absence_skip_stall(struct member_table *table, uint64_t stall_ms);
+
 /* ---- inquiry.c */
 struct inquiry *inquiry_open(struct member_table *table, uint32_t slot, enum inquiry_kind kind);
 /* Ends the member's inquiry, if it has one. */
@@ -226,6 +239,8 @@ void change_dead(struct member_table *table, uint32_t slot, enum member_change c
                  struct member_output *output);
 void change_left(struct member_table *table, uint32_t slot, enum member_change change,
                  struct member_output *output);
+/* Allows a dead member's assignments to be taken over. */
+void change_evictable(struct member_table *table, uint32_t slot, struct member_output *output);
 void change_unknown(struct member_table *table, uint32_t slot, struct member_output *output);
 /* Removes a dead or departed member. */
 void change_forget(struct member_table *table, uint32_t slot, struct member_output *output);

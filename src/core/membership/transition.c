@@ -93,6 +93,11 @@ void change_alive(struct member_table *table, uint32_t slot, enum member_change 
         report_same_name(table, slot, output);
     if (!met_before)
         verify_displaced(table, slot, output);
+    /* The view hash covers only live members, so it does not show which others are dead. */
+    if (!met_before && !table->has_exchanged && roster_live_count(&table->roster) == 2) {
+        const struct address address = record_address(entry->record);
+        exchange_start(table, entry_node(entry), &address, output);
+    }
     if (table->sync_with == entry_node(entry)) {
         table->sync_with = 0;
         (void)output_add(output, MEMBER_SYNC_WITH, entry_node(entry));
@@ -140,6 +145,7 @@ void change_dead(struct member_table *table, uint32_t slot, enum member_change c
     roster_set_status(&table->roster, slot, MEMBER_DEAD);
     entry->peer->endpoint = (struct address){.port = 0}; /* It may return at this node's site. */
     emit_changed(table, entry, status_old, change, output);
+    absence_begin(table, entry, 0, 0);
     if (roster_live_count(&table->roster) <= 1)
         table->unanswered_count = 0;
     table->death_ms = table->now_ms;
@@ -155,6 +161,18 @@ void change_dead(struct member_table *table, uint32_t slot, enum member_change c
     inquiry_due(table, inquiry, due_ms > table->now_ms ? due_ms : table->now_ms);
     if (status_old == MEMBER_SUSPECT)
         spread_death(table, slot, output);
+}
+
+/* The record is persisted because a stored absence applies only to this incarnation. */
+void change_evictable(struct member_table *table, uint32_t slot, struct member_output *output)
+{
+    struct entry *entry = roster_at(&table->roster, slot);
+    ASSERT(entry->status == MEMBER_DEAD);
+    entry->evictable = true;
+    entry->presumed_dead = false;
+    table->roster.revision++;
+    persist(entry, output);
+    (void)output_add(output, MEMBER_EVICTABLE, entry_node(entry));
 }
 
 void change_left(struct member_table *table, uint32_t slot, enum member_change change,

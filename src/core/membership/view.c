@@ -14,7 +14,8 @@ static void fill_view(const struct member_table *table, uint32_t slot, struct me
         .self = slot == table->roster.self,
         .evictable = entry->evictable,
         .since_boot_ms = entry->since_boot_ms,
-        .earlier_silence_ms = (uint64_t)entry->reported_s * 1000,
+        .is_presumed_dead = entry->presumed_dead,
+        .waited_ms = absence_waited_ms(table, entry),
         .last_heard_boot_ms = entry_peer_known(entry).heard_boot_ms,
         .rtt_us = entry->peer != NULL ? entry->peer->srtt_us : 0,
     };

@@ -42,9 +42,8 @@ static struct control_node find_node(void *context, uint64_t node)
         .presence = is_removed ? CONTROL_NODE_REMOVED
                     : is_live  ? CONTROL_NODE_PRESENT
                                : CONTROL_NODE_UNREACHABLE,
-        .since_boot_ms =
-            view.since_boot_ms > core->start_boot_ms ? view.since_boot_ms : core->start_boot_ms,
-        .earlier_silence_ms = view.earlier_silence_ms,
+        .since_boot_ms = view.since_boot_ms,
+        .waited_ms = view.waited_ms,
         .is_suspect = view.status == MEMBER_SUSPECT,
         .is_leaving = leaving_is_announced(view.record),
         .is_declared_off = !is_live && removals_lists(core, node),

@@ -20,6 +20,7 @@
 #include "src/core/step/hooks.h"
 #include "src/core/step/keys/ring.h"
 #include "src/core/step/keys/state.h"
+#include "src/core/step/members/absences.h"
 #include "src/core/step/members/capacity.h"
 #include "src/core/step/members/outbox.h"
 #include "src/core/step/members/side.h"
@@ -117,9 +118,10 @@ struct core {
     /* Members that have neither left nor been banned. Refreshed with `candidates`. */
     size_t expected_count;
     struct side side;
+    struct absences absences;
     struct sole_voter sole_voter;
     bool has_no_execute_taints; /* Some placement candidate has a NoExecute taint. */
-    size_t unknown_count; /* Members known from before the restart that have not responded yet. */
+    size_t unknown_count; /* Members that have not responded yet, or are only presumed dead. */
 
     bool resources_due; /* Clients have changed the extended resources of this node. */
     struct bootstrap bootstrap;

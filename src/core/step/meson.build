@@ -34,6 +34,7 @@ step_lib = static_library('step', files(
     'keys/ring.c',
     'keys/rotation.c',
     'keys/stale_secrets.c',
+    'members/absences.c',
     'members/candidates.c',
     'members/capacity.c',
     'members/detour.c',

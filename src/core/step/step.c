@@ -154,6 +154,7 @@ void core_free(struct core *core)
     mem_free(core->candidates);
     mem_free(core->bans.nodes);
     mem_free(core->evictable_nodes.items);
+    absences_fini(&core->absences);
     mem_free(core->evictions.items);
     mem_free(core->quarantines.items);
     mem_free(core->unrecorded.items);
@@ -229,6 +230,7 @@ int core_restore(struct core *core, enum effect_table table, struct bytes key, s
     case EFFECT_TABLE_META:
         sole_voter_restore(core, key, payload);
         links_restore(core->links, key, payload);
+        absences_restore(&core->absences, key, payload);
         return store_restore_meta(core->store, key, payload)
                    ? 0
                    : error_set(error, ERROR_CORRUPT, "cannot decode a deletion record on disk");
@@ -302,6 +304,7 @@ static void start(struct core *core)
         records_mark_object(core, object->key);
     bans_load(core);
     bans_settle(core);
+    swim_load_absent_pods(core);
     sole_voter_start(core);
     resources_publish(core);
     if (core->config.safe_mode)
@@ -538,6 +541,7 @@ static void settle(struct core *core, const struct event *event)
         resources_publish(core);
     node_health_settle(core);
     side_settle(core);
+    absences_settle(core);
     notify_members_changed(core, event);
     volume_requests_settle(core);
     control_deliver_changes(core->control, core->store, core->now);
@@ -629,5 +633,6 @@ boot_ms_t core_deadline(const struct core *core)
     deadline = min_u64(deadline, paths_deadline(core));
     deadline = min_u64(deadline, keys_deadline(core));
     deadline = min_u64(deadline, outdated_deadline(core));
+    deadline = min_u64(deadline, absences_deadline(core));
     return min_u64(deadline, swim_hold_deadline(core));
 }

@@ -252,8 +252,7 @@ static void delete_old(const struct scheduled *scheduled, const struct object_wr
  * the one with most voters does, and the other only after a wait. */
 static bool leaves_runs_to_others(const struct control_view *view)
 {
-    const struct control_node others = {.presence = CONTROL_NODE_UNREACHABLE,
-                                        .since_boot_ms = view->halved_boot_ms};
+    const struct control_node others = silence_of_others(view, view->halved_boot_ms);
     const struct silence_cost cost = {.action = SILENCE_RESTART, .toleration_s = TOLERATION_UNSET};
     return view->is_minority ||
            (view->halved_boot_ms != 0 && view->now.boot_ms < silence_deadline(view, &others, cost));

@@ -56,8 +56,8 @@ static bool note_absence(const struct reconcile_context *ctx, struct member_stat
     return node.presence == CONTROL_NODE_UNREACHABLE;
 }
 
-/* Finds the nodes that may need pods: those that joined since startup, were uncordoned, restarted
- * or returned. A silence moves no pod that ran before it. Both lists are sorted by ID. */
+/* Finds the nodes that may need pods: those that joined since startup, were uncordoned or
+ * returned. A silence moves no pod that ran before it. Both lists are sorted by ID. */
 static void note_members(const struct reconcile_context *ctx)
 {
     struct balance *balance = &ctx->control->balance;
@@ -74,11 +74,10 @@ static void note_members(const struct reconcile_context *ctx)
             continue;
         }
         const struct control_member *member = &view->members[i++];
-        const struct member_state state = {member->node, member->record->generation,
-                                           member->record->unschedulable, 0};
+        const struct member_state state = {member->node, member->record->unschedulable, 0};
         const struct member_state *old =
             has_known && known[at].node == state.node ? &known[at++] : NULL;
-        if (old != NULL ? old->generation != state.generation || old->cordoned != state.cordoned
+        if (old != NULL ? old->cordoned != state.cordoned
                         : balance->has_begun)
             note_newcomer(ctx, state.node, 0);
         else if (old != NULL && old->silent_wall_ms != 0)

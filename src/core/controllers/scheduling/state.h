@@ -11,9 +11,9 @@ struct newcomer {
     boot_ms_t until_boot_ms;
     wall_ms_t after_wall_ms; /* It gets only the pods that were created later. */
 };
-/* A member's state, which changes with each restart, cordon and uncordon. */
+/* A member's state, which changes with each cordon, uncordon and silence. */
 struct member_state {
-    uint64_t node, generation;
+    uint64_t node;
     bool cordoned;
     wall_ms_t silent_wall_ms; /* When it became unreachable, or 0. */
 };

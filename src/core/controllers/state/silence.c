@@ -50,9 +50,11 @@ uint64_t silence_wait_ms(struct silence_cost cost)
     UNREACHABLE();
 }
 
-static boot_ms_t end_of(const struct control_node *node, uint64_t wait_ms)
+struct control_node silence_of_others(const struct control_view *view, boot_ms_t since_boot_ms)
 {
-    return node->since_boot_ms + wait_ms - min_u64(wait_ms, node->earlier_silence_ms);
+    return (struct control_node){.presence = CONTROL_NODE_UNREACHABLE,
+                                 .since_boot_ms = since_boot_ms,
+                                 .waited_ms = view->now.boot_ms - since_boot_ms};
 }
 
 boot_ms_t silence_deadline(const struct control_view *view, const struct control_node *node,
@@ -66,12 +68,12 @@ boot_ms_t silence_deadline(const struct control_view *view, const struct control
     /* The last survivor must serve, but a node that has lost most peers is more likely cut off. */
     if (cost.action == SILENCE_START_SPARE) {
         const bool is_delayed = view->is_minority && cost.toleration_s == TOLERATION_UNSET;
-        return end_of(node, is_delayed ? SILENCE_SHORT_MS : wait_ms);
+        return max_u64(node->since_boot_ms + (is_delayed ? SILENCE_SHORT_MS : wait_ms), 1);
     }
+    /* The node may be running on the other side, so time in a minority pauses the wait. */
     if (view->is_minority)
         return BOOT_MS_NEVER;
-    /* Do not count the time in which this node could not have heard the other. */
-    if (view->side_since_boot_ms > node->since_boot_ms)
-        return view->side_since_boot_ms + wait_ms;
-    return end_of(node, wait_ms);
+    /* An end in the past stays where it is, because nodes take turns from then on. */
+    const boot_ms_t total_ms = view->now.boot_ms + wait_ms;
+    return total_ms > node->waited_ms ? total_ms - node->waited_ms : 1;
 }

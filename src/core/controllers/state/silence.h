@@ -33,6 +33,8 @@ struct silence_cost {
 uint32_t silence_toleration_s(const struct model_workload *spec);
 /* Returns how long a node must be silent before the action is taken; UINT64_MAX for never. */
 uint64_t silence_wait_ms(struct silence_cost cost);
+/* Describes the nodes that this node has not heard from since that time as one silent node. */
+struct control_node silence_of_others(const struct control_view *view, boot_ms_t since_boot_ms);
 /* Returns when this node may take the action against a pod or volume of the silent `node`: 0 if
  * there is evidence that the node is gone, and BOOT_MS_NEVER if time alone will not permit it. The
  * result may change with the membership. It never shortens a lease. */

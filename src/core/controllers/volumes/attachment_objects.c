@@ -58,7 +58,7 @@ static bool has_abandoned(const struct control_view *view, uint64_t id)
     const struct control_node node = node_find(view, id);
     return node.presence != CONTROL_NODE_PRESENT &&
            (node.presence != CONTROL_NODE_UNREACHABLE ||
-            view->now.boot_ms >= node.since_boot_ms + ABANDONED_MS);
+            (view->may_heal && node.waited_ms >= ABANDONED_MS));
 }
 
 static bool tracks_volume(const struct control *control, const char *volume)

@@ -13,7 +13,7 @@ static uint64_t age_at(struct instant now, const struct control_node *node,
                        wall_ms_t created_wall_ms)
 {
     const uint64_t age_ms = now.wall_ms - min_u64(now.wall_ms, created_wall_ms);
-    return age_ms - min_u64(age_ms, now.boot_ms - node->since_boot_ms + node->earlier_silence_ms);
+    return age_ms - min_u64(age_ms, now.boot_ms - node->since_boot_ms);
 }
 
 boot_ms_t wait_end_of_pod(const struct control_view *view, const struct control_workload *workload,
@@ -33,8 +33,7 @@ static boot_ms_t wait_end_of_other_side(const struct control_view *view,
                                         const struct control_workload *workload,
                                         enum silence_action action)
 {
-    const struct control_node others = {.presence = CONTROL_NODE_UNREACHABLE,
-                                        .since_boot_ms = view->side_since_boot_ms};
+    const struct control_node others = silence_of_others(view, view->side_since_boot_ms);
     const struct silence_cost cost = {.action = action,
                                       .toleration_s = workload->toleration_s,
                                       .age_ms =

@@ -28,6 +28,8 @@ boot_ms_t shutdown_deadline(const struct core *core);
 /* ---- membership.c */
 struct member_table *swim_new_table(const struct core_config *config, struct instant now);
 void swim_start(struct core *core);
+/* Call this once objects may be read. */
+void swim_load_absent_pods(struct core *core);
 /* Changes the address at which peers reach this node. */
 void swim_moved(struct core *core, const struct address *address);
 void swim_pod_subnet(struct core *core, struct bytes subnet);

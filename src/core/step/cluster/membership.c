@@ -48,6 +48,16 @@ static void set_departed_stale(struct core *core)
     }
 }
 
+static void apply_absent_pod(struct core *core, const struct wire_message *assignment)
+{
+    (void)records_apply(core, assignment, NULL);
+}
+
+void swim_load_absent_pods(struct core *core)
+{
+    absences_load_pods(core, apply_absent_pod);
+}
+
 void swim_start(struct core *core)
 {
     set_departed_stale(core);
@@ -59,6 +69,7 @@ void swim_start(struct core *core)
     core->start_boot_ms = core->side.since_boot_ms = core->now.boot_ms;
     core->sync_boot_ms = core->now.boot_ms + SYNC_FAST_PERIOD_MS;
     member_start(core->members, core->now, &core->member_output);
+    absences_start(core);
     swim_flush(core);
 }
 
@@ -103,6 +114,7 @@ static void set_stale_up_to(struct core *core, uint64_t node, uint64_t generatio
     const uint64_t valid_generation_min = oldest_valid_generation(core->store, node);
     store_set_node_stale(core->store, node, generation);
     records_schedule_node(core, node);
+    absences_pods_changed(core, node);
     if (!was_stale) {
         const struct control_view view = control_view_of(core);
         core->losing_node = node;
@@ -149,7 +161,8 @@ static void member_changed(struct core *core, const struct member_output_item *i
         roster_reset_announce(core, item->node);
         sole_voter_peer_returned(core);
     }
-    if (item->status_new == MEMBER_LEFT)
+    /* During the start hold, nothing is replaced until this node has checked the presumption. */
+    if (item->status_new == MEMBER_LEFT || (view.is_presumed_dead && !swim_start_hold_over(core)))
         set_stale_up_to(core, item->node, view.record->generation);
     else if (item->status_new == MEMBER_ALIVE &&
              store_assignment_is_stale(core->store, item->node, view.record->generation))
@@ -229,6 +242,7 @@ static void member_forgotten(struct core *core, uint64_t node)
     effects_notify(core->effects, EFFECT_TABLE_MEMBER, EFFECT_VANISHED, node_key(node, key),
                    (struct bytes){.data = NULL});
     store_forget_node(core->store, core->now, node);
+    absences_pods_changed(core, node);
     swim_refresh_candidate(core, node);
     coordinator_status_changed(core, node);
     digests_forget(core, node);

@@ -29,9 +29,10 @@ static void note_dead(struct core *core, size_t index)
     struct side *side = &core->side;
     struct member_view view;
     member_at(core->members, index, &view);
-    const boot_ms_t due_boot_ms =
-        view.since_boot_ms + LONG_DEAD_MS - min_u64(view.earlier_silence_ms, LONG_DEAD_MS);
-    side->death_boot_ms = max_u64(side->death_boot_ms, view.since_boot_ms);
+    const boot_ms_t due_boot_ms = view.since_boot_ms + LONG_DEAD_MS;
+    core->unknown_count += view.is_presumed_dead;
+    side->death_boot_ms = max_u64(
+        side->death_boot_ms, core->now.boot_ms - min_u64(view.waited_ms, core->now.boot_ms - 1));
     if (due_boot_ms <= core->now.boot_ms)
         side->long_dead_count++;
     else if (side->recount_boot_ms == 0 || due_boot_ms < side->recount_boot_ms)

@@ -36,8 +36,9 @@ static void enter_side(struct core *core, enum side_state state, size_t reachabl
 {
     core->side.state = state;
     core->side.since_boot_ms = core->now.boot_ms;
-    member_count_silence_from(core->members,
-                              state == SIDE_MINORITY ? BOOT_MS_NEVER : core->now.boot_ms);
+    member_set_listening(core->members, state != SIDE_MINORITY);
+    core->candidates_stale = true; /* For `death_boot_ms`. */
+    core->absences.refresh_boot_ms = core->now.boot_ms;
     effects_trace(core->effects, "%zu of %zu nodes are reachable: failover %s", reachable_count,
                   core->expected_count,
                   state == SIDE_MINORITY ? "is limited to Deployments" : "resumes");
@@ -54,8 +55,7 @@ static void follow_members(struct core *core)
         if (side->state != SIDE_MINORITY)
             enter_side(core, SIDE_MINORITY, count);
     } else if (core->expected_count == 1) {
-        if (side->state == SIDE_MINORITY)
-            member_count_silence_from(core->members, core->now.boot_ms);
+        member_set_listening(core->members, true);
         side->state = SIDE_MAJORITY;
         side->lacks_assignments = false;
     } else if (side->state == SIDE_MINORITY ||

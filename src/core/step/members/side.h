@@ -19,10 +19,11 @@ struct side {
     enum side_state state;
     /* When the node last lost or regained half of the nodes, or resumed after a pause. */
     boot_ms_t since_boot_ms;
-    boot_ms_t death_boot_ms; /* Since when the last of the dead members has been dead. */
+    boot_ms_t death_boot_ms; /* Since when this node has waited for the last of the dead members. */
     boot_ms_t step_boot_ms;  /* The time of the previous step. */
     uint64_t gaps;           /* The last value of `member_gaps`. */
-    /* No known peer has responded since the agent started, so their pods are unknown. */
+    /* No peer has responded since the agent started, and some were running when it stopped. Their
+     * pods are unknown. */
     bool lacks_assignments;
     /* How many of `expected_count` have long been dead, and when that next rises (0 for never). */
     size_t long_dead_count;

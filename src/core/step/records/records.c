@@ -174,6 +174,11 @@ static void mark(struct core *core, const struct store_change *change)
         swim_refresh_candidate(core, node);
         coordinator_status_changed(core, node);
         link_status_changed(core, node);
+    } else if (change->type == WIRE_MESSAGE_ASSIGNMENT && change->assignment != NULL &&
+               !member_is_live(core->members, change->assignment->node) &&
+               store_assignment_is_stale(core->store, change->assignment->node,
+                                         change->assignment->node_generation)) {
+        absences_pods_changed(core, change->assignment->node);
     }
 }
 

@@ -79,8 +79,11 @@ void rounds_assume_synced(struct core *core)
                        !archive_is_busy(core) && core->transfer.source == 0 &&
                        !core->transfer.is_behind && paths_have_heard_stream(core) &&
                        member_live_count(core->members) > 1;
-    bool nobody = swim_start_hold_over(core) && member_live_count(core->members) <= 1;
-    core->side.lacks_assignments |= nobody && !core->synced;
+    swim_refresh_candidates(core);
+    const bool are_all_absent = member_count(core->members) > 1 && core->unknown_count == 0;
+    const bool nobody =
+        member_live_count(core->members) <= 1 && (are_all_absent || swim_start_hold_over(core));
+    core->side.lacks_assignments |= nobody && !core->synced && !are_all_absent;
     if (long_enough || nobody)
         core->synced = true;
     if (long_enough)

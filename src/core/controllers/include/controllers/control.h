@@ -46,9 +46,8 @@ enum control_presence {
 };
 struct control_node {
     enum control_presence presence;
-    boot_ms_t since_boot_ms;
-    uint64_t
-        earlier_silence_ms; /* What a peer had counted by then, if this agent has started since. */
+    boot_ms_t since_boot_ms; /* May be before this agent started. */
+    uint64_t waited_ms; /* The part of its silence in which this node could have heard it. */
     bool is_suspect, is_leaving; /* Of a node that is present. */
     bool is_declared_off;        /* It is down, and an administrator has run `shoal node remove`. */
     struct bytes name;           /* The node's name, or empty if unknown. Valid during the call. */
@@ -82,10 +81,10 @@ struct control_view {
     /* Fewer than half of the nodes respond, or this node has not caught up since they returned. */
     bool is_minority;
     bool is_returning;      /* Only the second of those applies, for at most 10 s. */
-    bool lacks_assignments; /* The agent has restarted, and none of its peers has responded. */
+    bool lacks_assignments; /* No peer has responded since the start, and some were running before. */
     /* When this node last lost or regained half of the nodes, resumed after a pause, or started. */
     boot_ms_t side_since_boot_ms;
-    /* When it was left with half of the nodes, but without most voters; 0 unless that is so. */
+    /* Since when it has waited with half of the nodes, but without most voters; otherwise 0. */
     boot_ms_t halved_boot_ms;
     bool voters_work; /* Most voters are up and can write. Known only on an unhealthy node. */
     bool is_alone;    /* This node is the only member and the only voter. */

@@ -75,6 +75,16 @@ void member_table_free(struct member_table *table); /* Accepts NULL. */
 void member_restore(struct member_table *table, const struct wire_member *record);
 /* Starts probing and joins through the seeds. Also rejoins after `member_leave`. */
 void member_start(struct member_table *table, struct instant now, struct member_output *output);
+/* What an earlier run knew about a dead member. */
+struct member_absence {
+    uint64_t node, generation;
+    uint32_t incarnation;
+    uint64_t silent_ms, waited_ms; /* See `since_boot_ms` and `waited_ms` in `struct member_view`. */
+};
+/* Presumes a restored member dead, unless its record is a different one. Call this right after
+ * `member_start`. */
+void member_restore_absence(struct member_table *table, const struct member_absence *absence,
+                            struct member_output *output);
 /* Replaces the seed addresses after their names have been resolved again. */
 void member_set_seeds(struct member_table *table, struct instant now, const struct address *seeds,
                       size_t seeds_count);
@@ -156,8 +166,10 @@ struct member_view {
     enum member_status status;
     bool self;
     bool evictable;
-    boot_ms_t since_boot_ms;      /* When the status last changed. */
-    uint64_t earlier_silence_ms;  /* How long a peer had known it as dead by then. */
+    /* An earlier run or a peer found it dead long ago, and this node is still checking that. */
+    bool is_presumed_dead;
+    boot_ms_t since_boot_ms; /* When the status last changed, which may be before the start. */
+    uint64_t waited_ms; /* How much of the time since its death this node was listening; or 0. */
     boot_ms_t last_heard_boot_ms; /* When its last packet arrived; 0 if never. */
     uint32_t rtt_us;              /* Smoothed round-trip time; 0 if unknown. */
     /* Kept from the first suspicion until the member is evictable. */
@@ -182,8 +194,8 @@ bool member_named(const struct member_table *table, struct bytes name, size_t in
 /* Like `member_at`, but gets only the record and the status, which is several times faster. */
 const struct wire_member *member_record_at(const struct member_table *table, size_t index,
                                            enum member_status *ret_status);
-/* Returns a number that rises whenever a record is added, replaced or removed, or a status changes
- * other than between alive and suspect. Pointers to records stay valid until it does. */
+/* Returns a number that rises whenever a record is added, replaced or removed, a status changes
+ * other than between alive and suspect, or an absence begins or becomes evictable. Pointers to records stay valid until it does. */
 uint64_t member_revision(const struct member_table *table);
 /* Returns false if there is no such member. O(log n). */
 bool member_find(const struct member_table *table, uint64_t node, struct member_view *ret_view);
@@ -217,8 +229,9 @@ bool member_is_superseded(const struct member_table *table, uint64_t node);
 bool member_is_shadowed(const struct member_table *table, uint64_t node);
 /* Returns true if peers count as live, but none has responded to this node for a while. O(1). */
 bool member_is_unheard(const struct member_table *table);
-/* Omits earlier time from the ages of deaths that this node reports. BOOT_MS_NEVER omits all. */
-void member_count_silence_from(struct member_table *table, boot_ms_t boot_ms);
+/* Pauses or resumes `waited_ms` of all members, which is also the age that this node reports for
+ * their deaths. A new table is listening. */
+void member_set_listening(struct member_table *table, bool is_listening);
 /* Returns how often this process stalled for more than two periods (proto/gossip.md 4.8). O(1). */
 uint64_t member_gaps(const struct member_table *table);
 
