@@ -31,7 +31,7 @@
 #include "wire/wire.h"
 
 /* The version of the wire schema that this build implements (proto/README.md, section 5). */
-#define CORE_SCHEMA 13
+#define CORE_SCHEMA 14
 
 #define CORE_SEEDS_MAX          32
 #define CORE_PRESSURE_BYTES_MAX 160
@@ -408,6 +408,7 @@ struct core_member {
     bool evictable; /* Other nodes may take over the member's pods. */
     bool banned;
     bool superseded;         /* An earlier identity of a reinstalled node, not a node of its own. */
+    bool temporary;          /* It counts toward no majority. */
     bool removed;            /* An operator has removed the member, so it counts as having left. */
     boot_ms_t since_boot_ms; /* When the member entered this status. */
     boot_ms_t last_heard_boot_ms; /* The last authenticated packet; 0 if none. */

@@ -1,11 +1,14 @@
 /* Feature gates keep a change off until every node implements it (docs/development/extending.md).
  * Each gate is a macro CORE_FEATURE_NAME in this file, whose value is the schema version that
- * introduced it. There are none at present (docs/adr/0251). */
+ * introduced it. */
 #ifndef SHOAL_FEATURES_H
 #define SHOAL_FEATURES_H
 
 #include "model/kind.h"
 #include "shoal/core.h"
+
+#define CORE_FEATURE_TEMPORARY_NODES 14
+#define CORE_FEATURE_FLAPPING_NODES  14
 
 /* One way in which objects use a feature. The core rejects such an object while a member lacks the
  * feature, and keeps older agents out while the object exists. */

@@ -34,7 +34,11 @@ struct core_voter {
 
 /* Lists the voters that this node knows of, and returns their number. O(voters * members). */
 size_t core_voters(const struct core *core, struct core_voter ret_voters[static CORE_VOTERS_MAX]);
-/* In a cluster of two nodes, appends what the failure of its only voter would cause. */
+/* Returns the number of members that count toward a majority, whether they are up or not. */
+size_t core_permanent_count(const struct core *core);
+/* Returns true if any member is temporary. */
+bool core_has_temporary_nodes(const struct core *core);
+/* With two permanent nodes, appends what the failure of its only voter would cause. */
 void core_voter_notice(const struct core *core, struct buf *notice);
 
 #endif

@@ -215,6 +215,7 @@ static int open_core(struct agent *agent, struct error *error)
         self->tunnel_key = (struct bytes){tunnel_key, sizeof(tunnel_key)};
     self->wireguard_only = agent->options->encrypts;
     self->behind_nat = agent->behind_nat;
+    self->temporary = agent->options->is_temporary;
     self->public_key =
         (struct bytes){agent->identity.public_key, sizeof(agent->identity.public_key)};
     config->signer = seal_signer(&agent->identity);

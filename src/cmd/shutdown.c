@@ -8,6 +8,7 @@
 
 #include "agent/agent.h"
 #include "agent/uninstall.h"
+#include "base/buf.h"
 #include "os/file.h"
 #include "src/cmd/cmd_internal.h"
 #include "src/cmd/installation.h"
@@ -45,9 +46,13 @@ static int run_shutdown(struct cli *cli, const struct cli_arguments *arguments)
         error_set(&error, ERROR_DENIED, "stopping pods requires root: sudo shoal shutdown");
         return cli_fail(cli, &error);
     }
+    if (installation_read(&installation, &error) < 0)
+        return cli_fail(cli, &error);
+    buf_auto_t address = BUF_INIT;
+    buf_printf(&address, "unix:%s/shoal.sock", installation.run_dir);
+    cli_warn_of_lost_majority(cli, buf_text(&address));
     /* The cleanup stops the pods if no agent did. */
-    if (installation_read(&installation, &error) < 0 ||
-        shut_agent_down(installation.run_dir, &error) < 0 ||
+    if (shut_agent_down(installation.run_dir, &error) < 0 ||
         agent_clean_host(installation.data_dir, installation.run_dir, installation.cgroup_parent,
                          &error) < 0)
         return cli_fail(cli, &error);

@@ -157,7 +157,8 @@ static bool is_copied(const struct announcement *announcement, const char *diges
     struct jobs *jobs = announcement->agent->jobs;
     struct replicas_query query = {.ranking = {.digest = digest,
                                                .count_max = LOADED_REPLICAS_MAX,
-                                               .architecture = ARCHITECTURE}};
+                                               .architecture = ARCHITECTURE,
+                                               .prefers_permanent = true}};
     bool alone = true;
     jobs_call(jobs, rank_replicas, &query);
     for (size_t i = 0; i < query.ranking.count; i++) {
@@ -351,7 +352,8 @@ static void keep(struct agent *agent, const struct store_object *object)
         return;
     struct ranking replicas = {.digest = image.digest,
                                .count_max = LOADED_REPLICAS_MAX,
-                               .architecture = image.architecture};
+                               .architecture = image.architecture,
+                               .prefers_permanent = true};
     uint64_t self = ranking_add_members(&replicas, agent->core);
     /* A prefetched copy could be removed at any time. Pulling it again makes it permanent. */
     if (ranking_has(&replicas, self) &&

@@ -48,13 +48,13 @@ bool ranking_fits(const struct ranking *ranking, const struct wire_member *recor
 
 uint64_t ranking_add_members(struct ranking *ranking, const struct core *core)
 {
-    uint64_t self = 0;
-    CORE_MEMBERS_FOREACH (member, core) {
-        if (member->self)
-            self = member->node;
+    struct ranking temporary = {.digest = ranking->digest, .count_max = ranking->count_max};
+    CORE_MEMBERS_FOREACH (member, core)
         if ((member->self || member->status == CORE_MEMBER_ALIVE) &&
             ranking_fits(ranking, member->record))
-            ranking_add(ranking, member->node);
-    }
-    return self;
+            ranking_add(ranking->prefers_permanent && member->temporary ? &temporary : ranking,
+                        member->node);
+    for (size_t i = 0; i < temporary.count && ranking->count < ranking->count_max; i++)
+        ranking->nodes[ranking->count++] = temporary.nodes[i];
+    return core_self(core);
 }

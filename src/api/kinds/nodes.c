@@ -216,17 +216,21 @@ json_t *nodes_present(struct api *api, const struct core_member *member)
     /* Prometheus finds a node's metrics at this port. */
     json_object_set_new(status, "daemonEndpoints",
                         json_pack("{s:{s:i}}", "kubeletEndpoint", "Port", (int)record->api_port));
+    const uint64_t created_s =
+        record->first_generation != 0 ? record->first_generation : record->generation;
     json_t *own = json_pack("{s:s, s:s, s:b, s:I}", "id", id, "state",
                             core_member_status_name(member->status), "self", (int)member->self,
                             "forMs", (json_int_t)for_ms);
+    if (member->temporary)
+        json_object_set_new(own, "temporary", json_true());
     if (details.allocated != NULL)
         json_object_set_new(own, "allocated", resources(details.allocated));
     json_object_set_new(status, "shoal", own);
     json_t *node = json_pack("{s:s, s:s, s:{s:o, s:s, s:o, s:o, s:o}, s:o, s:o}", "apiVersion",
                              "v1", "kind", "Node", "metadata", "name", present_text(record->name),
                              "uid", id, "resourceVersion", revision_of(api, member), "labels",
-                             labels, "creationTimestamp", present_time(record->generation * 1000),
-                             "spec", spec, "status", status);
+                             labels, "creationTimestamp", present_time(created_s * 1000), "spec",
+                             spec, "status", status);
     /* A kubelet's Node always has annotations, so clients add to them with a JSON patch. */
     json_t *annotations = model_node_annotations(record->annotations);
     json_object_set_new(json_object_get(node, "metadata"), "annotations",

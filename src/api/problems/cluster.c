@@ -17,6 +17,8 @@
 
 const struct problem_type problem_node_down = {"NodeDown", PROBLEM_SEVERITY_ERROR, HOLD_NODE_S,
                                                HINT_NODE_DOWN};
+static const struct problem_type member_blocks = {"MemberBlocks", PROBLEM_SEVERITY_WARNING,
+                                                  HOLD_LONG_S, HINT_NODE_BLOCKS};
 static const struct problem_type disk_pressure = {"DiskPressure", PROBLEM_SEVERITY_ERROR,
                                                   HOLD_SHORT_S, HINT_DISK_PRESSURE};
 static const struct problem_type safe_mode = {"SafeMode", PROBLEM_SEVERITY_ERROR, HOLD_SHORT_S,
@@ -36,17 +38,41 @@ static const struct problem_type blocked = {"Blocked", PROBLEM_SEVERITY_ERROR, H
 
 /* ---- Nodes that are down */
 
-static bool is_down(struct api *api, const struct core_member *member)
+static bool is_absent(const struct core_member *member)
+{
+    return member->status != CORE_MEMBER_ALIVE && member->status != CORE_MEMBER_LEFT &&
+           !member->banned && !member->superseded;
+}
+
+/* A live node with the same name means that the host was reinstalled. The new node reports
+ * anything that it lacks, such as a volume. */
+static bool has_namesake(struct api *api, const struct core_member *member)
 {
     char name[256];
     uint64_t successor = 0;
-    if (member->status == CORE_MEMBER_ALIVE || member->status == CORE_MEMBER_LEFT ||
-        member->banned || member->superseded)
-        return false;
-    /* A live node with the same name means that the host was reinstalled. The new node reports
-     * anything that it lacks, such as a volume. */
-    return member->status != CORE_MEMBER_DEAD ||
-           nodes_count_named(api, nodes_name(api, member->node, name), true, &successor) == 0;
+    return member->status == CORE_MEMBER_DEAD &&
+           nodes_count_named(api, nodes_name(api, member->node, name), true, &successor) > 0;
+}
+
+/* The absence of a temporary node is no problem. What waits for it is reported by itself. */
+static bool is_down(struct api *api, const struct core_member *member)
+{
+    return is_absent(member) && !member->temporary && !has_namesake(api, member);
+}
+
+/* Returns what the cluster cannot do until the absent member returns or is removed, or NULL. */
+static const char *find_blocked(const struct core *core, const struct core_member *member)
+{
+    const struct wire_member *own = core_member_record(core, core_self(core));
+    const struct wire_member *record = member->record;
+    bool has_key = own->keys_count == 0 || record->keys_count == 0;
+    for (size_t i = 0; i < record->keys_count && !has_key; i++)
+        has_key = record->keys[i] == own->keys[0];
+    if (!has_key && own->keys_count > 1)
+        return "it lacks the new cluster key, so the key rotation cannot finish";
+    if (record->schema < own->schema && record->schema >= core_required_schema(core))
+        return "it has not been upgraded, so new features stay off";
+    return NULL;
 }
 
 bool node_is_down(struct api *api, uint64_t node)
@@ -60,14 +86,17 @@ static void add_down_node(struct problem_scan *scan, const struct core_member *m
 {
     const struct instant now = api_now(scan->api);
     const uint64_t for_ms = now.boot_ms - member->since_boot_ms;
-    char duration[TIMESTAMP_TEXT_BYTES_MAX], message[64];
+    char duration[TIMESTAMP_TEXT_BYTES_MAX], message[128];
     buf_auto_t prefix = BUF_INIT;
     if (scan->down_node == 0 || now.wall_ms - for_ms > scan->down_wall_ms) {
         scan->down_node = member->node;
         scan->down_wall_ms = now.wall_ms - for_ms;
     }
-    TEXT_FORMAT(message, "%s for %s", core_member_status_name(member->status),
-                duration_format(for_ms, duration));
+    const char *blocked_text =
+        member->status == CORE_MEMBER_DEAD ? find_blocked(scan->api->host.core, member) : NULL;
+    TEXT_FORMAT(message, "%s for %s%s%s", core_member_status_name(member->status),
+                duration_format(for_ms, duration), blocked_text != NULL ? "; " : "",
+                string_or_empty(blocked_text));
     finding_key_prefix(&finding, &prefix);
     finding.type = &problem_node_down;
     finding.message = message;
@@ -75,8 +104,26 @@ static void add_down_node(struct problem_scan *scan, const struct core_member *m
     finding.is_routine = member->status == CORE_MEMBER_SUSPECT;
     /* A node that has lost most of its peers is more likely cut off itself. */
     finding.is_muted = for_ms < BLIP_MS || scan->is_minority;
-    finding.hint = finding.is_routine ? HINT_NODE_SUSPECT : HINT_NONE;
+    finding.hint = finding.is_routine  ? HINT_NODE_SUSPECT
+                   : scan->is_minority ? HINT_NODE_CUT_OFF
+                                       : HINT_NONE;
     scan_add(scan, &finding);
+}
+
+/* Names a dead member that is not reported as down, if anything waits for it. */
+static void add_blocking_member(struct problem_scan *scan, const struct core_member *member,
+                                struct finding finding)
+{
+    finding.type = &member_blocks;
+    finding.message = find_blocked(scan->api->host.core, member);
+    if (has_namesake(scan->api, member)) {
+        finding.hint = HINT_NODE_FORMER;
+        if (finding.message != NULL || !member->temporary)
+            finding.message = "an earlier node with this name and another address is still a "
+                              "member, so key rotations and new features wait for it";
+    }
+    if (finding.message != NULL)
+        scan_add(scan, &finding);
 }
 
 static bool visit_member(struct problem_scan *scan, const struct core_member *member)
@@ -90,9 +137,11 @@ static bool visit_member(struct problem_scan *scan, const struct core_member *me
     scan->nodes_count +=
         member->status != CORE_MEMBER_LEFT && !member->banned && !member->superseded;
     TEXT_FORMAT(label, "node %s", nodes_name(scan->api, member->node, name));
+    const struct finding finding = {.kind = &model_kind_node, .name = name, .label = label};
     if (is_down(scan->api, member))
-        add_down_node(scan, member,
-                      (struct finding){.kind = &model_kind_node, .name = name, .label = label});
+        add_down_node(scan, member, finding);
+    else if (member->status == CORE_MEMBER_DEAD && is_absent(member))
+        add_blocking_member(scan, member, finding);
     return true;
 }
 
@@ -110,14 +159,19 @@ static const char *explain_gaps(const struct core *core)
     return NULL;
 }
 
-static void add_minority(struct problem_scan *scan, const struct core_stats *stats)
+static void add_minority(struct problem_scan *scan)
 {
     buf_auto_t message = BUF_INIT;
+    const struct core *core = scan->api->host.core;
+    size_t live_count = 0;
+    CORE_MEMBERS_FOREACH (member, core)
+        live_count += !member->temporary && (member->status == CORE_MEMBER_ALIVE ||
+                                             member->status == CORE_MEMBER_SUSPECT);
     buf_printf(&message,
-               "node %s reaches only %u of %zu nodes, so it replaces only the pods of "
+               "node %s reaches only %zu of %zu %snodes, so it replaces only the pods of "
                "Deployments, and preempts nothing",
-               scan->api->host.node_name, stats->members_alive + stats->members_suspect,
-               scan->nodes_count);
+               scan->api->host.node_name, live_count, core_permanent_count(core),
+               core_has_temporary_nodes(core) ? "permanent " : "");
     scan_add(scan,
              &(struct finding){.type = &failover_paused,
                                .label = "failover is paused",
@@ -137,7 +191,7 @@ void diagnose_membership(struct problem_scan *scan)
     if (scan->is_paused)
         return;
     if (scan->is_minority)
-        add_minority(scan, &stats);
+        add_minority(scan);
     if (explain_gaps(core) != NULL)
         scan_add(scan, &(struct finding){.type = &incomplete,
                                          .label = "this node",

@@ -74,6 +74,7 @@ static const struct {
     {"DiskFull", fix_disk},
     {"DuplicateName",
      "Restart one of the agents with another --name. `shoal gossip status` shows their addresses."},
+    {"Flapping", "Check the network, the power and the sleep settings of {name}."},
     {"FloatingAddressUnavailable",
      "Check that {name} is on the address's subnet, and that no other host uses the address. "
      "`shoal get addresspools` lists the pools."},
@@ -86,6 +87,8 @@ static const struct {
                            "or change the agent's --http-port or --https-port."},
     {"LinkDegraded", "Open the port in the message. `shoal gossip status` on {name} shows the "
                      "path to each node."},
+    {"LinkLossy", "Check the cables, switches and wireless links of both nodes. `shoal gossip "
+                  "status` on {name} shows the loss."},
     {"LockedOut", "Copy a new join token to /etc/shoal/token on {name}, and restart its agent with "
                   "--join and --token-file /etc/shoal/token."},
     {"LogDiskFull",
@@ -117,6 +120,8 @@ static const struct {
      "Give the Service another port, or stop its owner. `ss -lntup` shows processes on {name}."},
     {"HostPortInUse",
      "Give the pod another hostPort, or stop the process that `ss -lntup` shows on {name}."},
+    {"SettingPending",
+     "Follow the message, or restart the agent on {name} with its earlier --temporary setting."},
     {"SnapshotFailed", "Fix the error in the message. `shoal events -A --types Warning` shows the "
                        "failures of each PVC."},
     {"DiskFailed", fix_faulty_disk},

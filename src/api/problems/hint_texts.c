@@ -14,6 +14,12 @@ static const char *const templates[HINT_FIRST_CONDITION] = {
     /* The cluster */
     [HINT_NODE_DOWN] = "Check the node's power, network and agent. If it is gone for good, run "
                        "`shoal node remove {name}`.",
+    [HINT_NODE_CUT_OFF] = "This node reaches few others, so {name} may still be running. Check the "
+                          "network. Only if it is gone for good, run `shoal node remove {name}`.",
+    [HINT_NODE_BLOCKS] = "Start {name}, with a current agent. If it is gone for good, run `shoal "
+                         "node remove {name}`.",
+    [HINT_NODE_FORMER] = "If the earlier node is gone for good, run `shoal node remove {name}`. "
+                         "That does not affect the running one.",
     [HINT_NODE_SUSPECT] =
         "Wait a few seconds. If the node does not recover, check its power, network and agent.",
     [HINT_DISK_PRESSURE] =

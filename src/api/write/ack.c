@@ -5,6 +5,7 @@
 
 #include "base/array.h"
 #include "base/text.h"
+#include "shoal/majority.h"
 #include "src/api/write/write.h"
 
 /* By default, a write waits up to this long to become visible on all live nodes, so that the
@@ -15,6 +16,7 @@ bool ack_parse(struct api_request *request, enum core_ack *ret_ack, uint32_t *re
 {
     static const char *const levels[] = {
         [CORE_ACK_LOCAL] = "local", [CORE_ACK_MAJORITY] = "majority", [CORE_ACK_ALL] = "all"};
+    const struct core *core = request->api->host.core;
     const char *level = request_query(request, "ack");
     const char *timeout = request_query(request, "ackTimeout");
     char *end = NULL;
@@ -34,6 +36,11 @@ bool ack_parse(struct api_request *request, enum core_ack *ret_ack, uint32_t *re
     for (size_t i = 0; i < ARRAY_LENGTH(levels); i++)
         if (string_equal(level, levels[i])) {
             *ret_ack = (enum core_ack)i;
+            if (*ret_ack == CORE_ACK_MAJORITY && core_permanent_count(core) == 1 &&
+                core_has_temporary_nodes(core))
+                respond_warning(
+                    request,
+                    "the cluster has one permanent node, so --ack majority means one disk");
             return true;
         }
     respond_failure(request, 400, "BadRequest", NULL,

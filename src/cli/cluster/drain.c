@@ -223,8 +223,8 @@ static int check_vote(const struct drain *drain, const char *node, struct error 
     if (field_true(voter, "essential"))
         fprintf(drain->cli->io.err,
                 "Warning: no other node can take the vote of %s, because they are down, "
-                "cordoned or unhealthy. "
-                "While it is off, pods with leases stop and most writes fail.\n",
+                "cordoned, unhealthy or temporary. While it is off, pods with leases stop and most "
+                "writes fail. Nodes that come and go should run with --temporary.\n",
                 node);
     return voter != NULL || json_array_size(voters) == 0
                ? 0

@@ -277,6 +277,32 @@ void cli_print_voter_notice(struct cli *cli, const char *address)
     client_free(client);
 }
 
+/* An agent that hangs must not hold up the shutdown of its host. */
+#define VOTE_QUERY_TIMEOUT_MS 2000
+
+void cli_warn_of_lost_majority(struct cli *cli, const char *address)
+{
+    const struct cli_server server = {.address = address};
+    const struct client_request request = {
+        .method = "GET", .path = "/shoal/v1/gossip", .idle_timeout_ms = VOTE_QUERY_TIMEOUT_MS};
+    struct client_response response;
+    struct client *client = client_new(cli->program->transport_factory, &server, &ERROR_INIT);
+    if (client != NULL && client_request(client, &request, &response, &ERROR_INIT) == 0) {
+        json_auto_t *gossip =
+            json_loadb((const char *)response.body.data, response.body.size_bytes, 0, NULL);
+        const json_t *voter =
+            field_find(field_at(gossip, "roster.voters"), "name", field_text(gossip, "node"));
+        if (field_true(voter, "essential") && !field_true(voter, "handsOver"))
+            fputs("Warning: the other nodes have no majority without this one. While it is off, "
+                  "pods with leases stop and most writes fail. Nodes that come and go should run "
+                  "with --temporary.\n",
+                  cli->io.err);
+        client_response_fini(&response);
+    }
+    if (client != NULL)
+        client_free(client);
+}
+
 static void show_cluster(struct status *status)
 {
     const json_t *objects = field_at(status->gossip, "limits.objects");

@@ -60,3 +60,27 @@ void member_restore_absence(struct member_table *table, const struct member_abse
     absence_begin(table, entry, absence->silent_ms, absence->waited_ms);
     entry->presumed_dead = true;
 }
+
+/* ---- This node's own absences */
+
+void absence_note_own(struct member_table *table, const struct wire_accuse *accuse, bool is_current,
+                      struct member_output *output)
+{
+    const bool is_downtime =
+        accuse->generation < self_value(table)->generation && !table->knows_downtime;
+    if (accuse->status != WIRE_MEMBER_STATUS_DEAD || accuse->age_s == 0 ||
+        (!is_current && !is_downtime))
+        return;
+    table->knows_downtime |= is_downtime;
+    struct member_output_item *item = output_add(output, MEMBER_WAS_ABSENT, member_self(table));
+    item->change = is_downtime ? MEMBER_CHANGE_RESTARTED : MEMBER_CHANGE_REFUTED;
+    item->absent_ms = (uint64_t)accuse->age_s * 1000;
+}
+
+void absence_tell_restarted(struct member_table *table, uint32_t slot, struct member_output *output)
+{
+    const struct entry *entry = roster_at(&table->roster, slot);
+    struct buf *buf = send_begin(table);
+    if (entry->status == MEMBER_DEAD && entry->evictable && accuse_put(table, slot, buf))
+        send_to(table, slot, MEMBER_VIA_DATAGRAM, buf, false, output);
+}

@@ -182,7 +182,8 @@ bool accuse_put(struct member_table *table, uint32_t slot, struct buf *buf)
     } else if (entry->status != MEMBER_SUSPECT) {
         bool dead = entry->status == MEMBER_DEAD;
         accuse.status = dead ? WIRE_MEMBER_STATUS_DEAD : WIRE_MEMBER_STATUS_LEFT;
-        const uint64_t age_ms = dead ? absence_waited_ms(table, entry) : table->now_ms - entry->settled_ms;
+        const uint64_t age_ms =
+            dead ? absence_waited_ms(table, entry) : table->now_ms - entry->settled_ms;
         accuse.age_s = (uint32_t)min_u64(age_ms / 1000, UINT32_MAX);
     }
     for (uint32_t i = 0; inquiry != NULL && i < inquiry->accusers_count; i++) {

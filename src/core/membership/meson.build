@@ -4,6 +4,7 @@ membership_lib = static_library('membership', files(
     'accusation.c',
     'contact.c',
     'inquiry.c',
+    'link_loss.c',
     'output.c',
     'probe.c',
     'protocol_time.c',

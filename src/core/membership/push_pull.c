@@ -1,6 +1,6 @@
 /* The full membership exchange (push_pull) over a stream (proto/gossip.md 6). It runs at each
- * start, after a partition, and when two view hashes stay different. There is no periodic exchange: pings
- * and acks carry the hash, so a lost update is noticed within about two periods. */
+ * start, after a partition, and when two view hashes stay different. There is no periodic exchange:
+ * pings and acks carry the hash, so a lost update is noticed within about two periods. */
 #include "base/backoff.h"
 #include "src/core/membership/table.h"
 

@@ -203,6 +203,7 @@ static void take_response(struct member_table *table, uint32_t slot, const struc
     struct entry *entry = roster_at(&table->roster, slot);
     struct inquiry *inquiry = entry_inquiry(entry);
     take_timed_ack(table, entry_peer(entry), ack->seq);
+    link_loss_note_ack(entry, output);
     if (entry->peer->acks_count < entry->peer->pings_count)
         entry->peer->acks_count++;
     /* A late ack counts too, or a slow member would be everyone's next target. */
@@ -247,6 +248,7 @@ static enum member_verdict take_relayed(struct member_table *table, const struct
         return MEMBER_FORGED;
     }
     entry_peer(roster_at(&table->roster, slot))->heard_boot_ms = table->now_boot_ms;
+    link_loss_note_ack(roster_at(&table->roster, slot), output);
     note_alive(table, slot, true, output);
     return MEMBER_OK;
 }

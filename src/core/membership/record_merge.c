@@ -135,6 +135,8 @@ static enum member_verdict take_newer(struct member_table *table, uint32_t slot,
     bool restarted = value->generation > entry->record->value.generation || entry->restarted;
     bool changed = !record_same_content(value, &entry->record->value);
     enum member_status status_old = (enum member_status)entry->status;
+    if (value->generation > entry->record->value.generation)
+        absence_tell_restarted(table, slot, output);
     roster_replace(&table->roster, slot, record_new(table->roster.shared, value));
     entry->needs_broadcast = spread;
     if (value->status == WIRE_MEMBER_STATUS_LEFT) {

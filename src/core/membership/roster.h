@@ -26,10 +26,10 @@ struct peer {
     /* When this node last contacted the member or told it that it is marked dead, in protocol time.
      * For rate limiting. */
     boot_ms_t contacted_ms;
-    boot_ms_t flapped_ms;    /* Protocol time at which the entry's `flaps` was last raised. */
-    boot_ms_t unanswered_ms; /* Protocol time of the first of `unanswered_count` pings. */
+    boot_ms_t flapped_ms;      /* Protocol time at which the entry's `flaps` was last raised. */
+    boot_ms_t unanswered_ms;   /* Protocol time of the first of `unanswered_count` pings. */
     int64_t died_listening_ms; /* While it is dead: when it died, in listening time (absence.c). */
-    uint32_t srtt_us;        /* Smoothed round-trip time; 0 before the first sample. */
+    uint32_t srtt_us;          /* Smoothed round-trip time; 0 before the first sample. */
     uint32_t rttvar_us;
     uint32_t timed_seq;   /* The ping of `unanswered_ms`. Its ack is timed, however late it is. */
     uint16_t trips_ms[2]; /* The last two round trips of such pings. */
@@ -38,6 +38,8 @@ struct peer {
         endpoint;    /* The source of its last datagram, if it is behind NAT and not dead. */
     uint8_t unacked; /* Consecutive failed probes. */
     uint8_t pings_count, acks_count; /* Of recent pings while it was alive. */
+    uint8_t loss_penalty;            /* See link_loss.c. */
+    bool is_lossy;
     bool knows_us; /* Its last ack had this node's view hash, so it knows this node's generation. */
 };
 
@@ -47,13 +49,14 @@ struct peer {
 struct entry {
     const struct record *record; /* NULL if the slot is free. */
     struct peer *peer;           /* NULL before direct contact. */
-    uint64_t settled_ms;    /* Protocol time of the last status change. */
+    uint64_t settled_ms;         /* Protocol time of the last status change. */
     /* Boot time of the last status change. 40 bits cover 35 years. */
     uint64_t since_boot_ms : 40;
     uint64_t status : 8; /* enum member_status */
     uint64_t flaps : 8;  /* Recent refutations (proto/gossip.md 4.7). */
     uint64_t evictable : 1;
-    uint64_t presumed_dead : 1; /* See `struct member_view`. */
+    uint64_t presumed_dead : 1;   /* See `struct member_view`. */
+    uint64_t was_temporary : 1;   /* As in the last `MEMBER_CHANGED`. */
     uint64_t needs_broadcast : 1; /* The record is new and has not been gossiped yet. */
     uint64_t first_met : 1;       /* Has responded since this process started. */
     uint64_t renewed : 1;         /* Marked dead, but peers reported a newer record. */

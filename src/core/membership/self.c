@@ -92,6 +92,7 @@ enum member_verdict self_accused(struct member_table *table, uint64_t from_node,
         accuse->generation == value->generation && accuse->incarnation == value->incarnation;
     bool never_published =
         accuse->generation == value->generation && accuse->incarnation > value->incarnation;
+    absence_note_own(table, accuse, current, output);
     if (current) {
         table->stats.refutations++;
         clock_health(table, 1); /* Being suspected lowers local health (Lifeguard 4.1). */
@@ -321,7 +322,10 @@ void member_update_self(struct member_table *table, struct instant now,
         self_replace(table, &value);
         return;
     }
+    const bool is_setting_changed = value.temporary != own->temporary;
     advance(table, value, 0, output);
+    if (is_setting_changed)
+        persist_self(table, output);
 }
 
 void self_run(struct member_table *table, struct member_output *output)

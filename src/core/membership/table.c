@@ -66,9 +66,11 @@ void member_restore(struct member_table *table, const struct wire_member *record
     if (record->node == member_self(table)) {
         struct wire_member own = *self_value(table);
         self_note_move(table, &record->address, &own.address);
-        if (record->generation < own.generation || record->generation == UINT64_MAX)
-            return;
-        own.generation = record->generation + 1;
+        own.temporary = record->temporary;
+        own.first_generation =
+            record->first_generation != 0 ? record->first_generation : record->generation;
+        if (record->generation >= own.generation && record->generation != UINT64_MAX)
+            own.generation = record->generation + 1;
         self_replace(table, &own);
         return;
     }

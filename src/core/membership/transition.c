@@ -11,6 +11,11 @@ static void emit_changed(struct member_table *table, struct entry *entry,
     item->status_old = status_old;
     item->status_new = (enum member_status)entry->status;
     item->change = change;
+    item->was_temporary = entry->was_temporary;
+    entry->was_temporary = entry->record->value.temporary;
+    if (entry->peer != NULL &&
+        (change == MEMBER_CHANGE_RESTARTED || !member_status_is_live(entry->status)))
+        link_loss_forget(entry, output);
     entry_settle(entry, table->now_ms, table->now_boot_ms);
 }
 

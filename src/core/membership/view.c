@@ -47,6 +47,7 @@ struct member_link member_link(const struct member_table *table, uint64_t node)
     const uint32_t lost_count = (uint32_t)(peer->pings_count - peer->acks_count);
     const uint32_t awaited_count = peer->unanswered_count == 1; /* Its ack may be on its way. */
     return (struct member_link){.direct_boot_ms = peer->direct_boot_ms,
+                                .is_lossy = peer->is_lossy,
                                 .loss_percent =
                                     lost_count > awaited_count
                                         ? 100 * (lost_count - awaited_count) / peer->pings_count

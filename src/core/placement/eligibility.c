@@ -251,7 +251,7 @@ int64_t place_toleration_seconds(const struct model_workload *workload,
 
 bool place_avoided(const struct model_workload *workload, const struct wire_member *member)
 {
-    return has_taint(workload, member, KUBE_TAINT_EFFECT_PREFER_NO_SCHEDULE);
+    return member->flapping || has_taint(workload, member, KUBE_TAINT_EFFECT_PREFER_NO_SCHEDULE);
 }
 
 static const char *verdict_text(enum place_verdict verdict)

@@ -11,7 +11,7 @@ struct place_health place_health_of(const struct wire_member *member)
             return (struct place_health){node_fault_of(taint->value),
                                          bytes_equal_string(taint->effect, "NoExecute")};
     }
-    return (struct place_health){.fault = NODE_HEALTHY};
+    return (struct place_health){.fault = NODE_HEALTHY, .evacuates = member->flapping};
 }
 
 uint32_t place_evacuation_delay_ms(enum node_fault fault)

@@ -82,10 +82,11 @@ struct control_view control_view_between_steps(const struct core *core)
         .is_returning = core->side.state == SIDE_RETURNING,
         .lacks_assignments = core->side.lacks_assignments,
         .side_since_boot_ms = core->side.since_boot_ms,
-        .halved_boot_ms =
-            core->candidates_count * 2 <= core->expected_count && !strong_sees_majority(core)
-                ? core->side.death_boot_ms
-                : 0,
+        .halved_boot_ms = side_is_at_most_half(core) && !strong_sees_majority(core)
+                              ? core->side.death_boot_ms
+                              : 0,
+        .absent_ms = core->flapping.absent_ms,
+        .flapping_ms = core->flapping.episode_ms,
         .voters_count = registers_roster(core->registers)->voters_count,
         .is_alone = strong_is_alone(core),
         .voter_lineage = strong_voter_lineage(core),

@@ -115,8 +115,10 @@ struct core {
     uint64_t candidates_revision;      /* The `member_revision` that `candidates` reflects. */
     struct control_member *candidates; /* Cached placement candidates. */
     size_t candidates_count, candidates_capacity;
-    /* Members that have neither left nor been banned. Refreshed with `candidates`. */
-    size_t expected_count;
+    /* The members for which `member_is_counted` holds, how many of them are permanent, and their
+     * oldest schema. Refreshed with `candidates`, as is the number of live temporary members. */
+    size_t expected_count, permanent_count, live_temporary_count;
+    uint16_t oldest_schema;
     struct side side;
     struct absences absences;
     struct sole_voter sole_voter;
@@ -134,6 +136,7 @@ struct core {
     uint64_t removals_revision;
     bool is_banned; /* This node is banned. */
     struct node_health health;
+    struct flapping flapping;
     struct leave leave;
     struct shutdown shutdown;
     struct core_stats stats;

@@ -371,6 +371,7 @@ static struct core_member member_of_view(const struct core *core, const struct m
         .banned = core_is_banned(core, view->node),
         .superseded =
             view->status != MEMBER_ALIVE && member_is_superseded(core->members, view->node),
+        .temporary = member_is_temporary(core, view->record),
         .removed = view->status == MEMBER_LEFT && removals_lists(core, view->node),
         .since_boot_ms = view->since_boot_ms,
         .last_heard_boot_ms = view->last_heard_boot_ms,

@@ -101,7 +101,8 @@ struct core *core_new(const struct core_config *config, struct instant now)
     config = &core->config;
     core->node = config->self.node;
     core->now = now;
-    core->start_boot_ms = now.boot_ms;
+    core->start_boot_ms = core->side.step_boot_ms = now.boot_ms;
+    core->oldest_schema = config->self.schema;
     core->sync_boot_ms = BOOT_MS_NEVER;
     core->first_exchange_boot_ms = BOOT_MS_NEVER;
     core->assignments_complete_boot_ms = BOOT_MS_NEVER;
@@ -230,6 +231,7 @@ int core_restore(struct core *core, enum effect_table table, struct bytes key, s
     case EFFECT_TABLE_META:
         sole_voter_restore(core, key, payload);
         links_restore(core->links, key, payload);
+        flapping_restore(core, key, payload);
         absences_restore(&core->absences, key, payload);
         return store_restore_meta(core->store, key, payload)
                    ? 0
@@ -542,6 +544,8 @@ static void settle(struct core *core, const struct event *event)
     node_health_settle(core);
     side_settle(core);
     absences_settle(core);
+    temporary_settle(core);
+    flapping_settle(core);
     notify_members_changed(core, event);
     volume_requests_settle(core);
     control_deliver_changes(core->control, core->store, core->now);

@@ -78,6 +78,7 @@ struct agent_options {
     struct agent_ranges proxy_protocol;  /* Load balancers that send a PROXY protocol header. */
     const char *zone;
     const char *capacity; /* For example "cpu=4,memory=8Gi,pods=110". Detected by default. */
+    bool is_temporary;    /* The node may come and go, and counts toward no majority. */
     bool encrypts;        /* Pod traffic between nodes must use WireGuard. */
     const char *forbid; /* Forbidden pod features, such as "privileged,hostPath". Default: none. */
     const char *join[AGENT_JOIN_MAX]; /* host[:port] */

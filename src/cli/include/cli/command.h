@@ -89,6 +89,8 @@ void cli_print(struct cli *cli, const char *line);
 /* If the agent at `address` has just become the second node, prints the limits of such a cluster.
  */
 void cli_print_voter_notice(struct cli *cli, const char *address);
+/* Warns if the other nodes would lose their majority without the agent at `address`. */
+void cli_warn_of_lost_majority(struct cli *cli, const char *address);
 /* Prints "shoal: MESSAGE" on stderr and returns CLI_FAILURE. */
 int cli_fail(struct cli *cli, const struct error *error);
 /* Prints a usage error with a pointer to the help, and returns CLI_USAGE. */

@@ -115,7 +115,8 @@ static bool is_tainted_only_for_health(const struct wire_member *self)
     size_t count = 0;
     for (size_t i = 0; i < self->taints_count; i++)
         count += bytes_equal_string(self->taints[i].effect, "NoExecute");
-    return count == 1 && place_health_of(self).evacuates;
+    const struct place_health health = place_health_of(self);
+    return count == 1 && health.evacuates && health.fault != NODE_HEALTHY;
 }
 
 static bool has_healthy_candidate(const struct control_view *view,
@@ -184,6 +185,8 @@ void evictions_reconcile(const struct reconcile_context *ctx, struct control_wor
                        (struct departure){info, !slot_lacks_pod(&slots[i], next), has_turn});
             else
                 check_toleration(ctx, pod, self->record);
+            if (self->record->flapping && (pod = pod_find(ctx->control, info->pod_uid)) != NULL)
+                flapping_reconcile(ctx, pod, &slots[i], info);
         }
     }
 }

@@ -29,4 +29,9 @@ void workload_reconcile(const struct reconcile_context *ctx, struct control_work
 void surplus_stop(const struct reconcile_context *ctx, struct control_workload *workload,
                   const struct slot_assignments *slots, const struct slot_action *actions);
 
+/* ---- flapping.c */
+/* Call this for each active local pod while this node's record says that it flaps. */
+void flapping_reconcile(const struct reconcile_context *ctx, struct control_pod *pod,
+                        const struct slot_assignments *slot, const struct pod_info *info);
+
 #endif

@@ -77,8 +77,7 @@ static void note_members(const struct reconcile_context *ctx)
         const struct member_state state = {member->node, member->record->unschedulable, 0};
         const struct member_state *old =
             has_known && known[at].node == state.node ? &known[at++] : NULL;
-        if (old != NULL ? old->cordoned != state.cordoned
-                        : balance->has_begun)
+        if (old != NULL ? old->cordoned != state.cordoned : balance->has_begun)
             note_newcomer(ctx, state.node, 0);
         else if (old != NULL && old->silent_wall_ms != 0)
             note_newcomer(ctx, state.node, old->silent_wall_ms);

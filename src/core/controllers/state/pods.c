@@ -167,17 +167,40 @@ const struct wire_assignment *pod_assignment(const struct reconcile_context *ctx
     return store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);
 }
 
+void control_note_sleep(struct control *control, uint64_t sleep_ms)
+{
+    PODS_FOREACH (pod, control)
+        if (pod->workload->controller->runs_to_completion)
+            pod->sleep_ms += sleep_ms;
+}
+
+/* Returns since when the pod has been running, which decides between duplicates. A Job's pod does
+ * no work while its node sleeps, so that time is added. The stored value carries earlier sleep,
+ * until a container restarts and so has a later start. */
+static wall_ms_t running_since(const struct reconcile_context *ctx,
+                               const struct wire_assignment *assignment)
+{
+    struct control_pod *pod = pod_find(ctx->control, assignment->pod_uid);
+    wall_ms_t started_wall_ms = 0;
+    for (size_t i = 0; i < assignment->containers_count; i++)
+        if (assignment->containers[i].state == WIRE_CONTAINER_STATE_RUNNING)
+            started_wall_ms = max_u64(started_wall_ms, assignment->containers[i].started_wall_ms);
+    if (pod == NULL || !pod->workload->controller->runs_to_completion)
+        return started_wall_ms;
+    const wall_ms_t before_wall_ms = assignment->running_wall_ms;
+    const uint64_t sleep_ms = pod->sleep_ms;
+    pod->sleep_ms = 0;
+    return started_wall_ms != 0 && before_wall_ms >= started_wall_ms ? before_wall_ms + sleep_ms
+                                                                     : started_wall_ms;
+}
+
 uint64_t pod_publish(const struct reconcile_context *ctx, struct wire_assignment *assignment,
                      const uint64_t *notify_first, size_t notify_first_count)
 {
     const struct control_member *self = member_of(ctx->view, ctx->control->config.node);
     assignment->node_incarnation = self != NULL ? self->record->incarnation : 0;
     place_allocator_save_card(&ctx->control->allocator, assignment);
-    assignment->running_wall_ms = 0;
-    for (size_t i = 0; i < assignment->containers_count; i++)
-        if (assignment->containers[i].state == WIRE_CONTAINER_STATE_RUNNING)
-            assignment->running_wall_ms =
-                max_u64(assignment->running_wall_ms, assignment->containers[i].started_wall_ms);
+    assignment->running_wall_ms = running_since(ctx, assignment);
     return ctx->output->publish_assignment(ctx->output->context, assignment, notify_first,
                                            notify_first_count);
 }

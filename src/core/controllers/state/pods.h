@@ -59,6 +59,7 @@ struct control_pod {
     boot_ms_t drained_boot_ms;
     boot_ms_t rejected_boot_ms; /* When the runtime rejected the pod; 0 if it has not. */
     boot_ms_t finished_boot_ms;
+    uint64_t sleep_ms; /* How long the node has slept since the assignment was last published. */
     /* When the slot was offered to another node (scheduling/rebalance.c); 0 if it was not. */
     boot_ms_t offered_boot_ms;
     /* Earliest time to move the pod; 0 if it need not move (scheduling/affinity_violations.c). */

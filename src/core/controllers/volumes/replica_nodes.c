@@ -20,8 +20,10 @@
 enum tier {
     TIER_KEPT,
     TIER_NEW,
-    TIER_NEW_BUSY,    /* The pods would have to wait for resources. */
+    TIER_NEW_BUSY, /* The pods would have to wait for resources. */
+    TIER_KEPT_TEMPORARY,
     TIER_NEW_RELAYED, /* The data would pass through a relay. */
+    TIER_NEW_TEMPORARY,
     TIER_KEPT_UNFIT,
     TIER_NEW_UNFIT,
     TIER_FAILED, /* The node is down or full. It is listed only if nothing can replace it. */
@@ -120,12 +122,15 @@ static enum tier tier_of(const struct survey *survey, const struct candidate *ca
                           view->now.boot_ms < node.since_boot_ms + DOWN_MS;
         return may_return && candidate->has_data ? TIER_KEPT : TIER_FAILED;
     }
+    const bool is_temporary = member->record->temporary;
     uint64_t disk_bytes = member->record->capacity.ephemeral_bytes;
     if (candidate->is_full || (disk_bytes != 0 && disk_bytes < survey->group->size_bytes))
         return TIER_FAILED;
     enum mounter_fit fit = group_fit(survey->ctx->control, view, survey->group, member, reason);
     if (candidate->is_listed || candidate->has_data)
-        return fit == FIT_NEVER ? TIER_KEPT_UNFIT : TIER_KEPT;
+        return fit == FIT_NEVER ? TIER_KEPT_UNFIT : is_temporary ? TIER_KEPT_TEMPORARY : TIER_KEPT;
+    if (fit != FIT_NEVER && is_temporary)
+        return TIER_NEW_TEMPORARY;
     if (fit != FIT_NEVER && relays_separate(view, survey->ctx->control->config.node, member->node))
         return TIER_NEW_RELAYED;
     return fit == FIT_NOW ? TIER_NEW : fit == FIT_LATER ? TIER_NEW_BUSY : TIER_NEW_UNFIT;

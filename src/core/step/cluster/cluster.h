@@ -4,6 +4,15 @@
 
 #include "src/core/step/core_internal.h"
 
+/* ---- flapping.c */
+/* Ignores other keys of EFFECT_TABLE_META. */
+void flapping_restore(struct core *core, struct bytes key, struct bytes payload);
+/* Call this after `side_settle`. */
+void flapping_settle(struct core *core);
+
+/* ---- temporary.c */
+void temporary_settle(struct core *core);
+
 /* ---- floating.c */
 void floating_reallocate(struct core *core);
 void floating_take_report(struct core *core, const struct floating_report *report);

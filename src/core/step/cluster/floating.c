@@ -62,7 +62,7 @@ bool core_is_draining(const struct core *core)
 struct holder {
     uint64_t node;
     struct bytes name;
-    bool is_self, serves_api, serves_ingress, draining, is_remote;
+    bool is_self, serves_api, serves_ingress, draining, is_remote, is_temporary;
     const struct wire_link *links;
     const struct wire_conflict *conflicts;
     size_t links_count, conflicts_count;
@@ -123,6 +123,7 @@ static void add_member(const struct core *core, const struct member_view *view, 
         .serves_api = view->record->api_port != 0 && address_is_ipv4(&address),
         .serves_ingress = !status->no_ingress,
         .draining = status->draining || is_drained(view->record),
+        .is_temporary = view->record->temporary || view->record->flapping,
         .links = copy_array(arena, status->links, status->links_count, sizeof(status->links[0])),
         .links_count = status->links_count,
         .conflicts = copy_array(arena, status->conflicts, status->conflicts_count,
@@ -196,6 +197,8 @@ static const struct holder *prefer(const struct holder *best, const struct holde
         return other;
     if (best->draining != other->draining)
         return best->draining ? other : best;
+    if (best->is_temporary != other->is_temporary)
+        return best->is_temporary ? other : best;
     if (best->is_remote != other->is_remote)
         return best->is_remote ? other : best;
     return hash64_pair(ip, other->node) > hash64_pair(ip, best->node) ? other : best;

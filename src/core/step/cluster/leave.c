@@ -6,6 +6,7 @@
 #include "controllers/csi.h"
 #include "controllers/lease_stops.h"
 #include "placement/eligibility.h"
+#include "shoal/majority.h"
 #include "src/core/step/cluster/cluster.h"
 #include "src/core/step/controllers.h"
 #include "src/core/step/members/members.h"
@@ -57,7 +58,7 @@ static void begin_moving(struct core *core)
 
 struct census {
     size_t staying_count;    /* Other nodes that have not left and are not leaving. */
-    size_t successors_count; /* How many of the `staying_count` nodes are up. */
+    size_t successors_count; /* How many of the `staying_count` nodes are up and permanent. */
     size_t voters_up_count;  /* Includes this node. */
     bool is_announced;       /* This node has the leaving taint. */
 };
@@ -72,11 +73,9 @@ static struct census take_census(const struct core *core)
         census.voters_up_count += up && register_roster_is_voter(roster, view.node);
         if (view.node == core->node) {
             census.is_announced = leaving;
-        } else if (view.status != MEMBER_LEFT && !(up && leaving) &&
-                   !core_is_banned(core, view.node) &&
-                   !member_is_superseded(core->members, view.node)) {
+        } else if (!(up && leaving) && member_is_counted(core, view.node, view.status)) {
             census.staying_count++;
-            census.successors_count += up;
+            census.successors_count += up && !view.record->temporary;
         }
     }
     return census;
@@ -88,7 +87,8 @@ static const char *find_obstacle(const struct core *core, const struct census *c
     const struct register_roster *roster = registers_roster(core->registers);
     bool votes = register_roster_has(roster, core->node);
     if (votes && census->successors_count == 0)
-        return "all other nodes are down";
+        return core_has_temporary_nodes(core) ? "all other nodes are down or have --temporary"
+                                              : "all other nodes are down";
     if (votes && census->voters_up_count <= roster->voters_count / 2)
         return "most of the voters are down";
     return core->leave.until_boot_ms <= core->now.boot_ms ? "the other voters did not respond"

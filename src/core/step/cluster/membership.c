@@ -137,7 +137,7 @@ static bool is_suspicion_change(const struct member_output_item *item)
 
 static void review_vote(struct core *core, const struct wire_member *record)
 {
-    if (record->unschedulable &&
+    if ((record->unschedulable || record->temporary || record->flapping) &&
         register_roster_is_voter(registers_roster(core->registers), record->node))
         registers_review_roster(core->registers, core->now);
 }
@@ -157,6 +157,8 @@ static void member_changed(struct core *core, const struct member_output_item *i
     if (!member_find(core->members, item->node, &view))
         return;
     review_vote(core, view.record);
+    if (item->was_temporary != view.record->temporary && is_live_status(item->status_old))
+        coordinator_members_changed(core, view.record->temporary ? 0 : item->node);
     if (item->status_new == MEMBER_ALIVE && item->status_old != MEMBER_ALIVE) {
         roster_reset_announce(core, item->node);
         sole_voter_peer_returned(core);
@@ -290,6 +292,13 @@ static void execute(struct core *core, const struct member_output_item *item)
         return;
     case MEMBER_EVICTABLE:
         member_evictable(core, item->node);
+        return;
+    case MEMBER_WAS_ABSENT:
+        core->flapping.reported_ms = item->absent_ms;
+        core->flapping.was_down = item->change == MEMBER_CHANGE_RESTARTED;
+        return;
+    case MEMBER_LOSS_CHANGED:
+        link_loss_changed(core, item->node);
         return;
     case MEMBER_SYNC_WITH:
         rounds_sync_with(core, item->node);

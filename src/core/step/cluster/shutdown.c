@@ -77,7 +77,8 @@ static void move_vote(struct core *core)
     core->shutdown.step = SHUTDOWN_DONE;
     if (voters_depend_on(core, core->node))
         effects_warn(core->effects, "shutting down: no node has taken this node's vote, so the "
-                                    "others have no majority until it returns");
+                                    "others have no majority until it returns; give --temporary to "
+                                    "nodes that come and go");
 }
 
 void shutdown_tick(struct core *core)

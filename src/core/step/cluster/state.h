@@ -15,6 +15,19 @@ struct bans {
     uint64_t void_notice; /* A node whose notice must be deleted (cluster/outdated.c), or 0. */
 };
 
+/* This node's own history of absences. See cluster/flapping.c. */
+struct flapping {
+    uint64_t penalty_ms;
+    /* Since the penalty was last 0: how long the node was absent, and how much time has passed. */
+    uint64_t absent_ms, episode_ms;
+    bool is_flapping;
+    /* An absence that a peer has reported in this step, and whether it was that of an earlier run.
+     */
+    uint64_t reported_ms;
+    bool was_down;
+    boot_ms_t step_boot_ms;
+};
+
 /* Dead nodes that wait for `swim_evict_next`. */
 struct evictable_nodes {
     uint64_t *items;

@@ -70,7 +70,7 @@ static int may_remove(struct core *core, const struct wire_ring_key *key, bool f
         bool is_live = member_status_is_live(view.status);
         if (is_live && view.record->keys_count > 0 && view.record->keys[0] == key->fingerprint)
             obstruct(&sealing, view.record);
-        else if (!is_live && view.status != MEMBER_LEFT &&
+        else if (!is_live && member_is_counted(core, view.node, view.status) &&
                  would_be_locked_out(&core->keys.ring, view.record, key->fingerprint))
             obstruct(&away, view.record);
     }

@@ -78,12 +78,12 @@ void absences_start(struct core *core)
         const uint64_t downtime_ms =
             min_u64(core->now.wall_ms - min_u64(core->now.wall_ms, load_be(list.data, 8)),
                     downtime_ms_max(silent_ms));
-        const struct member_absence absence = {
-            .node = load_be(entry, 8),
-            .generation = load_be(entry + 8, 8),
-            .incarnation = (uint32_t)load_be(entry + 16, 8),
-            .silent_ms = silent_ms + downtime_ms,
-            .waited_ms = load_be(entry + 32, 8) + (list.data[8] != 0 ? downtime_ms : 0)};
+        const struct member_absence absence = {.node = load_be(entry, 8),
+                                               .generation = load_be(entry + 8, 8),
+                                               .incarnation = (uint32_t)load_be(entry + 16, 8),
+                                               .silent_ms = silent_ms + downtime_ms,
+                                               .waited_ms = load_be(entry + 32, 8) +
+                                                            (list.data[8] != 0 ? downtime_ms : 0)};
         member_restore_absence(core->members, &absence, &core->member_output);
     }
     absences->list_hash = list.size_bytes > 0; /* Differs from any list that can follow. */
@@ -171,7 +171,8 @@ static void store_list(struct core *core)
     absences->refresh_boot_ms =
         core->now.boot_ms + downtime_ms_max(youngest_ms) / WRITES_PER_DOWNTIME;
     effects_persist(core->effects, ++core->persist_sequence, EFFECT_TABLE_META,
-                    bytes_of_string(LIST_KEY), (struct bytes){list.data, hash != 0 ? list.size_bytes : 0});
+                    bytes_of_string(LIST_KEY),
+                    (struct bytes){list.data, hash != 0 ? list.size_bytes : 0});
 }
 
 /* The list comes last, so that each node in it has its pods on disk. A refresh needs no wakeup,

@@ -9,8 +9,8 @@ struct absences {
     struct buf stored_list, stored_pods;
     uint64_t *changed_nodes; /* Their pods have to be stored again, or deleted. */
     size_t changed_count, changed_capacity;
-    uint64_t revision;         /* The `member_revision` that `list_hash` reflects. */
-    uint64_t list_hash;        /* Identifies the stored list, without its times. 0 if it is empty. */
+    uint64_t revision;  /* The `member_revision` that `list_hash` reflects. */
+    uint64_t list_hash; /* Identifies the stored list, without its times. 0 if it is empty. */
     boot_ms_t refresh_boot_ms; /* When to store the times again. */
 };
 

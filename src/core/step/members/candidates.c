@@ -24,13 +24,15 @@ static void read_allocated(const struct core *core, struct control_member *candi
     candidate->allocated.unknown = (struct bytes){.data = NULL};
 }
 
-static void note_dead(struct core *core, size_t index)
+static void note_dead(struct core *core, size_t index, bool is_temporary)
 {
     struct side *side = &core->side;
     struct member_view view;
     member_at(core->members, index, &view);
     const boot_ms_t due_boot_ms = view.since_boot_ms + LONG_DEAD_MS;
     core->unknown_count += view.is_presumed_dead;
+    if (is_temporary)
+        return;
     side->death_boot_ms = max_u64(
         side->death_boot_ms, core->now.boot_ms - min_u64(view.waited_ms, core->now.boot_ms - 1));
     if (due_boot_ms <= core->now.boot_ms)
@@ -47,18 +49,21 @@ static void list_candidates(struct core *core)
     core->candidates_count = 0;
     core->unknown_count = 0;
     core->has_no_execute_taints = false;
-    core->expected_count = core->side.long_dead_count = 0;
+    core->expected_count = core->permanent_count = core->live_temporary_count = 0;
+    core->oldest_schema = members_oldest(core)->schema;
+    core->side.long_dead_count = 0;
     core->side.recount_boot_ms = core->side.death_boot_ms = 0;
     for (size_t i = 0, at = 0; i < member_count(core->members); i++) {
         enum member_status status;
         const struct wire_member *record = member_record_at(core->members, i, &status);
         core->unknown_count += status == MEMBER_UNKNOWN;
-        const bool is_expected =
-            status != MEMBER_LEFT && !core_is_banned(core, record->node) &&
-            (is_live_status(status) || !member_is_superseded(core->members, record->node));
+        const bool is_expected = member_is_counted(core, record->node, status);
+        const bool is_temporary = member_is_temporary(core, record);
         core->expected_count += is_expected;
+        core->permanent_count += is_expected && !is_temporary;
+        core->live_temporary_count += is_temporary && is_live_status(status);
         if (is_expected && status == MEMBER_DEAD)
-            note_dead(core, i);
+            note_dead(core, i, is_temporary);
         if (!is_live_status(status))
             continue;
         MEM_GROW(core->candidates, core->candidates_count, core->candidates_capacity);

@@ -117,7 +117,22 @@ bool link_is_avoided(const struct core *core, uint64_t node)
     for (size_t at = 0; at < nodes->size_bytes; at += 8)
         if (load_be(nodes->data + at, 8) == node)
             return true;
-    return link_is_indirect(core, node);
+    return link_is_indirect(core, node) || member_link(core->members, node).is_lossy;
+}
+
+void link_loss_changed(struct core *core, uint64_t node)
+{
+    buf_auto_t text = BUF_INIT;
+    services_node_changed(core->services, core->store, node);
+    MEMBERS_FOREACH (view, core->members)
+        if (text.size_bytes == 0 && member_link(core->members, view.node).is_lossy)
+            buf_printf(&text,
+                       "the link to %.*s keeps losing packets, so Services prefer the pods of "
+                       "other nodes",
+                       (int)min_u64(view.record->name.size_bytes, NAME_SHOWN_BYTES),
+                       (const char *)view.record->name.data);
+    if (problems_set(core, "LinkLossy", PROBLEM_WARNING, buf_text(&text)) && text.size_bytes > 0)
+        effects_warn(core->effects, "%s", buf_text(&text));
 }
 
 /* ---- Relays */

@@ -24,13 +24,15 @@ void link_forget(struct core *core, uint64_t node);
 bool link_is_indirect(const struct core *core, uint64_t node);
 /* Handles EVENT_PODS_UNREACHABLE. */
 void links_set_unreachable_pods(struct core *core, struct bytes nodes);
-/* Returns true if the link is indirect, or carries no pod traffic. */
+/* Returns true if the link is indirect, loses many packets, or carries no pod traffic. */
 bool link_is_avoided(const struct core *core, uint64_t node);
 /* Returns the relay of an indirect link, or the last one that it had. Otherwise returns 0. */
 uint64_t link_pod_relay(const struct core *core, uint64_t node);
 /* Chooses random relays for `node`, and `likely` first if it qualifies. Returns their number. */
 size_t links_pick_relays(struct core *core, uint64_t node, uint64_t likely,
                          uint64_t ret_relays[static TRIED_RELAYS_COUNT + 1]);
+/* Handles MEMBER_LOSS_CHANGED. */
+void link_loss_changed(struct core *core, uint64_t node);
 /* Call this when the node's status has changed. */
 void link_status_changed(struct core *core, uint64_t node);
 /* Call this when a member has become live or stopped being so. */

@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "model/object/status_register.h"
 #include "placement/eligibility.h"
+#include "shoal/majority.h"
 #include "src/core/step/members/members.h"
 
 /* After a restart, how long previously known members have to respond before their slots are
@@ -32,24 +33,45 @@ bool swim_address(const struct core *core, uint64_t node, struct address *ret_ad
     return address_is_set(ret_address);
 }
 
-/* Returns the oldest schema of the members that have not left, and are not banned or kept out. */
-static uint16_t oldest_schema(const struct core *core)
+bool member_is_counted(const struct core *core, uint64_t node, enum member_status status)
+{
+    return status != MEMBER_LEFT && !core_is_banned(core, node) &&
+           (is_live_status(status) || !member_is_superseded(core->members, node));
+}
+
+bool member_is_temporary(const struct core *core, const struct wire_member *record)
+{
+    return record->temporary &&
+           !register_roster_has(registers_roster(core->registers), record->node);
+}
+
+const struct wire_member *members_oldest(const struct core *core)
 {
     const uint16_t required = store_required_schema(core->store);
-    uint16_t oldest = UINT16_MAX;
+    const struct wire_member *oldest = &core->config.self;
     for (size_t i = 0, count = member_count(core->members); i < count; i++) {
         enum member_status status;
         const struct wire_member *record = member_record_at(core->members, i, &status);
-        if (record->schema < oldest && record->schema >= required && status != MEMBER_LEFT &&
-            !core_is_banned(core, record->node))
-            oldest = record->schema;
+        if (record->schema < oldest->schema && record->schema >= required &&
+            member_is_counted(core, record->node, status))
+            oldest = record;
     }
     return oldest;
 }
 
 bool core_all_support(const struct core *core, uint16_t schema)
 {
-    return oldest_schema(core) >= schema;
+    return members_oldest(core)->schema >= schema;
+}
+
+size_t core_permanent_count(const struct core *core)
+{
+    return core->permanent_count;
+}
+
+bool core_has_temporary_nodes(const struct core *core)
+{
+    return core->permanent_count < core->expected_count;
 }
 
 bool swim_has_successor(const struct core *core, const struct member_view *down, uint64_t alive_ms)

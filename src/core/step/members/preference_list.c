@@ -34,10 +34,12 @@ static uint64_t seed_of(const char *key, const char *companion_key)
     return hash64_string(key, 0);
 }
 
-/* Nodes behind NAT come last. The record decides that, because the view hash covers it. */
+/* Temporary nodes come last, and before them those behind NAT. The record alone decides that,
+ * because the view hash covers it. */
 static uint64_t score_of(uint64_t seed, const struct member_view *view)
 {
-    return (uint64_t)!view->record->behind_nat << 63 | hash64_pair(seed, view->node) >> 1;
+    return (uint64_t)!view->record->temporary << 63 | (uint64_t)!view->record->behind_nat << 62 |
+           hash64_pair(seed, view->node) >> 2;
 }
 
 static bool may_coordinate(const struct core *core, const struct member_view *view)

@@ -3,6 +3,8 @@
  * the controllers delay its failovers (controllers/state/silence.c). */
 #include "src/core/step/members/side.h"
 
+#include "base/minmax.h"
+#include "shoal/majority.h"
 #include "src/core/step/members/majority.h"
 #include "src/core/step/members/members.h"
 
@@ -11,25 +13,48 @@
 #define RETURN_MS 10000
 /* A digest that arrives within this time of a return may have waited in a socket. */
 #define QUEUED_MS 500
-/* In a pause of this length, peers have declared this node dead, and have acted without it. */
-#define PAUSE_MS 3000
 
 /* Nodes that were replaced but never removed would eventually outnumber the living. Only the
  * side that has most voters disregards them. */
 static bool is_under_half(const struct core *core, size_t count)
 {
-    return count * 2 < core->expected_count &&
-           (count * 2 + core->side.long_dead_count < core->expected_count ||
+    return count * 2 < core->permanent_count &&
+           (count * 2 + core->side.long_dead_count < core->permanent_count ||
             majority_is_lost(core));
+}
+
+static size_t count_live_permanent(const struct core *core)
+{
+    const size_t count = member_live_count(core->members);
+    return count - min_u64(count, core->live_temporary_count);
+}
+
+static size_t count_suspected_permanent(const struct core *core)
+{
+    struct member_stats stats;
+    size_t count = 0;
+    member_stats(core->members, &stats);
+    if (stats.suspect_count == 0 || core->live_temporary_count == 0)
+        return stats.suspect_count;
+    for (size_t i = 0; i < member_count(core->members); i++) {
+        enum member_status status;
+        const struct wire_member *record = member_record_at(core->members, i, &status);
+        count += status == MEMBER_SUSPECT && !member_is_temporary(core, record);
+    }
+    return count;
 }
 
 /* Suspects do not count, because an isolated node declares its peers dead one after the other. */
 bool side_is_minority(const struct core *core)
 {
-    struct member_stats stats;
-    member_stats(core->members, &stats);
+    const size_t count = count_live_permanent(core);
     return core->side.state != SIDE_MAJORITY ||
-           is_under_half(core, member_live_count(core->members) - stats.suspect_count);
+           is_under_half(core, count - min_u64(count, count_suspected_permanent(core)));
+}
+
+bool side_is_at_most_half(const struct core *core)
+{
+    return count_live_permanent(core) * 2 <= core->permanent_count;
 }
 
 static void enter_side(struct core *core, enum side_state state, size_t reachable_count)
@@ -39,18 +64,19 @@ static void enter_side(struct core *core, enum side_state state, size_t reachabl
     member_set_listening(core->members, state != SIDE_MINORITY);
     core->candidates_stale = true; /* For `death_boot_ms`. */
     core->absences.refresh_boot_ms = core->now.boot_ms;
-    effects_trace(core->effects, "%zu of %zu nodes are reachable: failover %s", reachable_count,
-                  core->expected_count,
+    effects_trace(core->effects, "%zu of %zu %snodes are reachable: failover %s", reachable_count,
+                  core->permanent_count, core_has_temporary_nodes(core) ? "permanent " : "",
                   state == SIDE_MINORITY ? "is limited to Deployments" : "resumes");
     if (state == SIDE_MINORITY)
         effects_mark_warning(core->effects);
 }
 
-static void follow_members(struct core *core)
+static void follow_members(struct core *core, const struct wire_member *self)
 {
     struct side *side = &core->side;
     /* A node that can only receive is slow to declare its peers dead. */
-    const size_t count = member_is_unheard(core->members) ? 1 : core->candidates_count;
+    const size_t count = member_is_unheard(core->members) ? !member_is_temporary(core, self)
+                                                          : count_live_permanent(core);
     if (is_under_half(core, count)) {
         if (side->state != SIDE_MINORITY)
             enter_side(core, SIDE_MINORITY, count);
@@ -72,9 +98,11 @@ static void notice_pause(struct core *core)
 {
     struct side *side = &core->side;
     const uint64_t gaps = member_gaps(core->members);
-    if (gaps != side->gaps && core->now.boot_ms >= side->step_boot_ms + PAUSE_MS &&
-        side->state != SIDE_MINORITY && core->expected_count > 1)
-        enter_side(core, SIDE_RETURNING, member_live_count(core->members));
+    if (gaps != side->gaps && core->now.boot_ms >= side->step_boot_ms + SIDE_PAUSE_MS) {
+        control_note_sleep(core->control, core->now.boot_ms - side->step_boot_ms);
+        if (side->state != SIDE_MINORITY && core->expected_count > 1)
+            enter_side(core, SIDE_RETURNING, count_live_permanent(core));
+    }
     side->gaps = gaps;
     side->step_boot_ms = core->now.boot_ms;
 }
@@ -86,12 +114,8 @@ void side_settle(struct core *core)
     notice_pause(core);
     if (!swim_may_heal(core) || !member_find(core->members, core->node, &self))
         return;
-    /* A rebuild is O(members), so it is skipped while there are clearly enough live nodes. */
-    if (side->was_minority || side->lacks_assignments || member_is_unheard(core->members) ||
-        member_live_count(core->members) * 2 < member_count(core->members)) {
-        swim_refresh_candidates(core);
-        follow_members(core);
-    }
+    swim_refresh_candidates(core);
+    follow_members(core, self.record);
     const bool is_minority = side_is_minority(core);
     core->members_changed |=
         is_minority != side->was_minority || self.record->incarnation != side->incarnation;

@@ -9,8 +9,11 @@
 
 struct core;
 
+/* In a pause of this length, peers have declared this node dead, and have acted without it. */
+#define SIDE_PAUSE_MS 3000
+
 enum side_state {
-    SIDE_MAJORITY, /* At least half of the nodes are live, so either of two nodes qualifies. */
+    SIDE_MAJORITY, /* At least half of the permanent nodes are live, so either of two qualifies. */
     SIDE_MINORITY,
     SIDE_RETURNING, /* This node's view is from before the return of its peers, or a pause. */
 };
@@ -25,7 +28,7 @@ struct side {
     /* No peer has responded since the agent started, and some were running when it stopped. Their
      * pods are unknown. */
     bool lacks_assignments;
-    /* How many of `expected_count` have long been dead, and when that next rises (0 for never). */
+    /* How many of `permanent_count` have long been dead, and when that next rises (0 for never). */
     size_t long_dead_count;
     boot_ms_t recount_boot_ms;
     /* What the controllers were last told. */
@@ -33,8 +36,11 @@ struct side {
     uint32_t incarnation;
 };
 
-/* Returns true unless at least half of the nodes respond, and this node has caught up with them. */
+/* Returns true unless at least half of the permanent nodes respond, and this node has caught up
+ * with them. */
 bool side_is_minority(const struct core *core);
+/* Returns true if this node reaches at most half of the permanent nodes. */
+bool side_is_at_most_half(const struct core *core);
 /* Follows the membership, and sets `members_changed` if the controllers need to know. */
 void side_settle(struct core *core);
 /* Reports that a peer has the same state as this node. */

@@ -67,6 +67,7 @@ static void roster_changed(void *context, const struct register_roster *roster, 
                                                 .key = ROSTER_GOSSIP_KEY,
                                                 .origin = core->node,
                                                 .message = {payload.data, payload.size_bytes}});
+    core->candidates_stale = true; /* A voter counts as permanent. */
     control_roster_changed(core->control);
     majority_voters_changed(core);
     effects_trace(core->effects, "roster: epoch %llu, %zu voters%s%s",

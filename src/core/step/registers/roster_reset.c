@@ -189,7 +189,7 @@ void roster_reset_advise(const struct core *core, struct buf *message)
     buf_printf(message, ". %s `shoal node remove %.*s`",
                core->sole_voter.state == SOLE_VOTER_WAITING
                    ? "This voter waits for its peer, which may have taken over. If that is off, run"
-                   : "If the missing voters are gone, power them off and take over with",
+                   : "They may still be running. If they are gone, power them off and run",
                (int)shown_bytes, buf_text(&names));
 }
 

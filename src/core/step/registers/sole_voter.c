@@ -4,6 +4,7 @@
 
 #include "base/big_endian.h"
 #include "base/bytes.h"
+#include "shoal/majority.h"
 #include "src/core/step/members/majority.h"
 #include "src/core/step/members/members.h"
 
@@ -12,6 +13,7 @@
 #define SOLE_VOTER_BYTES 25
 #define ROSTER_QUERY_MS  100
 #define ALONE_REFRESH_MS 5000
+#define BRIEF_WAIT_MS    1000
 /* Covers the refresh period and the longest restart that pods with the shortest lease survive. */
 #define ALONE_VALID_MS 20000
 
@@ -54,13 +56,13 @@ static bool is_sole_voter(const struct core *core)
     return roster->voters_count == 1 && roster->voters[0] == core->node;
 }
 
-/* Returns the number of nodes that could take over, and the node if there is only one. */
+/* Returns the number of permanent nodes that could take over, and the node if there is only one. */
 static size_t count_possible_voters(const struct core *core, uint64_t *ret_only)
 {
     size_t count = 0;
     MEMBERS_FOREACH (view, core->members)
         if (!view.self && view.status != MEMBER_LEFT && !removals_lists(core, view.node) &&
-            !member_is_superseded(core->members, view.node))
+            !view.record->temporary && !member_is_superseded(core->members, view.node))
             *ret_only = count++ == 0 ? view.node : 0;
     return count;
 }
@@ -92,6 +94,14 @@ static bool may_have_lost_members(const struct core *core)
            core->config.seeds_count > 0;
 }
 
+/* A temporary node may have taken over too, but it may also be gone for good. The voter therefore
+ * waits only for as long as it takes to reach the nodes that are up. */
+static void begin_brief_wait(struct core *core)
+{
+    core->sole_voter.brief_until_boot_ms = core->now.boot_ms + BRIEF_WAIT_MS;
+    set_state(core, SOLE_VOTER_WAITING);
+}
+
 void sole_voter_start(struct core *core)
 {
     struct sole_voter *voter = &core->sole_voter;
@@ -102,6 +112,7 @@ void sole_voter_start(struct core *core)
     }
     if (voter->state == SOLE_VOTER_CONFIRMED || was_just_voting(core))
         return;
+    swim_refresh_candidates(core);
     if (voter->state == SOLE_VOTER_WAITING || count_possible_voters(core, &voter->peer) > 0)
         store_sole_voter(core, SOLE_VOTER_WAITING);
     else if (may_have_lost_members(core))
@@ -109,6 +120,8 @@ void sole_voter_start(struct core *core)
          * its disk. The wait is not stored, so that it ends when an administrator accepts the loss,
          * which removes that mark. */
         set_state(core, SOLE_VOTER_WAITING);
+    else if (core_has_temporary_nodes(core))
+        begin_brief_wait(core);
     else
         return;
     query_possible_voter(core);
@@ -117,9 +130,13 @@ void sole_voter_start(struct core *core)
 void sole_voter_timer(struct core *core)
 {
     struct sole_voter *voter = &core->sole_voter;
-    const bool is_alone = member_live_count(core->members) == 1 && is_sole_voter(core);
-    if (voter->state == SOLE_VOTER_WAITING) {
-        if (!is_alone && core->now.boot_ms >= voter->query_boot_ms)
+    const bool is_alone =
+        member_live_count(core->members) == 1 + core->live_temporary_count && is_sole_voter(core);
+    if (voter->state == SOLE_VOTER_WAITING && voter->brief_until_boot_ms != 0 &&
+        core->now.boot_ms >= voter->brief_until_boot_ms) {
+        set_state(core, SOLE_VOTER_NONE);
+    } else if (voter->state == SOLE_VOTER_WAITING) {
+        if (member_live_count(core->members) > 1 && core->now.boot_ms >= voter->query_boot_ms)
             query_possible_voter(core);
     } else if (!is_alone || count_possible_voters(core, &voter->peer) == 0) {
         if (voter->state != SOLE_VOTER_NONE)
@@ -141,9 +158,12 @@ void sole_voter_peer_returned(struct core *core)
 void sole_voter_heard(struct core *core, uint64_t node)
 {
     const uint64_t peer = core->sole_voter.peer;
-    if (core->sole_voter.state == SOLE_VOTER_WAITING &&
-        (peer == 0 || peer == node || member_is_superseded(core->members, peer) ||
-         !is_sole_voter(core)))
+    struct member_view sender;
+    const bool is_temporary = member_find(core->members, node, &sender) && sender.record->temporary;
+    /* A temporary node may have slept through a takeover. */
+    const bool may_know =
+        peer == node || (!is_temporary && (peer == 0 || member_is_superseded(core->members, peer)));
+    if (core->sole_voter.state == SOLE_VOTER_WAITING && (may_know || !is_sole_voter(core)))
         store_sole_voter(core, SOLE_VOTER_NONE);
 }
 

@@ -19,6 +19,7 @@ struct sole_voter {
     uint64_t peer; /* The node that it waits for, or 0 for any. */
     struct instant stored_at;
     boot_ms_t query_boot_ms;
+    boot_ms_t brief_until_boot_ms; /* When a wait for temporary nodes ends; 0 for other waits. */
 };
 
 /* Ignores other keys of EFFECT_TABLE_META. */

@@ -28,7 +28,7 @@ static enum register_handicap handicap_of(const struct core *core, const struct 
         return REGISTER_STOPPING;
     if (fault >= NODE_STATE_DISK_FAILED && registers_roster(core->registers)->voters_count > 1)
         return REGISTER_STOPPING;
-    if (view->record->unschedulable || fault == NODE_RUNTIME_STUCK)
+    if (view->record->unschedulable || view->record->flapping || fault == NODE_RUNTIME_STUCK)
         return REGISTER_CORDONED;
     return peer_is_remote(core, view) ? REGISTER_REMOTE : REGISTER_FIT;
 }
@@ -46,7 +46,8 @@ static struct register_member describe_member(const struct core *core,
         .live = live,
         .stable = view->status == MEMBER_ALIVE && for_ms >= VOTER_STABLE_MS &&
                   (votes || peer_has_state(core, view->node)),
-        .gone = view->status == MEMBER_LEFT || (live && leaving_is_announced(view->record)) ||
+        .gone = view->status == MEMBER_LEFT || view->record->temporary ||
+                (live && leaving_is_announced(view->record)) ||
                 (!live && votes && swim_has_successor(core, view, VOTER_STABLE_MS)),
         .handicap =
             !live && for_ms >= VOTER_ABSENT_MS ? REGISTER_ABSENT : handicap_of(core, view, votes),
@@ -73,7 +74,8 @@ static void check_sole_successor(const struct core *core, const struct member_vi
 static void describe_members(const struct core *core, struct register_member *ret_members)
 {
     const struct register_roster *roster = registers_roster(core->registers);
-    const bool is_pair = roster->voters_count == 1 && member_live_count(core->members) == 2;
+    const bool is_pair = roster->voters_count == 1 &&
+                         member_live_count(core->members) == 2 + core->live_temporary_count;
     for (size_t i = 0; i < member_count(core->members); i++) {
         struct member_view view;
         member_at(core->members, i, &view);
@@ -154,15 +156,15 @@ size_t core_voters(const struct core *core, struct core_voter ret_voters[static 
 void core_voter_notice(const struct core *core, struct buf *notice)
 {
     const struct register_roster *roster = registers_roster(core->registers);
+    const char *kind = core_has_temporary_nodes(core) ? "permanent " : "";
     struct member_view voter;
-    if (roster->voters_count == 1 && core->expected_count == 2 &&
+    if (roster->voters_count == 1 && core->permanent_count == 2 &&
         member_find(core->members, roster->voters[0], &voter))
         buf_printf(notice,
-                   "%.*s is the only voter of two nodes. If it fails, Deployments keep serving and "
-                   "healing, but "
-                   "pods with leases (such as StatefulSets) stop and most writes are rejected. A "
-                   "third node avoids that.",
-                   BYTES_ARGS(voter.record->name));
+                   "%.*s is the only voter of two %snodes. If it fails, Deployments keep serving "
+                   "and healing, but pods with leases (such as StatefulSets) stop and most writes "
+                   "are rejected. A third %snode avoids that.",
+                   BYTES_ARGS(voter.record->name), kind, kind);
 }
 
 bool voters_have_majority(const struct core *core, uint64_t settled_ms)

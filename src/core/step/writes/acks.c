@@ -1,7 +1,7 @@
 /* Acknowledges writes only once other nodes have them on disk (proto/state.md 9). The writer
  * repeatedly sends the record and a query to the members that have not confirmed it. A member
  * confirms once the version, or a successor of it, is durable there. Silence never counts as a
- * confirmation, and a majority is counted over all members, not only the live ones. */
+ * confirmation, and a majority is counted over all permanent members, not only the live ones. */
 #include <string.h>
 
 #include "base/array.h"
@@ -192,7 +192,8 @@ static struct holder *find_holder(const struct ack *ack, uint64_t node, size_t *
 
 static bool counts(const struct core *core, const struct member_view *view)
 {
-    if (view->status == MEMBER_LEFT)
+    if (!member_is_counted(core, view->node, view->status) ||
+        member_is_temporary(core, view->record))
         return false;
     return view->status != MEMBER_DEAD || core->now.boot_ms - view->since_boot_ms < DEAD_COUNTS_MS;
 }
@@ -211,7 +212,9 @@ static uint32_t acks_known_count(const struct core *core)
 static uint32_t sure_count(const struct core *core, const struct ack *ack,
                            const struct tally *tally)
 {
-    uint32_t sure = ack->own_stored && tally->stored > tally->known / 2;
+    struct member_view self;
+    uint32_t sure = ack->own_stored && tally->stored > tally->known / 2 &&
+                    member_find(core->members, core->node, &self) && counts(core, &self);
     for (size_t i = 0; i < ack->holders_count; i++) {
         const struct holder *holder = &ack->holders[i];
         struct member_view view;
@@ -228,12 +231,11 @@ static struct tally tally_of(const struct core *core, const struct ack *ack)
         struct member_view view;
         size_t at = 0;
         member_at(core->members, i, &view);
-        if (!counts(core, &view))
-            continue;
         bool stored = view.self ? ack->own_stored : find_holder(ack, view.node, &at) != NULL;
         bool is_live = member_status_is_live(view.status);
-        tally.known++;
-        tally.stored += stored;
+        const bool is_counted = counts(core, &view);
+        tally.known += is_counted;
+        tally.stored += is_counted && stored;
         tally.all_live = tally.all_live && (stored || !is_live);
     }
     tally.sure = sure_count(core, ack, &tally);
@@ -275,7 +277,8 @@ static bool is_enough(const struct core *core, const struct ack *ack)
         return false;
     /* Shortcut: holders that are not a majority of the live members cannot be a majority of all
      * members. */
-    if (ack->holders_count + 1 < member_live_count(core->members) / 2 + 1)
+    if (2 * (ack->holders_count + 1) + core->live_temporary_count <=
+        member_live_count(core->members))
         return false;
     struct tally tally = tally_of(core, ack);
     return tally.sure > tally.known / 2 && includes_most_voters(core, ack) &&

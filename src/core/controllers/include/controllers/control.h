@@ -47,7 +47,7 @@ enum control_presence {
 struct control_node {
     enum control_presence presence;
     boot_ms_t since_boot_ms; /* May be before this agent started. */
-    uint64_t waited_ms; /* The part of its silence in which this node could have heard it. */
+    uint64_t waited_ms;      /* The part of its silence in which this node could have heard it. */
     bool is_suspect, is_leaving; /* Of a node that is present. */
     bool is_declared_off;        /* It is down, and an administrator has run `shoal node remove`. */
     struct bytes name;           /* The node's name, or empty if unknown. Valid during the call. */
@@ -78,14 +78,18 @@ struct control_view {
     bool has_no_execute_taints; /* Some member has a NoExecute taint, which may evict pods. */
     bool lacks_majority; /* A majority of the voters has been unreachable for a few seconds. */
     bool may_lose; /* This node's version of an object may be about to lose to the majority's. */
-    /* Fewer than half of the nodes respond, or this node has not caught up since they returned. */
+    /* Fewer than half of the permanent nodes respond, or this node has not caught up since they
+     * returned. */
     bool is_minority;
     bool is_returning;      /* Only the second of those applies, for at most 10 s. */
-    bool lacks_assignments; /* No peer has responded since the start, and some were running before. */
+    bool lacks_assignments; /* No peer has responded since the start, and some were running before.
+                             */
     /* When this node last lost or regained half of the nodes, resumed after a pause, or started. */
     boot_ms_t side_since_boot_ms;
     /* Since when it has waited with half of the nodes, but without most voters; otherwise 0. */
     boot_ms_t halved_boot_ms;
+    /* If this node flaps: how long it has been absent in total, and since how long ago. */
+    uint64_t absent_ms, flapping_ms;
     bool voters_work; /* Most voters are up and can write. Known only on an unhealthy node. */
     bool is_alone;    /* This node is the only member and the only voter. */
     size_t voters_count;
@@ -292,6 +296,8 @@ const char *control_leased_cronjob(const struct store *store);
 /* Reports a change of membership or of `may_heal`. Schedules the unsettled workloads after a delay
  * of 1 ms per 20 slots, limited to between 50 ms and 5 s. O(workloads). */
 void control_members_changed(struct control *control, boot_ms_t now_boot_ms);
+/* Reports that this node was asleep or frozen for that long. O(pods). */
+void control_note_sleep(struct control *control, uint64_t sleep_ms);
 /* Reports a new status of any node. O(log members). */
 void control_status_changed(struct control *control, uint64_t node, boot_ms_t now_boot_ms);
 /* The result of `write_register`. */

@@ -71,7 +71,8 @@ struct member_table *member_table_new(const struct member_config *config, struct
 void member_table_free(struct member_table *table); /* Accepts NULL. */
 
 /* Loads a record from disk before `member_start`. Unless it has left, the member starts as unknown
- * and will be contacted. This node's own earlier record raises its generation. */
+ * and will be contacted. This node's own earlier record raises its generation, and decides
+ * whether it is temporary. */
 void member_restore(struct member_table *table, const struct wire_member *record);
 /* Starts probing and joins through the seeds. Also rejoins after `member_leave`. */
 void member_start(struct member_table *table, struct instant now, struct member_output *output);
@@ -79,7 +80,8 @@ void member_start(struct member_table *table, struct instant now, struct member_
 struct member_absence {
     uint64_t node, generation;
     uint32_t incarnation;
-    uint64_t silent_ms, waited_ms; /* See `since_boot_ms` and `waited_ms` in `struct member_view`. */
+    uint64_t silent_ms,
+        waited_ms; /* See `since_boot_ms` and `waited_ms` in `struct member_view`. */
 };
 /* Presumes a restored member dead, unless its record is a different one. Call this right after
  * `member_start`. */
@@ -195,7 +197,8 @@ bool member_named(const struct member_table *table, struct bytes name, size_t in
 const struct wire_member *member_record_at(const struct member_table *table, size_t index,
                                            enum member_status *ret_status);
 /* Returns a number that rises whenever a record is added, replaced or removed, a status changes
- * other than between alive and suspect, or an absence begins or becomes evictable. Pointers to records stay valid until it does. */
+ * other than between alive and suspect, or an absence begins or becomes evictable. Pointers to
+ * records stay valid until it does. */
 uint64_t member_revision(const struct member_table *table);
 /* Returns false if there is no such member. O(log n). */
 bool member_find(const struct member_table *table, uint64_t node, struct member_view *ret_view);
@@ -206,6 +209,7 @@ void member_translate(const struct member_table *table, uint64_t node, struct ad
 struct member_link {
     boot_ms_t direct_boot_ms; /* When the member's last packet arrived without a relay, or 0. */
     uint32_t loss_percent;    /* Of recent pings. */
+    bool is_lossy;            /* The member is live, and pings to it are lost again and again. */
 };
 /* Returns zeros for an unknown member. O(log n). */
 struct member_link member_link(const struct member_table *table, uint64_t node);

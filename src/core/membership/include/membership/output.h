@@ -30,6 +30,11 @@ enum member_output_kind {
     /* The assignments of the dead `node` may now be taken over. Sent again whenever a later attempt
      * to contact it fails, because it may have restarted in between. */
     MEMBER_EVICTABLE,
+    /* A peer has counted this node as absent for `absent_ms`. Reported once for each absence.
+     * `change` is MEMBER_CHANGE_RESTARTED if an earlier run was absent. */
+    MEMBER_WAS_ABSENT,
+    /* `is_lossy` of the link to `node` has changed. */
+    MEMBER_LOSS_CHANGED,
     /* Run anti-entropy with this live member, after a join or a healed partition. */
     MEMBER_SYNC_WITH,
     /* Persist `payload`, the map form of the member record, under `node`. */
@@ -54,6 +59,8 @@ struct member_output_item {
     enum member_status status_new;
     enum member_change change;
     bool may_piggyback;
+    bool was_temporary; /* For MEMBER_CHANGED: what the record said at the previous report. */
+    uint64_t absent_ms;
     uint64_t node;
     uint64_t key;
     uint64_t variant;

@@ -60,8 +60,8 @@ bool place_is_tainted(const struct model_workload *workload, const struct wire_m
 /* Returns the total weight of the preferred nodeAffinity terms that the node matches. */
 int64_t place_node_points(const struct model_workload *workload, const struct wire_member *member);
 
-/* Returns true if a PreferNoSchedule taint is not tolerated. Such nodes come last in a preference
- * list. */
+/* Returns true if the node flaps, or a PreferNoSchedule taint is not tolerated. Such nodes come
+ * last in a preference list. */
 bool place_avoided(const struct model_workload *workload, const struct wire_member *member);
 
 #endif

@@ -7,7 +7,9 @@
 
 struct place_health {
     enum node_fault fault;
-    bool evacuates; /* The node gives up the pods and volumes that others can take. */
+    /* The node gives up the pods and volumes that others can take. One that flaps does so without a
+     * fault. */
+    bool evacuates;
 };
 
 struct place_health place_health_of(const struct wire_member *member);

@@ -1,0 +1,122 @@
+/* Notices that this node keeps leaving and returning (docs/adr/0329).
+ *
+ * Each return ends the waits of the other nodes and renews this node's leases. A node that is back
+ * for a few seconds every minute would therefore keep its work, and do almost none of it. Only the
+ * node itself can end a lease early, so it keeps the history: its peers tell it how long it was
+ * absent, and it damps itself as routers damp a flapping route (RFC 2439). The controllers then
+ * give up the pods that another node can run (controllers/reconcile/flapping.c). */
+#include "base/big_endian.h"
+#include "base/bytes.h"
+#include "base/minmax.h"
+#include "shoal/features.h"
+#include "src/core/step/cluster/cluster.h"
+#include "src/core/step/members/members.h"
+#include "src/core/step/problems.h"
+#include "src/core/step/records/records.h"
+
+/* The penalty is the time that the node must be present for it to disappear. Each second of an
+ * absence adds four, up to a limit below the threshold, so that one absence is never enough. */
+#define PENALTY_PER_ABSENT_MS 4
+#define PENALTY_STEP_MS_MAX   100000
+#define PENALTY_THRESHOLD_MS  120000
+#define PENALTY_MS_MAX        160000
+/* The node stops counting as flapping at this penalty, after at most two minutes. */
+#define PENALTY_REUSE_MS 40000
+
+/* The value has the penalty, the absent time, the episode's length and a byte for the verdict. */
+#define FLAPPING_KEY   EFFECT_META_PREFIX "flapping"
+#define FLAPPING_BYTES 25
+/* After a restart, the penalty is too high by at most this much. */
+#define STORE_EVERY_MS 10000
+
+void flapping_restore(struct core *core, struct bytes key, struct bytes payload)
+{
+    if (bytes_equal_string(key, FLAPPING_KEY) && payload.size_bytes == FLAPPING_BYTES)
+        core->flapping =
+            (struct flapping){.penalty_ms = min_u64(load_be(payload.data, 8), PENALTY_MS_MAX),
+                              .absent_ms = load_be(payload.data + 8, 8),
+                              .episode_ms = load_be(payload.data + 16, 8),
+                              .is_flapping = payload.data[24] != 0};
+}
+
+static void store_flapping(struct core *core)
+{
+    const struct flapping *state = &core->flapping;
+    uint8_t record[FLAPPING_BYTES] = {[24] = state->is_flapping};
+    store_be(record, state->penalty_ms, 8);
+    store_be(record + 8, state->absent_ms, 8);
+    store_be(record + 16, state->episode_ms, 8);
+    effects_persist(core->effects, ++core->persist_sequence, EFFECT_TABLE_META,
+                    bytes_of_string(FLAPPING_KEY),
+                    (struct bytes){record, state->penalty_ms > 0 ? sizeof(record) : 0});
+}
+
+/* Of two equal sides, each finds the other absent. A report therefore counts only if this node was
+ * in a minority, asleep or not running. */
+static void add_reported_absence(struct core *core)
+{
+    struct flapping *state = &core->flapping;
+    const uint64_t absent_ms = state->reported_ms;
+    state->reported_ms = 0;
+    if (!state->was_down && core->side.state == SIDE_MAJORITY)
+        return;
+    state->absent_ms += absent_ms;
+    state->episode_ms = max_u64(state->episode_ms, state->absent_ms);
+    state->penalty_ms =
+        min_u64(state->penalty_ms + min_u64(PENALTY_PER_ABSENT_MS * absent_ms, PENALTY_STEP_MS_MAX),
+                PENALTY_MS_MAX);
+    state->is_flapping |= state->penalty_ms >= PENALTY_THRESHOLD_MS;
+    store_flapping(core);
+    if (state->is_flapping)
+        records_schedule_node(core, core->node);
+}
+
+static void decay_penalty(struct core *core, uint64_t elapsed_ms)
+{
+    struct flapping *state = &core->flapping;
+    const uint64_t before_ms = state->penalty_ms;
+    state->episode_ms += elapsed_ms;
+    if (core->side.state == SIDE_MINORITY || elapsed_ms >= SIDE_PAUSE_MS)
+        return;
+    state->penalty_ms -= min_u64(elapsed_ms, before_ms);
+    state->is_flapping &= state->penalty_ms > PENALTY_REUSE_MS;
+    if (state->penalty_ms == 0)
+        state->absent_ms = state->episode_ms = 0;
+    if (state->penalty_ms == 0 || before_ms / STORE_EVERY_MS != state->penalty_ms / STORE_EVERY_MS)
+        store_flapping(core);
+}
+
+static void publish_flapping(struct core *core)
+{
+    struct member_view self;
+    const bool is_flapping = core->flapping.is_flapping;
+    (void)problems_set(core, "Flapping", PROBLEM_WARNING,
+                       is_flapping ? "it keeps leaving and returning, so it gives up the pods that "
+                                     "other nodes can run until it has been stable for two minutes"
+                                   : NULL);
+    /* An older agent would not take over the volumes that this node gives up. */
+    const bool is_shown = is_flapping && core->oldest_schema >= CORE_FEATURE_FLAPPING_NODES;
+    if (!member_find(core->members, core->node, &self) || self.record->flapping == is_shown)
+        return;
+    struct wire_member record = *self.record;
+    record.flapping = is_shown;
+    swim_update_self(core, &record);
+    core->members_changed = true;
+    records_schedule_node(core, core->node);
+}
+
+/* The decay needs no wakeup, because probes cause several steps per second. */
+void flapping_settle(struct core *core)
+{
+    struct flapping *state = &core->flapping;
+    const boot_ms_t since_boot_ms = max_u64(state->step_boot_ms, core->start_boot_ms);
+    state->step_boot_ms = core->now.boot_ms;
+    if (state->penalty_ms == 0 && state->reported_ms == 0)
+        return;
+    if (state->penalty_ms > 0)
+        decay_penalty(core, core->now.boot_ms - since_boot_ms);
+    if (state->reported_ms > 0)
+        add_reported_absence(core);
+    if (core->leave.step <= LEAVE_HANDOVER)
+        publish_flapping(core);
+}
