@@ -229,6 +229,8 @@ struct core_register_request {
     /* For CORE_LEASE_REPLACE; see `struct register_request`. */
     struct bytes object;
     bool overrides;
+    /* For CORE_LEASE_RELEASE: fail unless the lease has gone without a renewal for this long. */
+    uint64_t age_ms_min;
 };
 
 /* Which disks must hold a write before it is acknowledged (proto/state.md 9). */

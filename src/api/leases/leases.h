@@ -16,6 +16,12 @@ void roster_reset_plan(struct api_request *request);
 /* POST /shoal/v1/roster/reset?nodesAreOff=NODE,... makes this node the only voter. */
 void roster_reset_handle(struct api_request *request);
 
+/* ---- end_leases.c */
+/* POST /shoal/v1/leases/end?node=NAME|ID[&dryRun=true] releases the leases of a node that is off,
+ * and returns them as "leases". Fails with 409 while the voters see renewals, and with 404 unless
+ * such a node is dead or removed. */
+void leases_end_handle(struct api_request *request);
+
 /* ---- lease_value.c: converts between Lease objects and the values of their registers */
 #define LEASE_KEY_BYTES    (WIRE_REGISTER_RECORD_KEY_BYTES_MAX + 1)
 #define LEASE_HOLDER_BYTES (WIRE_LEASE_HOLDER_BYTES_MAX + 1)

@@ -133,6 +133,7 @@ static const struct route routes[] = {
     {HTTP1_GET, "/shoal/v1/revocations", revocations_check, NULL, RULE_ADMIN},
     {HTTP1_GET, "/shoal/v1/revocations/here", revocations_local, NULL, RULE_OWNER_OR_NODE},
     {HTTP1_GET, "/shoal/v1/rollback", rollback_handle, NULL, RULE_OWNER},
+    {HTTP1_POST, "/shoal/v1/leases/end", leases_end_handle, NULL, RULE_OWNER},
     {HTTP1_GET, "/shoal/v1/roster/reset", roster_reset_plan, NULL, RULE_OWNER},
     {HTTP1_POST, "/shoal/v1/roster/reset", roster_reset_handle, NULL, RULE_OWNER},
     {HTTP1_GET, "/shoal/v1/servers", servers_handle, NULL, RULE_VIEWER},

@@ -7,12 +7,17 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/object/harm.h"
+#include "model/object/volume_policy.h"
 #include "src/cli/cli_internal.h"
 #include "src/cli/client/resource.h"
 #include "src/cli/confirm.h"
 #include "src/cli/volumes/volume.h"
 
-#define RESET_PATH "/shoal/v1/roster/reset"
+#define RESET_PATH      "/shoal/v1/roster/reset"
+#define END_LEASES_PATH "/shoal/v1/leases/end"
+/* A node that has just lost power has recent renewals, and so has any lease after a takeover. */
+#define END_LEASES_MS      (2 * MODEL_LEASE_QUIET_MS)
+#define END_LEASES_POLL_MS 500
 
 struct removal {
     struct cli *cli;
@@ -23,6 +28,7 @@ struct removal {
     json_t *disks;    /* The volumes of the nodes that are up. Read on first use. */
     json_t *plans;    /* The failovers. */
     bool loses, needs_off;
+    bool is_off;     /* The user has confirmed that, or has to. */
     bool is_partial; /* A node can only be removed after the takeover, if at all. */
 };
 
@@ -49,6 +55,15 @@ static int delete_node(struct client *client, const char *name, bool loses, bool
     buf_printf(&path, "?keepVolumes=%s&nodeIsOff=%s", loses ? "true" : "false",
                is_off ? "true" : "false");
     return client_call_json(client, "DELETE", buf_text(&path), options, ret_status, error);
+}
+
+static int request_end_of_leases(struct client *client, const char *node, bool is_dry_run,
+                                 json_t **ret_response, struct error *error)
+{
+    buf_auto_t path = BUF_INIT;
+    percent_append(&path, END_LEASES_PATH "?node=", node);
+    buf_append_text(&path, is_dry_run ? "&dryRun=true" : "");
+    return client_call_json(client, "POST", buf_text(&path), NULL, ret_response, error);
 }
 
 /* ---- Planning */
@@ -82,7 +97,11 @@ static int plan_node(struct removal *removal, const char *name, struct error *er
     json_auto_t *status = NULL;
     if (delete_node(removal->client, name, true, true, json_pack("{s:[s]}", "dryRun", "All"),
                     &status, error) < 0) {
-        if (json_object_get(removal->takeover, name) == NULL)
+        /* A node that was removed earlier may still have leases. */
+        if (json_object_get(removal->takeover, name) == NULL &&
+            (error->code != ERROR_NOT_FOUND ||
+             !cli_flag(removal->arguments, "node-is-off", false) ||
+             request_end_of_leases(removal->client, name, true, NULL, &ERROR_INIT) < 0))
             return -1;
         if (error->code != ERROR_NOT_FOUND)
             removal->is_partial = cli_fail(removal->cli, error) != CLI_OK;
@@ -191,6 +210,7 @@ static int plan_removal(struct removal *removal, struct error *error)
     JSON_OBJECT_FOREACH (name, details, removal->nodes)
         JSON_ARRAY_FOREACH (cause, field_at(details, "causes"))
             explain_cause(removal, cause);
+    removal->is_off = removal->needs_off || cli_flag(removal->arguments, "node-is-off", false);
     return 0;
 }
 
@@ -227,6 +247,47 @@ static int take_over(const struct removal *removal, struct error *error)
     return 0;
 }
 
+/* Without a confirmation, only names the leases. An older agent, or a user who is not an
+ * administrator, leaves them to expire. */
+static int end_leases_of(const struct removal *removal, const char *name, const char *node,
+                         struct error *error)
+{
+    const uint64_t until_ms = client_now_ms(removal->client) + END_LEASES_MS;
+    json_auto_t *response = NULL;
+    struct error failure = ERROR_INIT;
+    while (request_end_of_leases(removal->client, node, !removal->is_off, &response, &failure) <
+           0) {
+        if (!removal->is_off || failure.code == ERROR_NOT_FOUND || failure.code == ERROR_DENIED)
+            return 0;
+        if (client_now_ms(removal->client) >= until_ms) {
+            *error = failure;
+            return -1;
+        }
+        failure = ERROR_INIT;
+        client_sleep(removal->client, END_LEASES_POLL_MS);
+    }
+    JSON_ARRAY_FOREACH (lease, field_at(response, "leases"))
+        fprintf(removal->cli->io.out,
+                removal->is_off ? "The lease of %s has ended, so it can start on another node.\n"
+                                : "%s cannot start on another node until its lease expires.\n",
+                field_text(lease, "name"));
+    if (!removal->is_off && json_array_size(field_at(response, "leases")) > 0)
+        fprintf(
+            removal->cli->io.out,
+            "  If the node is powered off, `shoal node remove %s --node-is-off` ends the wait.\n",
+            name);
+    return 0;
+}
+
+static int end_leases(const struct removal *removal, struct error *error)
+{
+    JSON_OBJECT_FOREACH (name, details, removal->nodes)
+        if (end_leases_of(removal, name, json_is_null(details) ? name : field_text(details, "uid"),
+                          error) < 0)
+            return -1;
+    return 0;
+}
+
 /* A reinstalled node may have the name, and the agent rejects a removal with unconfirmed losses. */
 static int remove_nodes(const struct removal *removal, struct error *error)
 {
@@ -256,18 +317,19 @@ static int run_node_remove(struct cli *cli, const struct cli_arguments *argument
     int result = cli_connect(cli, arguments, &removal.client, &error) < 0 ||
                          plan_removal(&removal, &error) < 0 ||
                          confirm_removal(&removal, &error) < 0 || take_over(&removal, &error) < 0 ||
-                         remove_nodes(&removal, &error) < 0
+                         end_leases(&removal, &error) < 0 || remove_nodes(&removal, &error) < 0
                      ? -1
                      : 0;
     if (result == 0 &&
-        (!failover_carry_out(cli, removal.client, plans, removal.needs_off) || removal.is_partial))
+        (!failover_carry_out(cli, removal.client, plans, removal.is_off) || removal.is_partial))
         result = error_set(&error, ERROR_UNAVAILABLE, "run the command again to finish");
     json_decref(removal.disks);
     return result == 0 ? CLI_OK : cli_fail(cli, &error);
 }
 
 static const struct cli_option node_remove_options[] = {
-    {.name = "node-is-off", .help = "Confirm that the nodes are off, and accept the loss"},
+    {.name = "node-is-off",
+     .help = "Confirm that the nodes are off, end their leases, and accept the loss"},
     CLI_OPTION_YES,
     {.name = NULL},
 };
@@ -283,7 +345,8 @@ const struct cli_command command_node_remove = {
         "\n"
         "If anything is lost, the command shows it and asks once. It asks whether the node is\n"
         "powered off if it takes over the vote, or releases a volume that has no lease. --yes\n"
-        "does not answer that question.\n"
+        "does not answer that question. That confirmation also ends the node's leases, so that\n"
+        "its StatefulSets and volumes move at once. It fails while the node still renews them.\n"
         "\n"
         "The node keeps the cluster key, and rejoins if its agent starts again. For a node that\n"
         "may be compromised, use `shoal node ban`. For a node that is running, use `shoal leave`.",

@@ -9,7 +9,7 @@
 bool attempt_reads_first(const struct operation *operation)
 {
     bool has_condition = operation->verb == REGISTER_ACQUIRE || operation->verb == VERB_EXPIRE ||
-                         operation->joins ||
+                         operation->joins || operation->age_ms_min != 0 ||
                          (operation->verb == REGISTER_WRITE && operation->check_sequence);
     return operation->verb == REGISTER_READ ||
            (has_condition && !operation->preserves_lease && operation->is_extensible);

@@ -115,13 +115,15 @@ static enum change leave_lease(struct operation *operation, const struct wire_re
 /* ---- Other changes */
 
 static enum change with_token(const struct operation *operation,
-                              const struct wire_register_value *seen, wall_ms_t wall_ms,
-                              struct wire_lease *lease)
+                              const struct wire_register_value *seen, uint64_t age_ms,
+                              wall_ms_t wall_ms, struct wire_lease *lease)
 {
     if (seen == NULL || !seen->has_lease || seen->lease.token != operation->token)
         return CHANGE_CONFLICT;
     if (seen->lease.released)
         return operation->verb == REGISTER_RELEASE ? CHANGE_NOTHING : CHANGE_CONFLICT;
+    if (age_ms < operation->age_ms_min)
+        return CHANGE_CONFLICT;
     *lease = seen->lease;
     if (operation->verb == REGISTER_RELEASE)
         lease->released = true;
@@ -224,7 +226,7 @@ static enum change change_value(struct operation *operation, const struct wire_r
         value.has_lease = true;
         value.body = seen == NULL ? value.body : seen->body;
         change = operation->joins ? leave_lease(operation, seen, &value)
-                                  : with_token(operation, seen, wall_ms, &value.lease);
+                                  : with_token(operation, seen, age_ms, wall_ms, &value.lease);
         break;
     case REGISTER_DELETE:
     case VERB_EXPIRE:

@@ -156,7 +156,7 @@ void binding_request_write(const struct reconcile_context *ctx, struct tracked_v
     if (is_held_here(ctx, stored))
         write.preserves_lease = is_held_here(ctx, binding);
     else if (stored->leased && !stored->promoting)
-        write.age_ms_min = LEASE_EXPIRED_MS(stored->lease_ms);
+        write.age_ms_min = tracked_expiry_ms(volume);
     send(ctx, volume, binding, write);
 }
 

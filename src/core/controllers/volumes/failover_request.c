@@ -187,7 +187,12 @@ void failover_take_request(struct control *control, const struct control_view *v
         if (binding->node != control->config.node) {
             volume->requested_until_boot_ms = view->now.boot_ms + REQUEST_MS;
             volume->promised_wall_ms = claim != NULL ? (wall_ms_t)claim->instant_ms : 0;
-            volume->off_node = request->node_is_off ? binding->node : 0;
+            /* A group may also have a leased volume on a node that the administrator did not name.
+             */
+            const bool is_off =
+                request->node_is_off &&
+                (!binding->leased || node_find(view, binding->node).is_declared_off);
+            volume->off_node = is_off ? binding->node : 0;
         }
     }
     group_free(group);

@@ -154,8 +154,7 @@ bool fencing_has_expired(const struct tracked_volume *volume)
     const struct model_binding *binding = &volume->claim.binding;
     /* A node that is still promoting its replica runs no pod on it, and so holds no lease. */
     return knows_register(volume) &&
-           (binding->promoting ||
-            (binding->leased && volume->age_ms >= LEASE_EXPIRED_MS(binding->lease_ms)));
+           (binding->promoting || (binding->leased && volume->age_ms >= tracked_expiry_ms(volume)));
 }
 
 bool fencing_is_released(const struct tracked_volume *volume, boot_ms_t now_boot_ms)

@@ -350,4 +350,12 @@ static inline bool knows_register(const struct tracked_volume *volume)
     return volume->sequence != 0;
 }
 
+/* Returns how long another node's lease of the volume must have gone without a renewal. */
+static inline uint64_t tracked_expiry_ms(const struct tracked_volume *volume)
+{
+    const struct model_binding *binding = &volume->claim.binding;
+    return volume->off_node == binding->node ? MODEL_LEASE_QUIET_MS
+                                             : LEASE_EXPIRED_MS(binding->lease_ms);
+}
+
 #endif

@@ -469,6 +469,7 @@ void strong_request(struct core *core, const struct core_request *request)
         .sequence = strong->sequence,
         .object = strong->object,
         .overrides = strong->overrides,
+        .age_ms_min = strong->age_ms_min,
     };
     submit(core, &register_request);
 }

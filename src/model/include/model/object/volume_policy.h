@@ -23,6 +23,8 @@
 /* The limits of a lease, and thus of the failover delay. */
 #define MODEL_LEASE_S_MIN 15U
 #define MODEL_LEASE_S_MAX 600U
+/* The lease of a node that is confirmed as off ends once it has had no renewal for this long. */
+#define MODEL_LEASE_QUIET_MS 5000
 
 #define MODEL_VOLUME_REPLICAS_MAX      4
 #define MODEL_VOLUME_SNAPSHOT_KEEP_MAX 1000
