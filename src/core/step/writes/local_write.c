@@ -79,6 +79,7 @@ static bool match_pod(void *context, const struct wire_assignment *assignment)
     search->is_of_workload = !bytes_have_prefix(assignment->workload_key, "pods/");
     search->node = assignment->node;
     ARRAY_COPY(search->pod_uid, assignment->pod_uid);
+    ARRAY_COPY(search->workload_uid, assignment->slot.workload_uid);
     return false;
 }
 
@@ -124,7 +125,9 @@ bool request_evict_pod(struct core *core, const struct core_request *request)
     struct error error = ERROR_INIT;
     if (!request_find_pod(core, request, &pod))
         return false;
-    if (request->precondition_uid != NULL && !ARRAY_EQUAL(pod.pod_uid, request->precondition_uid)) {
+    /* A standalone Pod is still shown while it terminates, although its object is gone. */
+    if (request->precondition_uid != NULL && !ARRAY_EQUAL(pod.pod_uid, request->precondition_uid) &&
+        (pod.is_of_workload || !ARRAY_EQUAL(pod.workload_uid, request->precondition_uid))) {
         error_set(
             &error, ERROR_CONFLICT,
             "cannot evict the pod: its UID differs from the UID in the request's precondition");

@@ -78,6 +78,7 @@ struct pod_search {
     bool is_of_workload; /* It is not a standalone Pod. */
     uint64_t node;
     uint8_t pod_uid[16];
+    uint8_t workload_uid[16]; /* Clients see it as the UID of a standalone Pod. */
 };
 /* Finds the pod with the key "pods/NAMESPACE/NAME" on any node. */
 bool request_find_pod(const struct core *core, const struct core_request *request,

@@ -571,6 +571,28 @@ END_TEST
 
 /* ---- Standalone Pods */
 
+/* A client repeats a deletion, or the garbage collector is faster. With `_i`, the UID is wrong. */
+START_TEST(a_terminating_pod_can_be_deleted_by_its_uid)
+{
+    uint8_t uid[16];
+    put("pods/default/p", POD("p", "p", ""));
+    settle();
+    memcpy(uid, get("pods/default/p").uid, sizeof(uid));
+    uid[0] ^= (uint8_t)_i;
+    c.pods_linger = true;
+    delete_as("pods/default/p", false, false);
+    settle();
+    const struct event event = {.kind = EVENT_REQUEST,
+                                .request = {.id = ++c.requests,
+                                            .verb = CORE_DELETE,
+                                            .key = "pods/default/p",
+                                            .precondition_uid = uid}};
+    cluster_step(&c, 0, &event);
+    settle();
+    ck_assert_int_eq(cluster_response(&c, c.requests)->code, _i ? ERROR_CONFLICT : ERROR_NONE);
+}
+END_TEST
+
 START_TEST(a_pod_waits_for_its_gates_and_takes_updates_in_place)
 {
     put("pods/default/p", POD("p", "x", "'schedulingGates':[{'name':'g'}],"));
@@ -647,6 +669,7 @@ int main(void)
     tcase_add_test(tcase, a_readopted_deployment_rolls_out_a_new_template);
     tcase_add_loop_test(tcase, a_pod_with_another_owner_survives_its_workload, 0, 2);
     tcase_add_loop_test(tcase, an_owner_cycle_does_not_block_foreground_deletion, 0, 3);
+    tcase_add_loop_test(tcase, a_terminating_pod_can_be_deleted_by_its_uid, 0, 2);
     tcase_add_test(tcase, a_pod_waits_for_its_gates_and_takes_updates_in_place);
     tcase_add_loop_test(tcase, the_orphaned_pod_of_a_finished_job_does_not_run_again, 0, 3);
     tcase_add_loop_test(tcase, a_node_that_orphans_late_spares_the_recreated_workload, 0, 2);
