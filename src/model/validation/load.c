@@ -125,7 +125,7 @@ static void default_namespace(struct model_checker *checker, const struct model_
     json_t *meta = json_object_get(object, "metadata");
     const struct model_path *path =
         MODEL_PATH_KEY(MODEL_PATH_KEY(MODEL_PATH_ROOT, "metadata"), "namespace");
-    if (meta == NULL)
+    if (!json_is_object(meta)) /* Its type has been reported. */
         return;
     bool given = json_object_get(meta, "namespace") != NULL;
     if (!info->namespaced && given) {
