@@ -77,9 +77,6 @@ uint64_t render_uid_hash(const json_t *item);
 /* Describes `item` without its text. `attributes` provides the memory of the result. */
 struct object_state render_state(const struct model_kind_info *kind, const json_t *item,
                                  struct buf *attributes);
-/* Returns true for an object that is made from other state, such as a Node or an EndpointSlice. */
-bool render_is_generated(const struct api *api, const struct model_kind_info *kind,
-                         const char *key);
 /* Returns true if the object matched `query` before the change, or may have. */
 bool change_matched_before(const struct change *change, const struct model_kind_info *kind,
                            const struct model_query *query);

@@ -11,7 +11,6 @@
 #include "seal/at_rest.h"
 #include "shoal/quarantine.h"
 #include "src/api/changes/changes.h"
-#include "src/api/kinds/kinds.h"
 
 uint64_t render_uid_hash(const json_t *item)
 {
@@ -28,15 +27,6 @@ struct object_state render_state(const struct model_kind_info *kind, const json_
                                  .own_revision = revision,
                                  .uid_hash = render_uid_hash(item),
                                  .attributes = {attributes->data, attributes->size_bytes}};
-}
-
-bool render_is_generated(const struct api *api, const struct model_kind_info *kind, const char *key)
-{
-    struct store_object stored;
-    /* The generated Endpoints of a Service can hide stored ones, so either may be shown. */
-    return api_kind(kind)->follows_services ||
-           (!kind->standalone && !kind->unreplicated && !kind->sealed &&
-            !core_raw_object(api->host.core, key, &stored));
 }
 
 bool change_matched_before(const struct change *change, const struct model_kind_info *kind,

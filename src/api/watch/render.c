@@ -10,6 +10,7 @@
 #include "model/encoding/json_writer.h"
 #include "model/object/owner.h"
 #include "seal/at_rest.h"
+#include "shoal/quarantine.h"
 #include "src/api/changes/changes.h"
 #include "src/api/custom/definitions.h"
 #include "src/api/kinds/kinds.h"
@@ -378,4 +379,13 @@ void render_change(struct api *api, const struct change_report *report)
         resolved.kind = &undefined;
     }
     render_key(api, &resolved, &key);
+}
+
+bool render_is_generated(const struct api *api, const struct model_kind_info *kind, const char *key)
+{
+    struct store_object stored;
+    /* The generated Endpoints of a Service can hide stored ones, so either may be shown. */
+    return api_kind(kind)->follows_services ||
+           (!kind->standalone && !kind->unreplicated && !kind->sealed &&
+            !core_raw_object(api->host.core, key, &stored));
 }

@@ -7,6 +7,9 @@
 #include "src/api/resource/resource.h"
 
 void render_change(struct api *api, const struct change_report *report);
+/* Returns true for an object that is made from other state, such as a Node or an EndpointSlice. */
+bool render_is_generated(const struct api *api, const struct model_kind_info *kind,
+                         const char *key);
 /* Returns the `digest` of an object with this text. */
 uint64_t render_digest(struct bytes text);
 /* Returns the last state in which a watch selected an object that no longer matches, with the

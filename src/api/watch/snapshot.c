@@ -15,6 +15,7 @@
 #include "model/encoding/json_writer.h"
 #include "src/api/changes/notes.h"
 #include "src/api/watch/flush.h"
+#include "src/api/watch/render.h"
 
 /* The number of objects that are verified between two looks at the clock. */
 #define VERIFIED_PER_LOOK 256
