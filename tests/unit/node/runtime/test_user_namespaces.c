@@ -154,7 +154,8 @@ static bool is_ready(struct rig *the_rig, void *user)
 /* Files on disk have the same IDs as without a user namespace, so that other pods can use them. */
 START_TEST(host_ids_are_mapped_and_stable)
 {
-    static const char *const check[] = {"/bin/sh", "-c", "test \"$(id -u)\" = 0 && touch /probed"};
+    static const char *const check[] = {
+        "/bin/sh", "-c", "test \"$(id -u)\" = 0 && touch /probed && test -e /host/new"};
     struct rig_spec spec, other;
     struct stat status;
     struct error error = ERROR_INIT;
