@@ -137,10 +137,10 @@ static uint64_t turn_ms_of(const struct control_pod *pod)
 
 /* An adopted pod has the assignment that it started with, and the time when it became Ready. */
 static void note_loaded(const struct reconcile_context *ctx, struct control_pod *pod,
-                        struct wire_assignment *assignment)
+                        struct wire_assignment *assignment, boot_ms_t began_boot_ms)
 {
     const struct instant now = ctx->view->now;
-    pod->turn.began_boot_ms = now.boot_ms;
+    pod->turn.began_boot_ms = began_boot_ms;
     pod->turn.load_ms = now.boot_ms - pod->turn.started_boot_ms;
     if (assignment->adopted && assignment->ready_wall_ms > assignment->turn_wall_ms)
         pod->turn.load_ms = assignment->ready_wall_ms - assignment->turn_wall_ms;
@@ -148,7 +148,8 @@ static void note_loaded(const struct reconcile_context *ctx, struct control_pod 
     const uint32_t setting_ms = pod->workload->yielding.settings.turn_ms;
     const uint64_t limit_ms = setting_ms != 0 ? setting_ms : TURN_MS_MAX;
     assignment->turn_end_wall_ms =
-        now.wall_ms + min_u64(turn_ms_of(pod), limit_ms - min_u64(limit_ms, pod->turn.load_ms));
+        now.wall_ms - (now.boot_ms - began_boot_ms) +
+        min_u64(turn_ms_of(pod), limit_ms - min_u64(limit_ms, pod->turn.load_ms));
     workload_schedule(ctx->control, pod->workload, now.boot_ms); /* Its backoff ends. */
 }
 
@@ -173,6 +174,26 @@ static enum wire_turn turn_of(const struct control_pod *pod, boot_ms_t now_boot_
                : WIRE_TURN_SPARE;
 }
 
+/* Returns 1 for a time before the boot, because 0 means that the event has not happened. */
+static boot_ms_t past_boot_ms(struct instant now, wall_ms_t wall_ms)
+{
+    const uint64_t age_ms = wall_ms != 0 ? now.wall_ms - min_u64(wall_ms, now.wall_ms) : 0;
+    return now.boot_ms - min_u64(age_ms, now.boot_ms - 1);
+}
+
+/* Requests reach a pod while no agent runs, so one that serves counts as just used. A pod that is
+ * Ready but does not listen may have served, and so gets the full time to load. */
+struct pod_turn turn_of_adopted(const struct wire_assignment *assignment, bool listens,
+                                struct instant now)
+{
+    if (!assignment->ready)
+        return (struct pod_turn){.started_boot_ms = past_boot_ms(now, assignment->turn_wall_ms)};
+    return (struct pod_turn){.started_boot_ms = now.boot_ms,
+                             .began_boot_ms =
+                                 listens ? past_boot_ms(now, assignment->ready_wall_ms) : 0,
+                             .used_boot_ms = listens ? now.boot_ms : 0};
+}
+
 void turn_follow(const struct reconcile_context *ctx, struct control_pod *pod,
                  const struct pod_use *use)
 {
@@ -181,12 +202,17 @@ void turn_follow(const struct reconcile_context *ctx, struct control_pod *pod,
     struct wire_assignment assignment = before;
     struct pod_turn *turn = &pod->turn;
     boot_ms_t since_boot_ms = now.boot_ms;
-    if (turn->started_boot_ms == 0)
-        turn->started_boot_ms = now.boot_ms;
+    if (turn->started_boot_ms == 0) {
+        const struct pod_turn adopted = turn_of_adopted(&assignment, use->listens, now);
+        turn->started_boot_ms = adopted.started_boot_ms;
+        turn->used_boot_ms = adopted.used_boot_ms;
+        if (adopted.began_boot_ms != 0)
+            note_loaded(ctx, pod, &assignment, adopted.began_boot_ms);
+    }
     if (assignment.ready && use->listens) {
         turn->crashes_count = count_crashes(&assignment);
         if (turn->began_boot_ms == 0)
-            note_loaded(ctx, pod, &assignment);
+            note_loaded(ctx, pod, &assignment, now.boot_ms);
     }
     if (turn->began_boot_ms != 0 && use->is_busy)
         turn->used_boot_ms = now.boot_ms;

@@ -11,6 +11,9 @@
 void turn_begin(const struct reconcile_context *ctx, struct control_pod *pod,
                 struct wire_assignment *assignment);
 bool turn_is_running(const struct control_view *view, const struct wire_assignment *assignment);
+/* Returns the times with which a model's turn continues after a restart of the agent. */
+struct pod_turn turn_of_adopted(const struct wire_assignment *assignment, bool listens,
+                                struct instant now);
 /* Publishes the `turn` of a model's started pod if it has changed. */
 void turn_follow(const struct reconcile_context *ctx, struct control_pod *pod,
                  const struct pod_use *use);

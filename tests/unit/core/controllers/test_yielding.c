@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "src/core/controllers/pods/turns.h"
 #include "src/core/controllers/scheduling/scheduling.h"
 #include "src/core/controllers/state/workloads.h"
 
@@ -86,12 +87,28 @@ START_TEST(the_victim_is_the_same_on_one_node_and_on_many)
 }
 END_TEST
 
+START_TEST(a_restart_continues_the_load_and_the_turn)
+{
+    const struct instant now = {.boot_ms = 500000, .wall_ms = NOW_WALL_MS};
+    struct wire_assignment pod = {.turn_wall_ms = NOW_WALL_MS - 90000};
+    ck_assert_uint_eq(turn_of_adopted(&pod, false, now).started_boot_ms, 410000);
+    pod.ready = true;
+    pod.ready_wall_ms = NOW_WALL_MS - 60000;
+    ck_assert_uint_eq(turn_of_adopted(&pod, true, now).began_boot_ms, 440000);
+    ck_assert_uint_eq(turn_of_adopted(&pod, true, now).used_boot_ms, now.boot_ms);
+    ck_assert_uint_eq(turn_of_adopted(&pod, false, now).began_boot_ms, 0);
+    pod.ready_wall_ms = 1; /* The clock has been set since. */
+    ck_assert_uint_eq(turn_of_adopted(&pod, true, now).began_boot_ms, 1);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("yielding");
     TCase *tcase = tcase_create("victims");
     tcase_add_loop_test(tcase, the_victim_is_the_same_on_one_node_and_on_many, 0,
                         ARRAY_LENGTH(cases));
+    tcase_add_test(tcase, a_restart_continues_the_load_and_the_turn);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
