@@ -64,3 +64,18 @@ bool address_scope_ipv4_network(enum address_scope scope, size_t index, uint32_t
     }
     return false;
 }
+
+bool ip_is_public(const uint8_t ip[static 16])
+{
+    static const struct network ipv4 = {.ip = IPV4(0, 0, 0, 0), .bits = 96};
+    static const struct network unicast_ipv6 = {.ip = {0x20}, .bits = 3};
+    static const struct network private_ipv4[] = {
+        {.ip = IPV4(10, 0, 0, 0), .bits = 96 + 8},     {.ip = IPV4(172, 16, 0, 0), .bits = 96 + 12},
+        {.ip = IPV4(192, 168, 0, 0), .bits = 96 + 16}, {.ip = IPV4(100, 64, 0, 0), .bits = 96 + 10},
+        {.ip = IPV4(169, 254, 0, 0), .bits = 96 + 16}, {.ip = IPV4(127, 0, 0, 0), .bits = 96 + 8},
+    };
+    for (size_t i = 0; i < ARRAY_LENGTH(private_ipv4); i++)
+        if (is_inside(&private_ipv4[i], ip))
+            return false;
+    return is_inside(&ipv4, ip) || is_inside(&unicast_ipv6, ip);
+}

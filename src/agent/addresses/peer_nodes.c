@@ -2,10 +2,9 @@
 
 #include <string.h>
 
+#include "base/address_scope.h"
 #include "base/array.h"
 #include "base/bytes.h"
-#include "base/integer.h"
-#include "model/decode/service_range.h"
 #include "shoal/paths.h"
 #include "src/agent/addresses/subnet.h"
 
@@ -16,14 +15,6 @@ static struct address advertised_by(const struct wire_member *record)
     return address;
 }
 
-/* Returns false for the ranges of RFC 1918, 6598 (overlays such as Tailscale), 3927 and loopback.
- */
-static bool has_public_address(const struct wire_member *record)
-{
-    const uint32_t ip = load_be32(record->address.ip + 12);
-    return !model_service_range_may_contain(ip) && ip >> 16 != 0xa9fe && ip >> 24 != 127;
-}
-
 static bool has_tunnel_key(const struct wire_member *record)
 {
     return record->tunnel_key.size_bytes == PODNET_KEY_BYTES;
@@ -32,7 +23,7 @@ static bool has_tunnel_key(const struct wire_member *record)
 static bool always_encrypts(const struct wire_member *record)
 {
     return record->wireguard_only || record->behind_nat ||
-           (has_public_address(record) && has_tunnel_key(record));
+           (ip_is_public(record->address.ip) && has_tunnel_key(record));
 }
 
 /* If the direct path would be encrypted, both hops must be. Each end sees only its own hop, so they
@@ -59,7 +50,7 @@ struct podnet_node peer_node_of(const struct core *core, const struct wire_membe
         .may_tunnel = bytes_equal(peer->zone, self->zone),
         .encrypts = peer->wireguard_only || peer->behind_nat || self->behind_nat,
         /* Both nodes decide from the advertised addresses, so they agree even behind NAT. */
-        .is_public = has_public_address(self) || has_public_address(peer),
+        .is_public = ip_is_public(self->address.ip) || ip_is_public(peer->address.ip),
         .behind_nat = peer->behind_nat};
     if (has_tunnel_key(peer))
         ARRAY_COPY(node.key, peer->tunnel_key.data);

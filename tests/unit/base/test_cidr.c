@@ -1,7 +1,8 @@
-/* Tests CIDR parsing and containment. */
+/* Tests CIDR parsing and containment, and the ranges that are not public. */
 #include <check.h>
 #include <stdlib.h>
 
+#include "base/address_scope.h"
 #include "base/array.h"
 #include "base/cidr.h"
 
@@ -40,11 +41,29 @@ START_TEST(parses_and_contains)
 }
 END_TEST
 
+static const struct {
+    const char *address;
+    bool is_public;
+} scopes[] = {
+    {"203.0.113.1", true},  {"10.255.0.1", false}, {"172.31.0.1", false},    {"172.32.0.1", true},
+    {"192.168.0.1", false}, {"100.64.0.1", false}, {"100.128.0.1", true},    {"169.254.0.1", false},
+    {"127.0.0.2", false},   {"2001:db8::1", true}, {"fd00::808:808", false}, {"::", false},
+};
+
+START_TEST(only_routed_addresses_are_public)
+{
+    struct address address;
+    ck_assert_int_eq(address_parse(scopes[_i].address, 0, &address, &ERROR_INIT), 0);
+    ck_assert_int_eq(ip_is_public(address.ip), scopes[_i].is_public);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("base/cidr");
     TCase *tcase = tcase_create("cidr");
     tcase_add_loop_test(tcase, parses_and_contains, 0, ARRAY_LENGTH(cases));
+    tcase_add_loop_test(tcase, only_routed_addresses_are_public, 0, ARRAY_LENGTH(scopes));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

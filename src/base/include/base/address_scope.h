@@ -21,5 +21,9 @@ bool address_is_allowed(const struct address *address, unsigned int scopes);
 /* Gets the Nth IPv4 network of a scope, in host byte order. Returns false after the last. */
 bool address_scope_ipv4_network(enum address_scope scope, size_t index, uint32_t *ret_network,
                                 uint8_t *ret_prefix_bits);
+/* Returns true if the internet routes `ip`, which is as in `struct address`. That excludes the
+ * ranges of RFC 1918, RFC 6598 (overlays such as Tailscale), RFC 3927 and loopback, and IPv6
+ * outside 2000::/3 (RFC 4291 2.4). */
+bool ip_is_public(const uint8_t ip[static 16]);
 
 #endif
