@@ -39,6 +39,7 @@
 #include "src/agent/ingress_proxy/drain.h"
 #include "src/agent/ingress_proxy/ingress_proxy.h"
 #include "src/agent/jobs.h"
+#include "src/agent/keys/key_ring_file.h"
 #include "src/agent/keys/keys.h"
 #include "src/agent/listeners/audit_log.h"
 #include "src/agent/listeners/connections.h"
@@ -168,8 +169,26 @@ static int open_net(struct agent *agent, const struct address *listen, struct er
         .cluster = keys_current(agent),
         .generation = agent->generation,
         .listen = *listen,
+        .behind_nat = agent->behind_nat,
     };
     return net_open(agent->loop, &config, &callbacks, &agent->net, error);
+}
+
+/* A new node that is rejected discards the keys. Its next start then waits for a seed again,
+ * instead of skipping the check while that seed is being restarted with the remedy. */
+static int enter_cluster(struct agent *agent, const struct address *listen, struct error *error)
+{
+    const bool is_new = !keys_are_known(agent);
+    if (join_run(agent, listen, error) < 0 ||
+        (!agent->closing &&
+         (node_address_choose(agent, listen, error) < 0 || identity_open(agent, error) < 0)))
+        return -1;
+    if (agent->closing ||
+        reachability_check(agent, listen, node_address_is_given(agent, listen), error) == 0)
+        return 0;
+    if (is_new)
+        ring_file_remove(agent->options->data_dir);
+    return -1;
 }
 
 static int parse_listen(const struct agent *agent, struct address *ret_listen, struct error *error)
@@ -305,11 +324,7 @@ static int open_all(struct agent *agent, struct error *error)
         return -1;
     filesystems_open(agent);
     seeds_load(agent);
-    if ((!agent->closing && join_run(agent, error) < 0) ||
-        (!agent->closing &&
-         (node_address_choose(agent, &listen, error) < 0 || identity_open(agent, error) < 0)) ||
-        (!agent->closing &&
-         reachability_check(agent, &listen, node_address_is_given(agent, &listen), error) < 0))
+    if (!agent->closing && enter_cluster(agent, &listen, error) < 0)
         return -1;
     if (agent->closing)
         return 0;

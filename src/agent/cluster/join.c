@@ -22,13 +22,17 @@
 #define KNOWN_MS_MAX 3000
 /* How long the service manager waits for the first join. A rejection takes less time. */
 #define JOIN_STARTUP_MS 10000
+/* Anyone can connect to a waiting node, so only this many failures with callers are logged. */
+#define CALLER_FAILURES_MAX 10
 
 struct join {
     struct agent *agent;
     struct net *net;
+    struct address listen;
     uv_timer_t timer;
     unsigned rejections_count;
     unsigned requests_count;
+    unsigned caller_failures_count;
     char last_logged[1024]; /* The last failure that was logged. */
     struct error rejection;
     bool joined;
@@ -72,10 +76,24 @@ static struct error explain_port(const struct address *address, struct error fai
     return failure;
 }
 
+static bool is_seed(const struct agent *agent, const struct address *address)
+{
+    for (size_t i = 0; i < agent->seeds_count; i++)
+        if (address_equal(&agent->seeds[i], address))
+            return true;
+    return false;
+}
+
 static void on_failed(void *context, uint64_t to_id, const struct address *address,
                       const struct error *cause)
 {
     struct join *join = context;
+    if (!is_seed(join->agent, address)) {
+        if (join->caller_failures_count < CALLER_FAILURES_MAX)
+            agent_warn("joining through a host that has connected: %s", cause->message);
+        join->caller_failures_count += join->caller_failures_count < CALLER_FAILURES_MAX;
+        return;
+    }
     const struct error error = explain_port(address, *cause);
     if (!string_equal(join->last_logged, error.message)) {
         agent_warn("joining: %s", error.message);
@@ -88,38 +106,57 @@ static void on_failed(void *context, uint64_t to_id, const struct address *addre
     }
 }
 
+static void request_keys(void *context, const struct address *address)
+{
+    struct join *join = context;
+    buf_auto_t payload = BUF_INIT;
+    wire_put_key_request(&payload, &(struct wire_key_request){.node = join->agent->identity.id});
+    (void)net_send_stream_message(join->net, 0, address, bytes_of_buf(&payload), &ERROR_INIT);
+}
+
+/* The first join is retried forever, and must not hold up the boot or `systemctl start`. If all
+ * members are behind NAT, it succeeds only when one of them connects to this node. */
+static void keep_waiting(struct join *join)
+{
+    char text[ADDRESS_TEXT_BYTES_MAX];
+    struct error error = ERROR_INIT;
+    service_manager_ready("Waiting to join the cluster");
+    if (net_listen_for_callers(join->net, &join->listen, &error) < 0)
+        agent_warn("joining: %s", error.message);
+    else
+        agent_log("no node has responded yet. If all are behind NAT, one of them must have this "
+                  "node's address (%s) in its --join",
+                  address_format_ip(join->agent->advertise.ip, text));
+}
+
 static void send_request(uv_timer_t *timer)
 {
     struct join *join = timer->data;
     struct agent *agent = join->agent;
-    struct wire_key_request request = {.node = agent->identity.id};
-    buf_auto_t payload = BUF_INIT;
     if (agent->seeds_count == 0)
         seeds_resolve(agent);
-    /* The first join is retried forever, and must not hold up the boot or `systemctl start`. */
-    if (++join->requests_count * REQUEST_INTERVAL_MS > JOIN_STARTUP_MS && !keys_are_known(agent))
-        service_manager_ready("Waiting to join the cluster");
+    if (join->requests_count++ == JOIN_STARTUP_MS / REQUEST_INTERVAL_MS && !keys_are_known(agent))
+        keep_waiting(join);
     if (keys_are_known(agent) && (join->requests_count - 1) * REQUEST_INTERVAL_MS >= KNOWN_MS_MAX) {
         error_set(&join->rejection, ERROR_TIMEOUT, "cannot join the cluster: no seed responded");
         uv_stop(agent->loop);
     }
-    wire_put_key_request(&payload, &request);
-    for (size_t i = 0; i < agent->seeds_count; i++) {
-        struct error error = ERROR_INIT;
-        (void)net_send_stream_message(join->net, 0, &agent->seeds[i], bytes_of_buf(&payload),
-                                      &error);
-    }
+    for (size_t i = 0; i < agent->seeds_count; i++)
+        request_keys(join, &agent->seeds[i]);
 }
 
-int join_run(struct agent *agent, struct error *error)
+int join_run(struct agent *agent, const struct address *listen, struct error *error)
 {
     const struct seal_cluster *token = keys_join_token(agent);
     if (token == NULL)
         return 0;
     struct join *join = MEM_NEW(struct join);
-    const struct net_callbacks callbacks = {
-        .context = join, .on_stream_message = on_message, .on_stream_failed = on_failed};
+    const struct net_callbacks callbacks = {.context = join,
+                                            .on_stream_message = on_message,
+                                            .on_stream_failed = on_failed,
+                                            .on_caller = request_keys};
     join->agent = agent;
+    join->listen = *listen;
     if (net_open_joiner(agent->loop, token, &agent->identity, &callbacks, &join->net, error) < 0) {
         mem_free(join);
         return -1;

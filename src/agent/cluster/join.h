@@ -5,13 +5,14 @@
 #ifndef SHOAL_AGENT_CLUSTER_JOIN_H
 #define SHOAL_AGENT_CLUSTER_JOIN_H
 
+#include "base/address.h"
 #include "base/error.h"
 
 struct agent;
 
 /* If the node needs a join token, runs the event loop until a peer sends the cluster keys in
  * exchange for it, or the agent stops. Returns -1 if the token is rejected and there are no keys on
- * disk. */
-int join_run(struct agent *agent, struct error *error);
+ * disk. If no seed responds, it also waits at `listen` for members that are behind NAT. */
+int join_run(struct agent *agent, const struct address *listen, struct error *error);
 
 #endif

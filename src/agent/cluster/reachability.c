@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/address_scope.h"
 #include "base/array.h"
 #include "base/big_endian.h"
 #include "base/bytes.h"
@@ -27,7 +28,30 @@ struct dial_check {
     uv_timer_t timer;
     unsigned answered_count, silent_count;
     bool is_reached, seed_has_wireguard;
+    /* A seed that has responded at a public address, and the private one that it advertises. */
+    struct address mapped_public, mapped_private;
+    unsigned mapped_dials_count;
+    bool has_usable_seed;
 };
+
+/* A cloud server's public address is often on no interface. Unless it has --advertise, it then
+ * advertises its private one, which only the nodes at its own site can use. */
+static void note_seed(struct dial_check *check, const struct address *from,
+                      const struct wire_address *advertised)
+{
+    if (!ip_is_public(from->ip) || ip_is_public(advertised->ip)) {
+        check->has_usable_seed = true;
+        return;
+    }
+    check->mapped_public = *from;
+    check->mapped_private.port = advertised->port;
+    ARRAY_COPY(check->mapped_private.ip, advertised->ip);
+}
+
+static bool has_only_mapped_seeds(const struct dial_check *check)
+{
+    return address_is_set(&check->mapped_private) && !check->has_usable_seed;
+}
 
 static void on_dial_message(void *context, const struct net_origin *from, struct bytes payload)
 {
@@ -35,11 +59,15 @@ static void on_dial_message(void *context, const struct net_origin *from, struct
     struct wire_message message;
     struct wire_arena arena;
     wire_arena_init(&arena, ARENA_BYTES_MAX);
-    check->seed_has_wireguard |=
-        wire_message_decode(payload, &arena, &message, &(size_t){0}) == WIRE_OK &&
-        message.type == WIRE_MESSAGE_DIAL_BACK && message.as.dial_back.has_wireguard;
+    const bool is_incoming = from->local.port == net_address(check->net).port;
+    if (wire_message_decode(payload, &arena, &message, &(size_t){0}) == WIRE_OK &&
+        message.type == WIRE_MESSAGE_DIAL_BACK) {
+        check->seed_has_wireguard |= message.as.dial_back.has_wireguard;
+        if (message.as.dial_back.has_address && !is_incoming)
+            note_seed(check, &from->address, &message.as.dial_back.address);
+    }
     wire_arena_fini(&arena);
-    check->is_reached |= from->local.port == net_address(check->net).port;
+    check->is_reached |= is_incoming;
     check->answered_count += check->silent_count > 0;
     check->silent_count = 0;
 }
@@ -57,6 +85,11 @@ static void request_dials(uv_timer_t *timer)
         struct error ignored = ERROR_INIT;
         if (!address_equal(seed, &check->advertised))
             (void)net_send_stream_message(check->net, 0, seed, bytes_of_buf(&payload), &ignored);
+    }
+    if (has_only_mapped_seeds(check)) {
+        check->mapped_dials_count++;
+        (void)net_send_stream_message(check->net, 0, &check->mapped_private, bytes_of_buf(&payload),
+                                      &ERROR_INIT);
     }
 }
 
@@ -111,6 +144,26 @@ static int accept_nat(const struct dial_check *check, bool is_given, struct erro
     return 0;
 }
 
+static int reject_mapped_seed(const struct dial_check *check, struct error *error)
+{
+    char public_text[ADDRESS_TEXT_BYTES_MAX], private_text[ADDRESS_TEXT_BYTES_MAX];
+    address_format_ip(check->mapped_public.ip, public_text);
+    return error_set(error, ERROR_DENIED,
+                     "cannot join the cluster: the node at %s advertises the private address %s, "
+                     "which this node cannot reach. Restart that node's agent with --advertise %s",
+                     public_text, address_format_ip(check->mapped_private.ip, private_text),
+                     public_text);
+}
+
+static bool is_decided(const struct dial_check *check)
+{
+    if (check->silent_count > SILENT_DIALS_MAX)
+        return true;
+    if (has_only_mapped_seeds(check))
+        return check->mapped_dials_count > ANSWERED_DIALS_MAX;
+    return check->is_reached || check->answered_count >= ANSWERED_DIALS_MAX;
+}
+
 /* Reads the result of the first check from the node's stored record. */
 static bool was_behind_nat(const struct agent *agent)
 {
@@ -145,15 +198,18 @@ int reachability_check(struct agent *agent, const struct address *listen, bool i
         check->advertised.port = net_address(check->net).port;
     loop_timer_init(agent, &check->timer, check);
     uv_timer_start(&check->timer, request_dials, 0, DIAL_INTERVAL_MS);
-    while (!check->is_reached && check->answered_count < ANSWERED_DIALS_MAX &&
-           check->silent_count <= SILENT_DIALS_MAX && !agent->closing)
+    while (!is_decided(check) && !agent->closing)
         uv_run(agent->loop, UV_RUN_ONCE);
     uv_timer_stop(&check->timer);
     net_close(check->net, on_dial_net_closed, check);
     while (check->net != NULL) /* The agent needs the port next. */
         uv_run(agent->loop, UV_RUN_ONCE);
     const bool is_hidden = !check->is_reached && check->answered_count >= ANSWERED_DIALS_MAX;
-    const int result = is_hidden ? accept_nat(check, is_given, error) : 0;
+    int result = 0;
+    if (has_only_mapped_seeds(check) && check->mapped_dials_count > ANSWERED_DIALS_MAX)
+        result = reject_mapped_seed(check, error);
+    else if (is_hidden)
+        result = accept_nat(check, is_given, error);
     uv_close((uv_handle_t *)&check->timer, loop_free_data);
     return result;
 }

@@ -71,3 +71,10 @@ int ring_file_read(const char *data_dir, uint8_t ret_cluster_id[static SEAL_CLUS
     explicit_bzero(data, sizeof(data));
     return 0;
 }
+
+void ring_file_remove(const char *data_dir)
+{
+    char path[PATH_BYTES_MAX];
+    TEXT_FORMAT(path, "%.4000s/ring", data_dir);
+    (void)unlink(path);
+}

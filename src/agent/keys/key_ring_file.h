@@ -12,5 +12,7 @@ int ring_file_write(const char *data_dir, const uint8_t cluster_id[static SEAL_C
 /* Reads the key ring. Fails with ERROR_NOT_FOUND or ERROR_CORRUPT. */
 int ring_file_read(const char *data_dir, uint8_t ret_cluster_id[static SEAL_CLUSTER_ID_BYTES],
                    struct buf *ret_ring, struct error *error);
+/* Deletes the key ring, if there is one. */
+void ring_file_remove(const char *data_dir);
 
 #endif

@@ -268,10 +268,16 @@ static void dial_back(struct core *core, const struct wire_address *wanted, stru
     if (response->size_bytes > 0 || !address_is_set(&address))
         return; /* One stream message opens at most one connection. */
     const struct wire_member *self = &core->config.self;
-    wire_put_dial_back(response,
-                       &(struct wire_dial_back){.has_wireguard = self->tunnel_key.size_bytes > 0});
-    if (!self->behind_nat) /* Otherwise a connection would prove nothing about the other sites. */
-        effects_stream(core->effects, 0, &address, bytes_of_buf(response));
+    struct wire_dial_back reply = {.has_wireguard = self->tunnel_key.size_bytes > 0};
+    if (!self->behind_nat) { /* Otherwise a connection would prove nothing about the other sites. */
+        /* An agent at that address would take a message with an address for a request. */
+        buf_auto_t call = BUF_INIT;
+        wire_put_dial_back(&call, &reply);
+        effects_stream(core->effects, 0, &address, bytes_of_buf(&call));
+        reply.has_address = true;
+        reply.address = core_member_record(core, core->node)->address;
+    }
+    wire_put_dial_back(response, &reply);
 }
 
 /* Returns false if the rest of the payload must be dropped. */

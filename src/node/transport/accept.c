@@ -23,6 +23,8 @@
 #define DEFER_ACCEPT_S 1
 /* Sources are counted by hash. A collision only makes both look larger. */
 #define SOURCE_BUCKETS_COUNT 1024
+/* A member connects to a joining node every few seconds, so a few places are enough. */
+#define CALLERS_MAX 64
 
 /* A source is an IPv4 address or an IPv6 /64, which is one customer's network (RFC 6177). */
 static size_t source_bytes(const struct address *address)
@@ -138,6 +140,34 @@ void accept_ready(struct net *net)
         uv_timer_start(&net->turn, on_turn, 0, 0);
     if (net->accepts_count <= ACCEPTS_MAX)
         accept_one(net);
+}
+
+/* A joining node has only a token, so it must be the initiator of the handshake. If all members are
+ * behind NAT, it can connect to none of them, but they keep connecting to their seeds. A joining
+ * node at such an address ignores the member's hello, and sends a marker and its own hello
+ * (proto/envelope.md 4.6). */
+void accept_caller(struct net *net)
+{
+    union sockaddr_any sockaddr;
+    int size_bytes = sizeof(sockaddr);
+    struct connection *connection = connection_new(net, true);
+    if (uv_accept((uv_stream_t *)&net->listener, (uv_stream_t *)&connection->tcp) != 0 ||
+        uv_tcp_getpeername(&connection->tcp, &sockaddr.sa, &size_bytes) != 0 ||
+        net->connections_count > CALLERS_MAX) {
+        connection_end(connection, NULL, true);
+        return;
+    }
+    const struct address address = sockaddr_to_address(&sockaddr.sa);
+    connection->address = address;
+    connection->peer.purpose = SEAL_PURPOSE_GOSSIP;
+    connection->handler = &message_handler;
+    connection->user_data = messages_new();
+    connection->ignored_bytes = SEAL_HANDSHAKE_HELLO_BYTES;
+    struct write *write = connection_write_new(1);
+    write->data[0] = REVERSAL_MARKER;
+    connection_submit(connection, write);
+    connection_begin_handshake(connection);
+    net->callbacks.on_caller(net->callbacks.context, &address);
 }
 
 void accept_tune(struct net *net)

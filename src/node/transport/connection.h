@@ -55,6 +55,7 @@ struct connection {
     /* Valid once open. On outgoing connections, `peer.purpose` is set from the start. */
     struct seal_peer peer;
     struct seal_handshake *handshake;
+    size_t ignored_bytes; /* What remains of the hello of a caller (accept.c). */
     struct seal_stream stream;
     struct buf in;
     size_t queued_bytes; /* Bytes that the kernel has not accepted yet. */

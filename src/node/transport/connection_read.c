@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "base/minmax.h"
 #include "src/node/transport/connection_internal.h"
 #include "src/node/transport/net_internal.h"
 
@@ -55,12 +56,49 @@ static void opened(struct connection *connection)
     connection->handler->on_open(connection);
 }
 
+/* The queued messages are dropped, because the joining node could not have taken them. */
+static void become_responder(struct connection *connection)
+{
+    connection->handler->on_end(connection, NULL, true);
+    connection->handler = NULL;
+    connection->outgoing = false;
+    connection->peer = (struct seal_peer){.id = 0};
+    connection_drop_handshake(connection);
+    connection_begin_handshake(connection);
+}
+
+/* Consumes input that precedes a reversed handshake (see accept_caller), and returns its size. */
+static size_t feed_reversal(struct connection *connection, struct bytes in)
+{
+    char text[ADDRESS_TEXT_BYTES_MAX];
+    struct error error = ERROR_INIT;
+    if (connection->ignored_bytes > 0) {
+        const size_t used_bytes = min_u64(connection->ignored_bytes, in.size_bytes);
+        connection->ignored_bytes -= used_bytes;
+        return used_bytes;
+    }
+    if (!connection->outgoing || connection->handshake->in_bytes > 0 ||
+        in.data[0] != REVERSAL_MARKER)
+        return 0;
+    if (connection->net->config.behind_nat && connection->expected_id == 0 &&
+        connection->handler == &message_handler) {
+        become_responder(connection);
+    } else {
+        error_set(&error, ERROR_UNAVAILABLE, "%s has not joined a cluster yet",
+                  address_format(&connection->address, text));
+        connection_end(connection, &error, false);
+    }
+    return 1;
+}
+
 /* Feeds the handshake, and returns the number of bytes consumed. */
 static size_t feed_handshake(struct connection *connection, struct bytes in)
 {
     uint8_t out[SEAL_HANDSHAKE_OUT_BYTES_MAX];
     size_t out_bytes = 0;
-    size_t used_bytes = 0;
+    size_t used_bytes = feed_reversal(connection, in);
+    if (used_bytes > 0)
+        return used_bytes;
     enum seal_verdict verdict =
         seal_handshake_feed(connection->handshake, in, &used_bytes, out, &out_bytes);
     if (out_bytes > 0) {

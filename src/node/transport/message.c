@@ -28,7 +28,7 @@ struct messages {
     struct buf assembling;
 };
 
-static struct messages *messages_new(void)
+struct messages *messages_new(void)
 {
     struct messages *messages = MEM_NEW(struct messages);
     STAILQ_INIT(&messages->waiting);

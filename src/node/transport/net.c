@@ -24,8 +24,11 @@ static uint32_t or_default(uint32_t value, uint32_t fallback)
 
 static void on_connection(uv_stream_t *listener, int status)
 {
-    if (status == 0)
-        accept_ready(listener->data);
+    struct net *net = listener->data;
+    if (status == 0 && net->udp == NULL)
+        accept_caller(net);
+    else if (status == 0)
+        accept_ready(net);
 }
 
 static int listen_tcp(struct net *net, const struct address *listen, struct error *error)
@@ -79,6 +82,7 @@ static void fill_config(struct net *net, const struct net_config *config)
     net->config = (struct net_config){
         .listen = config->listen,
         .generation = config->generation,
+        .behind_nat = config->behind_nat,
         .connect_timeout_ms = or_default(config->connect_timeout_ms, 3000),
         .handshake_timeout_ms = or_default(config->handshake_timeout_ms, 3000),
         .idle_timeout_ms = or_default(config->idle_timeout_ms, 10000),
@@ -145,6 +149,12 @@ int net_open_joiner(uv_loop_t *loop, const struct seal_cluster *cluster,
     net->identity = *identity;
     *ret_net = net;
     return 0;
+}
+
+int net_listen_for_callers(struct net *net, const struct address *listen, struct error *error)
+{
+    ASSERT(net->udp == NULL && net->listener.data == NULL && net->callbacks.on_caller != NULL);
+    return listen_tcp(net, listen, error);
 }
 
 void net_handle_closed(struct net *net)

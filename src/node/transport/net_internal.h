@@ -13,6 +13,8 @@
 #define BULK_READ_BYTES (512 << 10)
 /* Limit for partially received messages across all connections. */
 #define ASSEMBLING_BYTES_MAX ((size_t)64 << 20)
+/* Precedes the hello of a reversed handshake. No version of the handshake has this number. */
+#define REVERSAL_MARKER 0xff
 
 struct udp;
 
@@ -57,9 +59,13 @@ int udp_fd(const struct net *net);
 /* accept.c. Call accept_tune() after listen(), and accept_ready() when a connection is pending. */
 void accept_tune(struct net *net);
 void accept_ready(struct net *net);
+void accept_caller(struct net *net); /* Replaces accept_ready() for a joiner. */
 /* Closes an accepted connection that has not finished its handshake: the oldest one of the source
  * that has the most. Returns false if there is none. O(connections). */
 bool accept_make_room(struct net *net);
+
+/* message.c. Returns the `user_data` of a new connection of `message_handler`. */
+struct messages *messages_new(void);
 
 /* net.c */
 void net_handle_closed(struct net *net);

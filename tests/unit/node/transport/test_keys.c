@@ -107,12 +107,21 @@ END_TEST
 
 /* ---- tokens */
 
+static void ask_caller(void *context, const struct address *from)
+{
+    const struct node *token_client = context;
+    ck_assert_int_eq(
+        net_send_stream_message(token_client->net, 0, from, text_bytes("please"), &fixture_error),
+        0);
+}
+
 static void open_token_client(struct node *token_client, struct node *member, int64_t good_for_s)
 {
     char text[SEAL_TOKEN_TEXT_BYTES_MAX];
     const struct net_callbacks callbacks = {.context = token_client,
                                             .on_stream_message = node_on_stream_message,
-                                            .on_stream_failed = node_on_stream_failed};
+                                            .on_stream_failed = node_on_stream_failed,
+                                            .on_caller = ask_caller};
     if (token_client->identity.id == 0)
         seal_random_identity(&token_client->identity);
     seal_token_format(&member->cluster, (uint64_t)(time(NULL) + good_for_s), text);
@@ -148,6 +157,57 @@ START_TEST(test_a_client_is_admitted_while_its_token_is_valid)
     ck_assert_ptr_nonnull(
         strstr(token_client.failed_error.message, "run `shoal token` on a cluster node"));
     ck_assert_uint_eq(bob.messages_count, 1);
+    node_close(&token_client);
+    node_close(&bob);
+}
+END_TEST
+
+static void call_token_client(struct node *token_client, bool behind_nat, int64_t good_for_s)
+{
+    node_open(&alice, 1, NULL); /* Only finds a free port. */
+    token_client->address = alice.address;
+    node_close(&alice);
+    node_open(&bob, 1, &(struct net_config){.behind_nat = behind_nat});
+    bob.echoes = true;
+    open_token_client(token_client, &bob, good_for_s);
+    ck_assert_int_eq(
+        net_listen_for_callers(token_client->net, &token_client->address, &fixture_error), 0);
+    ask(&bob, token_client);
+}
+
+START_TEST(test_a_member_behind_nat_admits_the_client_that_it_calls)
+{
+    struct node token_client = {.net = NULL};
+    call_token_client(&token_client, true, 3600);
+    run_until(token_client.messages_count == 1);
+    ck_assert(bob.last_by_token);
+    ck_assert_uint_eq(bob.last_from, token_client.identity.id);
+    ck_assert_uint_eq(bob.messages_count, 1);
+    node_close(&token_client);
+    node_close(&bob);
+}
+END_TEST
+
+START_TEST(test_a_reversed_connection_needs_a_valid_token)
+{
+    struct node token_client = {.net = NULL};
+    call_token_client(&token_client, true, -1);
+    run_until(token_client.failures_count == 1);
+    ck_assert_uint_eq(stats_of(&bob)->streams_rejected[SEAL_EXPIRED], 1);
+    ck_assert_uint_eq(bob.messages_count + token_client.messages_count, 0);
+    node_close(&token_client);
+    node_close(&bob);
+}
+END_TEST
+
+/* ERROR_DENIED would end the join of a caller that has only a token itself. */
+START_TEST(test_other_callers_learn_that_the_client_has_not_joined)
+{
+    struct node token_client = {.net = NULL};
+    call_token_client(&token_client, false, 3600);
+    run_until(bob.failures_count == 1);
+    ck_assert_int_eq(bob.failed_error.code, ERROR_UNAVAILABLE);
+    ck_assert_uint_eq(bob.messages_count + token_client.messages_count, 0);
     node_close(&token_client);
     node_close(&bob);
 }
@@ -311,6 +371,9 @@ int main(void)
     tcase_add_test(cases, test_known_and_unknown_packet_keys_are_reported);
     tcase_add_test(cases, test_a_removed_key_closes_its_streams);
     tcase_add_test(cases, test_a_client_is_admitted_while_its_token_is_valid);
+    tcase_add_test(cases, test_a_member_behind_nat_admits_the_client_that_it_calls);
+    tcase_add_test(cases, test_a_reversed_connection_needs_a_valid_token);
+    tcase_add_test(cases, test_other_callers_learn_that_the_client_has_not_joined);
     tcase_add_test(cases, test_traffic_from_a_banned_node_is_rejected_and_counted);
     tcase_add_test(cases, test_a_replayed_session_changes_nothing);
     tcase_add_test(cases, test_an_unaddressed_packet_is_accepted_once_per_node);

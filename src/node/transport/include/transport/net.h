@@ -46,6 +46,7 @@ struct net_config {
     /* Closes a gossip connection whose peer stops reading. Default: 15000. */
     uint32_t send_timeout_ms;
     uint32_t connections_max; /* Default: NET_CONNECTIONS_MAX. */
+    bool behind_nat; /* A joining node may reverse a connection that is not for a certain node. */
 };
 
 /* The sender of an authenticated datagram or message. */
@@ -94,6 +95,9 @@ struct net_callbacks {
     /* Reports a datagram with our own ID and a newer boot nonce, which means that another host has
      * our node key. */
     void (*on_duplicate_identity)(void *context, const struct address *from);
+    /* Reports that anyone has connected to a joiner. Messages to that address, with a `to_id` of 0,
+     * use the connection, and arrive if the caller is a member behind NAT. */
+    void (*on_caller)(void *context, const struct address *from);
 };
 
 struct net_stats {
@@ -119,11 +123,15 @@ struct net_stats {
 /* Binds the UDP and TCP sockets. Fails with ERROR_EXISTS if the address is in use. */
 int net_open(uv_loop_t *loop, const struct net_config *config,
              const struct net_callbacks *callbacks, struct net **ret_net, struct error *error);
-/* Opens a transport for a joining node that has only a token. It does not listen. Only
- * `net_send_stream_message`, `net_close`, `on_stream_message` and `on_stream_failed` apply. */
+/* Opens a transport for a joining node that has only a token. Only `net_send_stream_message`,
+ * `net_listen_for_callers`, `net_close`, `on_stream_message`, `on_stream_failed` and `on_caller`
+ * apply. */
 int net_open_joiner(uv_loop_t *loop, const struct seal_cluster *cluster,
                     const struct seal_identity *identity, const struct net_callbacks *callbacks,
                     struct net **ret_net, struct error *error);
+/* Lets members behind NAT connect to a joiner (proto/envelope.md 4.6). Call it at most once. Fails
+ * with ERROR_EXISTS if the address is in use. `net_close` frees the port before it returns. */
+int net_listen_for_callers(struct net *net, const struct address *listen, struct error *error);
 /* Closes everything. The only further callback is the optional `on_closed`, after the memory is
  * freed. The event loop must keep running until then. */
 void net_close(struct net *net, void (*on_closed)(void *context), void *context);
