@@ -44,7 +44,7 @@ static void add_holder(struct ring_view *view, const struct core_member *member)
 {
     const struct wire_member *record = member->record;
     bool is_live = member->status == CORE_MEMBER_ALIVE || member->status == CORE_MEMBER_SUSPECT;
-    if (member->banned || member->status == CORE_MEMBER_LEFT)
+    if (member->banned || member->status == CORE_MEMBER_LEFT || (!is_live && member->superseded))
         return;
     if (!is_live) {
         json_array_append_new(view->unreachable, present_text(record->name));

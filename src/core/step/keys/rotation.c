@@ -359,7 +359,7 @@ struct data_key_step core_data_key_step(const struct core *core)
     bool is_catching_up = core->lacks_state || core->transfer.source != 0;
     ASSERT(member_find(core->members, core->node, &self));
     MEMBERS_FOREACH (view, core->members) {
-        if (view.status == MEMBER_LEFT || core_is_banned(core, view.node))
+        if (!member_is_counted(core, view.node, view.status))
             continue;
         if (!member_status_is_live(view.status))
             step.action = DATA_KEY_DEFER;
