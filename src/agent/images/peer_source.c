@@ -83,7 +83,8 @@ static void choose_peers_on_loop(void *owner, void *context)
     if (loaded != NULL)
         coordinators = (struct ranking){.digest = loaded->digest,
                                         .count_max = RANKING_MAX,
-                                        .architecture = loaded->architecture};
+                                        .architecture = loaded->architecture,
+                                        .prefers_permanent = true};
     if (agent->closing)
         return;
     uint64_t self = ranking_add_members(&coordinators, agent->core);

@@ -46,41 +46,7 @@ uint64_t absence_waited_ms(const struct member_table *table, const struct entry 
                : 0;
 }
 
-void member_restore_absence(struct member_table *table, const struct member_absence *absence,
-                            struct member_output *output)
+void member_review_absences(struct member_table *table)
 {
-    ASSERT(table->started);
-    const uint32_t slot = roster_find(&table->roster, absence->node);
-    struct entry *entry = slot != SLOT_NONE ? roster_at(&table->roster, slot) : NULL;
-    if (entry == NULL || entry->status != MEMBER_UNKNOWN ||
-        entry->record->value.generation != absence->generation ||
-        entry->record->value.incarnation != absence->incarnation)
-        return;
-    change_dead(table, slot, MEMBER_CHANGE_REPORTED, output);
-    absence_begin(table, entry, absence->silent_ms, absence->waited_ms);
-    entry->presumed_dead = true;
-}
-
-/* ---- This node's own absences */
-
-void absence_note_own(struct member_table *table, const struct wire_accuse *accuse, bool is_current,
-                      struct member_output *output)
-{
-    const bool is_downtime =
-        accuse->generation < self_value(table)->generation && !table->knows_downtime;
-    if (accuse->status != WIRE_MEMBER_STATUS_DEAD || accuse->age_s == 0 ||
-        (!is_current && !is_downtime))
-        return;
-    table->knows_downtime |= is_downtime;
-    struct member_output_item *item = output_add(output, MEMBER_WAS_ABSENT, member_self(table));
-    item->change = is_downtime ? MEMBER_CHANGE_RESTARTED : MEMBER_CHANGE_REFUTED;
-    item->absent_ms = (uint64_t)accuse->age_s * 1000;
-}
-
-void absence_tell_restarted(struct member_table *table, uint32_t slot, struct member_output *output)
-{
-    const struct entry *entry = roster_at(&table->roster, slot);
-    struct buf *buf = send_begin(table);
-    if (entry->status == MEMBER_DEAD && entry->evictable && accuse_put(table, slot, buf))
-        send_to(table, slot, MEMBER_VIA_DATAGRAM, buf, false, output);
+    table->needs_review = true;
 }

@@ -197,6 +197,17 @@ static void take_timed_ack(const struct member_table *table, struct peer *peer, 
     peer->trips_ms[0] = (uint16_t)min_u64(table->now_ms - peer->unanswered_ms, UINT16_MAX);
 }
 
+/* Call this when a live member has acknowledged a ping. See `member_review_absences`. */
+static void review_absences_with(struct member_table *table, uint32_t slot,
+                                 struct member_output *output)
+{
+    const struct entry *entry = roster_at(&table->roster, slot);
+    const struct address address = record_address(entry->record);
+    if (table->needs_review && table->roster.lost.count > 0)
+        exchange_start(table, entry_node(entry), &address, output);
+    table->needs_review = false;
+}
+
 static void take_response(struct member_table *table, uint32_t slot, const struct wire_ack *ack,
                           enum member_via via, struct member_output *output)
 {
@@ -218,6 +229,8 @@ static void take_response(struct member_table *table, uint32_t slot, const struc
         take_round_trip(table, entry->peer, inquiry);
     if (probed && via == MEMBER_VIA_DATAGRAM)
         clock_health(table, -1);
+    if (probed)
+        review_absences_with(table, slot, output);
     note_alive(table, slot, true, output);
 }
 

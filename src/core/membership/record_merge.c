@@ -125,6 +125,15 @@ static void renew_live(struct member_table *table, uint32_t slot, bool direct, b
         verify_open(table, slot, output); /* Verify a restart that a peer reported. */
 }
 
+/* Tells a dead member that has restarted how long it was absent. It had nothing to refute. */
+static void tell_restarted(struct member_table *table, uint32_t slot, struct member_output *output)
+{
+    const struct entry *entry = roster_at(&table->roster, slot);
+    struct buf *buf = send_begin(table);
+    if (entry->status == MEMBER_DEAD && entry->evictable && accuse_put(table, slot, buf))
+        send_to(table, slot, MEMBER_VIA_DATAGRAM, buf, false, output);
+}
+
 static enum member_verdict take_newer(struct member_table *table, uint32_t slot,
                                       const struct wire_member *value, bool direct,
                                       uint64_t from_node, bool spread, struct member_output *output)
@@ -136,7 +145,7 @@ static enum member_verdict take_newer(struct member_table *table, uint32_t slot,
     bool changed = !record_same_content(value, &entry->record->value);
     enum member_status status_old = (enum member_status)entry->status;
     if (value->generation > entry->record->value.generation)
-        absence_tell_restarted(table, slot, output);
+        tell_restarted(table, slot, output);
     roster_replace(&table->roster, slot, record_new(table->roster.shared, value));
     entry->needs_broadcast = spread;
     if (value->status == WIRE_MEMBER_STATUS_LEFT) {
@@ -261,4 +270,19 @@ enum member_verdict record_receive(struct member_table *table, uint64_t from_nod
     if (direct && via == MEMBER_VIA_STREAM)
         exchange_record_arrived(table, from_node, output);
     return verdict;
+}
+
+void member_restore_absence(struct member_table *table, const struct member_absence *absence,
+                            struct member_output *output)
+{
+    ASSERT(table->started);
+    const uint32_t slot = roster_find(&table->roster, absence->node);
+    struct entry *entry = slot != SLOT_NONE ? roster_at(&table->roster, slot) : NULL;
+    if (entry == NULL || entry->status != MEMBER_UNKNOWN ||
+        entry->record->value.generation != absence->generation ||
+        entry->record->value.incarnation != absence->incarnation)
+        return;
+    change_dead(table, slot, MEMBER_CHANGE_REPORTED, output);
+    absence_begin(table, entry, absence->silent_ms, absence->waited_ms);
+    entry->presumed_dead = true;
 }

@@ -79,6 +79,22 @@ static enum member_verdict query_for_self(struct member_table *table, uint64_t f
     return MEMBER_UNKNOWN_NODE;
 }
 
+/* Reports MEMBER_WAS_ABSENT if the accusation of this node is the first word of an absence.
+ * `is_current` means that it cites this node's present record. */
+static void note_own_absence(struct member_table *table, const struct wire_accuse *accuse,
+                             bool is_current, struct member_output *output)
+{
+    const bool is_downtime =
+        accuse->generation < self_value(table)->generation && !table->knows_downtime;
+    if (accuse->status != WIRE_MEMBER_STATUS_DEAD || accuse->age_s == 0 ||
+        (!is_current && !is_downtime))
+        return;
+    table->knows_downtime |= is_downtime;
+    struct member_output_item *item = output_add(output, MEMBER_WAS_ABSENT, member_self(table));
+    item->change = is_downtime ? MEMBER_CHANGE_RESTARTED : MEMBER_CHANGE_REFUTED;
+    item->absent_ms = (uint64_t)accuse->age_s * 1000;
+}
+
 enum member_verdict self_accused(struct member_table *table, uint64_t from_node,
                                  const struct address *from_address,
                                  const struct wire_accuse *accuse, struct member_output *output)
@@ -92,7 +108,7 @@ enum member_verdict self_accused(struct member_table *table, uint64_t from_node,
         accuse->generation == value->generation && accuse->incarnation == value->incarnation;
     bool never_published =
         accuse->generation == value->generation && accuse->incarnation > value->incarnation;
-    absence_note_own(table, accuse, current, output);
+    note_own_absence(table, accuse, current, output);
     if (current) {
         table->stats.refutations++;
         clock_health(table, 1); /* Being suspected lowers local health (Lifeguard 4.1). */

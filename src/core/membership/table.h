@@ -158,6 +158,7 @@ struct member_table {
      * before. */
     boot_ms_t deaf_since_boot_ms;
     uint64_t deaf_ms;
+    bool needs_review;   /* See `member_review_absences`. */
     bool knows_downtime; /* A peer has reported the absence of an earlier run. */
     uint32_t heal_count;
     size_t contacts_count; /* Number of contact attempts in progress, used to pace new ones. */
@@ -207,13 +208,6 @@ void absence_begin(struct member_table *table, struct entry *entry, uint64_t sil
                    uint64_t waited_ms);
 /* Returns `waited_ms` of `struct member_view`. */
 uint64_t absence_waited_ms(const struct member_table *table, const struct entry *entry);
-/* Reports MEMBER_WAS_ABSENT if the accusation of this node is the first word of an absence.
- * `is_current` means that it cites this node's present record. */
-void absence_note_own(struct member_table *table, const struct wire_accuse *accuse, bool is_current,
-                      struct member_output *output);
-/* Tells a dead member that has restarted how long it was absent. It had nothing to refute. */
-void absence_tell_restarted(struct member_table *table, uint32_t slot,
-                            struct member_output *output);
 /* Leaves a stall of this process out of the listening time. */
 void absence_skip_stall(struct member_table *table, uint64_t stall_ms);
 

@@ -24,6 +24,9 @@ static void fill_view(const struct member_table *table, uint32_t slot, struct me
     bool accused = entry->status == MEMBER_SUSPECT || entry->status == MEMBER_DEAD;
     if (inquiry == NULL || !accused)
         return;
+    ret->is_restarting = entry->status == MEMBER_DEAD && !entry->evictable &&
+                         !entry->presumed_dead &&
+                         (inquiry->refused || entry->record->value.restarting);
     ret->accusers_count = inquiry->accusers_count;
     for (uint32_t i = 0; i < inquiry->accusers_count; i++)
         ret->accusers[i] = inquiry->accusers[i];

@@ -85,8 +85,11 @@ struct control_view control_view_between_steps(const struct core *core)
         .halved_boot_ms = side_is_at_most_half(core) && !strong_sees_majority(core)
                               ? core->side.death_boot_ms
                               : 0,
-        .absent_ms = core->flapping.absent_ms,
-        .flapping_ms = core->flapping.episode_ms,
+        .flapping = {.episode_ms = core->flapping.episode_ms,
+                     .absent_ms = core->flapping.absent_ms,
+                     .present_ms = core->flapping.present_ms,
+                     .last_ms = core->flapping.last_ms,
+                     .calm_ms = core->flapping.calm_ms},
         .voters_count = registers_roster(core->registers)->voters_count,
         .is_alone = strong_is_alone(core),
         .voter_lineage = strong_voter_lineage(core),

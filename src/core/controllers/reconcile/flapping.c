@@ -1,4 +1,4 @@
-/* Gives up the pods of this node while it flaps (docs/adr/0329). A pod leaves once the node's
+/* Gives up the pods of this node while it flaps (docs/adr/0306). A pod leaves once the node's
  * absences add up to the time that other nodes would have waited for it in one piece, and only if
  * it can run elsewhere. */
 #include "base/minmax.h"
@@ -32,13 +32,18 @@ static bool has_steady_node(const struct control_view *view, const struct model_
     return false;
 }
 
-/* Only the absences in the pod's lifetime count, and its wait is that of the first one. */
+/* The absences count for no more than the pod's lifetime, without the time before and after the
+ * last one. A pod that has seen only that one therefore stays. Its wait is that of the first
+ * absence. */
 static bool has_waited(const struct control_view *view, const struct pod_info *info,
                        struct silence_cost cost)
 {
     const uint64_t age_ms = view->now.wall_ms - min_u64(info->created_wall_ms, view->now.wall_ms);
-    cost.age_ms = age_ms - min_u64(age_ms, view->flapping_ms);
-    return min_u64(view->absent_ms, age_ms) >= silence_wait_ms(cost);
+    uint64_t exposed_ms = age_ms - min_u64(age_ms, view->flapping.present_ms);
+    exposed_ms -=
+        min_u64(exposed_ms - min_u64(exposed_ms, view->flapping.last_ms), view->flapping.calm_ms);
+    cost.age_ms = age_ms - min_u64(age_ms, view->flapping.episode_ms);
+    return min_u64(view->flapping.absent_ms, exposed_ms) >= silence_wait_ms(cost);
 }
 
 /* The pod follows its volume, which is handed over as that of an unhealthy node is. */
@@ -70,10 +75,14 @@ void flapping_reconcile(const struct reconcile_context *ctx, struct control_pod 
     if (volumes.node != 0) {
         if (may_leave_with_volume(ctx, info, &volumes))
             pod_evict(ctx, pod, CAUSE_TAINT, REASON);
-    } else if (workload->on_silence == SILENCE_START_SPARE && slot->running > 1) {
-        pod_mark_moves(ctx, pod, true, 0); /* The spare stays, although it is younger. */
-    } else if (silence_wait_ms(cost) > 0 && has_waited(view, info, cost) &&
-               has_steady_node(view, workload->spec)) {
-        pod_evict(ctx, pod, CAUSE_TAINT, REASON);
+        return;
     }
+    const bool is_due = silence_wait_ms(cost) > 0 && has_waited(view, info, cost) &&
+                        has_steady_node(view, workload->spec);
+    /* A pod that may have a spare serves until that is Ready, and loses to it although it is
+     * older. */
+    if (workload->on_silence == SILENCE_START_SPARE && (is_due || slot->running > 1))
+        pod_mark_moves(ctx, pod, true, 0);
+    else if (is_due)
+        pod_evict(ctx, pod, CAUSE_TAINT, REASON);
 }

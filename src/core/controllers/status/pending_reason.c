@@ -159,7 +159,7 @@ static void unreachable_describe(const struct control_view *view,
     }
     describe_remedy(view, "delete the pod or ", text);
     if (workload->leased)
-        buf_append_text(text, " (its lease must still expire)");
+        buf_append_text(text, " (--node-is-off also ends its lease)");
 }
 
 /* Appends what a vacancy may not do until `end_boot_ms`. Returns false if that time has come. */

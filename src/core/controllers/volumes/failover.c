@@ -127,7 +127,10 @@ static bool awaits_handover(const struct control_view *view, const struct tracke
     const struct place_health health = node_health(view, binding->node);
     const bool is_complete =
         volume->replica.idle_id != 0 && volume->replica.idle_id == volume->plan.idle_id;
-    return health.evacuates && !binding->promoting &&
+    /* A node that flaps can finish its promotion, and may have the newest data. */
+    if (binding->promoting)
+        return health.evacuates && health.fault == NODE_HEALTHY;
+    return health.evacuates &&
            (!binding->leased || (health.fault < NODE_DISK_STUCK && !is_complete));
 }
 

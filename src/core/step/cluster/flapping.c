@@ -1,4 +1,4 @@
-/* Notices that this node keeps leaving and returning (docs/adr/0329).
+/* Notices that this node keeps leaving and returning (docs/adr/0306).
  *
  * Each return ends the waits of the other nodes and renews this node's leases. A node that is back
  * for a few seconds every minute would therefore keep its work, and do almost none of it. Only the
@@ -20,12 +20,14 @@
 #define PENALTY_STEP_MS_MAX   100000
 #define PENALTY_THRESHOLD_MS  120000
 #define PENALTY_MS_MAX        160000
+/* A single disturbance of up to 45 s is not flapping, however often it is interrupted. */
+#define EPISODE_MS_MIN 50000
 /* The node stops counting as flapping at this penalty, after at most two minutes. */
 #define PENALTY_REUSE_MS 40000
 
-/* The value has the penalty, the absent time, the episode's length and a byte for the verdict. */
+/* The value has the four times of `struct flapping`, and a byte for the verdict. */
 #define FLAPPING_KEY   EFFECT_META_PREFIX "flapping"
-#define FLAPPING_BYTES 25
+#define FLAPPING_BYTES 33
 /* After a restart, the penalty is too high by at most this much. */
 #define STORE_EVERY_MS 10000
 
@@ -36,39 +38,49 @@ void flapping_restore(struct core *core, struct bytes key, struct bytes payload)
             (struct flapping){.penalty_ms = min_u64(load_be(payload.data, 8), PENALTY_MS_MAX),
                               .absent_ms = load_be(payload.data + 8, 8),
                               .episode_ms = load_be(payload.data + 16, 8),
-                              .is_flapping = payload.data[24] != 0};
+                              .present_ms = load_be(payload.data + 24, 8),
+                              .is_flapping = payload.data[32] != 0};
 }
 
 static void store_flapping(struct core *core)
 {
     const struct flapping *state = &core->flapping;
-    uint8_t record[FLAPPING_BYTES] = {[24] = state->is_flapping};
+    uint8_t record[FLAPPING_BYTES] = {[32] = state->is_flapping};
     store_be(record, state->penalty_ms, 8);
     store_be(record + 8, state->absent_ms, 8);
     store_be(record + 16, state->episode_ms, 8);
+    store_be(record + 24, state->present_ms, 8);
     effects_persist(core->effects, ++core->persist_sequence, EFFECT_TABLE_META,
                     bytes_of_string(FLAPPING_KEY),
                     (struct bytes){record, state->penalty_ms > 0 ? sizeof(record) : 0});
 }
 
-/* Of two equal sides, each finds the other absent. A report therefore counts only if this node was
- * in a minority, asleep or not running. */
+/* Of two equal sides, each finds the other absent. Where such a split is possible, a report
+ * therefore counts only if this node was in a minority, asleep or not running. */
 static void add_reported_absence(struct core *core)
 {
     struct flapping *state = &core->flapping;
     const uint64_t absent_ms = state->reported_ms;
     state->reported_ms = 0;
-    if (!state->was_down && core->side.state == SIDE_MAJORITY)
+    if (!state->was_down && core->side.state == SIDE_MAJORITY && core->permanent_count % 2 == 0)
         return;
-    state->absent_ms += absent_ms;
-    state->episode_ms = max_u64(state->episode_ms, state->absent_ms);
+    /* A node takes seconds to notice that it is cut off, and has counted those as present. */
+    const uint64_t unnoticed_ms = state->was_down || state->absent_ms == 0
+                                      ? 0
+                                      : absent_ms - min_u64(absent_ms, state->noticed_ms);
+    state->absent_ms += absent_ms + min_u64(unnoticed_ms, state->present_ms) / 2;
+    state->last_ms = absent_ms;
+    state->calm_ms = state->present_ms;
+    state->present_ms = state->noticed_ms = 0;
+    if (state->penalty_ms == 0 || state->was_down) /* Otherwise the episode has included it. */
+        state->episode_ms += absent_ms;
     state->penalty_ms =
         min_u64(state->penalty_ms + min_u64(PENALTY_PER_ABSENT_MS * absent_ms, PENALTY_STEP_MS_MAX),
                 PENALTY_MS_MAX);
-    state->is_flapping |= state->penalty_ms >= PENALTY_THRESHOLD_MS;
+    state->is_flapping |=
+        state->penalty_ms >= PENALTY_THRESHOLD_MS && state->episode_ms >= EPISODE_MS_MIN;
     store_flapping(core);
-    if (state->is_flapping)
-        records_schedule_node(core, core->node);
+    core->members_changed |= state->is_flapping;
 }
 
 static void decay_penalty(struct core *core, uint64_t elapsed_ms)
@@ -76,9 +88,14 @@ static void decay_penalty(struct core *core, uint64_t elapsed_ms)
     struct flapping *state = &core->flapping;
     const uint64_t before_ms = state->penalty_ms;
     state->episode_ms += elapsed_ms;
-    if (core->side.state == SIDE_MINORITY || elapsed_ms >= SIDE_PAUSE_MS)
+    if (core->side.state == SIDE_MINORITY || elapsed_ms >= SIDE_PAUSE_MS) {
+        state->noticed_ms += elapsed_ms;
         return;
+    }
     state->penalty_ms -= min_u64(elapsed_ms, before_ms);
+    const uint64_t relief_ms = (state->present_ms + elapsed_ms) / 2 - state->present_ms / 2;
+    state->absent_ms -= min_u64(relief_ms, state->absent_ms);
+    state->present_ms += elapsed_ms;
     state->is_flapping &= state->penalty_ms > PENALTY_REUSE_MS;
     if (state->penalty_ms == 0)
         state->absent_ms = state->episode_ms = 0;
@@ -102,7 +119,6 @@ static void publish_flapping(struct core *core)
     record.flapping = is_shown;
     swim_update_self(core, &record);
     core->members_changed = true;
-    records_schedule_node(core, core->node);
 }
 
 /* The decay needs no wakeup, because probes cause several steps per second. */
@@ -119,4 +135,6 @@ void flapping_settle(struct core *core)
         add_reported_absence(core);
     if (core->leave.step <= LEAVE_HANDOVER)
         publish_flapping(core);
+    if (state->is_flapping && core->members_changed) /* The nodes that can take its pods return. */
+        records_schedule_node(core, core->node);
 }

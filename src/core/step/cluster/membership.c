@@ -11,6 +11,7 @@
 #include "placement/eligibility.h"
 #include "src/core/step/cluster/cluster.h"
 #include "src/core/step/controllers.h"
+#include "src/core/step/members/links.h"
 #include "src/core/step/members/members.h"
 #include "src/core/step/members/paths.h"
 #include "src/core/step/records/records.h"
@@ -160,6 +161,7 @@ static void member_changed(struct core *core, const struct member_output_item *i
     if (item->was_temporary != view.record->temporary && is_live_status(item->status_old))
         coordinator_members_changed(core, view.record->temporary ? 0 : item->node);
     if (item->status_new == MEMBER_ALIVE && item->status_old != MEMBER_ALIVE) {
+        core->absences.has_all_peers = false;
         roster_reset_announce(core, item->node);
         sole_voter_peer_returned(core);
     }

@@ -18,8 +18,12 @@ struct bans {
 /* This node's own history of absences. See cluster/flapping.c. */
 struct flapping {
     uint64_t penalty_ms;
-    /* Since the penalty was last 0: how long the node was absent, and how much time has passed. */
-    uint64_t absent_ms, episode_ms;
+    /* Since the penalty was last 0: how much time has passed, and how long the node was absent,
+     * less half of the time that it was present. */
+    uint64_t episode_ms, absent_ms;
+    /* Since the last absence: the time that counted as present, and the rest. */
+    uint64_t present_ms, noticed_ms;
+    uint64_t last_ms, calm_ms; /* The last absence's length, and the time present before it. */
     bool is_flapping;
     /* An absence that a peer has reported in this step, and whether it was that of an earlier run.
      */

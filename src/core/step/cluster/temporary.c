@@ -1,4 +1,4 @@
-/* Applies this node's --temporary setting to its member record (docs/adr/0328).
+/* Applies this node's --temporary setting to its member record (docs/adr/0327).
  *
  * A temporary node counts toward no majority. If nodes could change the setting freely, those on
  * the small side of a partition could declare themselves permanent, and both sides would act. A

@@ -86,6 +86,9 @@ void absences_start(struct core *core)
                                                             (list.data[8] != 0 ? downtime_ms : 0)};
         member_restore_absence(core->members, &absence, &core->member_output);
     }
+    struct member_stats stats;
+    member_stats(core->members, &stats);
+    absences->has_all_peers = stats.dead_count > 0 && stats.unknown_count == 0;
     absences->list_hash = list.size_bytes > 0; /* Differs from any list that can follow. */
     buf_fini(&absences->stored_list);
 }

@@ -1,4 +1,4 @@
-/* What this node knows about absent nodes outlives its agent (docs/adr/0327). */
+/* What this node knows about absent nodes outlives its agent (docs/adr/0306). */
 #ifndef SHOAL_STEP_MEMBERS_ABSENCES_H
 #define SHOAL_STEP_MEMBERS_ABSENCES_H
 
@@ -7,6 +7,8 @@
 struct absences {
     /* Between `absences_restore` and the start: the stored list, and the nodes with their pods. */
     struct buf stored_list, stored_pods;
+    /* All peers were absent when the last agent stopped, and none has returned. */
+    bool has_all_peers;
     uint64_t *changed_nodes; /* Their pods have to be stored again, or deleted. */
     size_t changed_count, changed_capacity;
     uint64_t revision;  /* The `member_revision` that `list_hash` reflects. */

@@ -33,6 +33,7 @@ static void note_dead(struct core *core, size_t index, bool is_temporary)
     core->unknown_count += view.is_presumed_dead;
     if (is_temporary)
         return;
+    side->restarting_count += view.is_restarting;
     side->death_boot_ms = max_u64(
         side->death_boot_ms, core->now.boot_ms - min_u64(view.waited_ms, core->now.boot_ms - 1));
     if (due_boot_ms <= core->now.boot_ms)
@@ -51,7 +52,7 @@ static void list_candidates(struct core *core)
     core->has_no_execute_taints = false;
     core->expected_count = core->permanent_count = core->live_temporary_count = 0;
     core->oldest_schema = members_oldest(core)->schema;
-    core->side.long_dead_count = 0;
+    core->side.long_dead_count = core->side.restarting_count = 0;
     core->side.recount_boot_ms = core->side.death_boot_ms = 0;
     for (size_t i = 0, at = 0; i < member_count(core->members); i++) {
         enum member_status status;

@@ -1,5 +1,6 @@
 #include "src/core/step/members/links.h"
 
+#include "base/address_scope.h"
 #include "base/assert.h"
 #include "base/big_endian.h"
 #include "base/bytes.h"
@@ -387,9 +388,20 @@ void link_status_changed(struct core *core, uint64_t node)
     announce_link(core, &old, link);
 }
 
-/* `is_natural` means that both nodes are behind NAT, where a relay is no fault. */
-static void settle_link(const struct core *core, struct link *link, bool is_natural)
+/* A node behind NAT cannot be expected to reach the private address of another site. */
+static bool may_be_apart(const struct wire_member *a, const struct wire_member *b)
 {
+    return (a->behind_nat && !ip_is_public(b->address.ip)) ||
+           (b->behind_nat && !ip_is_public(a->address.ip));
+}
+
+/* A relay is no fault if both nodes are behind NAT, or if they have always been apart. */
+static void settle_link(const struct core *core, struct link *link, const struct wire_member *peer)
+{
+    struct member_view own;
+    ASSERT(member_find(core->members, core->node, &own));
+    const struct wire_member *self = own.record;
+    const bool is_natural = peer->behind_nat && self->behind_nat;
     const bool is_expected = is_natural && link->direct_boot_ms == 0 && link->own_relay != 0;
     const bool lacks_datagrams = is_expected || is_lost(core, &link->datagrams);
     const bool lacks_streams = is_expected || is_lost(core, &link->streams);
@@ -399,8 +411,10 @@ static void settle_link(const struct core *core, struct link *link, bool is_natu
         link->path = lacks_datagrams ? CORE_PATH_STREAM : CORE_PATH_DATAGRAM;
         link->relay = lacks_streams ? link->own_relay : 0;
     }
-    link->needs_udp = !is_natural && has_lasted(core, &link->datagrams, WARNING_MS);
-    link->needs_tcp = !is_natural && has_lasted(core, &link->streams, WARNING_MS);
+    const bool is_fault = !is_natural && !(link->path == CORE_PATH_RELAY &&
+                                           link->direct_boot_ms == 0 && may_be_apart(self, peer));
+    link->needs_udp = is_fault && has_lasted(core, &link->datagrams, WARNING_MS);
+    link->needs_tcp = is_fault && has_lasted(core, &link->streams, WARNING_MS);
 }
 
 void link_take_round(struct core *core, const struct member_view *peer, struct link_round round)
@@ -427,6 +441,6 @@ void link_take_round(struct core *core, const struct member_view *peer, struct l
     count_round(core, &link->relays, round.relay != 0);
     if (round.relay != 0 || is_lost(core, &link->relays))
         link->own_relay = round.relay;
-    settle_link(core, link, peer->record->behind_nat && core->config.self.behind_nat);
+    settle_link(core, link, peer->record);
     announce_link(core, &old, link);
 }

@@ -34,12 +34,14 @@ static uint64_t seed_of(const char *key, const char *companion_key)
     return hash64_string(key, 0);
 }
 
+#define SCORE_PERMANENT (UINT64_C(1) << 63)
+
 /* Temporary nodes come last, and before them those behind NAT. The record alone decides that,
  * because the view hash covers it. */
 static uint64_t score_of(uint64_t seed, const struct member_view *view)
 {
-    return (uint64_t)!view->record->temporary << 63 | (uint64_t)!view->record->behind_nat << 62 |
-           hash64_pair(seed, view->node) >> 2;
+    return (view->record->temporary ? 0 : SCORE_PERMANENT) |
+           (uint64_t)!view->record->behind_nat << 62 | hash64_pair(seed, view->node) >> 2;
 }
 
 static bool may_coordinate(const struct core *core, const struct member_view *view)
@@ -81,6 +83,9 @@ struct preference_list coordinator_list(const struct core *core, const char *key
         }
     }
     ASSERT(list.count > 0);
+    /* A write waits for the nodes in its list, and a temporary node may vanish at any time. */
+    while ((scores[list.count - 1] & SCORE_PERMANENT) != (scores[0] & SCORE_PERMANENT))
+        list.count--;
     list.preferred_count = list.count;
     return list;
 }

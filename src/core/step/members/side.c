@@ -23,10 +23,11 @@ static bool is_under_half(const struct core *core, size_t count)
             majority_is_lost(core));
 }
 
+/* A node whose agent is restarting counts, because its silence is no sign of a partition. */
 static size_t count_live_permanent(const struct core *core)
 {
     const size_t count = member_live_count(core->members);
-    return count - min_u64(count, core->live_temporary_count);
+    return count - min_u64(count, core->live_temporary_count) + core->side.restarting_count;
 }
 
 static size_t count_suspected_permanent(const struct core *core)
@@ -62,6 +63,8 @@ static void enter_side(struct core *core, enum side_state state, size_t reachabl
     core->side.state = state;
     core->side.since_boot_ms = core->now.boot_ms;
     member_set_listening(core->members, state != SIDE_MINORITY);
+    if (state == SIDE_RETURNING)
+        member_review_absences(core->members);
     core->candidates_stale = true; /* For `death_boot_ms`. */
     core->absences.refresh_boot_ms = core->now.boot_ms;
     effects_trace(core->effects, "%zu of %zu %snodes are reachable: failover %s", reachable_count,

@@ -31,6 +31,7 @@ struct side {
     /* How many of `permanent_count` have long been dead, and when that next rises (0 for never). */
     size_t long_dead_count;
     boot_ms_t recount_boot_ms;
+    size_t restarting_count; /* Of the permanent members. */
     /* What the controllers were last told. */
     bool was_minority;
     uint32_t incarnation;

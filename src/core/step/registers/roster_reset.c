@@ -189,7 +189,7 @@ void roster_reset_advise(const struct core *core, struct buf *message)
     buf_printf(message, ". %s `shoal node remove %.*s`",
                core->sole_voter.state == SOLE_VOTER_WAITING
                    ? "This voter waits for its peer, which may have taken over. If that is off, run"
-                   : "They may still be running. If they are gone, power them off and run",
+                   : "They may be running. If lost, power them off and take over with",
                (int)shown_bytes, buf_text(&names));
 }
 

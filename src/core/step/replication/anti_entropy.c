@@ -80,7 +80,7 @@ void rounds_assume_synced(struct core *core)
                        !core->transfer.is_behind && paths_have_heard_stream(core) &&
                        member_live_count(core->members) > 1;
     swim_refresh_candidates(core);
-    const bool are_all_absent = member_count(core->members) > 1 && core->unknown_count == 0;
+    const bool are_all_absent = core->absences.has_all_peers && core->unknown_count == 0;
     const bool nobody =
         member_live_count(core->members) <= 1 && (are_all_absent || swim_start_hold_over(core));
     core->side.lacks_assignments |= nobody && !core->synced && !are_all_absent;

@@ -88,8 +88,12 @@ struct control_view {
     boot_ms_t side_since_boot_ms;
     /* Since when it has waited with half of the nodes, but without most voters; otherwise 0. */
     boot_ms_t halved_boot_ms;
-    /* If this node flaps: how long it has been absent in total, and since how long ago. */
-    uint64_t absent_ms, flapping_ms;
+    struct {
+        uint64_t episode_ms;       /* Since the first of this node's recent absences began. */
+        uint64_t absent_ms;        /* Their length, less half of the time between them. */
+        uint64_t present_ms;       /* Since the last one ended. */
+        uint64_t last_ms, calm_ms; /* The last one's length, and the time present before it. */
+    } flapping;
     bool voters_work; /* Most voters are up and can write. Known only on an unhealthy node. */
     bool is_alone;    /* This node is the only member and the only voter. */
     size_t voters_count;

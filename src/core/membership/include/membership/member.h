@@ -170,6 +170,7 @@ struct member_view {
     bool evictable;
     /* An earlier run or a peer found it dead long ago, and this node is still checking that. */
     bool is_presumed_dead;
+    bool is_restarting;      /* Dead but not evictable, and only its agent has stopped. */
     boot_ms_t since_boot_ms; /* When the status last changed, which may be before the start. */
     uint64_t waited_ms; /* How much of the time since its death this node was listening; or 0. */
     boot_ms_t last_heard_boot_ms; /* When its last packet arrived; 0 if never. */
@@ -236,6 +237,9 @@ bool member_is_unheard(const struct member_table *table);
 /* Pauses or resumes `waited_ms` of all members, which is also the age that this node reports for
  * their deaths. A new table is listening. */
 void member_set_listening(struct member_table *table, bool is_listening);
+/* Exchanges the list of members with the next peer that responds, if any member is dead. Such a
+ * member may have been back while this node was not listening. */
+void member_review_absences(struct member_table *table);
 /* Returns how often this process stalled for more than two periods (proto/gossip.md 4.8). O(1). */
 uint64_t member_gaps(const struct member_table *table);
 
