@@ -94,7 +94,7 @@ const struct cli_option agent_command_options[] = {
      .value = "CIDR",
      .help = "Service range of a new cluster (default: 10.96.0.0/12, unless the host uses it)"},
     {.name = "temporary",
-     .help = "The machine comes and goes, so it never votes and counts toward no majority"},
+     .help = "The node comes and goes, so it never votes and counts toward no majority"},
     {.name = "encrypt-pods", .help = "Require WireGuard for pod traffic between nodes"},
     {.name = "safe-mode",
      .help = "Run only gossip and the API, to edit or delete an object that crashes agents"},

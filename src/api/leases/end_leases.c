@@ -1,4 +1,4 @@
-/* Ends the leases of a node that an administrator has confirmed as off (docs/adr/0330).
+/* Ends the leases of a node that an administrator has confirmed as off (docs/adr/0307).
  *
  * Each lease is released once, by its token. The confirmation is not stored, so it cannot affect a
  * lease that the node acquires after it has returned. The voters reject the release if the node
@@ -10,6 +10,7 @@
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
 #include "model/object/volume_policy.h"
+#include "src/api/auth/authorize.h"
 #include "src/api/leases/leases.h"
 #include "src/api/nodes/nodes.h"
 #include "src/api/request/request.h"
@@ -104,12 +105,21 @@ static void on_leases_listed(void *user, enum error_code code, const char *messa
         respond_error(request, code, message);
         return;
     }
+    const char *text = string_or_empty(request_query(request, "node"));
+    bool is_found = false;
+    CORE_MEMBERS_FOREACH (member, request->api->host.core)
+        is_found = is_found || is_silent_and_named(member, text);
+    if (!is_found) {
+        respond_failure(request, 404, "NotFound", NULL, "no node \"%.80s\" is dead or removed",
+                        text);
+        return;
+    }
     struct ending *ending = request->pending.state;
     wire_arena_init(&arena, ARENA_BYTES_MAX);
     const bool is_decoded = wire_register_response_decode(encoded, &arena, &response) == WIRE_OK;
     for (size_t i = 0; is_decoded && i < response.records_count; i++) {
         const struct wire_register_record *record = &response.records[i];
-        if (is_held_by(request->api->host.core, record, request_query(request, "node")))
+        if (is_held_by(request->api->host.core, record, text))
             json_array_append_new(ending->leases,
                                   json_pack("{s:o, s:I}", "name", present_text(record->key),
                                             "token", (json_int_t)record->value.lease.token));
@@ -129,15 +139,6 @@ static void ending_fini(void *state)
 void leases_end_handle(struct api_request *request)
 {
     const struct api_host *host = &request->api->host;
-    const char *text = string_or_empty(request_query(request, "node"));
-    bool is_found = false;
-    CORE_MEMBERS_FOREACH (member, host->core)
-        is_found = is_found || is_silent_and_named(member, text);
-    if (!is_found) {
-        respond_failure(request, 404, "NotFound", NULL, "no node \"%.80s\" is dead or removed",
-                        text);
-        return;
-    }
     const struct core_register_request strong = {.verb = CORE_REGISTER_LIST};
     const struct core_request list = {.verb = CORE_REGISTER, .key = "", .strong = &strong};
     struct ending *ending =

@@ -128,9 +128,7 @@ static int explain_takeover(struct removal *removal, struct error *error)
     fputs("There is no majority of the voters, so this node takes over the vote.\n"
           "  Writes that have reached none of the remaining nodes are lost.\n",
           removal->cli->io.out);
-    if (json_object_size(removal->takeover) > 1)
-        fputs("  Old voters must not start together where they cannot reach this node.\n",
-              removal->cli->io.out);
+    fputs("  Old voters must not start where they cannot reach this node.\n", removal->cli->io.out);
     removal->needs_off = true;
     return 0;
 }
@@ -257,6 +255,11 @@ static int end_leases_of(const struct removal *removal, const char *name, const 
     struct error failure = ERROR_INIT;
     while (request_end_of_leases(removal->client, node, !removal->is_off, &response, &failure) <
            0) {
+        if (removal->is_off && failure.code == ERROR_DENIED)
+            fprintf(
+                removal->cli->io.err,
+                "Warning: only an administrator can end the leases of %s, so they must expire.\n",
+                name);
         if (!removal->is_off || failure.code == ERROR_NOT_FOUND || failure.code == ERROR_DENIED)
             return 0;
         if (client_now_ms(removal->client) >= until_ms) {

@@ -82,11 +82,15 @@ static void show_nodes(struct status *status)
 {
     table_auto_t table = TABLE_INIT;
     TABLE_COLUMNS(&table, "NODE", "STATE", "FOR", "ADDRESS", "CPU", "MEMORY", "PODS");
-    bool has_gpus = false;
-    JSON_ARRAY_FOREACH (node, status->nodes)
+    bool has_gpus = false, has_temporary = false;
+    JSON_ARRAY_FOREACH (node, status->nodes) {
         has_gpus |= status_count_gpus(field_at(node, "status.allocatable")) > 0;
+        has_temporary |= field_true(node, "status.shoal.temporary");
+    }
     if (has_gpus)
         table_column(&table, "GPUS");
+    if (has_temporary)
+        table_column(&table, "TEMPORARY");
     JSON_ARRAY_FOREACH (node, status->nodes) {
         const json_t *ready = field_find(field_at(node, "status.conditions"), "type", "Ready");
         const bool is_joining = string_equal(field_text(ready, "reason"), "NotSynchronized");
@@ -108,6 +112,9 @@ static void show_nodes(struct status *status)
         add_amounts(node, &table);
         if (has_gpus)
             add_gpus(node, &table);
+        if (has_temporary)
+            table_cell(&table, TONE_NONE, "%s",
+                       field_true(node, "status.shoal.temporary") ? "yes" : "no");
     }
     table_print(&table, status->cli, true);
 }
