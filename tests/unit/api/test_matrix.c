@@ -146,6 +146,7 @@ static const struct {
     {"GET /shoal/v1/revocations", "aO"},
     {"GET /shoal/v1/revocations/here", OWNER "p"},
     {"GET /shoal/v1/rollback", OWNER},
+    {"POST /shoal/v1/leases/end", OWNER},
     {"GET /shoal/v1/roster/reset", OWNER},
     {"POST /shoal/v1/roster/reset", OWNER},
     {"GET /shoal/v1/servers", "vea" CLUSTER},

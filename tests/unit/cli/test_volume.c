@@ -383,8 +383,12 @@ END_TEST
 #define DRY_RUN(causes)                                                                            \
     RESPONSE(REMOVAL("m2", "true", "true"),                                                        \
              "{\"details\":{\"name\":\"m2\",\"uid\":\"2\",\"causes\":[" causes "]}}")
-#define DB_KEY        "\"persistentvolumeclaims/default/db\""
-#define CAUSE(reason) "{\"reason\":\"" reason "\",\"field\":" DB_KEY ",\"message\":\"a loss\"}"
+#define END_LEASES(query, leases)                                                                  \
+    RESPONSE("POST /shoal/v1/leases/end?node=" query, "{\"leases\":[" leases "]}")
+#define NO_LEASES(query) END_LEASES(query, "")
+#define DB_LEASE         "{\"name\":\"pods/default/db-0\"}"
+#define DB_KEY           "\"persistentvolumeclaims/default/db\""
+#define CAUSE(reason)    "{\"reason\":\"" reason "\",\"field\":" DB_KEY ",\"message\":\"a loss\"}"
 #define OLD_COPY(state)                                                                            \
     RESPONSE("GET /shoal/v1/volumes", LIST("{\"node\":\"m3\",\"volumes\":[{\"claim\":" DB_KEY      \
                                            ",\"state\":\"" state "\"}]}"))
@@ -405,6 +409,7 @@ START_TEST(a_removal_that_loses_nothing_asks_nothing)
     static const struct fake_exchange script[] = {
         {.request = "GET /shoal/v1/roster/reset", .status = 403, .body = "{}"},
         DRY_RUN(""),
+        NO_LEASES("2&dryRun=true"),
         RESPONSE(REMOVAL("m2", "false", "false"), "{}")};
     expect_run(FAKE_RUN(script, "node", "remove", "m2"), 0, "node/m2 removed", "");
 }
@@ -425,7 +430,10 @@ END_TEST
 START_TEST(a_removal_waits_for_a_lease_instead_of_asking_about_power)
 {
     static const struct fake_exchange script[] = {
-        TAKEOVER(""), FAILS_OVER("true"), RESPONSE(REMOVAL("m2", "true", "false"), "{}"),
+        TAKEOVER(""),
+        FAILS_OVER("true"),
+        NO_LEASES("2&dryRun=true"),
+        RESPONSE(REMOVAL("m2", "true", "false"), "{}"),
         RESPONSE("POST " FAILOVER, "{\"waitsFor\":\"the lease\"}"),
         RESPONSE("POST " FAILOVER, "{\"done\":true}")};
     expect_run(FAKE_RUN(script, "node", "remove", "m2", "--yes"), 0, "failed over", "the lease");
@@ -435,7 +443,10 @@ END_TEST
 START_TEST(one_answer_takes_over_removes_and_fails_over)
 {
     static const struct fake_exchange script[] = {
-        TAKEOVER("m2"), FAILS_OVER("false"), RESET("m2"),
+        TAKEOVER("m2"),
+        FAILS_OVER("false"),
+        RESET("m2"),
+        NO_LEASES("2"),
         RESPONSE(REMOVAL("m2", "true", "true"), "{}"),
         RESPONSE("POST " FAILOVER "&nodeIsOff=true", "{\"done\":true}")};
     fake_input = "y\n";
@@ -455,6 +466,8 @@ START_TEST(a_takeover_needs_every_name_even_if_it_is_no_node)
         DRY_RUN(""),
         {.request = REMOVAL("m4", "true", "true"), .status = 404, .body = "{}"},
         RESET("m2%2Cm4"),
+        NO_LEASES("2"),
+        NO_LEASES("m4"),
         RESPONSE(REMOVAL("m2", "false", "true"), "{}")};
     expect_run(FAKE_RUN(one, "node", "remove", "m2", "--node-is-off"), 1, "",
                "`shoal node remove m2 m4`");
@@ -465,18 +478,40 @@ END_TEST
 START_TEST(a_removal_prefers_the_data_of_a_reinstalled_node)
 {
     static const struct fake_exchange script[] = {
-        TAKEOVER("m2"), DRY_RUN(CAUSE("ReplicatedVolume")), OLD_COPY("Recovering"), RESET("m2"),
-        RESPONSE(REMOVAL("m2", "true", "true"), "{}")};
+        TAKEOVER("m2"),         DRY_RUN(CAUSE("ReplicatedVolume")),
+        OLD_COPY("Recovering"), RESET("m2"),
+        NO_LEASES("2"),         RESPONSE(REMOVAL("m2", "true", "true"), "{}")};
     expect_run(FAKE_RUN(script, "node", "remove", "m2", "--node-is-off"), 0,
                "m3 still has its data", "");
+}
+END_TEST
+
+START_TEST(only_the_confirmation_ends_leases)
+{
+    static const struct fake_exchange yes[] = {TAKEOVER(""), DRY_RUN(""),
+                                               END_LEASES("2&dryRun=true", DB_LEASE),
+                                               RESPONSE(REMOVAL("m2", "false", "false"), "{}")};
+    static const struct fake_exchange later[] = {
+        TAKEOVER(""),
+        {.request = REMOVAL("m2", "true", "true"), .status = 404, .body = "{}"},
+        END_LEASES("m2&dryRun=true", DB_LEASE),
+        {.request = "POST /shoal/v1/leases/end?node=m2", .status = 409, .body = "{}"},
+        END_LEASES("m2", DB_LEASE)};
+    expect_run(FAKE_RUN(yes, "node", "remove", "m2", "--yes"), 0,
+               "pods/default/db-0 cannot start on another node", "");
+    expect_run(FAKE_RUN(later, "node", "remove", "m2", "--node-is-off"), 0,
+               "The lease of pods/default/db-0 has ended", "");
 }
 END_TEST
 
 START_TEST(a_removal_vouches_for_no_other_node)
 {
     static const struct fake_exchange script[] = {
-        TAKEOVER(""), DRY_RUN(CAUSE("ReplicatedVolume")), OLD_COPY("Orphaned"),
+        TAKEOVER(""),
+        DRY_RUN(CAUSE("ReplicatedVolume")),
+        OLD_COPY("Orphaned"),
         RESPONSE("GET " FAILOVER, "{\"claims\":[{\"from\":\"m2\"},{\"from\":\"m4\"}]}"),
+        NO_LEASES("2"),
         RESPONSE(REMOVAL("m2", "true", "false"), "{}")};
     expect_run(FAKE_RUN(script, "node", "remove", "m2", "--node-is-off"), 0, "removed",
                "does not fail over: its pod also has a volume on node m4");
@@ -654,6 +689,7 @@ int main(void)
     tcase_add_test(tcase, one_answer_takes_over_removes_and_fails_over);
     tcase_add_test(tcase, a_takeover_needs_every_name_even_if_it_is_no_node);
     tcase_add_test(tcase, a_removal_prefers_the_data_of_a_reinstalled_node);
+    tcase_add_test(tcase, only_the_confirmation_ends_leases);
     tcase_add_test(tcase, a_removal_vouches_for_no_other_node);
     tcase_add_test(tcase, a_drain_waits_for_the_vote_or_warns);
     tcase_add_test(tcase, a_drain_waits_for_a_complete_replica);

@@ -177,6 +177,8 @@ static void carry_out(struct cluster *cluster, size_t from, const struct member_
         disk_write(host, item->node, item->payload);
         break;
     case MEMBER_UNANSWERED:
+    case MEMBER_WAS_ABSENT:
+    case MEMBER_LOSS_CHANGED:
     case MEMBER_FORGET:
         break;
     case MEMBER_LEAVE_DONE:

@@ -52,6 +52,26 @@ START_TEST(extensions_and_failed_takeovers_need_no_disk)
 }
 END_TEST
 
+START_TEST(another_node_releases_a_lease_only_once_its_extensions_have_stopped)
+{
+    struct group *group = group_new(3, 3);
+    const struct wire_chosen_ballot ballot = acquire(group, 0);
+    const struct register_request release = {.verb = REGISTER_RELEASE,
+                                             .key = text_bytes(KEY),
+                                             .token = group->result.value.lease.token,
+                                             .age_ms_min = 2000};
+    keep_extending(group, 0, ballot);
+    ck_outcome(group_ask(group, 1, release), REGISTER_CONFLICT);
+    ck_outcome(extend(group, 0, ballot), REGISTER_DONE);
+    group_run(group, 2100);
+    ck_outcome(take(group, 2), REGISTER_CONFLICT);
+    ck_outcome(group_ask(group, 1, release), REGISTER_DONE);
+    ck_outcome(extend(group, 0, ballot), REGISTER_CONFLICT);
+    ck_outcome(take(group, 2), REGISTER_DONE);
+    group_free(group);
+}
+END_TEST
+
 /* Node 2 misses all extensions, and node 1 is the only other voter that it can ask. */
 START_TEST(one_voter_of_a_quorum_upholds_an_extension)
 {
@@ -277,6 +297,7 @@ int main(void)
     TCase *tcase = tcase_create("extensions");
     tcase_set_timeout(tcase, 120);
     tcase_add_test(tcase, extensions_and_failed_takeovers_need_no_disk);
+    tcase_add_test(tcase, another_node_releases_a_lease_only_once_its_extensions_have_stopped);
     tcase_add_loop_test(tcase, one_voter_of_a_quorum_upholds_an_extension, 0, 2);
     tcase_add_test(tcase, a_voter_that_missed_the_extensions_does_not_collect_the_lease);
     tcase_add_test(tcase, a_restarted_holder_joins_its_lease_and_gets_no_time_from_that);

@@ -6,6 +6,7 @@
 #include "base/array.h"
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "base/hash.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "shoal/autoscaling.h"
@@ -38,6 +39,9 @@ static void send(struct cluster *cluster, size_t from, const struct effect *effe
         return;
     if (stream ? peer->blocks_tcp || cluster->peers[to].blocks_tcp
                : peer->blocks_udp || cluster->peers[to].blocks_udp)
+        return;
+    if (!stream && from + to == 1 &&
+        hash64_pair(cluster->now_ms, peer->datagram_bytes) % 100 < cluster->loss_percent)
         return;
     MEM_GROW(cluster->packets, cluster->packets_count, cluster->packets_capacity);
     cluster->packets[cluster->packets_count++] = (struct packet){
@@ -241,6 +245,7 @@ void cluster_start(struct cluster *cluster, size_t index)
     config->self.capacity.devices_count = peer->has_gpu;
     config->self.unschedulable = peer->cordoned;
     config->self.behind_nat = peer->behind_nat;
+    config->self.temporary = peer->is_temporary;
     config->self.schema = peer->schema;
     config->objects_max = peer->objects_max;
     config->assignments_max = peer->assignments_max;

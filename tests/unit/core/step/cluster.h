@@ -54,6 +54,7 @@ struct peer {
     uint16_t schema;             /* Likewise. */
     struct signer signer;        /* Likewise. */
     bool behind_nat;             /* Likewise. Only its record says so. */
+    bool is_temporary;           /* Likewise. */
     bool has_gpu;                /* Applies from the next start. */
     uint8_t more_gpus;           /* Likewise. How many it has beside the first. */
     bool cordoned;               /* Applies from the next start. */
@@ -83,6 +84,7 @@ struct cluster {
     struct peer peers[PEERS_MAX];
     size_t peers_count;
     bool cut[PEERS_MAX][PEERS_MAX]; /* [from][to] */
+    uint32_t loss_percent;          /* Of the datagrams between peers 0 and 1. */
     struct packet *packets;
     size_t packets_count, packets_capacity;
     const struct secrets_host *secrets;  /* Applies from the next start. */

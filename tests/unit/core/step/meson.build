@@ -6,8 +6,13 @@ test('core/step/imports-finds', check_imports, suite: 'unit',
   args: ['--expect', 'time', '--expect', 'rand', '--expect', 'puts', '--expect', 'impure_calls_count',
          '--expect', 'impure_started', static_library('impure', 'impure.c'), core_libs])
 
-foreach name : ['acks', 'admission', 'adoption', 'autoscaler', 'backups', 'bad_peers', 'bindings', 'bootstrap', 'bulk', 'canaries', 'capacity', 'claim_templates', 'clocks', 'commits', 'csi', 'damage', 'duplicates', 'endpoint_batches', 'evictions', 'features', 'finished', 'garbage_collection', 'inbox', 'joins', 'leave', 'lifecycle', 'links', 'outdated', 'pending_pods', 'pod_objects', 'problems', 'quarantine', 'quotas', 'relay', 'reloader', 'remote_volumes', 'reservations', 'rollout', 'run_once', 'scale_down', 'scale_to_zero', 'silence', 'silent_endpoints', 'sources', 'templates', 'volume_requests', 'yielding']
+foreach name : ['acks', 'admission', 'adoption', 'autoscaler', 'backups', 'bad_peers', 'bindings', 'bootstrap', 'bulk', 'canaries', 'capacity', 'claim_templates', 'clocks', 'commits', 'csi', 'damage', 'duplicates', 'endpoint_batches', 'evictions', 'features', 'finished', 'garbage_collection', 'inbox', 'joins', 'leave', 'lifecycle', 'links', 'outdated', 'pending_pods', 'pod_objects', 'problems', 'quarantine', 'quotas', 'relay', 'reloader', 'remote_volumes', 'reservations', 'rollout', 'run_once', 'scale_down', 'scale_to_zero', 'silent_endpoints', 'sources', 'templates', 'volume_requests', 'yielding']
   test('core/step/' + name, executable('test_step_' + name, 'test_' + name + '.c', link_with: step_test_lib,
+      dependencies: [step_dep, check_dep]), suite: 'unit', timeout: 180)
+endforeach
+step_silence_rig = static_library('step_silence_rig', 'silence_rig.c', link_with: step_test_lib, dependencies: [step_dep, check_dep])
+foreach name : ['flapping', 'restarts', 'silence', 'temporary']
+  test('core/step/' + name, executable('test_step_' + name, 'test_' + name + '.c', link_with: step_silence_rig,
       dependencies: [step_dep, check_dep]), suite: 'unit', timeout: 180)
 endforeach
 test('core/step/paths', executable('test_step_paths', 'test_paths.c', link_with: step_test_lib,

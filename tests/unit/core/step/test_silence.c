@@ -4,138 +4,8 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "base/text.h"
-#include "model/load.h"
 #include "shoal/shutdown.h"
-#include "tests/unit/core/existing_object.h"
-#include "tests/unit/core/step/cluster.h"
-
-#define DEPLOYMENT "deployments.apps/default/d"
-#define JOB        "jobs.batch/default/j"
-#define SMALL      "containers: [{name: c, image: i}]"
-#define WHOLE_NODE "containers: [{name: c, image: i, resources: {requests: {cpu: 900m}}}]"
-#define TOLERATES(s)                                                                               \
-    "tolerations: [{key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, "    \
-    "tolerationSeconds: " #s "}], "
-
-static struct cluster c;
-static bool keeps_disks;
-
-static void run_s(uint64_t seconds)
-{
-    cluster_run(&c, seconds * 1000);
-}
-
-static void start(size_t count)
-{
-    cluster_init(&c, count, 1000);
-    c.pods_run = true;
-    c.keeps_disks = keeps_disks;
-    for (size_t i = 0; i < count; i++)
-        cluster_start(&c, i);
-    cluster_agree(&c, 10000);
-    run_s(40);
-}
-
-static void add_node(void)
-{
-    c.peers[c.peers_count].node = c.peers[0].node + c.peers_count;
-    cluster_start(&c, c.peers_count++);
-}
-
-static void end(void)
-{
-    cluster_fini(&c);
-}
-
-static void apply(const char *key, const char *text)
-{
-    struct model_objects objects;
-    struct model_issues issues;
-    ck_assert_int_eq(model_load(text, strlen(text), NULL, NULL, &objects, &issues), 0);
-    cluster_write(&c, 0, CORE_APPLY, key, objects.items[0].canonical, CORE_ACK_LOCAL, 0);
-    model_objects_fini(&objects);
-    model_issues_fini(&issues);
-    run_s(3);
-}
-
-static void apply_deployment(int replicas, const char *pod)
-{
-    char text[1024];
-    TEXT_FORMAT(
-        text,
-        "{apiVersion: apps/v1, kind: Deployment, metadata: {name: d}, spec: {replicas: %d, "
-        "selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: {%s}}}}",
-        replicas, pod);
-    apply(DEPLOYMENT, text);
-}
-
-static void apply_job(int count, bool is_gang, const char *pod)
-{
-    char text[1024];
-    TEXT_FORMAT(text,
-                "{apiVersion: batch/v1, kind: Job, metadata: {name: j, annotations: {%s}}, spec: {"
-                "completionMode: Indexed, completions: %d, parallelism: %d, template: {spec: "
-                "{restartPolicy: Never, %s}}}}",
-                is_gang ? "shoal.dev/gang: 'true'" : "", count, count, pod);
-    apply(JOB, text);
-}
-
-static void apply_cronjob(void)
-{
-    apply("cronjobs.batch/default/c",
-          "{apiVersion: batch/v1, kind: CronJob, metadata: {name: c}, spec: {schedule: "
-          "'1 * * * *', jobTemplate: {spec: {template: {spec: {restartPolicy: Never, " SMALL
-          "}}}}}}");
-}
-
-static void isolate(size_t peer, bool is_cut)
-{
-    for (size_t i = 0; i < c.peers_count; i++)
-        if (i != peer)
-            cluster_cut(&c, peer, i, is_cut);
-}
-
-static void cut_switch(bool is_cut)
-{
-    for (size_t i = 0; i < c.peers_count; i++)
-        isolate(i, is_cut);
-}
-
-/* Returns the first peer from `peer` on that runs a pod. */
-static size_t runner_from(size_t peer)
-{
-    while (c.peers[peer].pods_count == 0)
-        ck_assert_uint_lt(++peer, c.peers_count);
-    return peer;
-}
-
-static void report(size_t peer, struct core_pod pod)
-{
-    memcpy(pod.pod_uid, c.peers[peer].pods[0].uid, sizeof(pod.pod_uid));
-    cluster_step(&c, peer, &(struct event){.kind = EVENT_POD_STATUS, .pod = pod});
-}
-
-static void expect_pods_at(int line, uint64_t started, uint64_t stopped)
-{
-    uint64_t starts = 0, stops = 0;
-    for (size_t i = 0; i < c.peers_count; i++) {
-        starts += c.peers[i].pods_started;
-        stops += c.peers[i].pods_stopped;
-    }
-    ck_assert_msg(starts == started && stops == stopped, "line %d: %d pods started and %d stopped",
-                  line, (int)starts, (int)stops);
-}
-#define EXPECT_PODS(started, stopped) expect_pods_at(__LINE__, started, stopped)
-
-static void expect_why(size_t peer, const char *key, const char *part)
-{
-    char text[512];
-    struct core *core = c.peers[peer].core;
-    const struct store_object object = existing_object(core, key);
-    ck_assert_msg(strstr(core_why_pending(core, object.uid, 0, text, sizeof(text)), part), "%s",
-                  text);
-}
+#include "tests/unit/core/step/silence_rig.h"
 
 /* ---- The length of a wait */
 
@@ -208,7 +78,7 @@ START_TEST(a_gang_survives_silence_until_a_rank_exits)
     EXPECT_PODS(2, 0);
     cluster_kill(&c, first);
     run_s(10);
-    report(second, (struct core_pod){.state = WIRE_ASSIGNMENT_STATE_FAILED});
+    report_pod(second, (struct core_pod){.state = WIRE_ASSIGNMENT_STATE_FAILED});
     run_s(8);
     EXPECT_PODS(4, 0);
 }
@@ -377,7 +247,7 @@ START_TEST(nodes_that_died_long_ago_do_not_outnumber_the_voters)
 }
 END_TEST
 
-START_TEST(a_wait_starts_again_with_the_majority)
+START_TEST(a_wait_runs_only_with_the_majority)
 {
     start(3);
     apply_job(1, false, SMALL);
@@ -419,18 +289,6 @@ END_TEST
 
 enum fate { KEEPS_RUNNING, CRASHES, RESTARTS, FATES_COUNT };
 
-static void report_running(size_t peer)
-{
-    const struct wire_container_status container = {.name = {(const uint8_t *)"c", 1},
-                                                    .state = WIRE_CONTAINER_STATE_RUNNING,
-                                                    .started_wall_ms =
-                                                        cluster_now(&c, peer).wall_ms};
-    report(peer, (struct core_pod){.state = WIRE_ASSIGNMENT_STATE_RUNNING,
-                                   .ready = true,
-                                   .containers = &container,
-                                   .containers_count = 1});
-}
-
 START_TEST(the_pod_that_has_really_run_longest_stays)
 {
     start(3);
@@ -444,7 +302,7 @@ START_TEST(the_pod_that_has_really_run_longest_stays)
     report_running(spare);
     run_s(1);
     if (_i == CRASHES)
-        report(home, (struct core_pod){.state = WIRE_ASSIGNMENT_STATE_RUNNING});
+        report_pod(home, (struct core_pod){.state = WIRE_ASSIGNMENT_STATE_RUNNING});
     else if (_i == RESTARTS)
         report_running(home);
     run_s(25);
@@ -574,19 +432,6 @@ END_TEST
 
 /* ---- Leases (docs/adr/0307) */
 
-#define STATEFULSET "statefulsets.apps/default/s"
-
-static void apply_statefulset(const char *pod)
-{
-    char text[1024];
-    TEXT_FORMAT(
-        text,
-        "{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: s}, spec: {"
-        "selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: {%s}}}}",
-        pod);
-    apply(STATEFULSET, text);
-}
-
 /* Of four nodes, the last replaces the dead voter shortly before the longest leases expire. */
 static const struct {
     const char *pod;
@@ -684,7 +529,7 @@ START_TEST(a_finished_run_frees_the_lease_that_its_pods_shared)
     run_s(15);
     EXPECT_PODS(3, 0);
     for (size_t i = 0; i < 3; i++)
-        report(i, (struct core_pod){.state = WIRE_ASSIGNMENT_STATE_SUCCEEDED});
+        report_pod(i, (struct core_pod){.state = WIRE_ASSIGNMENT_STATE_SUCCEEDED});
     run_s(65);
     for (size_t i = 0; i < 3; i++)
         ck_assert_uint_eq(c.peers[i].pods_started, 2);
@@ -719,7 +564,7 @@ int main(void)
     Suite *suite = suite_create("silence");
     TCase *tcase = tcase_create("silence");
     tcase_set_timeout(tcase, 120);
-    tcase_add_checked_fixture(tcase, NULL, end);
+    tcase_add_checked_fixture(tcase, NULL, tear_down);
     tcase_add_loop_test(tcase, a_job_waits_for_its_age_or_its_toleration, 0,
                         (int)ARRAY_LENGTH(waits));
     tcase_add_test(tcase, a_node_that_returns_without_the_pod_ends_the_wait);
@@ -735,7 +580,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_node_that_cannot_send_repeats_no_job, 3, 9);
     tcase_add_loop_test(tcase, the_survivors_of_a_mass_failure_heal_only_deployments, 0, 2);
     tcase_add_test(tcase, nodes_that_died_long_ago_do_not_outnumber_the_voters);
-    tcase_add_test(tcase, a_wait_starts_again_with_the_majority);
+    tcase_add_test(tcase, a_wait_runs_only_with_the_majority);
     tcase_add_test(tcase, a_run_that_is_due_during_an_outage_starts_once);
     tcase_add_test(tcase, a_minority_runs_a_job_that_was_submitted_to_it);
     tcase_add_loop_test(tcase, the_pod_that_has_really_run_longest_stays, 0, FATES_COUNT);
@@ -749,7 +594,7 @@ int main(void)
     suite_add_tcase(suite, tcase);
     tcase = tcase_create("views");
     tcase_set_timeout(tcase, 120);
-    tcase_add_checked_fixture(tcase, NULL, end);
+    tcase_add_checked_fixture(tcase, NULL, tear_down);
     tcase_add_loop_test(tcase, a_paused_agent_repeats_no_scheduled_run, 0, 3);
     tcase_add_test(tcase, a_pause_does_not_count_toward_a_wait);
     tcase_add_loop_test(tcase, two_halves_start_a_scheduled_run_once, 1, 3);
