@@ -113,6 +113,7 @@ struct sim_pod {
         bool must_serve, has_stopped;
     } model;
     struct {                        /* For the `--blips` mode. */
+        uint64_t leaves_by_ms;      /* Its node flaps, and must have given it up by then; or 0. */
         const struct blip_app *app; /* NULL for a pod that runs only once. */
         uint64_t started_ms;
         bool is_protected, has_crashed;
@@ -242,6 +243,7 @@ struct sim_rollout {
     bool checked;
     bool updates_lost; /* Updates may be lost or very late, so the surge is not checked. */
     uint8_t uid[16];
+    uint32_t replicas;      /* The new replica count. */
     uint32_t desired;       /* The smaller of the old and new replica counts. */
     uint64_t ignored_slots; /* A bit for each slot that had no pod before the rollout. */
     uint32_t surge, unavailable;

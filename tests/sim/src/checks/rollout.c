@@ -106,6 +106,17 @@ uint32_t rollout_count_surge(struct sim *sim, const struct sim_pod *started, uin
     return count;
 }
 
+/* Once a workload that was scaled up meets the bound for its new size, any of its pods may stop. */
+static bool has_grown(struct sim *sim)
+{
+    struct sim_rollout all_slots = sim->rollout;
+    uint32_t ready = 0, total = 0;
+    all_slots.ignored_slots = 0;
+    (void)rollout_count_pods(sim, &all_slots, &ready, &total);
+    return all_slots.replicas > all_slots.desired &&
+           ready + all_slots.unavailable >= all_slots.replicas;
+}
+
 void check_rollout(struct sim *sim)
 {
     const struct sim_rollout *rollout = &sim->rollout;
@@ -115,7 +126,7 @@ void check_rollout(struct sim *sim)
     const uint32_t slots_count =
         (uint32_t)__builtin_popcountll(rollout_count_pods(sim, rollout, &ready, &total));
     total -= slots_count > rollout->desired ? slots_count - rollout->desired : 0;
-    if (ready + rollout->unavailable < rollout->desired)
+    if (ready + rollout->unavailable < rollout->desired && !has_grown(sim))
         sim_break(sim, "invariant 9: %u of %u pods are Ready, but maxUnavailable is %u", ready,
                   rollout->desired, rollout->unavailable);
     if (!rollout->updates_lost && total > rollout->desired + rollout->surge)
@@ -188,6 +199,7 @@ static bool draw_change(struct sim *sim, struct prng *prng, struct change *ret_c
     rollout->ignored_slots = ~rollout_count_pods(sim, rollout, &ready, &total);
     if (!scales)
         replicas = before;
+    rollout->replicas = replicas;
     if (replicas < before)
         rollout->desired = replicas;
     *ret_change = (struct change){.number = number, .replicas = replicas, .strategy = strategy};
