@@ -33,6 +33,9 @@ foreach nodes : ['1', '2', '3', '5']
   test('sim/blips-' + nodes, sim_run, args: ['--blips', '--nodes', nodes, '--duration', '300', '--first-seed', '1', '--seeds', '8', '--no-shrink', '--quiet'], suite: 'sim', timeout: 600)
   test('sim/history-' + nodes, sim_run, args: ['--history', '--nodes', nodes, '--duration', '60', '--faults', 'all', '--first-seed', '1', '--seeds', '3', '--no-shrink', '--quiet'], suite: 'sim', timeout: 600)
 endforeach
+foreach nodes, temporary : {'4': '3', '6': '3'}
+  test('sim/temporary-' + nodes, sim_run, args: ['--blips', '--nodes', nodes, '--temporary', temporary, '--duration', '300', '--first-seed', '1', '--seeds', '3', '--no-shrink', '--quiet'], suite: 'sim', timeout: 600)
+endforeach
 # Seeds that once violated an invariant. Each cause also has a unit test, because a seed's course changes with the code.
 foreach name, options : {
   'stale-cluster-time': '--no-api --nodes 2 --seed 105 --duration 60 --faults duplicate,reorder,partition,one-way,stall,clock,drift,slow-disk,lost-disk,restart',
@@ -103,6 +106,7 @@ foreach name, options : {
   'preemptor-forgets-its-gpu': '--nodes 2 --seed 15040442300131 --duration 120 --cards --linger',
   'victim-replaces-a-higher-priority': '--nodes 4 --seed 880074 --duration 60 --queue',
   'ticket-covers-an-older-pod': '--nodes 7 --seed 26507368900080 --duration 30 --loss 1 --faults flap,stall,drift,slow-disk,full-disk,power,restart,slow-sync --queue --linger',
+  'rollout-while-scaling-up': '--nodes 4 --seed 770431548 --duration 10 --loss 1 --faults reorder,flap,stall,drift,slow-disk,full-disk,crash,power,lost-disk,restart,all-restart,versions,slow-cpu,slow-sync',
 }
   test('sim/regression-' + name, sim_run, args: options.split() + ['--no-shrink', '--quiet'], suite: 'replay', timeout: 300)
 endforeach

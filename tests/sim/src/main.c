@@ -33,6 +33,7 @@ static const char usage[] =
     "                      slow-cpu,slow-sync\n"
     "  --no-faults         same as --faults none\n"
     "  --nat COUNT         put each of the last COUNT nodes behind a NAT router\n"
+    "  --temporary COUNT   make the last COUNT nodes temporary; with --blips, only they fail\n"
     "  --distance MS       delay each packet of those nodes, or else of the last node\n"
     "  --liar              add a malicious node that forges records and accusations\n"
     "  --writes COUNT      limit user writes (default: one every 0.3 to 3 s)\n"
@@ -96,6 +97,7 @@ enum option_id {
     LOSS,
     CRON_RUNS,
     NAT,
+    TEMPORARY,
     DISTANCE,
     WRITES,
     FAULTS,
@@ -137,6 +139,7 @@ static const struct option long_options[] = {
     {"writes", required_argument, NULL, WRITES},
     {"faults", required_argument, NULL, FAULTS},
     {"nat", required_argument, NULL, NAT},
+    {"temporary", required_argument, NULL, TEMPORARY},
     {"distance", required_argument, NULL, DISTANCE},
     {"liar", no_argument, NULL, LIAR},
     {"run-once", no_argument, NULL, RUN_ONCE},
@@ -221,7 +224,8 @@ static int take_number(struct command *command, int id, const char *value)
     static const uint64_t limits[] = {
         [NODES] = SIM_NODES_MAX,  [SEED] = UINT64_MAX, [SEEDS] = UINT64_MAX,
         [DURATION] = 86400,       [LOSS] = 100,        [WRITES] = UINT32_MAX,
-        [CRON_RUNS] = UINT32_MAX, [NAT] = 100,         [DISTANCE] = 10000};
+        [CRON_RUNS] = UINT32_MAX, [NAT] = 100,         [TEMPORARY] = 100,
+        [DISTANCE] = 10000};
     if (!parse_number(value, limits[id], &number))
         return bad_value(name, value);
     switch (id) {
@@ -239,6 +243,9 @@ static int take_number(struct command *command, int id, const char *value)
         return -1;
     case LOSS:
         command->options.loss_ppm = (uint32_t)number * 10000;
+        return -1;
+    case TEMPORARY:
+        command->options.temporary_count = (uint32_t)number;
         return -1;
     case NAT:
         command->options.nat_count = (uint32_t)number;
@@ -330,6 +337,8 @@ static void print_replay(const struct sim_options *options)
         printf(" --writes %" PRIu32, options->writes_max);
     if (options->nat_count > 0 || options->distance_ms > 0)
         printf(" --nat %" PRIu32 " --distance %" PRIu32, options->nat_count, options->distance_ms);
+    if (options->temporary_count > 0)
+        printf(" --temporary %" PRIu32, options->temporary_count);
     if (options->admission)
         fputs(" --admission", stdout);
     if (options->run_once)

@@ -49,34 +49,35 @@ struct script;
 struct sim_options {
     uint32_t nodes;
     uint64_t seed;
-    uint32_t duration_ms;  /* Length of the phase with faults and writes. */
-    uint32_t loss_ppm;     /* Constant datagram loss. */
-    uint32_t faults;       /* Bit mask of `enum sim_fault` values. */
-    uint32_t writes_max;   /* The limit on user writes. */
-    uint32_t nat_count;    /* How many nodes are behind NAT. */
-    uint32_t distance_ms;  /* Delays each packet of those nodes, or else of the last node. */
-    bool liar;             /* The last node is malicious. Needs at least three nodes. */
-    bool run_once;         /* Users create only work that must not run twice. */
-    bool admission;        /* An unreliable webhook mutates all pods. */
-    bool replicas;         /* Users create only replicated volumes and their pods. */
-    bool slow;             /* Pods with leases run on slow nodes, without other faults. */
-    bool csi;              /* The only workloads use the volumes of CSI drivers. */
-    bool on_demand;        /* The only workload is a Deployment that scales to zero. */
-    bool cards;            /* Pods that share GPUs. */
-    bool models;           /* More models than GPUs, and a Job. */
-    bool gangs;            /* Gangs compete with each other and with pods that stop slowly. */
-    bool blips;            /* Short disturbances alternate with deaths and edits. */
-    bool queue;            /* Jobs wait in a full cluster. */
-    bool edits;            /* Users edit workloads and nodes, and leave rollouts stuck. */
-    bool rollouts;         /* Rollouts lose their coordinators, and are partitioned. */
-    bool history;          /* Clients race for a few objects, and no pods run. */
-    uint32_t cron_runs;    /* If nonzero, the only workload is a CronJob with this many runs. */
-    bool cron_forbids;     /* The CronJob of `cron_runs` has concurrencyPolicy: Forbid. */
-    bool linger;           /* Some pods take seconds to terminate. */
-    bool no_api;           /* Nodes run no API, and users write to the cores. */
-    bool trace;            /* Print all trace lines and faults to stdout. */
-    struct script *script; /* A scenario that replaces random users and faults, or NULL. */
-    FILE *csv, *svg;       /* Outputs for measurements; may be NULL. */
+    uint32_t duration_ms;     /* Length of the phase with faults and writes. */
+    uint32_t loss_ppm;        /* Constant datagram loss. */
+    uint32_t faults;          /* Bit mask of `enum sim_fault` values. */
+    uint32_t writes_max;      /* The limit on user writes. */
+    uint32_t temporary_count; /* How many nodes, the last ones, are temporary. */
+    uint32_t nat_count;       /* How many nodes are behind NAT. */
+    uint32_t distance_ms;     /* Delays each packet of those nodes, or else of the last node. */
+    bool liar;                /* The last node is malicious. Needs at least three nodes. */
+    bool run_once;            /* Users create only work that must not run twice. */
+    bool admission;           /* An unreliable webhook mutates all pods. */
+    bool replicas;            /* Users create only replicated volumes and their pods. */
+    bool slow;                /* Pods with leases run on slow nodes, without other faults. */
+    bool csi;                 /* The only workloads use the volumes of CSI drivers. */
+    bool on_demand;           /* The only workload is a Deployment that scales to zero. */
+    bool cards;               /* Pods that share GPUs. */
+    bool models;              /* More models than GPUs, and a Job. */
+    bool gangs;               /* Gangs compete with each other and with pods that stop slowly. */
+    bool blips;               /* Short disturbances alternate with deaths and edits. */
+    bool queue;               /* Jobs wait in a full cluster. */
+    bool edits;               /* Users edit workloads and nodes, and leave rollouts stuck. */
+    bool rollouts;            /* Rollouts lose their coordinators, and are partitioned. */
+    bool history;             /* Clients race for a few objects, and no pods run. */
+    uint32_t cron_runs;       /* If nonzero, the only workload is a CronJob with this many runs. */
+    bool cron_forbids;        /* The CronJob of `cron_runs` has concurrencyPolicy: Forbid. */
+    bool linger;              /* Some pods take seconds to terminate. */
+    bool no_api;              /* Nodes run no API, and users write to the cores. */
+    bool trace;               /* Print all trace lines and faults to stdout. */
+    struct script *script;    /* A scenario that replaces random users and faults, or NULL. */
+    FILE *csv, *svg;          /* Outputs for measurements; may be NULL. */
 };
 
 struct sim_result {

@@ -9,6 +9,8 @@
 #define BLIP_SHORT_MS 45000
 #define BLIP_LONG_MS  240000
 #define BLIP_OLD_MS   300000
+
+#define BLIP_SLOTS_MAX 64
 /* The longest failover delay of a volume. */
 #define BLIP_DELAY_S_MAX 120
 
@@ -32,17 +34,34 @@ struct blip_app {
     uint32_t version;
     bool has_volume, fails_over;
     uint32_t failover_delay_s; /* 0 for the default. */
+    /* The last pod of each slot. A pod that starts again after a reboot keeps its age. */
+    struct {
+        uint8_t uid[16];
+        uint64_t first_start_ms;
+    } pods[BLIP_SLOTS_MAX];
+};
+
+/* A node's recent absences. */
+struct blip_history {
+    uint32_t count;
+    uint64_t first_ms;       /* When the first began. */
+    uint64_t absent_ms;      /* Their total length. */
+    uint64_t present_ms;     /* The time since the last. */
+    uint64_t endpoints_hash; /* Before the last restarts of agents. */
 };
 
 struct sim_blips {
+    struct blip_history *histories; /* One for each node. */
+    uint64_t restarted_ms;          /* When agents last restarted during a wait. */
+    bool restarts_agents;           /* They do so every few seconds while a dead node is awaited. */
+    bool spares_permanent;          /* Only temporary nodes fail. */
     struct prng prng;
     struct blip_app apps[BLIP_ROLES_COUNT];
-    uint64_t changed_ms;          /* When a pod of `apps` last started or stopped. */
-    uint64_t blip_ms;             /* The length of the last disturbance. */
-    uint64_t rebalances_until_ms; /* A restarted agent may still receive pods. */
-    bool is_cut;                  /* The links fail steadily, and the cluster was settled before. */
-    bool has_flapped;             /* Nodes may have refuted accusations in the last 90 s. */
-    bool is_chaotic; /* Faults overlap, so a competitor may die while a pod stops for it. */
+    uint64_t changed_ms; /* When a pod of `apps` last started or stopped. */
+    uint64_t blip_ms;    /* The length of the last disturbance. */
+    bool is_cut;         /* The links fail steadily, and the cluster was settled before. */
+    bool has_flapped;    /* Nodes may have refuted accusations in the last 90 s. */
+    bool is_chaotic;     /* Faults overlap, so a competitor may die while a pod stops for it. */
 };
 
 #define BLIP_APPS_FOREACH(sim, app)                                                                \
@@ -51,6 +70,17 @@ struct sim_blips {
 #define BLIP_PODS_FOREACH(sim, node, pod)                                                          \
     for (struct sim_node *node = (sim)->nodes; node < (sim)->nodes + (sim)->options.nodes; node++) \
         for (struct sim_pod *pod = sim_pods_first(node); pod != NULL; pod = sim_pods_next(pod))
+
+/* ---- blips_history.c */
+void blips_note_absences(struct sim *sim, uint64_t elapsed_ms);
+/* Returns true if the node has been absent so often that it may give up its pods. */
+bool blips_may_flap(const struct sim *sim, const struct sim_node *node);
+
+/* ---- blips_absences.c */
+/* Restarts some agents if that is due, and checks what the last restarts did. */
+void blips_restart_agents(struct sim *sim);
+void blips_play_flapping(struct sim *sim);
+void blips_play_temporary(struct sim *sim);
 
 /* ---- blips_apps.c */
 uint32_t blips_draw(struct sim *sim, uint32_t low, uint32_t high);

@@ -17,8 +17,10 @@ bool blips_pass(struct sim *sim, uint64_t duration_ms)
 {
     const uint64_t end_ms = sim->now_ms + duration_ms;
     for (uint64_t tick_ms = (sim->now_ms / VOLUMES_TICK_MS + 1) * VOLUMES_TICK_MS;
-         tick_ms <= end_ms && sim_run_until(sim, tick_ms); tick_ms += VOLUMES_TICK_MS)
+         tick_ms <= end_ms && sim_run_until(sim, tick_ms); tick_ms += VOLUMES_TICK_MS) {
         replica_disks_tick(sim);
+        blips_note_absences(sim, VOLUMES_TICK_MS);
+    }
     return sim_run_until(sim, end_ms);
 }
 

@@ -57,8 +57,6 @@ static uint64_t outlasted_ms(const struct sim *sim, const struct sim_pod *pod)
         sim->now_ms - pod->blip.started_ms > BLIP_OLD_MS ? BLIP_LONG_MS : BLIP_SHORT_MS;
     if (app == NULL)
         return default_ms;
-    if (app->role == BLIP_WEB && sim->now_ms < sim->blips->rebalances_until_ms)
-        return 0;
     if (app->fails_over && sim->options.nodes >= 3)
         return harmless_ms(app->failover_delay_s, BLIP_SHORT_MS);
     /* No other node can start these pods, or its spare yields to them. */
@@ -74,6 +72,14 @@ void blips_protect(struct sim *sim, uint64_t blip_ms)
         pod->blip.is_protected = is_running_pod(pod) && blip_ms <= outlasted_ms(sim, pod);
 }
 
+static void note_first_start(const struct sim *sim, struct blip_app *app, const struct sim_pod *pod)
+{
+    const uint32_t slot = pod->slot.ordinal % BLIP_SLOTS_MAX;
+    if (memcmp(app->pods[slot].uid, pod->uid, sizeof(pod->uid)) != 0)
+        app->pods[slot].first_start_ms = sim->now_ms;
+    memcpy(app->pods[slot].uid, pod->uid, sizeof(pod->uid));
+}
+
 void blips_check_start(struct sim *sim, const struct sim_node *node, struct sim_pod *pod)
 {
     pod->blip.started_ms = sim->now_ms;
@@ -81,12 +87,15 @@ void blips_check_start(struct sim *sim, const struct sim_node *node, struct sim_
         if (string_equal(field_text(field_at(pod->template, "metadata.labels"), "app"),
                          app->name)) {
             pod->blip.app = app;
+            note_first_start(sim, app, pod);
             sim->blips->changed_ms = sim->now_ms;
         }
     if (pod->blip.app == NULL || pod->blip.app->role < BLIP_JOB)
         return;
     BLIP_PODS_FOREACH (sim, other_node, other)
-        if (are_competitors(pod, other) && (other->blip.is_protected || is_cut_off(sim, node)))
+        if (are_competitors(pod, other) &&
+            ((other->blip.is_protected && !blips_may_flap(sim, other_node)) ||
+             is_cut_off(sim, node)))
             sim_break(sim, "invariant 306: m%u repeats slot %u of %s, which runs on m%u",
                       node->index, pod->slot.ordinal, pod->blip.app->name, other_node->index);
 }
@@ -118,11 +127,13 @@ void blips_note_assignment(struct sim *sim, struct sim_node *node, struct bytes 
     if (key.size_bytes != 16)
         return;
     struct sim_pod *pod = sim_pods_find(node, key.data);
-    if (pod == NULL || pod->blip.app != &sim->blips->apps[BLIP_TRAINING])
+    const struct wire_assignment *own =
+        pod != NULL ? core_assignment_of_pod(node->core, pod->uid) : NULL;
+    if (own == NULL || own->state != WIRE_ASSIGNMENT_STATE_STOPPING)
         return;
-    const struct wire_assignment *own = core_assignment_of_pod(node->core, pod->uid);
+    sim->blips->changed_ms = sim->now_ms;
     pod->is_preempted |=
-        own != NULL && own->state == WIRE_ASSIGNMENT_STATE_STOPPING && model_waits_on(sim, node);
+        pod->blip.app == &sim->blips->apps[BLIP_TRAINING] && model_waits_on(sim, node);
 }
 
 /* Only a competitor can displace the pods of these Deployments. Other pods also stop for a lease or
@@ -131,6 +142,15 @@ static bool needs_competitor(const struct sim_pod *pod, const char *reason)
 {
     return (pod->blip.app != NULL && pod->blip.app->role <= BLIP_MODEL) ||
            string_has_prefix(reason, "another ");
+}
+
+/* Other pods also stop as spares, with their gang, or because they are preempted. */
+static bool is_on_permanent_node(const struct sim *sim, const struct sim_node *node,
+                                 const struct sim_pod *pod)
+{
+    const struct blip_app *app = pod->blip.app;
+    return node->index + sim->options.temporary_count < sim->options.nodes && app != NULL &&
+           (app->has_volume || app->role == BLIP_SET);
 }
 
 void blips_check_stop(struct sim *sim, const struct sim_node *node, struct sim_pod *pod,
@@ -147,7 +167,10 @@ void blips_check_stop(struct sim *sim, const struct sim_node *node, struct sim_p
         blips->blip_ms > harmless_ms(blips->apps[BLIP_MODEL].toleration_s, BLIP_SHORT_MS);
     if (is_preempted && is_cut_off(sim, node))
         sim_break(sim, "invariant 306: m%u preempts %s on a minority", node->index, name);
-    else if (pod->blip.is_protected && !(is_preempted && may_preempt))
+    else if (blips->spares_permanent && is_on_permanent_node(sim, node, pod))
+        sim_break(sim, "invariant 328: the permanent node m%u stops slot %u of %s: %s", node->index,
+                  pod->slot.ordinal, name, reason);
+    else if (pod->blip.is_protected && !(is_preempted && may_preempt) && !blips_may_flap(sim, node))
         sim_break(sim, "invariant 306: a blip of %u ms stops slot %u of %s on m%u: %s",
                   (unsigned)blips->blip_ms, pod->slot.ordinal, name, node->index, reason);
     else if (needs_competitor(pod, reason) && pod->ready && !blips->is_chaotic &&
@@ -173,7 +196,7 @@ void blips_check_endpoints(struct sim *sim)
     BLIP_PODS_FOREACH (sim, node, pod)
         for (uint32_t i = 0; i < sim->options.nodes; i++)
             if (pod->blip.is_protected && pod->blip.app != NULL && sim->nodes[i].powered &&
-                !forwards_to(&sim->nodes[i], pod))
+                !blips_may_flap(sim, node) && !forwards_to(&sim->nodes[i], pod))
                 sim_break(
                     sim,
                     "invariant 306: after a blip of %u ms, m%u lacks the endpoint of %s on m%u",
@@ -240,6 +263,8 @@ static struct healing_time healing_time_of(const struct sim *sim, const struct b
     if (sim->options.nodes < (needs_voters ? 3 : 2) || app->has_volume != app->fails_over ||
         app->role == BLIP_TRAINING)
         return (struct healing_time){0, 0};
+    if (needs_voters && sim->blips->restarts_agents) /* Each restart may lengthen a lease. */
+        return (struct healing_time){0, 0};
     /* These also wait for other pods to terminate. */
     const bool lingers = sim->options.linger && (app->role == BLIP_MODEL || app->role == BLIP_GANG);
     const uint64_t flapped_ms = sim->blips->has_flapped ? FLAPPED_MS : 0;
@@ -268,6 +293,8 @@ void blips_check_death(struct sim *sim, struct sim_node *victim)
     for (bool waits = true; waits && blips_pass(sim, POLL_MS);) {
         const uint64_t passed_ms = sim->now_ms - died_ms;
         const uint64_t drift_ms = sim_has_fault(sim, SIM_FAULT_DRIFT) ? passed_ms / 100 : 0;
+        if (sim->blips->restarts_agents && passed_ms > SPARE_MS)
+            blips_restart_agents(sim);
         waits = false;
         BLIP_APPS_FOREACH (sim, app) {
             struct healing_time *time = &times[app->role];

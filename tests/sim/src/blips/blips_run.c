@@ -105,10 +105,21 @@ static void play_death(struct sim *sim)
     boot_all(sim);
 }
 
+static void play_death_and_restarts(struct sim *sim)
+{
+    sim_trace(sim, "episode: death, and restarts of the other agents");
+    for (uint32_t i = 0; i < sim->options.nodes; i++)
+        sim->blips->histories[i].endpoints_hash = 0;
+    sim->blips->restarts_agents = true;
+    blips_check_death(sim, any_node(sim));
+    sim->blips->restarts_agents = false;
+    if (blips_pass(sim, SERVE_AGAIN_MS))
+        boot_all(sim);
+}
+
 static void play_short_blips(struct sim *sim)
 {
     if (blips_draw(sim, 0, 2) == 0) { /* The new agent has only just adopted its pods. */
-        sim->blips->rebalances_until_ms = sim->now_ms + CALM_MS / 2;
         fault_crash(sim, any_node(sim), 100);
         (void)blips_pass(sim, blips_draw(sim, 1000, 5000));
     }
@@ -207,10 +218,21 @@ static void trace_pending(const struct sim *sim, const struct sim_node *node)
 
 void blips_run(struct sim *sim)
 {
-    static void (*const episodes[])(struct sim *sim) = {
-        play_short_blips, play_short_blips, play_long_blip,     play_vanished_pods, play_death,
-        play_death,       play_reboot,      play_last_survivor, play_edits,         play_edits};
-    struct sim_blips blips = {.blip_ms = UINT64_MAX};
+    static void (*const episodes[])(struct sim *sim) = {play_short_blips,
+                                                        play_short_blips,
+                                                        play_long_blip,
+                                                        play_vanished_pods,
+                                                        play_death,
+                                                        play_death,
+                                                        play_reboot,
+                                                        play_last_survivor,
+                                                        play_edits,
+                                                        play_edits,
+                                                        play_death_and_restarts,
+                                                        blips_play_flapping};
+    MEM_AUTO struct blip_history *histories =
+        MEM_NEW_ARRAY(struct blip_history, sim->options.nodes);
+    struct sim_blips blips = {.histories = histories, .blip_ms = UINT64_MAX};
     struct sim_replicas replicas = {.nodes =
                                         MEM_NEW_ARRAY(struct sim_replica_node, sim->options.nodes),
                                     .delay_s_max = BLIP_DELAY_S_MAX,
@@ -226,10 +248,15 @@ void blips_run(struct sim *sim)
     boot_all(sim);
     if (blips_pass(sim, CALM_MS / 2))
         blips_create(sim);
-    if (blips_settle(sim, AFTERMATH_MS))
+    const bool has_temporary = sim->options.temporary_count > 0;
+    if (blips_settle(sim, AFTERMATH_MS) && has_temporary) {
+        blips_play_temporary(sim);
+        (void)blips_settle(sim, CALM_MS);
+    } else if (!sim->result->broken) {
         disturb(sim, BLIP_SHORT_MS);
+    }
     const uint64_t end_ms = sim->now_ms + CALM_MS + sim->options.duration_ms;
-    while (blips_settle(sim, CALM_MS) && sim->now_ms < end_ms) {
+    while (!has_temporary && blips_settle(sim, CALM_MS) && sim->now_ms < end_ms) {
         blips.is_chaotic = false;
         blips_protect(sim, UINT64_MAX);
         episodes[blips_draw(sim, 0, ARRAY_LENGTH(episodes) - 1)](sim);

@@ -79,6 +79,7 @@ void node_configure(struct sim *sim, struct sim_node *node, char name[static 16]
     memcpy(config->self.address.ip, address.ip, sizeof(address.ip));
     config->self.address.port = address.port;
     config->self.behind_nat = nat_hides(sim, node->index);
+    config->self.temporary = node->index + sim->options.temporary_count >= sim->options.nodes;
     config->self.api_port = sim->options.no_api ? 0 : API_PORT;
     config->self.capacity = (struct wire_resources){.cpu_milli = SIM_CPU_MILLI,
                                                     .memory_bytes = node_memory_bytes(node->index),
