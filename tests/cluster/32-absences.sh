@@ -1,0 +1,63 @@
+# shellcheck shell=bash
+# Nodes that are absent: temporary nodes, restarts of the others meanwhile, and the confirmation that a node is off.
+
+_absent_status() { machine_exec m1 shoal status 2>&1 || true; }
+_absent_node_of() { pods m1 ".items[] | select(.metadata.name == \"$1\" and ready).spec.nodeName"; }
+
+# _absent_statefulset NAME SECONDS [POD_FIELD]: a pod with a lease of that length.
+_absent_statefulset() {
+    machine_exec m1 shoal apply -f - <<<"{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: $1}, spec: {selector: {matchLabels: {app: $1}},
+        template: {metadata: {labels: {app: $1}}, spec: {terminationGracePeriodSeconds: 0, $(tolerate_silence "$2"), ${3:+$3,}
+        containers: [{name: main, image: 'shoal.example/busybox:1', command: [sleep, '9999']}]}}}}"
+}
+
+_absent_cluster() {
+    discard_cluster
+    machines_make 3
+    cluster_start 3
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
+    expect_soon_equal 60 "the voters" 3 voters m1
+}
+
+case_the_server_outlives_its_temporary_nodes() {
+    local name before
+    _absent_cluster
+    for name in m2 m3; do
+        machine_signal "$name" agent TERM
+        machine_agent_start "$name" --temporary
+        cluster_await_agent "$name"
+    done
+    expect_soon_equal 60 "the voters" 1 voters m1
+    _absent_statefulset db 15 'nodeSelector: {kubernetes.io/hostname: m1}'
+    await_ready m1 1
+    before=$(pods_table m1)
+    machine_power_off m2 m3
+    cluster_await_members m1 1
+    machine_signal m1 agent TERM
+    cluster_agent_start m1
+    expect_match "the warning" "one disk" \
+        "$(machine_exec m1 shoal apply --ack majority -f - <<<'{apiVersion: v1, kind: ConfigMap, metadata: {name: alone}}' 2>&1)"
+    sleep 15 # The length of the lease.
+    expect_equal "the pods" "$before" "$(pods_table m1)"
+    machine_exec m1 shoal status --check
+    expect_match "the status" 'TEMPORARY.*m1 .* no.*m2 .* yes' "$(_absent_status)"
+    discard_cluster
+}
+
+case_only_a_true_confirmation_ends_the_lease_of_a_node() {
+    _absent_cluster
+    machine_exec m1 shoal cordon m1
+    machine_exec m1 shoal cordon m2
+    _absent_statefulset db 300
+    expect_soon_equal 30 "the pod's node" m3 _absent_node_of db-0
+    machine_exec m1 shoal uncordon m2
+    expect_fail 1 machine_exec m1 shoal node remove m3 --node-is-off
+    machine_power_off m3
+    expect_soon_match 30 "the status" "node m3: dead" _absent_status
+    expect_match "with --yes" "db-0 cannot start on another node until its lease expires" "$(machine_exec m1 shoal node remove m3 --yes)"
+    sleep 8 # A confirmation would have ended the lease by now.
+    expect_equal "the pod's node" "" "$(_absent_node_of db-0)"
+    expect_match "with --node-is-off" "lease of pods/default/db-0 has ended" "$(machine_exec m1 shoal node remove m3 --node-is-off)"
+    expect_soon_equal 30 "the pod's node" m2 _absent_node_of db-0
+    discard_cluster
+}
