@@ -244,6 +244,26 @@ static void assert_data_keys(const struct key_cluster *cluster, size_t count, ui
     }
 }
 
+START_TEST(test_the_earlier_identity_of_a_node_keeps_no_data_key)
+{
+    struct key_cluster *cluster = key_cluster_new(3, 9);
+    struct wire_ring_key key = other_key(77, WIRE_KEY_PURPOSE_DATA);
+    key.created_wall_ms = UINT64_C(2000000000000);
+    key_cluster_stop(cluster, 2);
+    cluster->peers[2].node += 1000;
+    key_cluster_start(cluster, 2);
+    key_cluster_run(cluster, 30000);
+    ck_assert_int_eq(
+        key_cluster_request(
+            cluster, 0,
+            (struct core_request){.verb = CORE_KEY_INSTALL, .ring_key = &key, .force = true}),
+        ERROR_NONE);
+    key_cluster_run(cluster, SOON_MS);
+    ck_assert_int_eq(core_data_key_step(cluster->peers[0].core).action, DATA_KEY_RESEAL);
+    key_cluster_free(cluster);
+}
+END_TEST
+
 START_TEST(test_an_old_data_key_is_removed_only_when_every_node_has_the_new_one)
 {
     struct key_cluster *cluster = key_cluster_new(3, 9);
@@ -714,6 +734,7 @@ int main(void)
     tcase_add_test(tcase, test_both_sides_of_a_partition_rotate_and_converge);
     tcase_add_test(tcase, test_a_ring_is_accepted_only_from_a_member_over_a_stream);
     tcase_add_test(tcase, test_an_old_data_key_is_removed_only_when_every_node_has_the_new_one);
+    tcase_add_test(tcase, test_the_earlier_identity_of_a_node_keeps_no_data_key);
     tcase_add_loop_test(tcase, test_a_removed_node_keeps_the_key_of_its_secrets, 0, 3);
     tcase_add_test(tcase, test_a_full_ring_makes_room_for_a_new_data_key);
     tcase_add_loop_test(tcase, test_every_node_trusts_every_signer_throughout_a_rotation, 1, 5);
