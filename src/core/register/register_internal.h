@@ -37,9 +37,8 @@
 #define QUERY_SLOW_MS 10000
 /* How long background checks may wait to share a wakeup with other work, such as probes. */
 #define TIMER_SLACK_MS 3000
-/* If no node has a roster after this time, the first live node creates one. This happens if all
- * nodes were started with --join. */
-#define BOOTSTRAP_MS 30000
+/* For this long after its start, a node without peers queries the first one that appears. */
+#define QUERY_EAGER_MS 30000
 /* An epoch's ballot counters start at epoch << `EPOCH_SHIFT` (proto/registers.md 3.1). */
 #define EPOCH_SHIFT 40
 

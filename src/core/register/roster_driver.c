@@ -197,17 +197,6 @@ static bool query(struct registers *registers)
     return true;
 }
 
-static bool is_first_of_many(const struct registers *registers,
-                             const struct register_member *members, size_t members_count)
-{
-    size_t live_count = 0;
-    for (size_t i = 0; i < members_count; i++) {
-        if (members[i].live && live_count++ == 0 && members[i].node != registers->config.node)
-            return false;
-    }
-    return live_count > 1;
-}
-
 /* ---- Roster changes */
 
 /* The driver performs one step of a change at a time (proto/registers.md 4.2). */
@@ -485,18 +474,13 @@ static void replace_lost_votes(struct registers *registers)
     }
 }
 
-/* Returns true if the roster still needs to be created or changed. */
+/* Returns true if the roster still needs to be changed. */
 static bool check_roster(struct registers *registers)
 {
     size_t members_count = 0;
     const struct register_member *members =
         registers->output->members(registers->output->context, &members_count);
-    if (registers->roster.epoch != 0)
-        return drive(registers, members, members_count);
-    if (registers->now.boot_ms >= registers->start_boot_ms + BOOTSTRAP_MS &&
-        !registers->has_lost_votes && is_first_of_many(registers, members, members_count))
-        roster_bootstrap(registers);
-    return true;
+    return drive(registers, members, members_count);
 }
 
 void roster_timer(struct registers *registers)
@@ -511,14 +495,14 @@ void roster_timer(struct registers *registers)
             now_ms + prng_between(&r->prng, period_ms, period_ms + period_ms / 4);
         /* The voters may have changed while this node was down, so query the first peer that
          * appears. */
-        if (!query(r) && r->roster.epoch != 0 && now_ms < r->start_boot_ms + BOOTSTRAP_MS)
+        if (!query(r) && r->roster.epoch != 0 && now_ms < r->start_boot_ms + QUERY_EAGER_MS)
             r->query_due_boot_ms = now_ms + 1;
     }
     if (now_ms < r->driver.due_boot_ms)
         return;
     if (r->has_lost_votes)
         replace_lost_votes(r);
-    bool idle = r->roster.epoch != 0 && !register_roster_is_voter(&r->roster, r->config.node);
+    bool idle = !register_roster_is_voter(&r->roster, r->config.node);
     bool soon = (!idle && check_roster(r)) || r->has_lost_votes;
     r->driver.idle = !soon;
     r->driver.due_boot_ms = now_ms + (soon   ? DRIVER_PERIOD_MS

@@ -88,7 +88,6 @@ static void describe_members(const struct core *core, struct register_member *re
 const struct register_member *voters_list_members(void *context, size_t *ret_count)
 {
     struct core *core = context;
-    const struct register_roster *roster = registers_roster(core->registers);
     const size_t count = member_count(core->members);
     if (count > core->voter_candidates_capacity) {
         core->voter_candidates_capacity = count * 2;
@@ -97,8 +96,7 @@ const struct register_member *voters_list_members(void *context, size_t *ret_cou
                         sizeof(*core->voter_candidates));
     }
     describe_members(core, core->voter_candidates);
-    /* New nodes that have only met each other must not create a second roster. */
-    *ret_count = core->bootstrap.pending && roster->epoch == 0 ? 0 : count;
+    *ret_count = count;
     return core->voter_candidates;
 }
 

@@ -661,6 +661,22 @@ START_TEST(a_separately_created_cluster_is_reported)
 }
 END_TEST
 
+/* A second roster could win against the first, and would then discard its registers. */
+START_TEST(nodes_that_have_missed_the_roster_create_no_other)
+{
+    struct group *group = group_new(3, 0);
+    group->nodes[0].cut = true;
+    ck_outcome(group_write(group, 0, "r/a", "one", 0), REGISTER_DONE);
+    group_run(group, 120000);
+    ck_assert_uint_eq(registers_roster(group->nodes[1].registers)->epoch, 0);
+    group->nodes[0].cut = false;
+    group_run(group, 60000);
+    ck_outcome(group_read(group, 1, "r/a"), REGISTER_DONE);
+    ck_assert_str_eq(group_body(group), "one");
+    group_free(group);
+}
+END_TEST
+
 START_TEST(a_namespace_cannot_use_up_the_registers)
 {
     struct group *group = group_new(1, 1);
@@ -709,6 +725,7 @@ int main(void)
     TCase *tcase = tcase_create("register");
     tcase_set_timeout(tcase, 120);
     tcase_add_test(tcase, a_separately_created_cluster_is_reported);
+    tcase_add_test(tcase, nodes_that_have_missed_the_roster_create_no_other);
     tcase_add_test(tcase, every_node_reads_what_one_wrote);
     tcase_add_test(tcase, compare_and_set_requires_the_current_version);
     tcase_add_test(tcase, a_majority_that_has_responded_is_not_reported_missing);
