@@ -462,6 +462,10 @@ struct core_member_details core_member_details(const struct core *core, uint64_t
 /* Returns true if the member is the Node with its name. At most one member of each name is listed,
  * and none that is banned, removed or superseded. O(log n). */
 bool core_member_is_listed(const struct core *core, const struct core_member *member);
+/* Returns true if the member belongs to the cluster: it has not left, is not banned, and is not the
+ * earlier identity of a reinstalled node. Status, key rotations and feature gates wait for exactly
+ * these members. */
+bool core_member_is_counted(const struct core *core, const struct core_member *member);
 /* Returns the member's `record`, or NULL. */
 const struct wire_member *core_member_record(const struct core *core, uint64_t node);
 /* Returns true if all members support this wire schema version. Dead members count; those that left

@@ -116,8 +116,7 @@ static void respond_key_clients(void *state, struct api_request *request)
     if (authorities.count > 1) {
         clients.used_wall_ms = authorities.keys[0].changed >> 16;
         CORE_MEMBERS_FOREACH (member, core)
-            clients.nodes_count +=
-                !member->banned && !member->superseded && member->status != CORE_MEMBER_LEFT;
+            clients.nodes_count += core_member_is_counted(core, member);
         CORE_OBJECTS_FOREACH (object, core, ACCESS_PREFIX)
             add_old_credential(&clients, object);
         CORE_OBJECTS_FOREACH (object, core, MODEL_KEY_PREFIX(&model_kind_secret, NULL))

@@ -44,8 +44,6 @@ static void add_holder(struct ring_view *view, const struct core_member *member)
 {
     const struct wire_member *record = member->record;
     bool is_live = member->status == CORE_MEMBER_ALIVE || member->status == CORE_MEMBER_SUSPECT;
-    if (member->banned || member->status == CORE_MEMBER_LEFT || (!is_live && member->superseded))
-        return;
     if (!is_live) {
         json_array_append_new(view->unreachable, present_text(record->name));
         return;
@@ -83,7 +81,8 @@ static json_t *present_ring(struct api *api)
     json_t *keys = json_array();
     core_each_key(core, add_key, &view);
     CORE_MEMBERS_FOREACH (member, core)
-        add_holder(&view, member);
+        if (core_member_is_counted(core, member))
+            add_holder(&view, member);
     for (size_t i = 0; i < view.keys_count; i++)
         json_array_append_new(keys, json_pack("{s:I, s:s, s:o, s:o, s:o, s:o}", "id",
                                               (json_int_t)view.keys[i].id, "state",

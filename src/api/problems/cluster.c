@@ -38,10 +38,9 @@ static const struct problem_type blocked = {"Blocked", PROBLEM_SEVERITY_ERROR, H
 
 /* ---- Nodes that are down */
 
-static bool is_absent(const struct core_member *member)
+static bool is_absent(const struct api *api, const struct core_member *member)
 {
-    return member->status != CORE_MEMBER_ALIVE && member->status != CORE_MEMBER_LEFT &&
-           !member->banned && !member->superseded;
+    return member->status != CORE_MEMBER_ALIVE && core_member_is_counted(api->host.core, member);
 }
 
 /* A live node with the same name means that the host was reinstalled. The new node reports
@@ -57,7 +56,7 @@ static bool has_namesake(struct api *api, const struct core_member *member)
 /* The absence of a temporary node is no problem. What waits for it is reported by itself. */
 static bool is_down(struct api *api, const struct core_member *member)
 {
-    return is_absent(member) && !member->temporary && !has_namesake(api, member);
+    return is_absent(api, member) && !member->temporary && !has_namesake(api, member);
 }
 
 /* Returns what the cluster cannot do until the absent member returns or is removed, or NULL. */
@@ -134,13 +133,12 @@ static bool visit_member(struct problem_scan *scan, const struct core_member *me
     if (!scan_may_continue(scan))
         return false;
     scan->after_node = member->node;
-    scan->nodes_count +=
-        member->status != CORE_MEMBER_LEFT && !member->banned && !member->superseded;
+    scan->nodes_count += core_member_is_counted(scan->api->host.core, member);
     TEXT_FORMAT(label, "node %s", nodes_name(scan->api, member->node, name));
     const struct finding finding = {.kind = &model_kind_node, .name = name, .label = label};
     if (is_down(scan->api, member))
         add_down_node(scan, member, finding);
-    else if (member->status == CORE_MEMBER_DEAD && is_absent(member))
+    else if (member->status == CORE_MEMBER_DEAD && is_absent(scan->api, member))
         add_blocking_member(scan, member, finding);
     return true;
 }

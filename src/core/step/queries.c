@@ -388,6 +388,11 @@ bool core_member_is_listed(const struct core *core, const struct core_member *me
            !member_is_shadowed(core->members, member->node);
 }
 
+bool core_member_is_counted(const struct core *core, const struct core_member *member)
+{
+    return member_is_counted(core, member->node, (enum member_status)member->status);
+}
+
 struct core_member_details core_member_details(const struct core *core, uint64_t node)
 {
     struct core_member_details details = {.allocated = NULL};

@@ -11,9 +11,7 @@ bool swim_address(const struct core *core, uint64_t node, struct address *ret_ad
 /* Returns true if another member has the name and address of `down` and has been alive for
  * `alive_ms`. In that case `down` was replaced and will not return. O(log members). */
 bool swim_has_successor(const struct core *core, const struct member_view *down, uint64_t alive_ms);
-/* Returns true if the member belongs to the cluster: it has not left, is not banned, and is not the
- * earlier identity of a reinstalled node. Status, key rotations and feature gates wait for exactly
- * these members. */
+/* Implements `core_member_is_counted`. */
 bool member_is_counted(const struct core *core, uint64_t node, enum member_status status);
 /* Returns true if the member counts toward no majority. A voter does, whatever its record says. */
 bool member_is_temporary(const struct core *core, const struct wire_member *record);
