@@ -11,13 +11,9 @@
 #include "ingress/feed.h"
 #include "src/ingress/http/h2_pod.h"
 
-/* Maximum concurrent requests per pod. More would only queue there, while a rejected client can try
- * elsewhere. */
-#define OPEN_MAX 1024
 /* How long an idle connection is pooled. Typical servers time out after 2 to 75 s. */
-#define IDLE_MS_MAX    10000
-#define IDLE_COUNT_MAX 64 /* Maximum idle connections per pod. */
-#define PENALTY_MS     5000
+#define IDLE_MS_MAX 10000
+#define PENALTY_MS  5000
 /* A request waits for one of at most this many pods. */
 #define CANDIDATES_MAX 256
 
@@ -42,7 +38,6 @@ struct pod {
      * waiting for those to close, or be dead. */
     bool is_leaving;
     struct idle_queue idle;
-    size_t idle_count;
     struct h2_pod *h2; /* The connection for new requests, or NULL. */
 };
 
@@ -55,7 +50,7 @@ struct backend {
     struct pod **listed; /* All pods, including draining ones. */
     size_t listed_count;
     size_t held_count; /* Number of routes that refer to this backend. */
-    size_t next;       /* Round-robin position for ties. */
+    size_t next;       /* The next round-robin turn. */
     struct pod_limit *limit;
     char *key;
 };
@@ -97,7 +92,6 @@ static struct stream *forget_idle(struct idle *idle)
 {
     struct stream *stream = idle->stream;
     TAILQ_REMOVE(&idle->pod->idle, idle, entry);
-    idle->pod->idle_count--;
     mem_free(idle);
     stream_close_charge(stream);
     return stream;
@@ -122,7 +116,7 @@ static void close_idle(struct pod *pod)
 
 void pod_keep_idle(struct backends *backends, struct pod *pod, struct stream *stream)
 {
-    if (pod->taking_count == 0 || pod->is_leaving || pod->idle_count >= IDLE_COUNT_MAX) {
+    if (pod->taking_count == 0 || pod->is_leaving) {
         stream_close(stream);
         return;
     }
@@ -132,7 +126,6 @@ void pod_keep_idle(struct backends *backends, struct pod *pod, struct stream *st
     *idle = (struct idle){
         .pod = pod, .backends = backends, .stream = stream, .since_ms = uv_now(backends->loop)};
     TAILQ_INSERT_HEAD(&pod->idle, idle, entry);
-    pod->idle_count++;
     stream_set_events(stream, &events);
     stream_open_charge(stream, backends->idle_account, (struct charge_address){{0}});
     stream_resume(stream);
@@ -207,6 +200,11 @@ void pod_connect_failed(struct backends *backends, struct pod *pod)
 {
     pod->balance.avoid_until_boot_ms = uv_now(backends->loop) + PENALTY_MS;
     close_idle(pod);
+}
+
+void pod_note_response(struct pod *pod, bool has_failed)
+{
+    balance_note_response(&pod->balance, has_failed);
 }
 
 /* ---- Backends */
@@ -358,11 +356,10 @@ struct pod *backend_choose(struct backends *backends, struct backend *backend, u
                            uint64_t affinity)
 {
     struct pod *preferred = find_hashed(backend, affinity);
-    if (preferred != NULL && preferred->balance.tried != request &&
-        preferred->balance.open_count < OPEN_MAX)
+    if (preferred != NULL && preferred->balance.tried != request)
         return pod_enter(preferred, request);
-    size_t index = balance_choose(backend->pods, backend->pods_count, OPEN_MAX, request,
-                                  backend->next++, uv_now(backends->loop));
+    size_t index = balance_choose(backend->pods, backend->pods_count, request, backend->next++,
+                                  uv_now(backends->loop));
     return index != BALANCE_NONE ? pod_enter(pod_at(backend, index), request) : NULL;
 }
 
@@ -372,11 +369,13 @@ void backend_list_pods(const struct backend *backend, uint32_t request, uint64_t
     const struct pod *preferred = find_hashed(backend, affinity);
     if (preferred != NULL && preferred->balance.tried != request)
         ingress_put_u32(ips, preferred->ip);
-    for (int pass = 0; pass < 2 && ips->size_bytes == 0; pass++)
-        for (size_t i = 0; i < backend->pods_count && ips->size_bytes / 4 < CANDIDATES_MAX; i++) {
-            const struct pod *pod = pod_at(backend, request + i);
+    const size_t count = backend->pods_count;
+    for (enum balance_rank rank = 0; rank <= BALANCE_UNREACHABLE && ips->size_bytes == 0; rank++)
+        for (size_t i = 0; i < count && ips->size_bytes / 4 < CANDIDATES_MAX; i++) {
+            const size_t index = (request + i) % count;
+            const struct pod *pod = pod_at(backend, index);
             if (pod->balance.tried != request &&
-                (pass > 0 || pod->balance.avoid_until_boot_ms <= time_ms))
+                balance_rank(backend->pods, count, index, request, time_ms) == rank)
                 ingress_put_u32(ips, pod->ip);
         }
 }

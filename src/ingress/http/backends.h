@@ -31,14 +31,14 @@ size_t backend_ready_count(const struct backend *backend);
 /* Returns true if those pods are on unreachable nodes. */
 bool backend_is_silent(const struct backend *backend);
 /* Chooses a pod and counts the request as open there until `pod_leave`. Returns NULL if there is no
- * pod, or all are busy or were already tried. `request` must not be 0. `affinity` is the `pod_hash`
+ * pod, or all were already tried. `request` must not be 0. `affinity` is the `pod_hash`
  * of the pod to prefer, or 0. */
 struct pod *backend_choose(struct backends *backends, struct backend *backend, uint32_t request,
                            uint64_t affinity);
 /* Returns true if a pod with this hash gets new requests. */
 bool backend_has_pod(const struct backend *backend, uint64_t hash);
-/* Appends the IPs of the pods that `request` has not tried. Those that are deprioritized at
- * `time_ms` are listed only if there are no others. A preferred pod is listed alone. */
+/* Appends the IPs of the pods that `request` has not tried, and that have the best
+ * `balance_rank` at `time_ms`. A preferred pod is listed alone. */
 void backend_list_pods(const struct backend *backend, uint32_t request, uint64_t affinity,
                        uint64_t time_ms, struct buf *ips);
 /* Like `backend_choose`, for the pod with this IP. */
@@ -52,6 +52,9 @@ void pod_leave(struct backends *backends, struct pod *pod);
 bool pod_is_leaving(const struct pod *pod);
 /* Deprioritizes the pod for a few seconds after a failed connection attempt. */
 void pod_connect_failed(struct backends *backends, struct pod *pod);
+/* Records whether the pod has failed a request, which gives it fewer of them (routing/balance.h).
+ */
+void pod_note_response(struct pod *pod, bool has_failed);
 
 /* Returns a connection that has been idle for at most `idle_ms_max`, or NULL. */
 struct stream *pod_take_idle(struct backends *backends, struct pod *pod, uint64_t idle_ms_max);

@@ -4,6 +4,7 @@
 
 #include <limits.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "src/ingress/http/api_dispatch.h"
@@ -123,10 +124,8 @@ static void give_up(struct downstream *client)
         downstream_respond(client, 503, buf_text(&failure));
     else if (client->tries > 0)
         downstream_respond(client, 502, "No pod of the Service accepts connections.");
-    else if (backend_pods_count(client->backend) == 0)
-        downstream_respond(client, 503, "No pod of the Service is ready.");
     else
-        downstream_respond(client, 503, "All pods of the Service are busy.");
+        downstream_respond(client, 503, "No pod of the Service is ready.");
 }
 
 /* Sends the part of the body that is buffered. */
@@ -368,6 +367,25 @@ static void begin_tunnel(struct downstream *client)
         send_input(client);
 }
 
+static void note_response(const struct downstream *client, bool has_failed)
+{
+    if (client->pod != NULL) /* The API's proxy forwards to the agent instead. */
+        pod_note_response(client->pod, has_failed);
+}
+
+/* Returns true if another pod might have done better. A gRPC call that fails at once has status
+ * 200, and its own code among the headers: UNKNOWN, RESOURCE_EXHAUSTED, INTERNAL or UNAVAILABLE. */
+static bool is_failure(const struct downstream *client, const struct http1_head *head)
+{
+    static const char *const grpc_codes[] = {"2", "8", "13", "14"};
+    for (size_t i = 0; i < head->fields_count && client->target->pods_speak_h2; i++)
+        if (http1_equals_nocase(head->fields[i].name, "grpc-status"))
+            for (size_t j = 0; j < ARRAY_LENGTH(grpc_codes); j++)
+                if (bytes_equal_string(head->fields[i].value, grpc_codes[j]))
+                    return true;
+    return head->status >= 500 || head->status == 429;
+}
+
 /* Parses the head in `response`. Returns false if it is incomplete or the exchange has ended. */
 static bool read_response(struct downstream *client, struct http1_head *head)
 {
@@ -380,6 +398,7 @@ static bool read_response(struct downstream *client, struct http1_head *head)
             return false;
         if (verdict == HTTP1_REJECTED ||
             (head->upgrades && (!client->upgrades || !client->request_body.done))) {
+            note_response(client, true);
             downstream_respond(client, 502, "The pod's response is not valid HTTP/1.1.");
             return false;
         }
@@ -420,6 +439,7 @@ static void take_response(struct downstream *client)
     struct buf out = BUF_INIT, response;
     if (!read_response(client, &head))
         return;
+    note_response(client, is_failure(client, &head));
     client->closes = client->closes || client->http->stopping || !client->request_body.done ||
                      head.body == HTTP1_BODY_TO_END;
     if (!write_response_head(client, &head, &out)) {
@@ -524,12 +544,14 @@ static void on_ended(void *user)
         exchange_end(client, false);
         downstream_next(client);
     } else if (client->responded) {
+        note_response(client, true);
         downstream_free(client);
     } else if (may_retry(client)) {
         if (client->reused) /* The pod may be healthy, so it may get the request again. */
             client->request = downstream_next_number(client->http);
         try_another(client, !client->reused);
     } else {
+        note_response(client, true);
         downstream_respond(client, 502, "The pod closed the connection without a response.");
     }
 }

@@ -34,7 +34,7 @@ class Pod(http.server.ThreadingHTTPServer):
 
     def __init__(self, name):
         self.name = name
-        self.requests = 0
+        self.requests, self.status = 0, 200
         self.holding, self.release = threading.Event(), threading.Event()
         super().__init__(("127.0.0.1", 0), Handler)
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
@@ -79,7 +79,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.end_headers()
             return
         body = f"{self.server.name} {self.path} {len(self.body())} {self.headers.get('X-Forwarded-For')}".encode()
-        self.send_response(200)
+        self.send_response(self.server.status)
         if self.path == "/chunked":
             self.send_header("Transfer-Encoding", "chunked")
             self.end_headers()
@@ -375,6 +375,34 @@ class Http(unittest.TestCase):
             for client in (clients[1], clients[-1]):
                 client.request("GET", "/")
                 self.assertEqual(client.getresponse().status, 200)
+
+    def test_a_pod_that_fails_at_once_gets_few_requests(self):
+        good, broken = self.pods
+        self.feed(backend("web", good.address), routes("a", ("", "/", False, "web")))
+        with contextlib.ExitStack() as stack:
+            stack.callback(good.release.set)
+            self.connect(stack).request("GET", "/held")  # The broken pod thus always has the fewest open requests.
+            self.assertTrue(good.holding.wait(30))
+            broken.status = 500
+            self.feed_web()
+            self.assertIn([self.ask(method="POST")[0] for _ in range(96)].count(500), range(5, 11))
+            good.status = 503
+            self.assertLessEqual({self.ask()[0] for _ in range(20)}, {500, 503})
+            good.status = broken.status = 200
+            self.assertIn("two", {self.ask()[1].split()[0] for _ in range(17)})
+
+    def test_one_pod_takes_many_websockets(self):
+        resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+        pod = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        pod.settimeout(30)
+        self.feed(backend("web", pod.getsockname()), routes("a", ("", "/", False, "web")))
+        for _ in range(1100):
+            client = self.enterContext(socket.create_connection(("127.0.0.1", self.edge.http), 30))
+            client.sendall(b"GET / HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n")
+            server = self.enterContext(pod.accept()[0])
+            server.recv(4096)
+            server.sendall(b"HTTP/1.1 101 OK\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n")
+            self.assertEqual(client.recv(4096)[9:12], b"101")
 
     def test_failing_pods(self):
         one, two = self.pods

@@ -342,15 +342,43 @@ START_TEST(chooses_the_least_busy_pod)
 {
     struct balance_pod a = {.open_count = 2}, b = {.open_count = 1}, c = {.open_count = 1};
     struct balance_pod *const pods[3] = {&a, &b, &c};
-    ck_assert_uint_eq(balance_choose(pods, 3, 10, 0, 0, 5), 1);
-    ck_assert_uint_eq(balance_choose(pods, 3, 10, 0, 2, 5), 2);
+    ck_assert_uint_eq(balance_choose(pods, 3, 0, 0, 5), 1);
+    ck_assert_uint_eq(balance_choose(pods, 3, 0, 2, 5), 2);
     b.avoid_until_boot_ms = 9;
     c.tried = 4;
-    ck_assert_uint_eq(balance_choose(pods, 3, 10, 4, 0, 5), 0);
-    a.open_count = 10;
-    ck_assert_uint_eq(balance_choose(pods, 3, 10, 4, 0, 5), 1); /* Used as a last resort. */
-    ck_assert_uint_eq(balance_choose(pods, 3, 1, 4, 0, 5), BALANCE_NONE);
-    ck_assert_uint_eq(balance_choose(pods, 0, 1, 0, 0, 5), BALANCE_NONE);
+    ck_assert_uint_eq(balance_choose(pods, 3, 4, 0, 5), 0);
+    a.tried = 4;
+    ck_assert_uint_eq(balance_choose(pods, 3, 4, 0, 5), 1); /* Used as a last resort. */
+    b.tried = 4;
+    ck_assert_uint_eq(balance_choose(pods, 3, 4, 0, 5), BALANCE_NONE);
+    ck_assert_uint_eq(balance_choose(pods, 0, 0, 0, 5), BALANCE_NONE);
+}
+END_TEST
+
+/* Returns how many of 240 requests go to `pods[1]`. */
+static size_t count_choices(struct balance_pod *const pods[static 3])
+{
+    size_t count = 0;
+    for (size_t turn = 0; turn < 240; turn++)
+        count += balance_choose(pods, 3, 0, turn, 5) == 1;
+    return count;
+}
+
+START_TEST(a_failing_pod_gets_fewer_requests_but_never_none)
+{
+    static const size_t shares[] = {80, 40, 20, 10, 10, 10};
+    struct balance_pod a = {.open_count = 50}, idle = {.open_count = 0}, c = {.open_count = 50};
+    struct balance_pod *const pods[3] = {&a, &idle, &c};
+    for (size_t i = 0; i < ARRAY_LENGTH(shares); i++) {
+        balance_note_response(&idle, true);
+        ck_assert_uint_eq(count_choices(pods), shares[i]);
+    }
+    balance_note_response(&a, true);
+    balance_note_response(&c, true);
+    ck_assert_uint_eq(balance_choose(pods, 3, 0, 4, 5), 1); /* All fail, and it is nobody's turn. */
+    a.failures_count = c.failures_count = 0;
+    balance_note_response(&idle, false);
+    ck_assert_uint_eq(count_choices(pods), 240);
 }
 END_TEST
 
@@ -406,6 +434,7 @@ int main(void)
     tcase_add_loop_test(tcase, chooses_a_version, 0, ARRAY_LENGTH(canary_cases));
     tcase_add_test(tcase, keeps_users_on_their_version);
     tcase_add_test(tcase, chooses_the_least_busy_pod);
+    tcase_add_test(tcase, a_failing_pod_gets_fewer_requests_but_never_none);
     tcase_add_test(tcase, merging_gives_the_same_order_as_sorting);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
