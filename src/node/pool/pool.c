@@ -21,6 +21,7 @@ static const size_t threads_max[POOL_QUEUES_COUNT] = {
     [POOL_STORE] = 1,   [POOL_PODS] = 1,       [POOL_POD_WRITES] = 1, [POOL_BACKGROUND] = 1,
     [POOL_NETWORK] = 4, [POOL_NET_PROBES] = 4, [POOL_DISK] = 2,       [POOL_BACKUPS] = 1,
     [POOL_CRYPTO] = 4,  [POOL_AUDIT] = 1,      [POOL_HEALTH] = 1,     [POOL_METRICS] = 1,
+    [POOL_EXECS] = 1,
 };
 
 struct pool_task {

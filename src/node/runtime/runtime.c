@@ -343,7 +343,8 @@ static void init_parts(struct runtime *runtime, uv_loop_t *loop)
     LIST_INIT(&runtime->actions);
     runtime->parsers = tcp_parsers_new(loop, &probe_worker, sizeof(struct probe_reply));
     deadlines_init(&runtime->deadlines, loop);
-    runtime->worker = (struct worker){.loop = loop, .queue = POOL_PODS};
+    runtime->worker = (struct worker){.loop = loop, .queue = POOL_PODS, .follows = &runtime->execs};
+    runtime->execs = (struct worker){.loop = loop, .queue = POOL_EXECS};
     runtime->background = (struct worker){.loop = loop, .queue = POOL_BACKGROUND};
     runtime->metrics = (struct worker){.loop = loop, .queue = POOL_METRICS};
     runtime->open_handles = 1;
@@ -357,6 +358,7 @@ static void init_parts(struct runtime *runtime, uv_loop_t *loop)
     deadline_init(&runtime->usage_timer, usage_on_timer, runtime);
     deadline_init(&runtime->ingress_proxy_retry, ingress_proxy_send_config, runtime);
     runtime->seccomp = seccomp_cache_new();
+    runtime->exec_seccomp = seccomp_cache_new();
 }
 
 /* Warns if log shippers will find nothing. Pods still start, with their logs in the data directory.
@@ -437,6 +439,7 @@ void runtime_close(struct runtime *runtime)
     runtime->closing = true;
     shim_client_close(runtime->client);
     runtime->client = NULL;
+    worker_close(&runtime->execs);
     worker_close(&runtime->worker);
     worker_close(&runtime->background);
     worker_close(&runtime->metrics);
@@ -464,6 +467,7 @@ void runtime_close(struct runtime *runtime)
         uv_run(runtime->loop, UV_RUN_ONCE);
     fd_close(runtime->lock_fd);
     seccomp_cache_free(runtime->seccomp);
+    seccomp_cache_free(runtime->exec_seccomp);
     buf_fini(&runtime->first_list);
     mem_free(runtime->shim_exe);
     mem_free(runtime);

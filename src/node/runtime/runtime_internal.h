@@ -155,7 +155,7 @@ struct managed_pod {
     bool pause_started;
     bool is_grace_cut; /* Set by managed_pod_cut_grace(). */
     /* The IP to release once the network namespace is destroyed. After the pod's first worker job,
-     * only the worker thread may access it. */
+     * only the worker thread may change it, and only jobs may read it. */
     struct address worker_address;
     struct volume_job *volume_job;                /* In progress; may be NULL. */
     struct host_paths *host_paths;                /* Likewise. */
@@ -193,7 +193,7 @@ LIST_HEAD(runtime_execs, runtime_exec);
 LIST_HEAD(runtime_dials, runtime_dial);
 LIST_HEAD(runtime_freezes, runtime_freeze);
 
-struct seccomp_cache; /* Used only by the worker thread. */
+struct seccomp_cache; /* Each is used by one thread only. */
 
 /* Disk pressure state (storage/eviction.c). */
 struct eviction {
@@ -233,6 +233,9 @@ struct runtime {
     int lock_fd;
     struct groups groups;
     struct worker worker;
+    /* Prepares the commands of probes, hooks and sessions, which must not wait behind pod starts.
+     * Its jobs read their pod, so `worker`, whose jobs free pods and cgroups, follows it. */
+    struct worker execs;
     struct deadlines deadlines;
     struct shim_client *client; /* NULL while there is no shim, as before the first pod. */
     bool link_running;          /* A job is connecting to the shim. */
@@ -246,8 +249,8 @@ struct runtime {
     struct runtime_container_status statuses[RUNTIME_CONTAINERS_MAX];
     struct pod_dirty dirty;
     struct deadline dirty_timer;
-    struct seccomp_cache *seccomp;
-    struct worker background; /* Runs slow disk work that nothing waits for. */
+    struct seccomp_cache *seccomp, *exec_seccomp; /* Of `worker` and of `execs`. */
+    struct worker background;                     /* Runs slow disk work that nothing waits for. */
     /* Reads cgroupfs and sysfs. Opening a file there waits for any thread that is creating a cgroup
      * or an interface, which can take seconds on a busy host. */
     struct worker metrics;
@@ -413,7 +416,7 @@ void adopt_link(struct runtime *runtime);
 /* exec/action.c: runs the handlers of probes and lifecycle hooks. */
 struct action_result {
     bool success;
-    bool is_inconclusive; /* It failed because the worker that parses the response did. */
+    bool is_inconclusive; /* It failed because the shim or the response's parser did. */
     int exit_code;        /* Exec only; -1 if the command did not complete. */
     int http_status;      /* HTTP only; 0 if there was no final response. */
     char message[RUNTIME_MESSAGE_BYTES_MAX];

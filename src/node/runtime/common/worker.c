@@ -8,9 +8,23 @@ static void write_job(void *context)
     job->write(job);
 }
 
+static void do_nothing(void *context)
+{
+}
+
+/* Returns a task that has run once the earlier jobs of `other` have, or NULL if it has none. */
+static struct pool_task *start_barrier(const struct worker *other)
+{
+    if (other == NULL || pool_progress(other->queue) == 0)
+        return NULL;
+    return pool_start(other->queue, do_nothing, NULL);
+}
+
 static void run_job(void *context)
 {
     struct worker_job *job = context;
+    if (job->barrier != NULL)
+        pool_wait(job->barrier);
     if (job->writing != NULL)
         pool_wait(job->writing);
     if (job->run != NULL)
@@ -28,12 +42,14 @@ void worker_post(struct worker *worker, struct worker_job *job)
     ASSERT(!worker->is_closing);
     job->worker = worker;
     job->writing = job->write != NULL ? pool_start(POOL_POD_WRITES, write_job, job) : NULL;
+    job->barrier = start_barrier(worker->follows);
     pool_submit(worker->loop, worker->queue, run_job, finish_job, job);
 }
 
 void worker_run_now(struct worker *worker, struct worker_job *job)
 {
     job->writing = NULL;
+    job->barrier = start_barrier(worker->follows);
     pool_wait(pool_start(worker->queue, run_job, job));
 }
 

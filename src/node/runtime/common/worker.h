@@ -11,6 +11,9 @@
 struct worker {
     uv_loop_t *loop;
     enum pool_queue queue; /* Must have one thread. */
+    /* Optional. A job runs, and is done, only after the jobs that this other worker had when it was
+     * posted. The other worker's jobs never wait for those of this one. */
+    const struct worker *follows;
     bool is_closing;
 };
 
@@ -24,7 +27,7 @@ struct worker_job {
     void (*done)(struct worker_job *job, bool closing);
     /* Set by `worker_post`. */
     const struct worker *worker;
-    struct pool_task *writing;
+    struct pool_task *writing, *barrier;
 };
 
 /* Returns the struct that embeds `pointer` as its `job` field. */

@@ -16,6 +16,10 @@
 #include "src/node/runtime/policy/telling_line.h"
 #include "src/node/runtime/shim/protocol.h"
 
+/* The shim kills a command at its timeout. One that is stuck in the kernel does not exit even then,
+ * so it fails after this much more time. */
+#define EXEC_KILL_WAIT_MS 2000
+
 static struct runtime *runtime_of(const struct action_run *run)
 {
     return run->container->pod->runtime;
@@ -46,12 +50,7 @@ static void finish(struct action_run *run, bool success, int exit_code, const ch
     action_done_fn *done = run->done;
     void *user = run->user;
     TEXT_COPY(result.message, message);
-    if (run->exec_preparing) { /* The worker's job still references `run`. */
-        deadline_cancel(&runtime_of(run)->deadlines, &run->deadline);
-        run->cancelled = true;
-    } else {
-        action_free(run);
-    }
+    action_cancel(run);
     done(user, &result);
 }
 
@@ -64,18 +63,22 @@ void action_cancel(struct action_run *run)
 {
     if (run == NULL)
         return;
-    if (run->exec_preparing) {
-        deadline_cancel(&runtime_of(run)->deadlines, &run->deadline);
+    if (run->exec_preparing) /* The worker's job still references `run`. */
         run->cancelled = true;
-        return;
-    }
-    action_free(run);
+    else
+        action_free(run);
+}
+
+static void finish_timed_out(struct action_run *run)
+{
+    char message[64];
+    TEXT_FORMAT(message, "no response within %u ms", run->timeout_ms);
+    action_finish(run, false, message);
 }
 
 static void on_deadline(void *user)
 {
     struct action_run *run = user;
-    char message[64];
     if (run->action->kind == RUNTIME_ACTION_SLEEP) {
         action_finish(run, true, "");
         return;
@@ -87,8 +90,7 @@ static void on_deadline(void *user)
         deadline_set(&runtime_of(run)->deadlines, &run->deadline, delay_ms);
         return;
     }
-    TEXT_FORMAT(message, "no response within %u ms", run->timeout_ms);
-    action_finish(run, false, message);
+    finish_timed_out(run);
 }
 
 static void check_listening(void *user)
@@ -161,7 +163,9 @@ struct action_run *action_start(struct managed_container *container, const char 
     uint32_t delay_ms = timeout_ms;
     if (action->kind == RUNTIME_ACTION_SLEEP && (timeout_ms == 0 || action->sleep_ms < timeout_ms))
         delay_ms = action->sleep_ms;
-    if (timeout_ms > 0 || action->kind == RUNTIME_ACTION_SLEEP)
+    /* A command's time counts only from its start, in on_exec_reply(). */
+    if (action->kind == RUNTIME_ACTION_SLEEP ||
+        (timeout_ms > 0 && action->kind != RUNTIME_ACTION_EXEC))
         deadline_set(&runtime->deadlines, &run->deadline, delay_ms);
     switch (action->kind) {
     case RUNTIME_ACTION_EXEC:
@@ -188,9 +192,13 @@ struct action_run *action_start(struct managed_container *container, const char 
 static void on_exec_reply(void *user, const struct shim_message *reply, const struct error *error)
 {
     struct action_run *run = user;
-    /* The exec was accepted. Its exit arrives as an event. */
-    if (error != NULL)
+    if (error != NULL) {
+        run->is_inconclusive = error->code == ERROR_UNAVAILABLE;
         action_finish(run, false, error->message);
+    } else if (run->timeout_ms > 0) { /* The command has started. Its exit arrives as an event. */
+        deadline_set(&runtime_of(run)->deadlines, &run->deadline,
+                     (uint64_t)run->timeout_ms + EXEC_KILL_WAIT_MS);
+    }
 }
 
 void exec_prepared(struct action_run *run, struct buf *launch, const struct error *error)
@@ -202,6 +210,7 @@ void exec_prepared(struct action_run *run, struct buf *launch, const struct erro
         return;
     }
     if (error != NULL || client == NULL) {
+        run->is_inconclusive = error == NULL;
         action_finish(run, false, error ? error->message : "lost the connection to the shim");
         return;
     }
@@ -255,8 +264,9 @@ void action_on_exec_exited(struct runtime *runtime, const struct shim_message *e
     int wait_status = event->wait_status;
     if (event->failure.step != 0) {
         action_finish(run, false, string_or_empty(event->failure.text));
-    } else if (event->timed_out) {
-        action_finish(run, false, "the command timed out");
+    } else if (event->timed_out && wait_status != 0) {
+        /* A busy shim can notice the timeout before it notices that the command has succeeded. */
+        finish_timed_out(run);
     } else {
         describe_exit(event, wait_status, message, sizeof(message));
         finish(run, wait_status == 0,

@@ -104,5 +104,5 @@ void job_exec(struct action_run *run)
                              .copy = run->copy,
                              .streams = run->streams,
                              .launch.limit_bytes = LAUNCH_BYTES_MAX};
-    worker_post(&container->pod->runtime->worker, &job->job);
+    worker_post(&container->pod->runtime->execs, &job->job);
 }

@@ -108,8 +108,10 @@ int filter_choose(const struct managed_pod *pod, const struct runtime_container 
     if (container->seccomp == RUNTIME_SECCOMP_LOCALHOST && !container->privileged &&
         use != FILTER_COPY)
         return choose_localhost(pod, container, use, ret_filter, error);
-    return seccomp_cache_get(pod->runtime->seccomp, container, ret_filter->caps_mask,
-                             &ret_filter->bpf, &ret_filter->bpf_bytes, error);
+    struct seccomp_cache *cache =
+        use == FILTER_START ? pod->runtime->seccomp : pod->runtime->exec_seccomp;
+    return seccomp_cache_get(cache, container, ret_filter->caps_mask, &ret_filter->bpf,
+                             &ret_filter->bpf_bytes, error);
 }
 
 void filter_fini(struct filter *filter)

@@ -19,7 +19,8 @@ struct filter {
 };
 
 /* Selects the container's seccomp filter. Its BPF program is valid until the next call or
- * filter_fini(). Worker thread only. */
+ * filter_fini(). Call it from a job of `runtime.worker` for FILTER_START, and otherwise from one
+ * of `runtime.execs`. */
 int filter_choose(const struct managed_pod *pod, const struct runtime_container *container,
                   enum filter_use use, struct filter *ret_filter, struct error *error);
 void filter_fini(struct filter *filter); /* Call even after a failure. */

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "pool/pool.h"
 #include "runtime/dial.h"
 #include "runtime/exec.h"
 #include "tests/unit/node/runtime/rig.h"
@@ -90,6 +91,78 @@ static void begin_pod(struct rig *rig)
     rig_start(rig, &spec);
     rig_wait_log(rig, 1, "up");
 }
+
+static void wait_at_gate(void *gate)
+{
+    uv_sem_wait(gate);
+}
+
+static bool has_three_probes(struct rig *rig, void *user)
+{
+    MEM_AUTO char *log = rig_log(rig, 1, NULL);
+    return strstr(log, "probed\nprobed\nprobed\n") != NULL;
+}
+
+static void begin_probed_pod(struct rig *rig, const char *const argv[static 3], uint32_t timeout_ms)
+{
+    struct rig_spec spec;
+    rig_init(rig);
+    rig_open(rig);
+    rig_script(rig, &spec, 1, "touch /tmp/log; echo up; exec tail -n +1 -f /tmp/log");
+    spec.pod.grace_ms = 0;
+    spec.containers[0].liveness_probe = (struct runtime_probe){
+        .action = {.kind = RUNTIME_ACTION_EXEC, .argv = argv, .argv_count = 3},
+        .period_ms = 50,
+        .timeout_ms = timeout_ms,
+        .failure_threshold = 1};
+    rig_start(rig, &spec);
+    rig_wait_running(rig, 1);
+}
+
+START_TEST(probes_and_sessions_do_not_wait_behind_pod_starts)
+{
+    static const char *const probe[] = {"sh", "-c", "[ ! -e /tmp/go ] || echo probed >>/tmp/log"};
+    struct rig rig;
+    struct talk talk;
+    uv_sem_t gate;
+    begin_probed_pod(&rig, probe, RIG_WAIT_MS);
+    ck_assert_int_eq(uv_sem_init(&gate, 0), 0);
+    struct pool_task *slow_start = pool_start(POOL_PODS, wait_at_gate, &gate);
+    begin(&talk, &rig, "touch /tmp/go; echo here", false);
+    end(&talk, 0, "here\n", "");
+    rig_wait(&rig, has_three_probes, NULL, "three probes");
+    uv_sem_post(&gate);
+    pool_wait(slow_start);
+    rig_fini(&rig);
+}
+END_TEST
+
+static bool has_passed(struct rig *rig, void *until_ms)
+{
+    return uv_now(&rig->loop) >= *(uint64_t *)until_ms;
+}
+
+/* The container must survive the delay, and be stopped only once its probe really hangs. */
+START_TEST(the_timeout_of_a_probe_begins_when_its_command_starts)
+{
+    static const char *const probe[] = {"sh", "-c", "[ ! -e /tmp/hang ] || sleep 77"};
+    struct rig rig;
+    struct talk talk;
+    uv_sem_t gate;
+    begin_probed_pod(&rig, probe, 2000);
+    ck_assert_int_eq(uv_sem_init(&gate, 0), 0);
+    struct pool_task *delay = pool_start(POOL_EXECS, wait_at_gate, &gate);
+    rig_wait(&rig, has_passed, &(uint64_t){uv_now(&rig.loop) + 2500}, "the timeout");
+    uv_sem_post(&gate);
+    pool_wait(delay);
+    begin(&talk, &rig, "touch /tmp/hang", false);
+    end(&talk, 0, "", "");
+    rig_wait_terminated(&rig, 1);
+    ck_assert_ptr_nonnull(
+        strstr(rig_pod(&rig, 1)->containers[0].last.message, "no response within 2000 ms"));
+    rig_fini(&rig);
+}
+END_TEST
 
 START_TEST(stdout_and_stderr_are_separate)
 {
@@ -295,6 +368,8 @@ static Suite *suite(void)
     Suite *suite = suite_create("node/runtime/exec");
     TCase *tcase = tcase_create("exec");
     tcase_set_timeout(tcase, 60);
+    tcase_add_test(tcase, probes_and_sessions_do_not_wait_behind_pod_starts);
+    tcase_add_test(tcase, the_timeout_of_a_probe_begins_when_its_command_starts);
     tcase_add_test(tcase, stdout_and_stderr_are_separate);
     tcase_add_test(tcase, the_terminal_belongs_to_the_container);
     tcase_add_test(tcase, disconnecting_terminates_the_program);

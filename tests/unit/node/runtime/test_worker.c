@@ -61,12 +61,38 @@ START_TEST(jobs_run_in_order_after_their_writes)
 }
 END_TEST
 
+static void run_slowly(struct worker_job *job)
+{
+    uv_sleep(50);
+    run_job(job);
+}
+
+START_TEST(a_job_waits_for_the_worker_that_it_follows)
+{
+    uv_loop_t loop;
+    struct worker first = {.loop = &loop, .queue = POOL_EXECS};
+    struct worker second = {.loop = &loop, .queue = POOL_PODS, .follows = &first};
+    run_count = done_count = 0;
+    ck_assert_int_eq(uv_loop_init(&loop), 0);
+    jobs[0] = (struct counted_job){.job = {.run = run_slowly, .done = job_done}};
+    jobs[1] = (struct counted_job){.job = {.run = run_job, .done = job_done}};
+    worker_post(&first, &jobs[0].job);
+    worker_post(&second, &jobs[1].job);
+    first.is_closing = second.is_closing = true; /* `job_done` expects that. */
+    uv_run(&loop, UV_RUN_DEFAULT);
+    ck_assert_uint_eq(done_count, 2);
+    ck_assert_uint_eq(faults_count, 0);
+    ck_assert_int_eq(uv_loop_close(&loop), 0);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("runtime: worker");
     TCase *tcase = tcase_create("worker");
     tcase_set_timeout(tcase, 30);
     tcase_add_loop_test(tcase, jobs_run_in_order_after_their_writes, 0, 2);
+    tcase_add_test(tcase, a_job_waits_for_the_worker_that_it_follows);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

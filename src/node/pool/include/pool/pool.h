@@ -14,6 +14,7 @@ enum pool_queue {
     POOL_STORE,      /* Commits of the cluster state. One thread. */
     POOL_PODS,       /* Prepares and removes pods and containers. One thread. */
     POOL_POD_WRITES, /* Flushes the pod store ahead of POOL_PODS. One thread. */
+    POOL_EXECS,      /* Prepares probes, hooks and exec sessions. One thread. */
     POOL_BACKGROUND, /* Disk work of the runtime that no pod waits for. One low-priority thread. */
     POOL_NETWORK,    /* Reads and changes the kernel's network configuration. */
     POOL_NET_PROBES, /* Waits for replies from the network. */
