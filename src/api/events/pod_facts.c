@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/pod_rules.h"
 #include "base/status/kept_files.h"
+#include "base/status/log_throttle.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
@@ -109,6 +110,8 @@ static void note_container(struct fact_scan *fact_scan,
         note(fact_scan, true, MODEL_UNMOUNTED_VOLUME_REASON, 0, "%s", message);
     else if (is_ready && string_has_prefix(message, KEPT_FILES_PREFIX))
         note(fact_scan, true, KEPT_FILES_REASON, 0, "%s", message);
+    else if (is_ready && string_has_prefix(message, LOG_THROTTLE_PREFIX))
+        note(fact_scan, true, LOG_THROTTLE_REASON, container->started_wall_ms, "%s", message);
     else if (is_ready && strstr(message, POD_PROBE_WARNING) != NULL)
         note(fact_scan, true, "ProbeWarning", container->started_wall_ms, "%s", message);
     if (container->state == WIRE_CONTAINER_STATE_TERMINATED && container->exit_code != 0)

@@ -132,6 +132,8 @@ static void put_logs(struct buf *out, const struct api_host *host)
            usage.size_bytes);
     single(out, "retained_logs_budget_bytes", true, "Disk space that retained logs may use.",
            usage.budget_bytes);
+    single(out, "log_throttles", false,
+           "Times that a container had to wait because it logged too fast.", usage.throttles_count);
 }
 
 static void put_own_problems(struct buf *out, const struct core *core)

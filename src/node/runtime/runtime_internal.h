@@ -116,8 +116,8 @@ struct managed_container {
     uint64_t stop_deadline_ms; /* In event loop time. */
     struct action_run *hook;   /* The postStart or preStop hook in flight. */
     struct probe_state probes[PROBE_KINDS];
-    uint64_t delays_begin_ms; /* Initial delays count from this event loop time. */
-    char probe_warning[PROBE_MESSAGE_BYTES_MAX]; /* The first one of this run, or "". */
+    uint64_t delays_begin_ms;              /* Initial delays count from this event loop time. */
+    char warning[PROBE_MESSAGE_BYTES_MAX]; /* The first one of this run, or "". */
     bool startup_passed;
     bool ready;
     struct meter meter;
@@ -229,6 +229,7 @@ struct runtime {
     char log_dir[RUNTIME_PATH_BYTES_MAX / 4]; /* "" if there is none. */
     uint64_t log_retention_ms, log_budget_bytes;
     struct log_history *log_history;
+    uint64_t log_throttles_count;
     struct backoff_limits backoff;
     int lock_fd;
     struct groups groups;

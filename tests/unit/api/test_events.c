@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/status/log_throttle.h"
 #include "base/text.h"
 #include "src/api/backends/cache.h"
 #include "tests/unit/api/client.h"
@@ -104,6 +105,9 @@ START_TEST(pod_lifecycle_is_recorded)
     container.message = text_of("Liveness probe warning: Probe terminated redirects");
     rig_report(&rig, &report);
     ck_assert_str_eq(reasons(EVENTS "?fieldSelector=type%3DWarning"), "Unhealthy ProbeWarning");
+    container.message = text_of(LOG_THROTTLE_PREFIX);
+    rig_report(&rig, &report);
+    ck_assert_str_eq(reasons(EVENTS "?fieldSelector=reason%3DLogsThrottled"), "LogsThrottled");
 }
 END_TEST
 

@@ -27,10 +27,11 @@ struct log_source {
 /* Returns false to stop. `source` is valid only during the call. */
 typedef bool (*log_source_visit)(void *context, const struct log_source *source);
 
-/* A node's archives, and their limits. */
+/* A node's archives and limits for logs. */
 struct log_usage {
     uint64_t archives_count, archives_max;
     uint64_t size_bytes, budget_bytes;
+    uint64_t throttles_count; /* Pauses of containers that log too fast, since the agent started. */
 };
 
 #endif

@@ -135,8 +135,8 @@ static void fill_container(const struct managed_container *container,
         status->started = container->startup_passed;
         status->ready = container->ready && !managed_pod_is_terminating(container->pod);
         TEXT_COPY(status->message, !status->ready || container->message[0] != 0 ? container->message
-                                   : container->probe_warning[0] != 0 ? container->probe_warning
-                                                                      : container->pod->warning);
+                                   : container->warning[0] != 0                 ? container->warning
+                                                                : container->pod->warning);
         return;
     case CONTAINER_DONE:
         if (record->has_last) {

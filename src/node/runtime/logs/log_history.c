@@ -136,7 +136,8 @@ struct log_usage runtime_log_usage(const struct runtime *runtime)
     return (struct log_usage){.archives_count = total->count,
                               .archives_max = LOG_ARCHIVES_MAX,
                               .size_bytes = total->size_bytes,
-                              .budget_bytes = runtime->log_budget_bytes};
+                              .budget_bytes = runtime->log_budget_bytes,
+                              .throttles_count = runtime->log_throttles_count};
 }
 
 bool runtime_log_disk_is_low(const struct runtime *runtime)

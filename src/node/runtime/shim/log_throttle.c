@@ -2,10 +2,10 @@
  * a container that exceeds its rate. The container then blocks on its full pipe, and no output is
  * lost. The limit applies to bytes written to disk, because a 1-byte line becomes a 45-byte
  * record. */
+#include "base/status/log_throttle.h"
 #include "src/node/runtime/shim/shim_internal.h"
 
-/* Sustained rate per container: ample for logs, yet cheap in CPU and disk. */
-#define BYTES_PER_MS ((uint64_t)8 << 10)
+#define BYTES_PER_MS ((uint64_t)LOG_THROTTLE_MIB_PER_S << 10)
 /* Burst size, for startup output and stack traces. */
 #define BURST_BYTES ((uint64_t)16 << 20)
 /* A throttled container resumes once it has regained this much of BURST_BYTES. */
@@ -26,6 +26,10 @@ void throttle_charge(struct shim *shim, struct instance *instance, uint64_t size
         now_ms + (instance->log_debt_bytes - BURST_BYTES + PAUSE_BYTES) / BYTES_PER_MS;
     LIST_INSERT_HEAD(&shim->throttled, instance, in_throttled);
     instance_update_reading(shim, instance);
+    serve_send(shim, &(struct shim_message){.type = SHIM_THROTTLED,
+                                            .pod_id = instance->pod->id,
+                                            .name = instance->name,
+                                            .attempt = instance->attempt});
 }
 
 void throttle_forget(struct instance *instance)

@@ -49,6 +49,7 @@ enum shim_message_type {
     SHIM_EXEC_EXITED,
     SHIM_STARTED,     /* pod_id, name, attempt, user. The container reached execve(). */
     SHIM_POD_STARTED, /* pod_id. The sandbox is ready. */
+    SHIM_THROTTLED,   /* pod_id, name, attempt. The container waits, because it logs too fast. */
 };
 
 /* Why a call failed, or why a process exited before execve(). All zero if neither happened. */

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/status/log_throttle.h"
 #include "base/text.h"
 #include "os/clock.h"
 #include "src/node/runtime/child/step.h"
@@ -139,6 +140,15 @@ void calls_read_exit(int wait_status, wall_ms_t wall_ms, const struct shim_failu
     ret_end->never_started = read_failure(failure, ret_end->message, sizeof(ret_end->message));
 }
 
+static void note_throttle(struct managed_container *container)
+{
+    container->pod->runtime->log_throttles_count++;
+    if (container->warning[0] != 0)
+        return;
+    TEXT_FORMAT(container->warning, LOG_THROTTLE_PREFIX " of %d MiB/s", LOG_THROTTLE_MIB_PER_S);
+    managed_pod_mark_dirty(container->pod);
+}
+
 static void on_container_event(struct managed_pod *pod, const struct shim_message *event)
 {
     struct managed_container *container = managed_pod_find_container(pod, event->name);
@@ -147,6 +157,8 @@ static void on_container_event(struct managed_pod *pod, const struct shim_messag
     if (event->type == SHIM_STARTED) {
         container_set_user(container, event->user);
         container_set_running(container, 0, 0);
+    } else if (event->type == SHIM_THROTTLED) {
+        note_throttle(container);
     } else {
         struct container_exit end;
         calls_read_exit(event->wait_status, event->wall_ms, &event->failure, &end);
@@ -164,7 +176,8 @@ void calls_on_event(void *user, const struct shim_message *event)
     struct managed_pod *pod = event->pod_id != NULL ? runtime_find(runtime, event->pod_id) : NULL;
     if (pod == NULL)
         return;
-    if (event->type == SHIM_STARTED || event->type == SHIM_EXITED) {
+    if (event->type == SHIM_STARTED || event->type == SHIM_EXITED ||
+        event->type == SHIM_THROTTLED) {
         on_container_event(pod, event);
     } else if (event->type == SHIM_POD_STARTED) {
         managed_pod_on_started(pod);

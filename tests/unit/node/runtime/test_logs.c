@@ -3,6 +3,8 @@
 
 #include "base/array.h"
 #include "base/memory.h"
+#include "base/status/log_throttle.h"
+#include "base/text.h"
 #include "tests/unit/node/runtime/rig.h"
 
 static struct rig rig;
@@ -262,6 +264,21 @@ START_TEST(a_flood_is_rotated)
 }
 END_TEST
 
+static bool is_reported_throttled(struct rig *own, void *user)
+{
+    return string_has_prefix(rig_pod(own, 1)->containers[0].message, LOG_THROTTLE_PREFIX);
+}
+
+START_TEST(a_throttled_container_is_reported)
+{
+    struct rig_spec spec;
+    rig_script(&rig, &spec, 1, "exec yes");
+    rig_start(&rig, &spec);
+    rig_wait(&rig, is_reported_throttled, NULL, "the warning");
+    ck_assert_uint_gt(runtime_log_usage(rig.runtime).throttles_count, 0);
+}
+END_TEST
+
 static Suite *suite(void)
 {
     Suite *s = suite_create("node/runtime/logs");
@@ -276,6 +293,7 @@ static Suite *suite(void)
     tcase_add_loop_test(c, a_tail_has_whole_lines, 1, 5);
     tcase_add_test(c, invalid_requests);
     tcase_add_test(c, a_flood_is_rotated);
+    tcase_add_test(c, a_throttled_container_is_reported);
     suite_add_tcase(s, c);
     return s;
 }
