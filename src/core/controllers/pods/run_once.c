@@ -221,6 +221,19 @@ static void repeat_step(const struct reconcile_context *ctx, struct control_work
     requeue_after(ctx, workload, RETRY_MS);
 }
 
+/* Writes this node's handover again, although it knows a later step. The writer of that step may
+ * have lost it and the handover in a crash, and would then wait for this node forever. Only the
+ * handover is repeated, because that node may since have written a different step. */
+static void repeat_handover(const struct reconcile_context *ctx, struct control_workload *workload,
+                            const struct permit *permit)
+{
+    struct permit handover = {.ordinal = permit->ordinal,
+                              .creator = permit->creator,
+                              .step = permit->hidden.step,
+                              .holder = permit->hidden.to};
+    repeat_step(ctx, workload, &handover);
+}
+
 /* Records a local pod that runs although the permit does not show it as used. */
 static void adopt(const struct reconcile_context *ctx, struct control_workload *workload,
                   const struct pod_info *started, struct permit *permit)
@@ -333,6 +346,8 @@ static void advance_permit(const struct reconcile_context *ctx, struct control_w
     else if ((permit->is_stale && permit->writer == contenders->self) ||
              (permit->is_forked && permit->is_used && member_of(ctx->view, permit->holder) == NULL))
         repeat_step(ctx, workload, permit);
+    else if (permit->hidden.from == contenders->self)
+        repeat_handover(ctx, workload, permit);
     else if (permit->status == NULL)
         watch_holder(ctx, workload, started, permit);
 }

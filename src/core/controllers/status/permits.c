@@ -82,6 +82,27 @@ static const struct permit_version *choose_version(const struct versions *versio
     return chosen;
 }
 
+/* Nodes that have only the newest version wait for the holder that it names. Returns the last
+ * handover that the holder has made since, or zeros if it has made none. */
+static struct permit_handover find_hidden_handover(const struct versions *versions)
+{
+    const struct kube_permit *newest = versions->items[0].record;
+    struct permit_handover found = {.step = 0};
+    for (size_t i = 1; i < versions->count; i++) {
+        const struct permit_version *version = &versions->items[i];
+        const struct kube_permit *record = version->record;
+        const uint64_t next = node_in(record->next);
+        const struct permit_handover handover = {.from = version->writer,
+                                                 .to = next != 0 ? next : node_in(record->holder),
+                                                 .step = record->step + (next != 0)};
+        if (handover.from == node_in(newest->holder) && handover.to != handover.from &&
+            record->step > newest->step && handover.step > found.step && record->pod[0] == '\0' &&
+            !is_superseded(versions, version))
+            found = handover;
+    }
+    return found;
+}
+
 static struct permit permit_of(const struct versions *versions)
 {
     const struct permit_version *version = choose_version(versions);
@@ -97,6 +118,8 @@ static struct permit permit_of(const struct versions *versions)
                             .next = node_in(record->next),
                             .status = slice_parse(record->status)};
     permit.is_forked = permit.creator != node_in(versions->items[0].record->creator);
+    if (permit.is_stale && !permit.is_forked)
+        permit.hidden = find_hidden_handover(versions);
     permit.is_used = model_uid_parse(record->pod, permit.pod_uid);
     return permit;
 }

@@ -19,6 +19,11 @@ struct control_workload;
 /* Returning a used permit begins a new round: its step advances to the next multiple of this. */
 #define PERMIT_ROUND_STEPS 4096
 
+struct permit_handover {
+    uint64_t from, to;
+    uint64_t step;
+};
+
 struct permit {
     uint32_t ordinal;
     uint64_t creator; /* The first holder of all permits of the workload. */
@@ -29,6 +34,8 @@ struct permit {
     uint64_t step;    /* Increases with each write. */
     uint64_t writer;  /* The node that wrote this step: the holder, or the one before it. */
     uint64_t holder;
+    /* If `is_stale`, the handover by the node that the older write names as the holder, or zero. */
+    struct permit_handover hidden;
     uint64_t next; /* The node to which the holder has promised the permit; 0 if none. */
     bool is_used;  /* `pod_uid` was started, or is about to be. */
     uint8_t pod_uid[16];

@@ -352,6 +352,23 @@ START_TEST(an_overwritten_handover_does_not_strand_the_pod)
 }
 END_TEST
 
+/* As above, but peer 0 has also seen the next step of the new holder, which then loses both. */
+START_TEST(a_step_that_its_writer_has_lost_does_not_strand_the_pod)
+{
+    start(3, true);
+    apply_pod(0, "i");
+    write_permit(0, 5, 1);
+    write_permit(1, 6, 1);
+    cluster_kill(&c, 1);
+    write_permit(2, 3, 0);
+    cluster_start(&c, 1);
+    cluster_run(&c, 20000);
+    cluster_start(&c, 3); /* The first node that is not cordoned. */
+    cluster_run(&c, 20000);
+    ck_assert_uint_eq(starts(), 1);
+}
+END_TEST
+
 START_TEST(a_pod_needs_no_majority)
 {
     start(3, false);
@@ -750,6 +767,7 @@ int main(void)
     tcase_add_test(tcase, a_pending_pod_outlives_the_node_that_accepted_it);
     tcase_add_loop_test(tcase, a_node_that_returns_from_a_partition_fails_no_pod, 0, 2);
     tcase_add_loop_test(tcase, an_overwritten_handover_does_not_strand_the_pod, 0, 4);
+    tcase_add_test(tcase, a_step_that_its_writer_has_lost_does_not_strand_the_pod);
     tcase_add_test(tcase, a_pod_needs_no_majority);
     tcase_add_loop_test(tcase, an_edit_replaces_only_a_pod_that_never_ran, 0, 2);
     tcase_add_test(tcase, a_finished_job_does_not_run_again);
