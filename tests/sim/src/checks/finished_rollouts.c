@@ -102,12 +102,30 @@ void finished_rollouts_sample(struct sim *sim, struct sim_node *node)
         sample_workload(node, object);
 }
 
+/* A user may return to an old template. The plan for that edit can reach a node before the edit
+ * does, and the node then takes the same template from the old version that it has retained. */
+static bool is_requested_again(const struct sim *sim, const struct wire_assignment *pod,
+                               uint64_t after_generation)
+{
+    for (uint32_t i = 0; i < sim->options.nodes; i++) {
+        struct core *core = sim->nodes[i].core;
+        const struct store_object *object =
+            core != NULL ? store_object_by_uid(core_store(core), pod->slot.workload_uid) : NULL;
+        const struct model_workload *spec = object != NULL ? MODEL_WORKLOAD_OF(object) : NULL;
+        if (spec != NULL && spec->template_hash == pod->template_hash &&
+            object->version.hlc > after_generation)
+            return true;
+    }
+    return false;
+}
+
 void finished_rollouts_check(struct sim *sim, struct sim_node *node,
                              const struct wire_assignment *pod)
 {
     const struct sim_finished *finished = find_finished(node, pod->slot.workload_uid);
     if (finished != NULL && pod->template_hash != finished->template_hash &&
-        pod->object_generation < finished->generation)
+        pod->object_generation < finished->generation &&
+        !is_requested_again(sim, pod, finished->generation))
         sim_break(
             sim,
             "invariant 8: m%u starts %.*s in slot %u, but knows that a later rollout has finished",
