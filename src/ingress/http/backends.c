@@ -363,21 +363,31 @@ struct pod *backend_choose(struct backends *backends, struct backend *backend, u
     return index != BALANCE_NONE ? pod_enter(pod_at(backend, index), request) : NULL;
 }
 
-void backend_list_pods(const struct backend *backend, uint32_t request, uint64_t affinity,
+/* A request that waits for a free pod should not pass one over because of a single failure. */
+static enum balance_rank waiting_rank(const struct backend *backend, size_t index, uint64_t time_ms)
+{
+    const enum balance_rank rank =
+        balance_rank(backend->pods, backend->pods_count, index, backend->next, time_ms);
+    return rank == BALANCE_FAILING && backend->pods[index]->failures_count < BALANCE_FAILURES_MAX
+               ? BALANCE_USABLE
+               : rank;
+}
+
+void backend_list_pods(struct backend *backend, uint32_t request, uint64_t affinity,
                        uint64_t time_ms, struct buf *ips)
 {
     const struct pod *preferred = find_hashed(backend, affinity);
+    const size_t count = backend->pods_count;
     if (preferred != NULL && preferred->balance.tried != request)
         ingress_put_u32(ips, preferred->ip);
-    const size_t count = backend->pods_count;
     for (enum balance_rank rank = 0; rank <= BALANCE_UNREACHABLE && ips->size_bytes == 0; rank++)
         for (size_t i = 0; i < count && ips->size_bytes / 4 < CANDIDATES_MAX; i++) {
-            const size_t index = (request + i) % count;
+            const size_t index = (backend->next + i) % count;
             const struct pod *pod = pod_at(backend, index);
-            if (pod->balance.tried != request &&
-                balance_rank(backend->pods, count, index, request, time_ms) == rank)
+            if (pod->balance.tried != request && waiting_rank(backend, index, time_ms) == rank)
                 ingress_put_u32(ips, pod->ip);
         }
+    backend->next++;
 }
 
 struct pod *backend_take_pod(struct backend *backend, uint32_t ip, uint32_t request)

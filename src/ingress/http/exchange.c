@@ -37,12 +37,23 @@ static void renew_deadline(struct downstream *client)
     client->deadline_ms = now_ms(client) + client->target->timeout_ms;
 }
 
+/* A client that picks its pod with a cookie could otherwise steer the requests of others, by
+ * making the pods of its choice fail. */
+static void count_outcome(struct downstream *client)
+{
+    if (client->outcome == OUTCOME_GOOD ||
+        (client->outcome == OUTCOME_FAILED && client->affinity != pod_hash(client->pod)))
+        pod_note_response(client->pod, client->outcome == OUTCOME_FAILED);
+    client->outcome = OUTCOME_OPEN;
+}
+
 static void leave_pod(struct downstream *client, bool reusable)
 {
     struct backends *backends = client->http->backends;
     ticket_end(client);
     if (client->pod == NULL)
         return;
+    count_outcome(client);
     if (client->upstream != NULL && reusable)
         pod_keep_idle(backends, client->pod, client->upstream);
     else
@@ -201,6 +212,7 @@ void exchange_connect(struct downstream *client)
     struct backends *backends = client->http->backends;
     const struct stream_events events = events_of(client);
     client->state = CLIENT_CONNECT;
+    client->outcome = OUTCOME_OPEN;
     client->tries++;
     if (!client->target->pods_speak_h2 && !client->was_sent)
         client->upstream = pod_take_idle(backends, client->pod,
@@ -343,6 +355,7 @@ static void pass_body(struct downstream *client, struct bytes data)
     renew_deadline(client);
     if (!http1_framing_take(&client->response_body, data, &size_bytes)) {
         /* Close the connection, so that the client can tell that the response is incomplete. */
+        client->outcome = OUTCOME_FAILED;
         downstream_free(client);
         return;
     }
@@ -360,17 +373,13 @@ static void pass_body(struct downstream *client, struct bytes data)
 static void begin_tunnel(struct downstream *client)
 {
     client->state = CLIENT_TUNNEL;
+    if (client->pod != NULL) /* A tunnel may stay open for days. */
+        count_outcome(client);
     /* A tunnel has no timeout; TCP keepalive detects dead peers. */
     client->deadline_ms = UINT64_MAX;
     stream_resume(client->stream);
     if (client->input.size_bytes > 0)
         send_input(client);
-}
-
-static void note_response(const struct downstream *client, bool has_failed)
-{
-    if (client->pod != NULL) /* The API's proxy forwards to the agent instead. */
-        pod_note_response(client->pod, has_failed);
 }
 
 /* Returns true if another pod might have done better. A gRPC call that fails at once has status
@@ -398,7 +407,7 @@ static bool read_response(struct downstream *client, struct http1_head *head)
             return false;
         if (verdict == HTTP1_REJECTED ||
             (head->upgrades && (!client->upgrades || !client->request_body.done))) {
-            note_response(client, true);
+            client->outcome = OUTCOME_FAILED;
             downstream_respond(client, 502, "The pod's response is not valid HTTP/1.1.");
             return false;
         }
@@ -439,7 +448,7 @@ static void take_response(struct downstream *client)
     struct buf out = BUF_INIT, response;
     if (!read_response(client, &head))
         return;
-    note_response(client, is_failure(client, &head));
+    client->outcome = is_failure(client, &head) ? OUTCOME_FAILED : OUTCOME_GOOD;
     client->closes = client->closes || client->http->stopping || !client->request_body.done ||
                      head.body == HTTP1_BODY_TO_END;
     if (!write_response_head(client, &head, &out)) {
@@ -544,14 +553,14 @@ static void on_ended(void *user)
         exchange_end(client, false);
         downstream_next(client);
     } else if (client->responded) {
-        note_response(client, true);
+        client->outcome = OUTCOME_FAILED;
         downstream_free(client);
     } else if (may_retry(client)) {
         if (client->reused) /* The pod may be healthy, so it may get the request again. */
             client->request = downstream_next_number(client->http);
         try_another(client, !client->reused);
     } else {
-        note_response(client, true);
+        client->outcome = OUTCOME_FAILED;
         downstream_respond(client, 502, "The pod closed the connection without a response.");
     }
 }
@@ -606,6 +615,8 @@ static void on_connect_timeout(struct downstream *client)
 void exchange_check_time(struct downstream *client)
 {
     ASSERT(client->state != CLIENT_HEAD);
+    if (client->state == CLIENT_EXCHANGE && client->request_body.done && !client->responded)
+        client->outcome = OUTCOME_FAILED;
     if (client->state == CLIENT_CONNECT)
         on_connect_timeout(client);
     else if (client->state == CLIENT_HELD && client->ticket != NULL)

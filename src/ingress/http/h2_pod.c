@@ -22,6 +22,8 @@
  * connection gets no new calls. It stays open for the remaining ones, which may be other clients'.
  */
 #define CANCELED_BYTES_MAX ((size_t)1 << 20)
+/* Further calls use a new connection, because each event examines all calls of its connection. */
+#define CALLS_MAX 1024
 
 struct call {
     LIST_ENTRY(call) entry;
@@ -557,6 +559,8 @@ struct stream *h2_pod_connect(struct h2_pod **link, uv_loop_t *loop, uint32_t ip
                               struct charge *charge, struct account *idle_account,
                               const struct stream_events *events)
 {
+    if (*link != NULL && (*link)->requests_count >= CALLS_MAX)
+        retire(*link);
     struct h2_pod *pod = *link != NULL ? *link : pod_new(link, loop, ip, port);
     struct call *call = MEM_NEW(struct call);
     stream_close_charge(pod->stream);

@@ -172,6 +172,8 @@ struct downstream {
     struct http1_framing request_body, response_body;
     bool responded; /* The response head was sent to the client. */
     bool pod_closes;
+    /* How `pod` has done so far. It counts for or against the pod when the request leaves it. */
+    enum { OUTCOME_OPEN, OUTCOME_GOOD, OUTCOME_FAILED } outcome;
     struct buf response; /* The response head, until it is complete. */
     unsigned status;
     uint64_t started_ms;

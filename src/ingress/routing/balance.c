@@ -1,13 +1,10 @@
 #include "routing/balance.h"
 
-/* A pod that keeps failing still gets one in 2^(FAILURES_MAX - 1) of its round-robin turns. */
-#define FAILURES_MAX 4
-
 void balance_note_response(struct balance_pod *pod, bool has_failed)
 {
     if (!has_failed)
         pod->failures_count = 0;
-    else if (pod->failures_count < FAILURES_MAX)
+    else if (pod->failures_count < BALANCE_FAILURES_MAX)
         pod->failures_count++;
 }
 

@@ -74,6 +74,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if self.path == "/held":
             self.server.holding.set()
             self.server.release.wait()
+        if self.server.status is None:
+            self.wfile.write(b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nno chunk\r\n")
+            return
         if self.path == "/none":
             self.send_response(204)
             self.end_headers()
@@ -390,6 +393,15 @@ class Http(unittest.TestCase):
             self.assertLessEqual({self.ask()[0] for _ in range(20)}, {500, 503})
             good.status = broken.status = 200
             self.assertIn("two", {self.ask()[1].split()[0] for _ in range(17)})
+
+    def test_a_malformed_body_counts_as_a_failure(self):
+        broken = self.pods[1]
+        broken.status = None
+        self.feed_web()
+        for _ in range(96):
+            with contextlib.suppress(ConnectionResetError):
+                self.raw(b"GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n")
+        self.assertIn(broken.requests, range(5, 11))
 
     def test_one_pod_takes_many_websockets(self):
         resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)

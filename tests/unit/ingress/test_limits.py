@@ -98,6 +98,18 @@ class Limits(unittest.TestCase):
         self.feed(*self.table, self.backend(0, 1, 2, 3))
         self.assertEqual(self.count_collisions(), 0)
 
+    def test_one_failure_leaves_no_pod_idle(self):
+        self.feed(*self.table, self.backend(0, 1))
+        for _ in range(2):  # Each round has three requests, so the turns differ.
+            client = self.send(0)
+            failing = self.pods.index(select.select(self.pods, [], [], 30)[0][0])
+            self.receive(pod=failing).sendall(OK.replace(b"200", b"500"))
+            self.assertEqual(status(client), 500)
+            clients = [self.send(0), self.send(0)]
+            for connection in [self.receive(pod=0), self.receive(pod=1)]:
+                connection.sendall(OK)
+            self.assertEqual([status(client) for client in clients], [200, 200])
+
     def test_a_route_without_a_limit_asks_nobody(self):
         coordinator = self.keep(listen())
         self.feed(frame(BEGIN), peers(coordinator.getsockname()[1]), limit(1, "red/other:80"), self.backend(0, 1, 2, 3), *self.table[-2:])

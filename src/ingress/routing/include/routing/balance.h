@@ -14,9 +14,13 @@
 
 #include "base/time.h"
 
+/* A pod that has failed this often in a row gets one in 2^(BALANCE_FAILURES_MAX - 1) of its turns.
+ */
+#define BALANCE_FAILURES_MAX 4
+
 struct balance_pod {
     uint32_t open_count;
-    uint32_t failures_count; /* Consecutive failed responses, up to a small limit. */
+    uint32_t failures_count; /* Consecutive failed responses, up to BALANCE_FAILURES_MAX. */
     /* After a failed connection, other pods are preferred until this time. */
     boot_ms_t avoid_until_boot_ms;
     uint32_t tried; /* The number of the last request that tried this pod. */
