@@ -5,6 +5,7 @@
 
 #include "base/array.h"
 #include "base/bytes.h"
+#include "base/status/log_throttle.h"
 #include "base/text.h"
 #include "base/utf8.h"
 #include "device/shares.h"
@@ -182,17 +183,20 @@ static void name_devices(const struct runtime_container_status *from, struct pod
     }
 }
 
-/* Gives the first container the pod's warning once it is ready, when it has no other message. */
+/* Gives the first container the pod's warning once it is ready, when it has no more urgent message.
+ */
 static void add_warning(const struct agent_pod *pod, struct pod_status *report, size_t count)
 {
     size_t first = 0;
     while (first < count && report->containers[first].init)
         first++;
-    if (pod != NULL && first < count && report->containers[first].ready &&
-        report->containers[first].message.size_bytes == 0)
-        report->containers[first].message =
-            utf8_prefix(pod->warning[0] != '\0' ? pod->warning : pod->closed_ports.message,
-                        WIRE_CONTAINER_STATUS_MESSAGE_BYTES_MAX);
+    if (pod == NULL || first == count || !report->containers[first].ready)
+        return;
+    struct bytes *message = &report->containers[first].message;
+    const char *warning = pod->warning[0] != '\0' ? pod->warning : pod->closed_ports.message;
+    if (message->size_bytes == 0 ||
+        (warning[0] != '\0' && bytes_have_prefix(*message, LOG_THROTTLE_PREFIX)))
+        *message = utf8_prefix(warning, WIRE_CONTAINER_STATUS_MESSAGE_BYTES_MAX);
 }
 
 void pod_status_from_runtime(struct agent *agent, const struct runtime_status *status,

@@ -116,8 +116,9 @@ struct managed_container {
     uint64_t stop_deadline_ms; /* In event loop time. */
     struct action_run *hook;   /* The postStart or preStop hook in flight. */
     struct probe_state probes[PROBE_KINDS];
-    uint64_t delays_begin_ms;              /* Initial delays count from this event loop time. */
-    char warning[PROBE_MESSAGE_BYTES_MAX]; /* The first one of this run, or "". */
+    uint64_t delays_begin_ms; /* Initial delays count from this event loop time. */
+    char probe_warning[PROBE_MESSAGE_BYTES_MAX]; /* The first one of this run, or "". */
+    bool was_throttled; /* In this run, it has had to wait because it logged too fast. */
     bool startup_passed;
     bool ready;
     struct meter meter;

@@ -76,9 +76,40 @@ static void finish_timed_out(struct action_run *run)
     action_finish(run, false, message);
 }
 
+/* The connection to the shim is lost. That says nothing about a probe, but a hook has failed. */
+static void finish_without_shim(struct action_run *run)
+{
+    run->is_inconclusive = run != run->container->hook;
+    action_finish(run, false, "lost the connection to the shim");
+}
+
+static void on_shim_caught_up(void *user, const struct shim_message *reply,
+                              const struct error *error)
+{
+    if (error != NULL)
+        finish_without_shim(user);
+    else
+        finish_timed_out(user);
+}
+
+/* A shim that is blocked may have yet to report that the command has exited. The reply to a call
+ * that does nothing comes after that report. */
+static void check_overdue_command(struct action_run *run)
+{
+    struct shim_client *client = runtime_of(run)->client;
+    if (client == NULL)
+        finish_without_shim(run);
+    else
+        shim_call(client, &(struct shim_message){.type = SHIM_FORGET}, on_shim_caught_up, run);
+}
+
 static void on_deadline(void *user)
 {
     struct action_run *run = user;
+    if (run->action->kind == RUNTIME_ACTION_EXEC) {
+        check_overdue_command(run);
+        return;
+    }
     if (run->action->kind == RUNTIME_ACTION_SLEEP) {
         action_finish(run, true, "");
         return;
@@ -192,8 +223,9 @@ struct action_run *action_start(struct managed_container *container, const char 
 static void on_exec_reply(void *user, const struct shim_message *reply, const struct error *error)
 {
     struct action_run *run = user;
-    if (error != NULL) {
-        run->is_inconclusive = error->code == ERROR_UNAVAILABLE;
+    if (error != NULL && error->code == ERROR_UNAVAILABLE) {
+        finish_without_shim(run);
+    } else if (error != NULL) {
         action_finish(run, false, error->message);
     } else if (run->timeout_ms > 0) { /* The command has started. Its exit arrives as an event. */
         deadline_set(&runtime_of(run)->deadlines, &run->deadline,
@@ -209,9 +241,12 @@ void exec_prepared(struct action_run *run, struct buf *launch, const struct erro
         action_free(run);
         return;
     }
-    if (error != NULL || client == NULL) {
-        run->is_inconclusive = error == NULL;
-        action_finish(run, false, error ? error->message : "lost the connection to the shim");
+    if (error != NULL) {
+        action_finish(run, false, error->message);
+        return;
+    }
+    if (client == NULL) {
+        finish_without_shim(run);
         return;
     }
     const struct shim_message call = {.type = SHIM_EXEC,

@@ -125,12 +125,12 @@ static void report_redirect(const struct probe_state *probe, const char *body)
                                                    [PROBE_READINESS] = "Readiness",
                                                    [PROBE_LIVENESS] = "Liveness"};
     struct managed_container *container = probe->container;
-    if (container->warning[0] != 0)
+    if (container->probe_warning[0] != 0)
         return;
-    TEXT_FORMAT(container->warning,
+    TEXT_FORMAT(container->probe_warning,
                 "%s" POD_PROBE_WARNING "Probe terminated redirects, Response body: %.*s",
                 names[probe->kind], (int)strcspn(body, "\r\n"), body);
-    utf8_repair(container->warning);
+    utf8_repair(container->probe_warning);
     managed_pod_mark_dirty(container->pod);
 }
 
@@ -256,7 +256,8 @@ static void on_post_start_done(void *user, const struct action_result *result)
 void probes_start(struct managed_container *container)
 {
     container->delays_begin_ms = uv_now(container->pod->runtime->loop);
-    container->warning[0] = 0;
+    container->probe_warning[0] = 0;
+    container->was_throttled = false;
     for (int kind = 0; kind < PROBE_KINDS; kind++) {
         struct probe_state *probe = &container->probes[kind];
         probe->container = container;

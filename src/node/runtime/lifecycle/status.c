@@ -1,6 +1,7 @@
 /* Builds pod status snapshots and reports changes, at most once per event loop iteration. */
 #include <stdio.h>
 
+#include "base/status/log_throttle.h"
 #include "base/text.h"
 #include "src/node/runtime/lifecycle/retired.h"
 #include "src/node/runtime/policy/pod_phase.h"
@@ -135,8 +136,11 @@ static void fill_container(const struct managed_container *container,
         status->started = container->startup_passed;
         status->ready = container->ready && !managed_pod_is_terminating(container->pod);
         TEXT_COPY(status->message, !status->ready || container->message[0] != 0 ? container->message
-                                   : container->warning[0] != 0                 ? container->warning
-                                                                : container->pod->warning);
+                                   : container->probe_warning[0] != 0 ? container->probe_warning
+                                                                      : container->pod->warning);
+        if (status->ready && status->message[0] == 0 && container->was_throttled)
+            TEXT_FORMAT(status->message, LOG_THROTTLE_PREFIX " of %d MiB/s",
+                        LOG_THROTTLE_MIB_PER_S);
         return;
     case CONTAINER_DONE:
         if (record->has_last) {

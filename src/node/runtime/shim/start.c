@@ -319,7 +319,6 @@ static void start_exec(struct shim *shim, uint64_t call_id, struct instance *ins
         exec->cgroup = mem_strdup(launch->own_cgroup);
         exec->cgroup_name = strstr(exec->cgroup, launch->pod_id);
     }
-    exec->deadline_ms = launch->timeout_ms ? shim_boot_ms() + launch->timeout_ms : UINT64_MAX;
     LIST_INSERT_HEAD(&shim->execs, exec, in_shim);
     exec->is_session = launch->streams.wanted;
     exec->tenant = launch->streams.tenant;
@@ -333,6 +332,8 @@ static void start_exec(struct shim *shim, uint64_t call_id, struct instance *ins
         exec_free(shim, exec);
         return;
     }
+    /* Creating the process can block in the kernel, which must not count against the command. */
+    exec->deadline_ms = launch->timeout_ms ? shim_boot_ms() + launch->timeout_ms : UINT64_MAX;
     process_begin(shim, &exec->process, call_id, fds.error_fd);
     if (launch->streams.wanted)
         return;

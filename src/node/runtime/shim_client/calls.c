@@ -2,7 +2,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/status/log_throttle.h"
 #include "base/text.h"
 #include "os/clock.h"
 #include "src/node/runtime/child/step.h"
@@ -143,10 +142,9 @@ void calls_read_exit(int wait_status, wall_ms_t wall_ms, const struct shim_failu
 static void note_throttle(struct managed_container *container)
 {
     container->pod->runtime->log_throttles_count++;
-    if (container->warning[0] != 0)
-        return;
-    TEXT_FORMAT(container->warning, LOG_THROTTLE_PREFIX " of %d MiB/s", LOG_THROTTLE_MIB_PER_S);
-    managed_pod_mark_dirty(container->pod);
+    if (!container->was_throttled)
+        managed_pod_mark_dirty(container->pod);
+    container->was_throttled = true;
 }
 
 static void on_container_event(struct managed_pod *pod, const struct shim_message *event)
