@@ -8,12 +8,15 @@
 #include "model/units/timestamp.h"
 #include "shoal/durability.h"
 #include "shoal/majority.h"
+#include "shoal/problems.h"
 #include "shoal/quarantine.h"
 #include "src/api/lookup/lookup.h"
 #include "src/api/problems/scan.h"
 
 /* A shorter silence does not count toward the hold time of an alert, however often it recurs. */
 #define BLIP_MS 45000
+/* A new node asks for the voters twice a second, and normally knows them after its first query. */
+#define VOTERS_QUERY_MS 10000
 
 const struct problem_type problem_node_down = {"NodeDown", PROBLEM_SEVERITY_ERROR, HOLD_NODE_S,
                                                HINT_NODE_DOWN};
@@ -29,6 +32,8 @@ static const struct problem_type route_overlap = {"RouteOverlap", PROBLEM_SEVERI
                                                   HINT_ROUTE_OVERLAP};
 static const struct problem_type failover_paused = {"FailoverPaused", PROBLEM_SEVERITY_ERROR,
                                                     HOLD_NODE_S, HINT_FAILOVER_PAUSED};
+static const struct problem_type no_voters = {"VotersUnknown", PROBLEM_SEVERITY_ERROR, HOLD_NODE_S,
+                                              HINT_NO_VOTERS};
 static const struct problem_type incomplete = {"Incomplete", PROBLEM_SEVERITY_WARNING, HOLD_LONG_S,
                                                HINT_INCOMPLETE};
 static const struct problem_type quarantined = {"Quarantined", PROBLEM_SEVERITY_ERROR, HOLD_NODE_S,
@@ -177,6 +182,17 @@ static void add_minority(struct problem_scan *scan)
                                .is_muted = scan_now_wall_ms(scan) < scan->down_wall_ms + BLIP_MS});
 }
 
+/* A node that is still joining, or whose state file was damaged, reports that instead. */
+static bool lacks_voters(struct api *api)
+{
+    const struct core *core = api->host.core;
+    struct core_voter voters[CORE_VOTERS_MAX];
+    struct core_member self;
+    return core_has_synchronized(core) && core_member(core, core_self(core), &self) &&
+           api_now(api).boot_ms >= self.since_boot_ms + VOTERS_QUERY_MS &&
+           core_problem(core, "VotesLost").message[0] == '\0' && core_voters(core, voters) == 0;
+}
+
 void diagnose_membership(struct problem_scan *scan)
 {
     const struct core *core = scan->api->host.core;
@@ -190,6 +206,12 @@ void diagnose_membership(struct problem_scan *scan)
         return;
     if (scan->is_minority)
         add_minority(scan);
+    if (lacks_voters(scan->api))
+        scan_add(scan,
+                 &(struct finding){
+                     .type = &no_voters,
+                     .label = "this node",
+                     .message = "no node has told it who the voters are, so it cannot use leases"});
     if (explain_gaps(core) != NULL)
         scan_add(scan, &(struct finding){.type = &incomplete,
                                          .label = "this node",

@@ -35,6 +35,9 @@ static const char *const templates[HINT_FIRST_CONDITION] = {
         "Check this node's network, and the power of the nodes that `shoal get nodes` shows as "
         "down. Failover resumes when half of the nodes are reachable.",
     [HINT_INCOMPLETE] = "Try again in a few seconds, or query another node.",
+    [HINT_NO_VOTERS] =
+        "Start the nodes that are down, and run `shoal net check`. If the first node is lost, "
+        "stop all agents but this one, and take over with `shoal node remove NODE`.",
     [HINT_QUARANTINED] = "Correct the object with `shoal edit {object}`. If it is not needed, run "
                          "`shoal delete {object}`.",
     [HINT_QUARANTINED_OTHER] = "Edit or delete the object. An administrator can find it with "
