@@ -52,8 +52,14 @@ case_only_a_true_confirmation_ends_the_lease_of_a_node() {
     expect_soon_equal 30 "the pod's node" m3 _absent_node_of db-0
     machine_exec m1 shoal uncordon m2
     expect_fail 1 machine_exec m1 shoal node remove m3 --node-is-off
-    machine_power_off m3
+    # Now m3 receives nothing, and only m2 hears it.
+    machine_unheard m1 m3
+    machine_unheard m2 m3
+    machine_unheard m3 m1
     expect_soon_match 30 "the status" "node m3: dead" _absent_status
+    expect_fail 1 machine_exec m1 shoal node remove m3 --node-is-off
+    expect_match "the error" "m2 still receives packets" "$output"
+    machine_power_off m3
     expect_match "with --yes" "db-0 cannot start on another node until its lease expires" "$(machine_exec m1 shoal node remove m3 --yes)"
     sleep 8 # A confirmation would have ended the lease by now.
     expect_equal "the pod's node" "" "$(_absent_node_of db-0)"

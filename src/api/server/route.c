@@ -25,6 +25,7 @@
 #include "src/api/leases/leases.h"
 #include "src/api/majority/confirmation.h"
 #include "src/api/metrics/metrics.h"
+#include "src/api/nodes/nodes.h"
 #include "src/api/openapi/openapi.h"
 #include "src/api/problems/problems.h"
 #include "src/api/proxy/proxy.h"
@@ -117,6 +118,8 @@ static const struct route routes[] = {
     {HTTP1_POST, "/shoal/v1/keys", keys_step, NULL, RULE_OWNER},
     {HTTP1_GET, "/shoal/v1/keys/clients", key_clients_list, NULL, RULE_OWNER},
     {HTTP1_GET, "/shoal/v1/keys/clients/here", key_clients_local, NULL, RULE_OWNER_OR_NODE},
+    {HTTP1_GET, "/shoal/v1/heard", nodes_heard_handle, NULL, RULE_OWNER},
+    {HTTP1_GET, "/shoal/v1/heard/here", nodes_heard_local, NULL, RULE_OWNER_OR_NODE},
     {HTTP1_GET, "/shoal/v1/leave", leave_check, NULL, RULE_OWNER},
     {HTTP1_POST, "/shoal/v1/leave", leave_handle, NULL, RULE_OWNER},
     {HTTP1_GET, "/shoal/v1/logs", logs_history_handle, NULL, RULE_QUERY_LOGS},

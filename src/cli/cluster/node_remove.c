@@ -15,7 +15,9 @@
 
 #define RESET_PATH      "/shoal/v1/roster/reset"
 #define END_LEASES_PATH "/shoal/v1/leases/end"
-/* A node that has just lost power has recent renewals, and so has any lease after a takeover. */
+#define HEARD_PATH      "/shoal/v1/heard"
+/* A node that has just lost power has recent packets and renewals, and any lease has recent
+ * renewals after a takeover. */
 #define END_LEASES_MS      (2 * MODEL_LEASE_QUIET_MS)
 #define END_LEASES_POLL_MS 500
 
@@ -225,10 +227,52 @@ static int confirm_removal(const struct removal *removal, struct error *error)
     join_keys(removal->nodes, ", ", &names);
     fputs("A node that is only unreachable keeps writing, so that data would have two writers.\n",
           removal->cli->io.out);
-    buf_printf(&question, "%s %s powered off, or reinstalled?", are_several ? "Are" : "Is",
-               buf_text(&names));
+    buf_printf(&question, "%s %s powered off, or reinstalled since going down?",
+               are_several ? "Are" : "Is", buf_text(&names));
     return confirm_ask(removal->cli, buf_text(&question),
                        "--node-is-off once the node is powered off", error);
+}
+
+/* An older agent cannot tell, and a user who may not ask cannot act on the confirmation either. */
+static int require_silence(const struct removal *removal, const char *name, const char *node,
+                           struct error *error)
+{
+    const uint64_t until_ms = client_now_ms(removal->client) + END_LEASES_MS;
+    buf_auto_t path = BUF_INIT;
+    percent_append(&path, HEARD_PATH "?node=", node);
+    for (;;) {
+        json_auto_t *response = NULL;
+        struct error failure = ERROR_INIT;
+        if (client_get(removal->client, buf_text(&path), &response, &failure) < 0 &&
+            failure.code != ERROR_NOT_FOUND && failure.code != ERROR_DENIED) {
+            *error = failure;
+            return -1;
+        }
+        const json_t *hearer = json_array_get(field_at(response, "heardBy"), 0);
+        if (hearer == NULL)
+            return 0;
+        if (client_now_ms(removal->client) >= until_ms)
+            return error_set(error, ERROR_CONFLICT,
+                             "node %s is not off, because %s still receives packets from it. "
+                             "Nothing was changed. Power it off, and try again",
+                             name, json_text(hearer));
+        client_sleep(removal->client, END_LEASES_POLL_MS);
+    }
+}
+
+/* Returns what identifies an operand to the agent: its ID, if it is still a Node. */
+static const char *identity_of(const char *name, const json_t *details)
+{
+    return json_is_null(details) ? name : field_text(details, "uid");
+}
+
+static int check_confirmation(const struct removal *removal, struct error *error)
+{
+    JSON_OBJECT_FOREACH (name, details, removal->nodes)
+        if (removal->is_off &&
+            require_silence(removal, name, identity_of(name, details), error) < 0)
+            return -1;
+    return 0;
 }
 
 static int take_over(const struct removal *removal, struct error *error)
@@ -278,15 +322,14 @@ static int end_leases_of(const struct removal *removal, const char *name, const 
         fprintf(
             removal->cli->io.out,
             "  If the node is powered off, `shoal node remove %s --node-is-off` ends the wait.\n",
-            name);
+            node); /* A reinstalled node may have the name. */
     return 0;
 }
 
 static int end_leases(const struct removal *removal, struct error *error)
 {
     JSON_OBJECT_FOREACH (name, details, removal->nodes)
-        if (end_leases_of(removal, name, json_is_null(details) ? name : field_text(details, "uid"),
-                          error) < 0)
+        if (end_leases_of(removal, name, identity_of(name, details), error) < 0)
             return -1;
     return 0;
 }
@@ -317,12 +360,13 @@ static int run_node_remove(struct cli *cli, const struct cli_arguments *argument
     struct removal removal = {
         .cli = cli, .arguments = arguments, .takeover = takeover, .nodes = nodes, .plans = plans};
     /* The removal precedes the failovers, because a minority of the nodes fails over nothing. */
-    int result = cli_connect(cli, arguments, &removal.client, &error) < 0 ||
-                         plan_removal(&removal, &error) < 0 ||
-                         confirm_removal(&removal, &error) < 0 || take_over(&removal, &error) < 0 ||
-                         end_leases(&removal, &error) < 0 || remove_nodes(&removal, &error) < 0
-                     ? -1
-                     : 0;
+    int result =
+        cli_connect(cli, arguments, &removal.client, &error) < 0 ||
+                plan_removal(&removal, &error) < 0 || confirm_removal(&removal, &error) < 0 ||
+                check_confirmation(&removal, &error) < 0 || take_over(&removal, &error) < 0 ||
+                end_leases(&removal, &error) < 0 || remove_nodes(&removal, &error) < 0
+            ? -1
+            : 0;
     if (result == 0 &&
         (!failover_carry_out(cli, removal.client, plans, removal.is_off) || removal.is_partial))
         result = error_set(&error, ERROR_UNAVAILABLE, "run the command again to finish");
@@ -349,7 +393,7 @@ const struct cli_command command_node_remove = {
         "If anything is lost, the command shows it and asks once. It asks whether the node is\n"
         "powered off if it takes over the vote, or releases a volume that has no lease. --yes\n"
         "does not answer that question. That confirmation also ends the node's leases, so that\n"
-        "its StatefulSets and volumes move at once. It fails while the node still renews them.\n"
+        "its StatefulSets and volumes move at once. It fails while any node still hears it.\n"
         "\n"
         "The node keeps the cluster key, and rejoins if its agent starts again. For a node that\n"
         "may be compromised, use `shoal node ban`. For a node that is running, use `shoal leave`.",

@@ -137,6 +137,8 @@ static const struct {
     {"GET /shoal/v1/nodes/{name}/net", OWNER},
     {"PUT /shoal/v1/nodes/{name}/ban", OWNER},
     {"DELETE /shoal/v1/nodes/{name}/ban", OWNER},
+    {"GET /shoal/v1/heard", OWNER},
+    {"GET /shoal/v1/heard/here", OWNER "p"},
     {"GET /shoal/v1/problems", AUTHENTICATED},
     {"GET /shoal/v1/queue", AUTHENTICATED},
     {"GET /shoal/v1/quarantines", CLUSTER},

@@ -385,10 +385,11 @@ END_TEST
              "{\"details\":{\"name\":\"m2\",\"uid\":\"2\",\"causes\":[" causes "]}}")
 #define END_LEASES(query, leases)                                                                  \
     RESPONSE("POST /shoal/v1/leases/end?node=" query, "{\"leases\":[" leases "]}")
-#define NO_LEASES(query) END_LEASES(query, "")
-#define DB_LEASE         "{\"name\":\"pods/default/db-0\"}"
-#define DB_KEY           "\"persistentvolumeclaims/default/db\""
-#define CAUSE(reason)    "{\"reason\":\"" reason "\",\"field\":" DB_KEY ",\"message\":\"a loss\"}"
+#define HEARD(node, names) RESPONSE("GET /shoal/v1/heard?node=" node, "{\"heardBy\":[" names "]}")
+#define NO_LEASES(query)   END_LEASES(query, "")
+#define DB_LEASE           "{\"name\":\"pods/default/db-0\"}"
+#define DB_KEY             "\"persistentvolumeclaims/default/db\""
+#define CAUSE(reason)      "{\"reason\":\"" reason "\",\"field\":" DB_KEY ",\"message\":\"a loss\"}"
 #define OLD_COPY(state)                                                                            \
     RESPONSE("GET /shoal/v1/volumes", LIST("{\"node\":\"m3\",\"volumes\":[{\"claim\":" DB_KEY      \
                                            ",\"state\":\"" state "\"}]}"))
@@ -445,6 +446,8 @@ START_TEST(one_answer_takes_over_removes_and_fails_over)
     static const struct fake_exchange script[] = {
         TAKEOVER("m2"),
         FAILS_OVER("false"),
+        HEARD("2", "\"m3\""), /* It has only just lost power. */
+        HEARD("2", ""),
         RESET("m2"),
         NO_LEASES("2"),
         RESPONSE(REMOVAL("m2", "true", "true"), "{}"),
@@ -465,6 +468,8 @@ START_TEST(a_takeover_needs_every_name_even_if_it_is_no_node)
         TAKEOVER("m2 m4"),
         DRY_RUN(""),
         {.request = REMOVAL("m4", "true", "true"), .status = 404, .body = "{}"},
+        HEARD("2", ""),
+        {.request = "GET /shoal/v1/heard?node=m4", .status = 404, .body = "{}"},
         RESET("m2%2Cm4"),
         NO_LEASES("2"),
         NO_LEASES("m4"),
@@ -477,10 +482,13 @@ END_TEST
 
 START_TEST(a_removal_prefers_the_data_of_a_reinstalled_node)
 {
-    static const struct fake_exchange script[] = {
-        TAKEOVER("m2"),         DRY_RUN(CAUSE("ReplicatedVolume")),
-        OLD_COPY("Recovering"), RESET("m2"),
-        NO_LEASES("2"),         RESPONSE(REMOVAL("m2", "true", "true"), "{}")};
+    static const struct fake_exchange script[] = {TAKEOVER("m2"),
+                                                  DRY_RUN(CAUSE("ReplicatedVolume")),
+                                                  OLD_COPY("Recovering"),
+                                                  HEARD("2", ""),
+                                                  RESET("m2"),
+                                                  NO_LEASES("2"),
+                                                  RESPONSE(REMOVAL("m2", "true", "true"), "{}")};
     expect_run(FAKE_RUN(script, "node", "remove", "m2", "--node-is-off"), 0,
                "m3 still has its data", "");
 }
@@ -495,6 +503,7 @@ START_TEST(only_the_confirmation_ends_leases)
         TAKEOVER(""),
         {.request = REMOVAL("m2", "true", "true"), .status = 404, .body = "{}"},
         END_LEASES("m2&dryRun=true", DB_LEASE),
+        HEARD("m2", ""),
         {.request = "POST /shoal/v1/leases/end?node=m2", .status = 409, .body = "{}"},
         END_LEASES("m2", DB_LEASE)};
     expect_run(FAKE_RUN(yes, "node", "remove", "m2", "--yes"), 0,
@@ -511,6 +520,7 @@ START_TEST(a_removal_vouches_for_no_other_node)
         DRY_RUN(CAUSE("ReplicatedVolume")),
         OLD_COPY("Orphaned"),
         RESPONSE("GET " FAILOVER, "{\"claims\":[{\"from\":\"m2\"},{\"from\":\"m4\"}]}"),
+        HEARD("2", ""),
         NO_LEASES("2"),
         RESPONSE(REMOVAL("m2", "true", "false"), "{}")};
     expect_run(FAKE_RUN(script, "node", "remove", "m2", "--node-is-off"), 0, "removed",
