@@ -1,6 +1,7 @@
 #include "src/core/controllers/status/permits.h"
 
 #include "base/memory.h"
+#include "base/text.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
 #include "src/core/controllers/state/workloads.h"
@@ -83,8 +84,8 @@ static const struct permit_version *choose_version(const struct versions *versio
 }
 
 /* Nodes that have only the newest version wait for the holder that it names. Returns the last
- * handover that the holder has made since, or zeros if it has made none. */
-static struct permit_handover find_hidden_handover(const struct versions *versions)
+ * handover that the holder has made between that version and `step`, or zeros if there is none. */
+static struct permit_handover find_hidden_handover(const struct versions *versions, uint64_t step)
 {
     const struct kube_permit *newest = versions->items[0].record;
     struct permit_handover found = {.step = 0};
@@ -96,7 +97,8 @@ static struct permit_handover find_hidden_handover(const struct versions *versio
                                                  .to = next != 0 ? next : node_in(record->holder),
                                                  .step = record->step + (next != 0)};
         if (handover.from == node_in(newest->holder) && handover.to != handover.from &&
-            record->step > newest->step && handover.step > found.step && record->pod[0] == '\0' &&
+            string_equal(record->creator, newest->creator) && record->pod[0] == '\0' &&
+            record->step > newest->step && handover.step > found.step && handover.step < step &&
             !is_superseded(versions, version))
             found = handover;
     }
@@ -118,8 +120,8 @@ static struct permit permit_of(const struct versions *versions)
                             .next = node_in(record->next),
                             .status = slice_parse(record->status)};
     permit.is_forked = permit.creator != node_in(versions->items[0].record->creator);
-    if (permit.is_stale && !permit.is_forked)
-        permit.hidden = find_hidden_handover(versions);
+    if (permit.is_stale && !permit.is_forked && permit.status == NULL)
+        permit.hidden = find_hidden_handover(versions, permit.step);
     permit.is_used = model_uid_parse(record->pod, permit.pod_uid);
     return permit;
 }
