@@ -358,23 +358,29 @@ struct pod *backend_choose(struct backends *backends, struct backend *backend, u
     struct pod *preferred = find_hashed(backend, affinity);
     if (preferred != NULL && preferred->balance.tried != request)
         return pod_enter(preferred, request);
-    size_t index = balance_choose(backend->pods, backend->pods_count, request, backend->next++,
-                                  uv_now(backends->loop));
+    size_t index = balance_choose(backend->pods, backend->pods_count, request,
+                                  backend_take_turn(backend), uv_now(backends->loop));
     return index != BALANCE_NONE ? pod_enter(pod_at(backend, index), request) : NULL;
 }
 
 /* A request that waits for a free pod should not pass one over because of a single failure. */
-static enum balance_rank waiting_rank(const struct backend *backend, size_t index, uint64_t time_ms)
+static enum balance_rank waiting_rank(const struct backend *backend, size_t index, size_t turn,
+                                      uint64_t time_ms)
 {
     const enum balance_rank rank =
-        balance_rank(backend->pods, backend->pods_count, index, backend->next, time_ms);
+        balance_rank(backend->pods, backend->pods_count, index, turn, time_ms);
     return rank == BALANCE_FAILING && backend->pods[index]->failures_count < BALANCE_FAILURES_MAX
                ? BALANCE_USABLE
                : rank;
 }
 
-void backend_list_pods(struct backend *backend, uint32_t request, uint64_t affinity,
-                       uint64_t time_ms, struct buf *ips)
+size_t backend_take_turn(struct backend *backend)
+{
+    return backend->next++;
+}
+
+void backend_list_pods(const struct backend *backend, uint32_t request, size_t turn,
+                       uint64_t affinity, uint64_t time_ms, struct buf *ips)
 {
     const struct pod *preferred = find_hashed(backend, affinity);
     const size_t count = backend->pods_count;
@@ -382,12 +388,12 @@ void backend_list_pods(struct backend *backend, uint32_t request, uint64_t affin
         ingress_put_u32(ips, preferred->ip);
     for (enum balance_rank rank = 0; rank <= BALANCE_UNREACHABLE && ips->size_bytes == 0; rank++)
         for (size_t i = 0; i < count && ips->size_bytes / 4 < CANDIDATES_MAX; i++) {
-            const size_t index = (backend->next + i) % count;
+            const size_t index = (turn + i) % count;
             const struct pod *pod = pod_at(backend, index);
-            if (pod->balance.tried != request && waiting_rank(backend, index, time_ms) == rank)
+            if (pod->balance.tried != request &&
+                waiting_rank(backend, index, turn, time_ms) == rank)
                 ingress_put_u32(ips, pod->ip);
         }
-    backend->next++;
 }
 
 struct pod *backend_take_pod(struct backend *backend, uint32_t ip, uint32_t request)

@@ -37,11 +37,13 @@ struct pod *backend_choose(struct backends *backends, struct backend *backend, u
                            uint64_t affinity);
 /* Returns true if a pod with this hash gets new requests. */
 bool backend_has_pod(const struct backend *backend, uint64_t hash);
+/* Returns the next round-robin turn, which a request keeps for as long as it waits. */
+size_t backend_take_turn(struct backend *backend);
 /* Appends the IPs of the pods that `request` has not tried. Those that keep failing, or are
  * deprioritized at `time_ms`, are listed only if there are no others. A preferred pod is listed
  * alone. */
-void backend_list_pods(struct backend *backend, uint32_t request, uint64_t affinity,
-                       uint64_t time_ms, struct buf *ips);
+void backend_list_pods(const struct backend *backend, uint32_t request, size_t turn,
+                       uint64_t affinity, uint64_t time_ms, struct buf *ips);
 /* Like `backend_choose`, for the pod with this IP. */
 struct pod *backend_take_pod(struct backend *backend, uint32_t ip, uint32_t request);
 /* Returns where tickets.c keeps the backend's concurrency limit, which is NULL at first. */

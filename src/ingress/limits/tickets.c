@@ -23,6 +23,7 @@ struct ticket {
     struct downstream *client;
     struct pod_limit *limit;
     uint64_t id;
+    size_t turn;             /* See `backend_take_turn`. */
     uint64_t announced_hash; /* Of the limit and the pods. */
     uint32_t ip;             /* The pod, or 0 while the request waits. */
 };
@@ -132,12 +133,13 @@ static void follow_coordinator(struct tickets *tickets, struct pod_limit *limit)
 
 /* Appends the pods that the request may wait for. Returns false if it has no reason to wait. */
 static bool list_candidates(const struct downstream *client, const struct pod_limit *limit,
-                            struct buf *pods)
+                            size_t turn, struct buf *pods)
 {
     /* A broken pod is always free, and would use up the tries of a request that waits long. */
     const uint64_t time_ms = client->tries > 0 ? client->started_ms : uv_now(client->http->loop);
     if (limit->requests_max > 0)
-        backend_list_pods(client->backend, client->request, affinity_of(client), time_ms, pods);
+        backend_list_pods(client->backend, client->request, turn, affinity_of(client), time_ms,
+                          pods);
     return pods->size_bytes > 0;
 }
 
@@ -156,13 +158,14 @@ static void add_waiting(struct pod_limit *limit, struct ticket *ticket)
 bool ticket_begin(struct downstream *client)
 {
     struct pod_limit *limit = *backend_limit(client->backend);
-    if (limit == NULL)
+    if (limit == NULL || limit->requests_max == 0)
         return false;
     buf_auto_t pods = BUF_INIT;
-    if (!list_candidates(client, limit, &pods))
+    const size_t turn = backend_take_turn(client->backend);
+    if (!list_candidates(client, limit, turn, &pods))
         return false;
     client->ticket = MEM_NEW(struct ticket);
-    *client->ticket = (struct ticket){.client = client, .limit = limit};
+    *client->ticket = (struct ticket){.client = client, .limit = limit, .turn = turn};
     add_waiting(limit, client->ticket);
     holding_suspend(client);
     review_soon(client->http->tickets, limit);
@@ -223,7 +226,7 @@ static bool review_ticket(struct tickets *tickets, struct ticket *ticket)
         ticket_end(client);
         return false;
     }
-    if (!list_candidates(client, ticket->limit, &pods)) {
+    if (!list_candidates(client, ticket->limit, ticket->turn, &pods)) {
         ticket_end(client);
         exchange_begin(client);
         return false;

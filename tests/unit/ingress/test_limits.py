@@ -110,6 +110,16 @@ class Limits(unittest.TestCase):
                 connection.sendall(OK)
             self.assertEqual([status(client) for client in clients], [200, 200])
 
+    def test_free_pods_take_turns(self):
+        self.feed(*self.table, self.backend(0, 1))
+        chosen = []
+        for _ in range(6):
+            client = self.send(0)
+            chosen.append(self.pods.index(select.select(self.pods, [], [], 30)[0][0]))
+            self.receive(pod=chosen[-1]).sendall(OK)
+            self.assertEqual(status(client), 200)
+        self.assertEqual(set(chosen), {0, 1})
+
     def test_a_route_without_a_limit_asks_nobody(self):
         coordinator = self.keep(listen())
         self.feed(frame(BEGIN), peers(coordinator.getsockname()[1]), limit(1, "red/other:80"), self.backend(0, 1, 2, 3), *self.table[-2:])
