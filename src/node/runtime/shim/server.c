@@ -152,8 +152,11 @@ static void call_freeze(struct shim *shim, uint64_t id, const struct shim_messag
         reply_done(shim, id);
 }
 
+/* The agent also uses this call to learn whether a command still runs, so exits are reported first.
+ */
 static void call_forget(struct shim *shim, uint64_t id, const struct shim_message *call)
 {
+    shim_reap(shim);
     struct pod *pod = shim_find_pod(shim, call->pod_id);
     struct instance *instance = pod ? shim_find_instance(pod, call->name) : NULL;
     if (instance != NULL && instance->process.pid == 0 && instance->attempt == call->attempt)
