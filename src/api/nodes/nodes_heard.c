@@ -10,7 +10,6 @@
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
 #include "model/object/volume_policy.h"
-#include "shoal/paths.h"
 #include "src/api/nodes/nodes.h"
 #include "src/api/peers/gather.h"
 
@@ -24,7 +23,7 @@ static json_t *present_heard(struct api *api, const char *text)
         if (member->self ||
             (!bytes_equal_string(member->record->name, text) && !string_equal(id, text)))
             continue;
-        const boot_ms_t heard_boot_ms = core_link(api->host.core, member->node).direct_boot_ms;
+        const boot_ms_t heard_boot_ms = member->last_heard_boot_ms;
         if (heard_boot_ms != 0 && api_now(api).boot_ms < heard_boot_ms + MODEL_LEASE_QUIET_MS)
             json_array_append_new(ids, json_string(id));
     }
@@ -44,7 +43,7 @@ static bool has_silent_member(const struct core *core, const json_t *ids)
         uint64_t node = 0;
         (void)model_node_id_parse(string_or_empty(json_string_value(id)), SIZE_MAX, &node);
         if (core_member(core, node, &member) && !member.self &&
-            (member.status == CORE_MEMBER_DEAD || member.status == CORE_MEMBER_LEFT))
+            member.status != CORE_MEMBER_ALIVE && member.status != CORE_MEMBER_SUSPECT)
             return true;
     }
     return false;
