@@ -6,6 +6,7 @@
 
 #include "base/bytes.h"
 #include "base/json_foreach.h"
+#include "base/json_text.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
@@ -41,7 +42,7 @@ static bool has_silent_member(const struct core *core, const json_t *ids)
     JSON_ARRAY_FOREACH (id, ids) {
         struct core_member member;
         uint64_t node = 0;
-        (void)model_node_id_parse(string_or_empty(json_string_value(id)), SIZE_MAX, &node);
+        (void)model_node_id_parse(json_text(id), SIZE_MAX, &node);
         if (core_member(core, node, &member) && !member.self &&
             member.status != CORE_MEMBER_ALIVE && member.status != CORE_MEMBER_SUSPECT)
             return true;
