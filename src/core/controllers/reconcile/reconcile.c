@@ -160,6 +160,26 @@ static void withdraw_daemon(const struct reconcile_context *ctx, const struct mo
         action->stop = "the node no longer matches the workload";
 }
 
+/* This node may have seen a rollout finish that no coordinator has recorded, for example in a
+ * minority. After the next edit, the plan then still has slots for the template before it. Its pods
+ * may keep running, but must not start again, because the newer ones may have converted the data.
+ */
+static void forbid_superseded(const struct reconcile_context *ctx,
+                              const struct control_workload *workload,
+                              const struct workload_view *view, struct slot_action *actions)
+{
+    if (workload->completed_template == view->plan->stable_template ||
+        workload->completed_generation <= view->plan->stable_generation)
+        return;
+    for (uint32_t i = 0; i < view->slots_count; i++) {
+        const uint64_t old = actions[i].old_template;
+        if (old != 0 && old != workload->completed_template &&
+            retention_find(ctx->view->store, workload, 0, old).generation <
+                workload->completed_generation)
+            actions[i].recreates_old = false;
+    }
+}
+
 /* Returns the controller's actions, without those that have to wait. Free them with `mem_free`. */
 static struct slot_action *decide(const struct reconcile_context *ctx,
                                   struct control_workload *workload, struct workload_view *view,
@@ -169,6 +189,8 @@ static struct slot_action *decide(const struct reconcile_context *ctx,
     view->plan = &effective->plan;
     slots_show_templates(ctx, workload, view);
     struct slot_action *actions = controller_actions(workload->controller, view, &next_boot_ms);
+    if (workload->controller->chooses_slots && workload->controller->keeps_templates)
+        forbid_superseded(ctx, workload, view, actions);
     slots_note_history(workload, view, actions);
     workload_schedule(ctx->control, workload, next_boot_ms);
     if (view->first == view->slots_count && view->nodes != NULL)
@@ -235,6 +257,10 @@ static void schedule_progress_update(const struct reconcile_context *ctx,
     else if (view->adopted.any || (complete && !workload->complete))
         tasks_schedule(ctx->control, workload->key, now_boot_ms + PROGRESS_DELAY_MS);
     workload->complete = complete;
+    if (complete && view->pods.active > 0) {
+        workload->completed_generation = workload->generation;
+        workload->completed_template = workload->template_hash;
+    }
 }
 
 /* Marks a workload as steady and records its Ready count, if its rollout is complete and nothing is

@@ -213,9 +213,11 @@ struct control_workload {
     struct overdue_step overdue;
 
     /* ---- Written by reconcile/: what the last reconciliation found */
-    bool complete;        /* All pods ran the current template and were available. */
-    uint32_t nodes_count; /* For a per-node workload, the number of its nodes. */
-    uint64_t occupancy;   /* See `struct workload_view`. */
+    bool complete;                 /* All pods ran the current template and were available. */
+    uint64_t completed_generation; /* The last `generation` for which it was `complete`, or 0. */
+    uint64_t completed_template;   /* The template of that generation. */
+    uint32_t nodes_count;          /* For a per-node workload, the number of its nodes. */
+    uint64_t occupancy;            /* See `struct workload_view`. */
     /* If a client wrote the workload through this node, it offers the slots until this time.
      * Otherwise 0. */
     boot_ms_t submitted_until_boot_ms;
