@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/json_foreach.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/kind.h"
@@ -11,6 +12,14 @@
 
 #define COMPARED_NODES_MAX 3
 #define RESPONSE_MS        10
+#define SPREAD_MS          2000
+
+static const char *version_key(const json_t *item, char key[static MODEL_KEY_TEXT_BYTES_MAX])
+{
+    snprintf(key, MODEL_KEY_TEXT_BYTES_MAX, "%s/%s/%s", field_text(item, "metadata.name"),
+             field_text(item, "metadata.uid"), field_text(item, "metadata.resourceVersion"));
+    return key;
+}
 
 void contents_check_list(struct sim *sim, const json_t *list, json_t *contents)
 {
@@ -18,9 +27,7 @@ void contents_check_list(struct sim *sim, const json_t *list, json_t *contents)
     for (size_t i = 0; i < json_array_size(items); i++) {
         json_t *item = json_array_get(items, i);
         char key[MODEL_KEY_TEXT_BYTES_MAX];
-        TEXT_FORMAT(key, "%s/%s/%s", field_text(item, "metadata.name"),
-                    field_text(item, "metadata.uid"), field_text(item, "metadata.resourceVersion"));
-        const json_t *known = json_object_get(contents, key);
+        const json_t *known = json_object_get(contents, version_key(item, key));
         if (known == NULL)
             json_object_set(contents, key, item);
         if (known == NULL || json_equal(known, item))
@@ -37,23 +44,61 @@ void contents_check_list(struct sim *sim, const json_t *list, json_t *contents)
     }
 }
 
-/* Lists a collection on the first few nodes at once. */
-static void compare_nodes(struct sim *sim, const char *target)
+/* Returns the lists of a collection on the first few nodes, which are requested at once. */
+static json_t *list_on_nodes(struct sim *sim, const char *target)
 {
-    struct sim_http lists[COMPARED_NODES_MAX] = {{.on_done = NULL}};
-    json_t *contents = json_object();
+    struct sim_http requests[COMPARED_NODES_MAX] = {{.on_done = NULL}};
+    json_t *lists = json_array();
     for (uint32_t i = 0; i < COMPARED_NODES_MAX && i < sim->options.nodes; i++)
         if (sim->nodes[i].core != NULL)
-            sim_http_send(sim, &lists[i], &sim->nodes[i],
+            sim_http_send(sim, &requests[i], &sim->nodes[i],
                           &(struct sim_http_request){.method = "GET", .target = target});
     (void)sim_run_until(sim, sim->now_ms + RESPONSE_MS);
     for (size_t i = 0; i < COMPARED_NODES_MAX; i++) {
-        json_t *list = lists[i].response.status == 200 ? sim_http_json(&lists[i]) : NULL;
-        contents_check_list(sim, list, contents);
-        json_decref(list);
-        sim_http_reset(&lists[i]);
+        if (requests[i].response.status == 200)
+            json_array_append_new(lists, sim_http_json(&requests[i]));
+        sim_http_reset(&requests[i]);
     }
-    json_decref(contents);
+    return lists;
+}
+
+/* Removes the statuses from the lists. Returns true if two of one object have differed. */
+static bool take_statuses(json_t *lists)
+{
+    json_auto_t *statuses = json_object();
+    bool differ = false;
+    JSON_ARRAY_FOREACH (list, lists)
+        JSON_ARRAY_FOREACH (item, field_at(list, "items")) {
+            char key[MODEL_KEY_TEXT_BYTES_MAX];
+            json_t *status = json_object_get(item, "status");
+            const json_t *known = json_object_get(statuses, version_key(item, key));
+            status = status != NULL ? status : json_null();
+            differ = differ || (known != NULL && !json_equal(known, status));
+            json_object_set(statuses, key, status);
+            json_object_del(item, "status");
+        }
+    return differ;
+}
+
+static void check_lists(struct sim *sim, const json_t *lists)
+{
+    json_auto_t *contents = json_object();
+    JSON_ARRAY_FOREACH (list, lists)
+        contents_check_list(sim, list, contents);
+}
+
+/* A CronJob keeps creating Jobs after the nodes have agreed, and the status of a new one differs
+ * until its records have spread. Statuses therefore get one more chance, and nothing else does. */
+static void compare_nodes(struct sim *sim, const char *target)
+{
+    json_auto_t *lists = list_on_nodes(sim, target);
+    const bool statuses_differ = take_statuses(lists);
+    check_lists(sim, lists);
+    if (!statuses_differ)
+        return;
+    (void)sim_run_until(sim, sim->now_ms + SPREAD_MS);
+    json_auto_t *later = list_on_nodes(sim, target);
+    check_lists(sim, later);
 }
 
 void contents_check_all(struct sim *sim)
