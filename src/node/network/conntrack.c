@@ -354,6 +354,9 @@ static bool is_active_flow(const struct active_flows *flows, struct nlmsghdr *he
         return left_s <= UNACKNOWLEDGED_S || left_s + SILENT_S_MAX >= flows->established_s;
     if (nla_get_u8(state) == TCP_CONNTRACK_CLOSE_WAIT)
         return left_s + HALF_CLOSED_S_MAX >= flows->close_wait_s;
+    /* Both ends have closed. If the pod is gone, the client repeats its FIN for over a minute. */
+    if (nla_get_u8(state) == TCP_CONNTRACK_LAST_ACK)
+        return false;
     return nla_get_u8(state) != TCP_CONNTRACK_TIME_WAIT ||
            left_s + CLOSED_S_MAX >= flows->time_wait_s;
 }
