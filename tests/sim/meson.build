@@ -106,6 +106,7 @@ foreach name, options : {
   'preemptor-forgets-its-gpu': '--nodes 2 --seed 15040442300131 --duration 120 --cards --linger',
   'victim-replaces-a-higher-priority': '--nodes 4 --seed 880074 --duration 60 --queue',
   'ticket-covers-an-older-pod': '--nodes 7 --seed 26507368900080 --duration 30 --loss 1 --faults flap,stall,drift,slow-disk,full-disk,power,restart,slow-sync --queue --linger',
+  'admission-after-its-pod': '--nodes 3 --seed 144419675200112 --duration 30 --admission --liar --linger',
   'unrecorded-rollout': '--nodes 5 --seed 339270835300494 --duration 60 --faults all --linger',
   'job-during-the-comparison': '--nodes 2 --seed 339270835300334 --duration 60 --faults all',
   'rollout-while-scaling-up': '--nodes 4 --seed 770431548 --duration 10 --loss 1 --faults reorder,flap,stall,drift,slow-disk,full-disk,crash,power,lost-disk,restart,all-restart,versions,slow-cpu,slow-sync',

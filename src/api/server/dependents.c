@@ -294,6 +294,28 @@ static void note_pods_of_account(struct api *api, const struct model_key *key,
         note_all_pods(api, key->namespace_name);
 }
 
+/* A pod that a webhook has changed shows the template in its PodAdmission, which can arrive after
+ * the pod. That is named WORKLOAD_UID.TEMPLATE.SLOT.ID, where a DaemonSet's SLOT is a node ID. */
+static void note_pods_of_admission(struct api *api, const struct model_key *key,
+                                   enum effect_change change, struct bytes body)
+{
+    char uid[MODEL_UID_TEXT_BYTES];
+    struct wire_slot slot = {.ordinal = 0};
+    uint64_t number = 0, id = 0;
+    const size_t part_chars = 17, uid_chars = MODEL_UID_TEXT_BYTES - 1;
+    if (strlen(key->name) != uid_chars + 3 * part_chars || !is_logged_or_skip(api, MODEL_KIND_POD))
+        return;
+    TEXT_FORMAT(uid, "%.*s", (int)uid_chars, key->name);
+    (void)model_node_id_parse(key->name + uid_chars + part_chars + 1, 16, &number);
+    (void)model_node_id_parse(key->name + uid_chars + 2 * part_chars + 1, 16, &id);
+    slot.ordinal = number <= UINT32_MAX ? (uint32_t)number : 0;
+    if (model_uid_parse(uid, slot.workload_uid))
+        STORE_ASSIGNMENTS_FOREACH (pod, core_store(api->host.core), .slot = &slot,
+                                   .with_presumed = true)
+            if (pod->admission == id && pod->mutation != 0)
+                change_recheck_pod(api, pod);
+}
+
 static void note_pod_object(struct api *api, const struct model_key *key, enum effect_change change,
                             struct bytes body)
 {
@@ -304,6 +326,7 @@ static void (*const notes_by_kind[MODEL_KINDS_COUNT])(struct api *api, const str
                                                       enum effect_change change,
                                                       struct bytes body) = {
     [MODEL_KIND_POD] = note_pod_object,
+    [MODEL_KIND_PODADMISSION] = note_pods_of_admission,
     [MODEL_KIND_PRIORITYCLASS] = note_pods_of_class,
     [MODEL_KIND_SERVICEACCOUNT] = note_pods_of_account,
 };
