@@ -37,7 +37,7 @@ static const char *const templates[HINT_FIRST_CONDITION] = {
     [HINT_INCOMPLETE] = "Try again in a few seconds, or query another node.",
     [HINT_NO_VOTERS] =
         "Start the nodes that are down, and run `shoal net check`. If the first node is lost, "
-        "stop all agents but this one, and take over with `shoal node remove NODE`.",
+        "stop all agents but this one, and remove those nodes here to take over the vote.",
     [HINT_QUARANTINED] = "Correct the object with `shoal edit {object}`. If it is not needed, run "
                          "`shoal delete {object}`.",
     [HINT_QUARANTINED_OTHER] = "Edit or delete the object. An administrator can find it with "

@@ -473,8 +473,9 @@ END_TEST
 START_TEST(a_flood_is_throttled)
 {
     const uint64_t mib = 1 << 20;
-    struct shim shim = {.epoll_fd = -1};
-    struct instance instance = {.output = {{.fd = -1}, {.fd = -1}}};
+    struct shim shim = {.epoll_fd = -1, .connection.fd = -1};
+    struct pod pod = {.id = ""};
+    struct instance instance = {.pod = &pod, .output = {{.fd = -1}, {.fd = -1}}};
     uint64_t now_ms = shim_boot_ms();
     LIST_INIT(&shim.throttled);
     throttle_charge(&shim, &instance, 15 * mib);
