@@ -170,6 +170,21 @@ static struct volume_group *find_requested(struct control *control, const struct
     return NULL;
 }
 
+uint64_t failover_confirmed_node(const struct control *control, const struct control_view *view,
+                                 const struct volume_group *group)
+{
+    uint64_t node = 0;
+    for (size_t i = 0; i < group->count; i++) {
+        const uint64_t holder = group->volumes[i].binding.node;
+        if (holder == control->config.node)
+            continue;
+        if (node != 0 && node != holder)
+            return 0;
+        node = holder;
+    }
+    return node != 0 && node_find(view, node).is_declared_off ? node : 0;
+}
+
 void failover_take_request(struct control *control, const struct control_view *view,
                            const struct volume_event *request)
 {
@@ -187,11 +202,9 @@ void failover_take_request(struct control *control, const struct control_view *v
         if (binding->node != control->config.node) {
             volume->requested_until_boot_ms = view->now.boot_ms + REQUEST_MS;
             volume->promised_wall_ms = claim != NULL ? (wall_ms_t)claim->instant_ms : 0;
-            /* A group may also have a leased volume on a node that the administrator did not name.
-             */
-            const bool is_off =
-                request->node_is_off &&
-                (!binding->leased || node_find(view, binding->node).is_declared_off);
+            const bool is_off = request->node_is_off &&
+                                (!binding->leased ||
+                                 binding->node == failover_confirmed_node(control, view, group));
             volume->off_node = is_off ? binding->node : 0;
         }
     }

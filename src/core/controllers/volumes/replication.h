@@ -288,6 +288,11 @@ struct model_failover failover_measure(const struct reconcile_context *ctx,
 void failover_announce(const struct reconcile_context *ctx, struct tracked_volume *volume);
 
 /* ---- failover_request.c */
+/* Returns the node whose leases a request with `node_is_off` ends, or 0. The request does not name
+ * the node. If the group has volumes on two other nodes, the administrator may have confirmed
+ * either, so both leases must expire. */
+uint64_t failover_confirmed_node(const struct control *control, const struct control_view *view,
+                                 const struct volume_group *group);
 void failover_take_request(struct control *control, const struct control_view *view,
                            const struct volume_event *request);
 

@@ -192,6 +192,28 @@ static void put_replica(const struct tracked_volume *volume, struct model_replic
     (void)put(key, model_replica_encode(&replica));
 }
 
+static struct control_node find_removed_node(void *context, uint64_t node)
+{
+    return (struct control_node){.presence = CONTROL_NODE_REMOVED, .is_declared_off = node != 4};
+}
+
+/* Nodes 2 and 3 were removed, but the administrator may have confirmed only one of them as off. */
+START_TEST(a_confirmation_ends_no_lease_of_a_group_on_two_other_nodes)
+{
+    static const struct {
+        uint64_t holders[2], confirmed;
+    } examples[] = {{{2, 2}, 2}, {{1, 3}, 3}, {{2, 3}, 0}, {{4, 4}, 0}};
+    struct volume_group group = {.count = 2};
+    view.find_node = find_removed_node;
+    for (size_t i = 0; i < ARRAY_LENGTH(examples); i++) {
+        group.volumes[0].binding.node = examples[i].holders[0];
+        group.volumes[1].binding.node = examples[i].holders[1];
+        ck_assert_uint_eq(failover_confirmed_node(ctx.control, &view, &group),
+                          examples[i].confirmed);
+    }
+}
+END_TEST
+
 /* Node 3 is down. The replica of node 1 looks oldest, but is complete in the second run. */
 START_TEST(a_failover_prefers_a_complete_replica_and_names_a_newer_one)
 {
@@ -868,6 +890,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_tainted_node_keeps_its_replica_but_gets_no_new_one, 0, 2);
     tcase_add_loop_test(tcase, a_new_replica_goes_through_a_relay_only_if_it_must, 0, 2);
     tcase_add_loop_test(tcase, a_node_that_is_down_stays_listed_until_it_is_removed, 0, 2);
+    tcase_add_test(tcase, a_confirmation_ends_no_lease_of_a_group_on_two_other_nodes);
     tcase_add_loop_test(tcase, a_failover_prefers_a_complete_replica_and_names_a_newer_one, 0, 2);
     tcase_add_loop_test(tcase, a_former_node_that_lost_nothing_gets_a_minute_to_become_the_replica,
                         0, 2);
