@@ -113,43 +113,47 @@ void notify_await_assignment(void *context, uint64_t node, const uint8_t pod_uid
         notify_lost(core, *assignment);
 }
 
-struct holder {
-    struct core *core;
-    uint64_t generation_max, lost_generation;
-    bool gone;
-};
-
-static void notify_visibility(const struct holder *holder, const struct wire_assignment *assignment)
+static bool is_finished(const struct wire_assignment *assignment)
 {
-    struct core *core = holder->core;
-    bool finished = assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
-                    assignment->state == WIRE_ASSIGNMENT_STATE_FAILED;
-    bool hidden = !finished && store_assignment_is_stale(core->store, assignment->node,
-                                                         assignment->node_generation);
-    if (!holder->gone &&
-        store_assignment_is_awaited(core->store, assignment->node, assignment->pod_uid))
-        notify_assignment(core, assignment, EFFECT_CHANGED);
-    else if (hidden && assignment->node_generation == holder->lost_generation)
-        notify_lost(core, *assignment);
-    else if (assignment->node_generation <= holder->generation_max && (holder->gone || !finished))
-        notify_assignment(core, assignment,
-                          holder->gone || hidden ? EFFECT_VANISHED : EFFECT_APPEARED);
+    return assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
+           assignment->state == WIRE_ASSIGNMENT_STATE_FAILED;
 }
 
+static bool is_stale(const struct core *core, const struct wire_assignment *assignment)
+{
+    return store_assignment_is_stale(core->store, assignment->node, assignment->node_generation);
+}
+
+static bool is_awaited(const struct core *core, const struct wire_assignment *assignment)
+{
+    return store_assignment_is_awaited(core->store, assignment->node, assignment->pod_uid);
+}
+
+/* Readers have been told of a stale pod's end, unless it has finished or is waited for. */
 void notify_assignments_of(struct core *core, uint64_t node, uint64_t generation_max)
 {
-    struct holder holder = {.core = core, .generation_max = generation_max, .gone = true};
     control_wake_finished(core->control, core->store, node, core->now.boot_ms);
     STORE_NODE_ASSIGNMENTS_FOREACH (assignment, core->store, node)
-        notify_visibility(&holder, assignment);
+        if (assignment->node_generation <= generation_max &&
+            (is_finished(assignment) || !is_stale(core, assignment) ||
+             is_awaited(core, assignment)))
+            notify_assignment(core, assignment, EFFECT_VANISHED);
 }
 
 void notify_staleness(struct core *core, uint64_t node, uint64_t lost_generation)
 {
-    struct holder holder = {
-        .core = core, .generation_max = UINT64_MAX, .lost_generation = lost_generation};
-    STORE_NODE_PODS_FOREACH (assignment, core->store, node)
-        notify_visibility(&holder, assignment);
+    STORE_NODE_PODS_FOREACH (assignment, core->store, node) {
+        if (is_awaited(core, assignment))
+            notify_assignment(core, assignment, EFFECT_CHANGED);
+        else if (is_finished(assignment))
+            continue;
+        else if (!is_stale(core, assignment))
+            notify_assignment(core, assignment, EFFECT_APPEARED);
+        else if (assignment->node_generation == lost_generation)
+            notify_lost(core, *assignment);
+        else
+            notify_assignment(core, assignment, EFFECT_VANISHED);
+    }
 }
 
 bool is_workload(const struct store_object *object)

@@ -16,6 +16,7 @@
 #include "src/core/step/problems.h"
 #include "src/core/step/records/pod_objects.h"
 #include "src/core/step/records/records.h"
+#include "store/pods.h"
 
 /* ---- This node's status */
 
@@ -273,17 +274,17 @@ void records_announce_complete(struct core *core)
     records_publish_status(core);
 }
 
-/* If the message says that a restarted node has announced all its assignments, reports the
- * assignments of its earlier generations as gone. */
+/* When a restarted node says that it has announced all its assignments, the store drops those of
+ * its earlier generations. Reports them as gone while they can still be read. That is also needed
+ * if the node was dead, because the pods that the cluster waits for are still visible. */
 static void mark_before(struct core *core, const struct wire_message *message)
 {
     const struct wire_node_status *status = &message->as.node_status;
-    if (message->type == WIRE_MESSAGE_NODE_STATUS && status->assignments_complete &&
-        status->generation > 0 &&
-        !store_assignment_is_stale(core->store, status->node, status->generation - 1)) {
-        records_schedule_node(core, status->node);
-        notify_assignments_of(core, status->node, status->generation - 1);
-    }
+    if (message->type != WIRE_MESSAGE_NODE_STATUS || !status->assignments_complete ||
+        status->generation <= store_complete_generation(core->store, status->node))
+        return;
+    records_schedule_node(core, status->node);
+    notify_assignments_of(core, status->node, status->generation - 1);
 }
 
 /* Republishes this node's state with a higher sequence number, after a peer sent a newer record

@@ -93,6 +93,12 @@ bool store_assignment_is_stale(const struct store *store, uint64_t node, uint64_
     return generation <= node_stale_generation(known) || generation < node_floor(store, known);
 }
 
+uint64_t store_complete_generation(const struct store *store, uint64_t node)
+{
+    const uint32_t number = record_node_find(store, node);
+    return number != INDEX_NONE ? node_floor(store, record_node_at(store, number)) : 0;
+}
+
 void store_each_node(const struct store *store, store_node_visit visit, void *context)
 {
     INDEX_FOREACH (id, &store->nodes_by_hash) {

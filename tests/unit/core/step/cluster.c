@@ -229,7 +229,7 @@ void cluster_start(struct cluster *cluster, size_t index)
     struct core_config *config = MEM_NEW(struct core_config);
     struct address address = address_of(index);
     config->self.node = peer->node;
-    config->self.generation = 1000 + cluster->now_ms;
+    config->self.generation = peer->generation != 0 ? peer->generation : 1000 + cluster->now_ms;
     config->self.name = (struct bytes){(const uint8_t *)names + 2 * index, 2};
     struct wire_label hostname = {.name = bytes_of_string("kubernetes.io/hostname"),
                                   .value = config->self.name};

@@ -51,6 +51,7 @@ struct peer {
     struct trail_subject culprit;
     size_t objects_max;          /* Applies from the next start; 0 for the default. */
     size_t assignments_max;      /* Likewise. */
+    uint64_t generation;         /* Likewise. */
     uint16_t schema;             /* Likewise. */
     struct signer signer;        /* Likewise. */
     bool behind_nat;             /* Likewise. Only its record says so. */

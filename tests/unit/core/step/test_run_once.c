@@ -189,6 +189,50 @@ START_TEST(banning_the_node_ends_the_wait)
 }
 END_TEST
 
+static uint8_t watched_uid[16];
+static size_t vanished_count;
+
+static void count_vanished_pods(const struct effects *effects)
+{
+    for (size_t i = 0; i < effects->count; i++)
+        vanished_count += effects->items[i].kind == EFFECT_NOTIFY &&
+                          effects->items[i].table == EFFECT_TABLE_ASSIGNMENT &&
+                          effects->items[i].change == EFFECT_VANISHED &&
+                          memcmp(effects->items[i].key.data, watched_uid, sizeof(watched_uid)) == 0;
+}
+
+static void isolate(size_t peer, bool is_cut)
+{
+    cluster_cut(&c, peer, (peer + 1) % 3, is_cut);
+    cluster_cut(&c, peer, (peer + 2) % 3, is_cut);
+}
+
+/* Watches show the pod during the wait, so its end must be reported. The node restarts alone, so it
+ * never learns of the pod, and publishes no release. */
+START_TEST(a_node_that_returns_without_its_pod_ends_the_pod_for_readers)
+{
+    struct core_member self;
+    start(3, false);
+    apply_deployment("{operator: Exists}");
+    const size_t peer = runner();
+    c.watched = (peer + 1) % 3;
+    c.step_ended = count_vanished_pods;
+    vanished_count = 0;
+    ARRAY_COPY(watched_uid, c.peers[peer].pods[0].uid);
+    ck_assert(core_member(c.peers[peer].core, c.peers[peer].node, &self));
+    c.peers[peer].generation = self.record->generation + 1;
+    cluster_kill(&c, peer);
+    cluster_run(&c, 20000);
+    isolate(peer, true);
+    cluster_start(&c, peer);
+    cluster_run(&c, 20000);
+    ck_assert_uint_eq(vanished_count, 0);
+    isolate(peer, false);
+    cluster_run(&c, 30000);
+    ck_assert_uint_eq(vanished_count, 1);
+}
+END_TEST
+
 /* The node comes back with the same name and address, and a new identity. */
 static void reinstall(size_t peer)
 {
@@ -759,6 +803,7 @@ int main(void)
                         ARRAY_LENGTH(matches));
     tcase_add_loop_test(tcase, an_old_pod_has_its_own_toleration, 0, 2);
     tcase_add_test(tcase, banning_the_node_ends_the_wait);
+    tcase_add_test(tcase, a_node_that_returns_without_its_pod_ends_the_pod_for_readers);
     tcase_add_test(tcase, reinstalling_the_node_ends_the_wait);
     tcase_add_test(tcase, a_pod_fails_when_its_node_is_reinstalled);
     tcase_add_test(tcase, earlier_identities_do_not_put_a_cluster_in_the_minority);

@@ -25,6 +25,9 @@
  * `workload_name_bytes` of it. O(log n). */
 size_t store_count_pods_named(const struct store *store, const char *namespace_name,
                               const char *pod_name, size_t workload_name_bytes, uint32_t ordinal);
+/* Returns the newest generation in which the node has announced all its assignments, or 0. The
+ * store has no assignment of an earlier one. */
+uint64_t store_complete_generation(const struct store *store, uint64_t node);
 const struct wire_assignment *store_next_pod(struct store_assignments_walk *walk,
                                              const char *namespace_name, bool skips_passive);
 const struct wire_assignment *store_next_pod_of_node(struct store_assignments_walk *walk);
