@@ -27,8 +27,8 @@ bool http_set_proxy_protocol(void *http, struct bytes key, struct bytes value);
 bool http_set_on_demand(void *http, struct bytes key, struct bytes value);
 bool http_set_limit(void *http, struct bytes key, struct bytes value);
 bool http_set_peers(void *http, struct bytes key, struct bytes value);
-/* If `message` is the greeting of another proxy, serves a duplicate of `fd` and returns true. */
-bool http_accept_peer(void *http, int fd, struct bytes message);
+/* Serves a duplicate of `fd`, on which another proxy has sent a valid greeting. */
+void http_accept_peer(void *http, int fd, struct bytes greeting);
 /* Puts the table changes into effect for subsequent requests. */
 void http_commit(struct http *http);
 

@@ -243,13 +243,22 @@ static void connect_wanted(struct proxy_links *links)
             peer->link = link_open(links, peer, -1);
 }
 
-static bool is_greeting(const struct proxy_links *links, const uint8_t *greeting)
+bool proxy_links_is_greeting(struct bytes greetings, struct bytes message)
 {
     bool is_known = false;
-    for (size_t at = 0; at < links->greetings.size_bytes; at += INGRESS_GREETING_BYTES)
-        is_known |=
-            CRYPTO_memcmp(links->greetings.data + at, greeting, INGRESS_GREETING_BYTES) == 0;
+    if (message.size_bytes != INGRESS_GREETING_BYTES)
+        return false;
+    for (size_t at = 0; at + INGRESS_GREETING_BYTES <= greetings.size_bytes;
+         at += INGRESS_GREETING_BYTES)
+        is_known |= CRYPTO_memcmp(greetings.data + at, message.data, INGRESS_GREETING_BYTES) == 0;
     return is_known;
+}
+
+/* A greeting stops being valid when its key is retired. */
+static bool has_valid_greeting(const struct proxy_links *links, const struct proxy_link *link)
+{
+    return proxy_links_is_greeting(bytes_of_buf(&links->greetings),
+                                   (struct bytes){link->greeting, sizeof(link->greeting)});
 }
 
 static void on_link_tick(uv_timer_t *timer)
@@ -259,7 +268,7 @@ static void on_link_tick(uv_timer_t *timer)
     RB_FOREACH_SAFE (link, link_tree, &links->all, next) {
         if (++link->silent_ticks > SILENT_TICKS_MAX ||
             stream_buffered_bytes(link->stream) > LINK_UNSENT_BYTES_MAX ||
-            (link->peer == NULL && !is_greeting(links, link->greeting)))
+            (link->peer == NULL && !has_valid_greeting(links, link)))
             link_close(link);
         else if (link->is_up && links->ticks_count % PING_TICKS == 0)
             send_ping(link);
@@ -270,19 +279,16 @@ static void on_link_tick(uv_timer_t *timer)
     links->events.review(links->events.user);
 }
 
-bool proxy_links_accept(struct proxy_links *links, int fd, struct bytes message)
+void proxy_links_accept(struct proxy_links *links, int fd, struct bytes greeting)
 {
-    if (message.size_bytes != INGRESS_GREETING_BYTES || !is_greeting(links, message.data))
-        return false;
     const int own_fd = links->accepted_count < links->accepted_max ? dup(fd) : -1;
-    if (own_fd >= 0) {
-        (void)setsockopt(own_fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
-        links->accepted_count++;
-        struct proxy_link *link = link_open(links, NULL, own_fd);
-        ARRAY_COPY(link->greeting, message.data);
-        send_ping(link);
-    }
-    return true;
+    if (own_fd < 0)
+        return;
+    (void)setsockopt(own_fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
+    links->accepted_count++;
+    struct proxy_link *link = link_open(links, NULL, own_fd);
+    ARRAY_COPY(link->greeting, greeting.data);
+    send_ping(link);
 }
 
 /* ---- Peers */

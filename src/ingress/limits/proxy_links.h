@@ -29,8 +29,10 @@ void proxy_links_start(struct proxy_links *links);
 /* Stops coordinating. The connections to other coordinators stay. */
 void proxy_links_stop(struct proxy_links *links);
 bool proxy_links_set_peers(struct proxy_links *links, struct bytes value); /* INGRESS_PEERS */
-/* If `message` is the greeting of a proxy, serves a duplicate of `fd` and returns true. */
-bool proxy_links_accept(struct proxy_links *links, int fd, struct bytes message);
+/* Returns true if `message` is one of the `greetings` of INGRESS_PEERS. Takes constant time. */
+bool proxy_links_is_greeting(struct bytes greetings, struct bytes message);
+/* Serves a duplicate of `fd`, whose client has sent a valid greeting. */
+void proxy_links_accept(struct proxy_links *links, int fd, struct bytes greeting);
 
 /* Updates the choice, and connects if necessary. */
 void proxy_links_choose(struct proxy_links *links, const char *service, struct link_choice *choice);

@@ -295,9 +295,9 @@ bool http_set_peers(void *http, struct bytes key, struct bytes value)
     return proxy_links_set_peers(((struct http *)http)->tickets->links, value);
 }
 
-bool http_accept_peer(void *http, int fd, struct bytes message)
+void http_accept_peer(void *http, int fd, struct bytes greeting)
 {
-    return proxy_links_accept(((struct http *)http)->tickets->links, fd, message);
+    proxy_links_accept(((struct http *)http)->tickets->links, fd, greeting);
 }
 
 void tickets_init(struct http *http)

@@ -4,7 +4,6 @@
 
 #include <signal.h>
 #include <stdio.h>
-#include <string.h>
 
 #include <sys/prctl.h>
 #include <sys/random.h>
@@ -18,6 +17,7 @@
 #include "src/ingress/http/http.h"
 #include "src/ingress/http/password_worker.h"
 #include "src/ingress/http/stream.h"
+#include "src/ingress/process/dns_thread.h"
 #include "src/ingress/process/sandbox.h"
 #include "src/ingress/process/table.h"
 
@@ -41,7 +41,7 @@ struct ingress {
     uv_timer_t drain;
     uint64_t drained_ms; /* Deadline for draining. */
     uv_timer_t report;
-    struct dns_server *dns_server;
+    struct dns_thread *dns;
     struct http *http;
     struct table *table;
 };
@@ -52,48 +52,30 @@ static int socket_at(int fd)
     return fstat(fd, &status) == 0 && S_ISSOCK(status.st_mode) ? fd : -1;
 }
 
-static bool set_domain(void *context, struct bytes key, struct bytes value)
+static bool set_entry(void *context, const struct ingress_frame *frame)
 {
+    static bool (*const setters[INGRESS_KINDS_COUNT])(void *, struct bytes, struct bytes) = {
+        [INGRESS_BACKEND] = http_set_backend,
+        [INGRESS_TRUSTED_PROXIES] = http_set_trusted_proxies,
+        [INGRESS_PROXY_PROTOCOL] = http_set_proxy_protocol,
+        [INGRESS_CHALLENGE] = http_set_challenge,
+        [INGRESS_ON_DEMAND] = http_set_on_demand,
+        [INGRESS_LIMIT] = http_set_limit,
+        [INGRESS_PEERS] = http_set_peers,
+        [INGRESS_ROUTES] = http_set_routes,
+        [INGRESS_CERTIFICATE] = http_set_certificate,
+    };
     struct ingress *ingress = context;
-    struct ingress_reader reader = {value.data, value.data + value.size_bytes, false};
-    if (value.size_bytes > 0)
-        dns_server_set_domain(ingress->dns_server, ingress_take_string(&reader));
-    return !reader.bad;
+    dns_thread_queue(ingress->dns, frame);
+    return setters[frame->kind] == NULL ||
+           setters[frame->kind](ingress->http, frame->key, frame->value);
 }
 
-static bool set_resolver(void *context, struct bytes key, struct bytes value)
+static bool on_applied(void *context)
 {
     struct ingress *ingress = context;
-    dns_server_set_resolver(ingress->dns_server, value);
-    return true;
-}
-
-static bool set_client(void *context, struct bytes key, struct bytes value)
-{
-    struct ingress *ingress = context;
-    struct ingress_reader reader = {value.data, value.data + value.size_bytes, false};
-    if (key.size_bytes != 4)
-        return false;
-    const char *own_domain = ingress_has_more(&reader) ? ingress_take_string(&reader) : NULL;
-    const char *namespace_name = ingress_has_more(&reader) ? ingress_take_string(&reader) : NULL;
-    dns_server_set_client(ingress->dns_server, key.data, own_domain, namespace_name);
-    return !reader.bad;
-}
-
-static bool set_name(void *context, struct bytes key, struct bytes value)
-{
-    struct ingress *ingress = context;
-    struct dns_name name = {.size_bytes = (uint8_t)key.size_bytes};
-    if (key.size_bytes == 0 || key.size_bytes > DNS_NAME_BYTES_MAX ||
-        key.data[key.size_bytes - 1] != 0)
-        return false;
-    memcpy(name.data, key.data, key.size_bytes);
-    return dns_zone_set(dns_server_zone(ingress->dns_server), &name, value);
-}
-
-static void on_applied(void *context)
-{
-    http_commit(((struct ingress *)context)->http);
+    http_commit(ingress->http);
+    return dns_thread_commit(ingress->dns);
 }
 
 static void send_counts(void *context, struct bytes frames)
@@ -111,8 +93,6 @@ static void report_counts(struct ingress *ingress, bool all)
 static void on_full_table(void *context)
 {
     struct ingress *ingress = context;
-    dns_server_start(ingress->dns_server,
-                     (struct dns_tcp_handover){http_accept_peer, ingress->http});
     http_start(ingress->http);
     report_counts(ingress, true); /* Report all counters, because the agent may have restarted. */
 }
@@ -127,8 +107,8 @@ static void on_report(uv_timer_t *timer)
 static void on_drain(uv_timer_t *timer)
 {
     struct ingress *ingress = timer->data;
-    if ((dns_server_pending_count(ingress->dns_server) == 0 &&
-         http_clients_count(ingress->http) == 0 && stream_sending_count() == 0) ||
+    if ((http_clients_count(ingress->http) == 0 && stream_sending_count() == 0 &&
+         dns_thread_is_idle(ingress->dns)) ||
         uv_now(&ingress->loop) >= ingress->drained_ms)
         uv_stop(&ingress->loop);
 }
@@ -140,7 +120,7 @@ static void on_sigterm(uv_signal_t *signal, int number)
         return;
     ingress->drained_ms = uv_now(&ingress->loop) + DRAIN_MS_MAX;
     table_stop(ingress->table);
-    dns_server_stop(ingress->dns_server);
+    dns_thread_stop(ingress->dns);
     http_stop(ingress->http);
     ASSERT(uv_timer_start(&ingress->drain, on_drain, 0, DRAIN_CHECK_MS) == 0);
 }
@@ -165,30 +145,19 @@ static void open_ingress(struct ingress *ingress, size_t files_max, struct passw
     ingress->sigterm.data = ingress->drain.data = ingress->report.data = ingress;
     ASSERT(uv_timer_start(&ingress->report, on_report, REPORT_MS, REPORT_MS) == 0);
     ASSERT(uv_signal_start(&ingress->sigterm, on_sigterm, SIGTERM) == 0);
-    ingress->dns_server = dns_server_new(&ingress->loop, socket_at(FD_DNS_UDP),
-                                         socket_at(FD_DNS_TCP), dns_files_count, seed);
     ingress->http = http_new(&ingress->loop, socket_at(FD_HTTP), socket_at(FD_HTTPS),
                              files_max - dns_files_count, seed);
     http_enable_passwords(ingress->http, worker, random_seed());
     http_on_report(ingress->http, send_counts, ingress);
+    dns_thread_open(ingress->dns, &(struct dns_thread_config){.proxy_loop = &ingress->loop,
+                                                              .udp_fd = socket_at(FD_DNS_UDP),
+                                                              .tcp_fd = socket_at(FD_DNS_TCP),
+                                                              .files_count = dns_files_count,
+                                                              .seed = seed,
+                                                              .accept_peer = http_accept_peer,
+                                                              .context = ingress->http});
     const struct table_handlers handlers = {
-        .kinds = {[INGRESS_DOMAIN] = {set_domain, ingress},
-                  [INGRESS_RESOLVER] = {set_resolver, ingress},
-                  [INGRESS_NAME] = {set_name, ingress},
-                  [INGRESS_DNS_CLIENT] = {set_client, ingress},
-                  [INGRESS_BACKEND] = {http_set_backend, ingress->http},
-                  [INGRESS_TRUSTED_PROXIES] = {http_set_trusted_proxies, ingress->http},
-                  [INGRESS_PROXY_PROTOCOL] = {http_set_proxy_protocol, ingress->http},
-                  [INGRESS_CHALLENGE] = {http_set_challenge, ingress->http},
-                  [INGRESS_ON_DEMAND] = {http_set_on_demand, ingress->http},
-                  [INGRESS_LIMIT] = {http_set_limit, ingress->http},
-                  [INGRESS_PEERS] = {http_set_peers, ingress->http},
-                  [INGRESS_ROUTES] = {http_set_routes, ingress->http},
-                  [INGRESS_CERTIFICATE] = {http_set_certificate, ingress->http}},
-        .context = ingress,
-        .applied = on_applied,
-        .full_table = on_full_table,
-    };
+        .context = ingress, .set = set_entry, .applied = on_applied, .full_table = on_full_table};
     ingress->table = table_new(&ingress->loop, FD_TABLE, &handlers);
 }
 
@@ -211,7 +180,8 @@ int ingress_main(void)
     signal(SIGPIPE, SIG_IGN);
     (void)prctl(PR_SET_NAME, "shoal-edge", 0, 0, 0);
     struct password_worker *worker = password_worker_new(&error);
-    if (worker == NULL || sandbox_enter(&sandbox, &files_max, &error) < 0) {
+    ingress.dns = worker != NULL ? dns_thread_new(&error) : NULL;
+    if (ingress.dns == NULL || sandbox_enter(&sandbox, &files_max, &error) < 0) {
         fprintf(stderr, "ingress proxy: %s\n", error.message);
         return 1;
     }

@@ -58,12 +58,6 @@ static struct entry *entry_new(const struct ingress_frame *frame)
     return entry;
 }
 
-static bool call_handler(struct table *table, unsigned kind, struct bytes key, struct bytes value)
-{
-    table_set_fn *handler = table->handlers.kinds[kind].set;
-    return handler == NULL || handler(table->handlers.kinds[kind].context, key, value);
-}
-
 static bool set(struct table *table, const struct ingress_frame *frame)
 {
     struct entry *entry = entry_new(frame);
@@ -77,7 +71,7 @@ static bool set(struct table *table, const struct ingress_frame *frame)
         RB_REMOVE(entries, &table->entries, entry);
         mem_free(entry);
     }
-    return call_handler(table, frame->kind, frame->key, frame->value);
+    return table->handlers.set(table->handlers.context, frame);
 }
 
 /* Removes the entries that the latest full table did not contain. */
@@ -88,22 +82,24 @@ static void drop_old(struct table *table)
         if (entry->round == table->round)
             continue;
         RB_REMOVE(entries, &table->entries, entry);
-        (void)call_handler(table, entry->kind, (struct bytes){entry->key, entry->key_bytes},
-                           (struct bytes){0});
+        const struct ingress_frame removal = {.kind = entry->kind,
+                                              .key = {entry->key, entry->key_bytes}};
+        (void)table->handlers.set(table->handlers.context, &removal);
         mem_free(entry);
     }
 }
 
 static bool take_frame(struct table *table, const struct ingress_frame *frame)
 {
-    if (frame->kind == INGRESS_BEGIN)
+    if (frame->kind == INGRESS_BEGIN) {
         table->round++;
-    else if (frame->kind != INGRESS_END)
+        return true;
+    }
+    if (frame->kind != INGRESS_END)
         return set(table, frame);
-    else
-        drop_old(table);
-    table->is_complete = table->is_complete || frame->kind == INGRESS_END;
-    return true;
+    drop_old(table);
+    table->is_complete = true;
+    return table->handlers.set(table->handlers.context, frame);
 }
 
 static void on_closed(uv_handle_t *handle)
@@ -133,7 +129,7 @@ static void take_input(struct table *table)
     buf_consume(&table->input, at);
     if (table->input.size_bytes == 0)
         buf_fini(&table->input);
-    table->handlers.applied(table->handlers.context);
+    good = table->handlers.applied(table->handlers.context) && good;
     if (table->is_complete)
         table->handlers.full_table(table->handlers.context);
     table->is_complete = false;

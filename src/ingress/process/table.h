@@ -8,16 +8,13 @@
 
 struct table;
 
-/* Applies an entry; an empty value removes it. Returns false if it is malformed. */
-typedef bool table_set_fn(void *context, struct bytes key, struct bytes value);
-
 struct table_handlers {
-    struct {
-        table_set_fn *set; /* NULL to ignore this kind. */
-        void *context;
-    } kinds[INGRESS_KINDS_COUNT];
     void *context;
-    void (*applied)(void *context);    /* All received entries have been applied. */
+    /* Applies an entry; an empty value removes it. Also gets the INGRESS_END of a full table, after
+     * the entries that it lacks have been removed. Returns false if the entry is malformed. */
+    bool (*set)(void *context, const struct ingress_frame *frame);
+    /* All received entries have been set. Returns false if one turned out to be malformed. */
+    bool (*applied)(void *context);
     void (*full_table)(void *context); /* A full table has been applied. */
 };
 

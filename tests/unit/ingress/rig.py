@@ -1,5 +1,6 @@
 """Starts the ingress proxy (src/ingress) on free loopback ports as the shim does, and configures it as the agent does."""
 
+import contextlib
 import fcntl
 import ipaddress
 import os
@@ -176,8 +177,13 @@ class Edge:
         self.agent.connect(self.path)
 
     def feed(self, *frames):
-        """Returns once the proxy has read the frames. It applies them before it handles any other event."""
-        self.agent.sendall(b"".join(frames))
+        """Returns once the frames are applied. The proxy reads further input only after its DNS thread has done so too."""
+        self.send(b"".join(frames))
+        with contextlib.suppress(ConnectionError):  # It disconnects after a malformed frame.
+            self.send(frame(COUNTS))  # It ignores this kind.
+
+    def send(self, data):
+        self.agent.sendall(data)
         while fcntl.ioctl(self.agent, termios.TIOCOUTQ, bytes(4)) != bytes(4):
             assert self.process.poll() is None, "the proxy has exited"
             time.sleep(0.001)
