@@ -66,6 +66,7 @@ model_lib = static_library('model', model_protobuf_schema, kube_types, feature_s
     'custom/validate.c',
     'decode/address_pool.c',
     'decode/affinity.c',
+    'decode/cors_annotations.c',
     'decode/disruption_budget.c',
     'decode/endpoints.c',
     'decode/access_annotations.c',

@@ -79,6 +79,7 @@ static void add_route(const struct fuzzed_route *route)
     buf_auto_t value = BUF_INIT;
     ingress_put_u64(&value, 0);
     ingress_put_u8(&value, route->server == H2_POD);
+    ingress_put_u8(&value, 0); /* No TLS. */
     ingress_put_u64(&value, 1000);
     ingress_put_u64(&value, 60000);
     ingress_put_string(&value, "owner");
@@ -86,6 +87,8 @@ static void add_route(const struct fuzzed_route *route)
     ingress_put_string(&value, route->model != NULL ? route->model : "");
     ingress_put_string(&value, route->model != NULL ? "" : "pod");
     put_zeros(&value, 2); /* The cookie has no attributes. */
+    ingress_put_string(&value, route->needs_password ? "https://*.a,null," : "");
+    ingress_put_string(&value, "-Access-Control-Max-Age\n+Access-Control-Max-Age: 1\n");
     ingress_put_u8(&value, route->server == CLOSED_POD);
     put_zeros(&value, 8); /* No address ranges. */
     ingress_put_u8(&value, route->needs_password);

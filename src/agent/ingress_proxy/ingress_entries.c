@@ -154,6 +154,7 @@ static void put_routes(struct agent *agent, const struct services *services,
     buf_auto_t value = BUF_INIT;
     ingress_put_u64(&value, created_wall_ms);
     ingress_put_u8(&value, ingress->backend_h2);
+    ingress_put_u8(&value, ingress->backend_tls);
     ingress_put_u64(&value, ingress->body_bytes_max);
     ingress_put_u64(&value, ingress->idle_timeout_ms);
     ingress_put_string(&value, ingress->namespace_name);
@@ -167,6 +168,8 @@ static void put_routes(struct agent *agent, const struct services *services,
     ingress_put_string(&value, ingress->affinity.cookie);
     ingress_put_string(&value, ingress->affinity.path);
     ingress_put_string(&value, ingress->affinity.attributes);
+    ingress_put_string(&value, ingress->cors.origins);
+    ingress_put_string(&value, ingress->cors.edits);
     put_access(agent, ingress, &value);
     for (size_t i = 0; i < ingress->routes_count; i++)
         put_route(services, ingress, &ingress->routes[i], &value);

@@ -159,6 +159,7 @@ void access_control_end(struct downstream *client)
     buf_fini(&client->clearance.hidden_fields);
     buf_fini(&client->clearance.identity);
     buf_fini(&client->clearance.cookies);
+    buf_fini(&client->clearance.cors_edits);
     if (client->rate != NULL)
         rate_limiter_end(client->http->limiter, client->rate);
     client->rate = NULL;

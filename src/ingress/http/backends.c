@@ -3,13 +3,16 @@
 #include <string.h>
 
 #include <bsd/sys/queue.h>
+#include <openssl/ssl.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/tree.h"
 #include "ingress/feed.h"
 #include "src/ingress/http/h2_pod.h"
+#include "tls/policy.h"
 
 /* How long an idle connection is pooled. Typical servers time out after 2 to 75 s. */
 #define IDLE_MS_MAX 10000
@@ -37,8 +40,9 @@ struct pod {
     /* It is terminating, not Ready or silent. It keeps no idle connection, because its node may be
      * waiting for those to close, or be dead. */
     bool is_leaving;
-    struct idle_queue idle;
-    struct h2_pod *h2; /* The connection for new requests, or NULL. */
+    /* The index of both arrays is 1 for TLS. */
+    struct idle_queue idle[2];
+    struct h2_pod *h2[2]; /* The connection for new requests, or NULL. */
 };
 
 struct backend {
@@ -70,6 +74,7 @@ TREE_GENERATE_BY_STRING(backend_tree, backend, node, key)
 struct backends {
     uv_loop_t *loop;
     struct account *idle_account;
+    SSL_CTX *tls[2]; /* Created on first use. The index is 1 for HTTP/2. */
     struct pods pods;
     struct backend_tree all;
     size_t first; /* The round-robin position at which new backends start. */
@@ -91,7 +96,7 @@ struct backends *backends_new(uv_loop_t *loop, struct account *idle_account, uin
 static struct stream *forget_idle(struct idle *idle)
 {
     struct stream *stream = idle->stream;
-    TAILQ_REMOVE(&idle->pod->idle, idle, entry);
+    TAILQ_REMOVE(&idle->pod->idle[stream_has_tls(stream)], idle, entry);
     mem_free(idle);
     stream_close_charge(stream);
     return stream;
@@ -110,8 +115,15 @@ static void on_idle_received(void *user, struct bytes data)
 
 static void close_idle(struct pod *pod)
 {
-    while (!TAILQ_EMPTY(&pod->idle))
-        stream_close(forget_idle(TAILQ_FIRST(&pod->idle)));
+    for (size_t tls = 0; tls < ARRAY_LENGTH(pod->idle); tls++)
+        while (!TAILQ_EMPTY(&pod->idle[tls]))
+            stream_close(forget_idle(TAILQ_FIRST(&pod->idle[tls])));
+}
+
+static void release_h2(struct pod *pod)
+{
+    for (size_t tls = 0; tls < ARRAY_LENGTH(pod->h2); tls++)
+        h2_pod_free(pod->h2[tls]);
 }
 
 void pod_keep_idle(struct backends *backends, struct pod *pod, struct stream *stream)
@@ -125,27 +137,44 @@ void pod_keep_idle(struct backends *backends, struct pod *pod, struct stream *st
         .user = idle, .received = on_idle_received, .ended = on_idle_ended};
     *idle = (struct idle){
         .pod = pod, .backends = backends, .stream = stream, .since_ms = uv_now(backends->loop)};
-    TAILQ_INSERT_HEAD(&pod->idle, idle, entry);
+    TAILQ_INSERT_HEAD(&pod->idle[stream_has_tls(stream)], idle, entry);
     stream_set_events(stream, &events);
     stream_open_charge(stream, backends->idle_account, (struct charge_address){{0}});
     stream_resume(stream);
 }
 
-struct stream *pod_take_idle(struct backends *backends, struct pod *pod, uint64_t idle_ms_max)
+struct stream *pod_take_idle(struct backends *backends, struct pod *pod, bool tls,
+                             uint64_t idle_ms_max)
 {
-    struct idle *idle = TAILQ_FIRST(&pod->idle);
+    struct idle *idle = TAILQ_FIRST(&pod->idle[tls]);
     if (idle == NULL || uv_now(backends->loop) - idle->since_ms > idle_ms_max)
         return NULL;
     return forget_idle(idle);
 }
 
-struct stream *pod_connect(struct backends *backends, struct pod *pod, bool h2,
+/* Pods usually have self-signed certificates, and the proxy finds them by their address. Like
+ * ingress-nginx by default, it therefore verifies no certificate and sends no server name. */
+static SSL_CTX *tls_context(struct backends *backends, bool h2)
+{
+    static const unsigned char protocols[] = "\2h2"; /* gRPC servers require ALPN. */
+    if (backends->tls[h2] != NULL)
+        return backends->tls[h2];
+    SSL_CTX *context = backends->tls[h2] = tls_policy_context_new(TLS_CLIENT);
+    (void)SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);
+    if (h2)
+        ASSERT(SSL_CTX_set_alpn_protos(context, protocols, sizeof(protocols) - 1) == 0);
+    return context;
+}
+
+struct stream *pod_connect(struct backends *backends, struct pod *pod, struct pod_protocol protocol,
                            struct charge *charge, const struct stream_events *events)
 {
-    if (h2)
-        return h2_pod_connect(&pod->h2, backends->loop, pod->ip, pod->port, charge,
+    const struct stream_pod to = {pod->ip, pod->port,
+                                  protocol.tls ? tls_context(backends, protocol.h2) : NULL};
+    if (protocol.h2)
+        return h2_pod_connect(&pod->h2[protocol.tls], backends->loop, to, charge,
                               backends->idle_account, events);
-    return stream_connect_pod(backends->loop, pod->ip, pod->port, events);
+    return stream_connect_pod(backends->loop, to, events);
 }
 
 void backends_sweep(struct backends *backends)
@@ -154,9 +183,10 @@ void backends_sweep(struct backends *backends)
     struct pod *pod;
     RB_FOREACH (pod, pods, &backends->pods) {
         struct idle *idle;
-        while ((idle = TAILQ_LAST(&pod->idle, idle_queue)) != NULL &&
-               now_ms - idle->since_ms >= IDLE_MS_MAX)
-            stream_close(forget_idle(idle));
+        for (size_t tls = 0; tls < ARRAY_LENGTH(pod->idle); tls++)
+            while ((idle = TAILQ_LAST(&pod->idle[tls], idle_queue)) != NULL &&
+                   now_ms - idle->since_ms >= IDLE_MS_MAX)
+                stream_close(forget_idle(idle));
     }
 }
 
@@ -171,7 +201,8 @@ static struct pod *find_or_add_pod(struct backends *backends, uint32_t ip, uint1
     pod = MEM_NEW(struct pod);
     pod->ip = ip;
     pod->port = port;
-    TAILQ_INIT(&pod->idle);
+    TAILQ_INIT(&pod->idle[0]);
+    TAILQ_INIT(&pod->idle[1]);
     RB_INSERT(pods, &backends->pods, pod);
     return pod;
 }
@@ -181,11 +212,11 @@ static void drop_unneeded(struct backends *backends, struct pod *pod)
     if (pod->taking_count == 0 || pod->is_leaving)
         close_idle(pod);
     if (pod->is_leaving && pod->balance.open_count == 0)
-        h2_pod_free(pod->h2);
+        release_h2(pod);
     if (pod->listed_count > 0 || pod->balance.open_count > 0)
         return;
     RB_REMOVE(pods, &backends->pods, pod);
-    h2_pod_free(pod->h2);
+    release_h2(pod);
     mem_free(pod);
 }
 

@@ -59,10 +59,16 @@ void pod_connect_failed(struct backends *backends, struct pod *pod);
  */
 void pod_note_response(struct pod *pod, bool has_failed);
 
-/* Returns a connection that has been idle for at most `idle_ms_max`, or NULL. */
-struct stream *pod_take_idle(struct backends *backends, struct pod *pod, uint64_t idle_ms_max);
-/* Connects to the pod, with HTTP/2 if `h2` is set (h2_pod.h). */
-struct stream *pod_connect(struct backends *backends, struct pod *pod, bool h2,
+/* Two routes may use one port of a pod in different ways, so each has its own connections. */
+struct pod_protocol {
+    bool h2; /* See h2_pod.h. */
+    bool tls;
+};
+
+/* Returns an HTTP/1.1 connection that has been idle for at most `idle_ms_max`, or NULL. */
+struct stream *pod_take_idle(struct backends *backends, struct pod *pod, bool tls,
+                             uint64_t idle_ms_max);
+struct stream *pod_connect(struct backends *backends, struct pod *pod, struct pod_protocol protocol,
                            struct charge *charge, const struct stream_events *events);
 /* Pools an idle connection for reuse, if the pod still gets requests. */
 void pod_keep_idle(struct backends *backends, struct pod *pod, struct stream *stream);

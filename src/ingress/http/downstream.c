@@ -74,9 +74,23 @@ static bool must_close(const struct downstream *client)
     return client->closes || client->is_1_0 || !client->request_body.done || client->http->stopping;
 }
 
+/* Without these fields, a browser would hide the proxy's error from the script. */
+static void add_cors_fields(const struct downstream *client, struct buf *response)
+{
+    const char *text = buf_text(response);
+    const size_t head_bytes = (size_t)(strstr(text, "\r\n\r\n") - text) + strlen("\r\n\r\n");
+    buf_auto_t body = BUF_INIT;
+    buf_append(&body, response->data + head_bytes, response->size_bytes - head_bytes);
+    response->size_bytes = head_bytes;
+    (void)http1_edit_fields(response, buf_text(&client->clearance.cors_edits));
+    buf_append_bytes(response, bytes_of_buf(&body));
+}
+
 /* Sends and frees a response of the proxy, and ends the request. */
 static void send_response(struct downstream *client, unsigned status, struct buf *response)
 {
+    if (client->clearance.cors_edits.size_bytes > 0)
+        add_cors_fields(client, response);
     client->closes = must_close(client);
     client->status = status;
     stream_write(client->stream, bytes_of_buf(response));
@@ -210,6 +224,25 @@ static void respond_to_challenge(struct downstream *client, const char *text)
     send_response(client, 200, &response);
 }
 
+static void respond_to_preflight(struct downstream *client)
+{
+    struct buf response = BUF_INIT;
+    buf_printf(&response, "HTTP/1.1 204 No Content\r\n%s\r\n",
+               must_close(client) ? "Connection: close\r\n" : "");
+    send_response(client, 204, &response);
+}
+
+/* Notes the CORS fields of the response, and returns true if the request is a preflight that the
+ * route allows. A browser sends those without credentials, so the access rules do not apply. A
+ * preflight names no model, so the route of the endpoint decides for all of its models. */
+static bool apply_cors(struct downstream *client, const struct route *route,
+                       const struct http1_head *head)
+{
+    return route->cors != NULL && client->lookup == NULL &&
+           cors_write_edits(route->cors, head, &client->clearance.cors_edits) &&
+           bytes_equal_string(head->method, "OPTIONS");
+}
+
 /* A client with an affinity cookie stays with its version, unless the canary has been stopped. */
 static bool wants_canary(const struct downstream *client, const struct route *canary,
                          const struct http1_head *head)
@@ -311,8 +344,11 @@ static void follow_route(struct downstream *client, const struct route *route,
     client->target = target;
     client->affinity = affinity_read(target, head);
     exchange_choose(client, target);
+    const bool is_preflight = apply_cors(client, route, head);
     if (!charge_namespace(client, from)) {
         downstream_respond(client, 503, "This namespace has too many open requests.");
+    } else if (is_preflight) {
+        respond_to_preflight(client);
     } else if (!from->secure && needs_https(client, route, head)) {
         redirect(client, from->host, head->target);
     } else if (target->filters.status != 0) {

@@ -10,8 +10,8 @@
 #include "src/ingress/http/api_dispatch.h"
 #include "src/ingress/http/http_internal.h"
 
-/* Timeout for connecting to a pod. It leaves time to try a second pod before the client gives
- * up. */
+/* Timeout for connecting to a pod, including a TLS handshake. It leaves time to try a second pod
+ * before the client gives up. */
 #define CONNECT_MS 2000
 #define TRIES_MAX  5
 /* For a request that cannot be retried, reuse a connection only if it has been idle for at most
@@ -133,6 +133,8 @@ static void give_up(struct downstream *client)
                    client->target->backoff.reason);
     if (failure.size_bytes > 0)
         downstream_respond(client, 503, buf_text(&failure));
+    else if (client->tries > 0 && client->target->pods_speak_tls)
+        downstream_respond(client, 502, "No pod of the Service accepts TLS connections.");
     else if (client->tries > 0)
         downstream_respond(client, 502, "No pod of the Service accepts connections.");
     else
@@ -211,11 +213,13 @@ void exchange_connect(struct downstream *client)
 {
     struct backends *backends = client->http->backends;
     const struct stream_events events = events_of(client);
+    const struct pod_protocol protocol = {client->target->pods_speak_h2,
+                                          client->target->pods_speak_tls};
     client->state = CLIENT_CONNECT;
     client->outcome = OUTCOME_OPEN;
     client->tries++;
-    if (!client->target->pods_speak_h2 && !client->was_sent)
-        client->upstream = pod_take_idle(backends, client->pod,
+    if (!protocol.h2 && !client->was_sent)
+        client->upstream = pod_take_idle(backends, client->pod, protocol.tls,
                                          is_repeatable(client) ? UINT64_MAX : UNSAFE_IDLE_MS_MAX);
     client->reused = client->upstream != NULL;
     if (client->reused) {
@@ -223,8 +227,7 @@ void exchange_connect(struct downstream *client)
         send_request(client);
         return;
     }
-    client->upstream =
-        pod_connect(backends, client->pod, client->target->pods_speak_h2, client->charge, &events);
+    client->upstream = pod_connect(backends, client->pod, protocol, client->charge, &events);
     client->deadline_ms = now_ms(client) + CONNECT_MS;
 }
 
@@ -422,6 +425,7 @@ static bool write_response_head(const struct downstream *client, const struct ht
                                 struct buf *out)
 {
     const char *edits = client->target->filters.response_edits;
+    const struct buf *cors_edits = &client->clearance.cors_edits;
     http1_forward_response(head,
                            client->closes   ? HTTP1_CLOSE
                            : client->is_1_0 ? HTTP1_KEEP_ALIVE
@@ -429,7 +433,8 @@ static bool write_response_head(const struct downstream *client, const struct ht
                            out);
     affinity_set_cookie(client, out);
     http1_add_fields(out, bytes_of_buf(&client->clearance.cookies));
-    return edits == NULL || http1_edit_fields(out, edits);
+    return (edits == NULL || http1_edit_fields(out, edits)) &&
+           (cors_edits->size_bytes == 0 || http1_edit_fields(out, buf_text(cors_edits)));
 }
 
 /* Some servers close the connection after an event stream without announcing that. The next POST

@@ -63,7 +63,7 @@ struct h2_pod {
     struct call_list calls;
     size_t requests_count; /* The calls that have a stream. Without any, `stream` has a charge. */
     struct account *idle_account;
-    bool connected, busy;
+    bool has_tls, connected, busy;
     bool is_interrupted; /* nghttp2 has been told to stop in the middle of its input. */
 };
 
@@ -177,7 +177,8 @@ static void submit(struct call *call, const struct http1_head *head)
     struct h2_fields fields = {.count = 0};
     nghttp2_data_provider provider = {.source.ptr = call, .read_callback = read_out};
     h2_add_field(&fields, H2_TEXT(":method"), head->method);
-    h2_add_field(&fields, H2_TEXT(":scheme"), H2_TEXT("http"));
+    h2_add_field(&fields, H2_TEXT(":scheme"),
+                 bytes_of_string(call->pod->has_tls ? "https" : "http"));
     h2_add_field(&fields, H2_TEXT(":authority"), head->host);
     h2_add_field(&fields, H2_TEXT(":path"), head->target);
     h2_add_field(&fields, H2_TEXT("te"), H2_TEXT("trailers")); /* Required by gRPC. */
@@ -534,7 +535,7 @@ static nghttp2_session *session_new(struct h2_pod *pod)
     return session;
 }
 
-static struct h2_pod *pod_new(struct h2_pod **link, uv_loop_t *loop, uint32_t ip, uint16_t port)
+static struct h2_pod *pod_new(struct h2_pod **link, uv_loop_t *loop, struct stream_pod to)
 {
     struct h2_pod *pod = MEM_NEW(struct h2_pod);
     const struct stream_events events = {.user = pod,
@@ -546,22 +547,23 @@ static struct h2_pod *pod_new(struct h2_pod **link, uv_loop_t *loop, uint32_t ip
     *link = pod;
     pod->session = session_new(pod);
     LIST_INIT(&pod->calls);
-    pod->ip = ip;
+    pod->ip = to.ip;
+    pod->has_tls = to.tls != NULL;
     pod->later = (struct reader){.read = on_later, .user = pod};
     ASSERT(uv_timer_init(loop, &pod->closer) == 0);
     pod->closer.data = pod;
-    pod->stream = stream_connect_pod(loop, ip, port, &events);
+    pod->stream = stream_connect_pod(loop, to, &events);
     LIST_INSERT_HEAD(&open_pods, pod, entry);
     return pod;
 }
 
-struct stream *h2_pod_connect(struct h2_pod **link, uv_loop_t *loop, uint32_t ip, uint16_t port,
+struct stream *h2_pod_connect(struct h2_pod **link, uv_loop_t *loop, struct stream_pod to,
                               struct charge *charge, struct account *idle_account,
                               const struct stream_events *events)
 {
     if (*link != NULL && (*link)->requests_count >= CALLS_MAX)
         retire(*link);
-    struct h2_pod *pod = *link != NULL ? *link : pod_new(link, loop, ip, port);
+    struct h2_pod *pod = *link != NULL ? *link : pod_new(link, loop, to);
     struct call *call = MEM_NEW(struct call);
     stream_close_charge(pod->stream);
     pod->idle_account = idle_account;
@@ -580,7 +582,8 @@ static void measure_busy(const struct h2_pod *pod)
 {
     const struct call *call;
     size_t bytes[BUDGET_KINDS_COUNT] = {[BUDGET_BUFFERS] = canceled_bytes(pod) +
-                                                           stream_buffered_bytes(pod->stream)};
+                                                           stream_buffered_bytes(pod->stream),
+                                        [BUDGET_STATE] = stream_tls_state_bytes(pod->stream)};
     h2_heap_measure(&pod->heap, bytes);
     LIST_FOREACH (call, &pod->calls, entry)
         for (size_t kind = 0; kind < BUDGET_KINDS_COUNT && call->stream != NULL; kind++)

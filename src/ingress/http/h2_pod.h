@@ -12,7 +12,7 @@ struct h2_pod;
  *
  * The requests pay equally for the connection, so `charge` must stay open as long as the stream. A
  * connection without requests is charged to `idle_account`, and closes if that is evicted. */
-struct stream *h2_pod_connect(struct h2_pod **link, uv_loop_t *loop, uint32_t ip, uint16_t port,
+struct stream *h2_pod_connect(struct h2_pod **link, uv_loop_t *loop, struct stream_pod to,
                               struct charge *charge, struct account *idle_account,
                               const struct stream_events *events);
 /* Resets the link. The connection closes once no stream remains. Accepts NULL. */

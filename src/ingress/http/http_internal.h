@@ -82,7 +82,7 @@ struct target {
     bool replaces_all;
     struct buf folded_path; /* See `struct route`. */
     enum ingress_redirect redirect;
-    bool pods_speak_h2;
+    bool pods_speak_h2, pods_speak_tls;
     bool speaks_openai; /* The route names a model, so the proxy's errors have OpenAI's format. */
     char *cookie_name, *cookie_attributes; /* For cookie affinity, or NULL. */
     uint64_t body_bytes_max;
@@ -128,8 +128,9 @@ struct clearance {
     /* The names of the client's fields that pods must not get, each followed by a comma. */
     struct buf hidden_fields;
     /* Lines from the last server of an auth-url that was asked: */
-    struct buf identity; /* For the pod. */
-    struct buf cookies;  /* For the client. */
+    struct buf identity;   /* For the pod. */
+    struct buf cookies;    /* For the client. */
+    struct buf cors_edits; /* For any response; see `cors_write_edits`. */
 };
 
 struct downstream {

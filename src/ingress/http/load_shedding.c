@@ -48,7 +48,8 @@ static size_t client_buffered_bytes(const struct downstream *client)
     size_t size_bytes =
         client->input.capacity_bytes + client->sent.capacity_bytes +
         client->response.capacity_bytes + client->clearance.hidden_fields.capacity_bytes +
-        client->clearance.identity.capacity_bytes + client->clearance.cookies.capacity_bytes;
+        client->clearance.identity.capacity_bytes + client->clearance.cookies.capacity_bytes +
+        client->clearance.cors_edits.capacity_bytes;
     if (client->lookup != NULL)
         size_bytes += models_buffered_bytes(client);
     if (client->subrequest != NULL)
@@ -106,6 +107,8 @@ void shed_memory(struct http *http)
     stream_measure();
     LIST_FOREACH (client, &http->clients, entry) {
         client->charge->bytes[BUDGET_STATE] += sizeof(*client);
+        if (client->upstream != NULL)
+            client->charge->bytes[BUDGET_STATE] += stream_tls_state_bytes(client->upstream);
         client->charge->bytes[BUDGET_BUFFERS] += client_buffered_bytes(client);
     }
     h2_measure(http);

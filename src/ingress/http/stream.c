@@ -279,14 +279,39 @@ static void notify_data(struct stream *stream, const void *data, size_t size_byt
         stream->events.received(stream->events.user, (struct bytes){data, size_bytes});
 }
 
+/* Advances the handshake with a pod. Returns true if it is complete, and the stream still open. */
+static bool continue_handshake(struct stream *stream)
+{
+    const int64_t before_bytes = tls_memory_bytes();
+    ERR_clear_error();
+    const int reason = SSL_get_error(stream->ssl, SSL_do_handshake(stream->ssl));
+    flush_tls(stream);
+    charge_tls(stream, before_bytes);
+    if (reason == SSL_ERROR_WANT_READ)
+        return false;
+    if (reason != SSL_ERROR_NONE) {
+        notify_end(stream);
+        return false;
+    }
+    stream->is_handshaking = false;
+    stream->events.connected(stream->events.user);
+    return !stream->closed;
+}
+
 static void receive_tls(struct stream *stream, const char *data, size_t size_bytes)
 {
     static uint8_t plain[16 << 10]; /* One TLS record (RFC 8446 5.1). */
     size_t plain_bytes = 0;
     int64_t before_bytes = tls_memory_bytes();
-    ERR_clear_error();
     (void)BIO_write(SSL_get_rbio(stream->ssl), data, (int)size_bytes);
     size_bytes = BIO_ctrl_pending(SSL_get_rbio(stream->ssl)); /* Also what an interruption left. */
+    if (stream->is_handshaking) {
+        charge_tls(stream, before_bytes);
+        if (!continue_handshake(stream))
+            return;
+        before_bytes = tls_memory_bytes();
+    }
+    ERR_clear_error();
     while (SSL_read_ex(stream->ssl, plain, sizeof(plain), &plain_bytes) == 1) {
         charge_tls(stream, before_bytes);
         notify_data(stream, plain, plain_bytes);
@@ -326,7 +351,8 @@ static void deliver_postponed(struct stream *stream)
     buf_auto_t postponed = stream->postponed;
     stream->postponed = BUF_INIT;
     stream->is_interrupted = false;
-    notify_data(stream, buf_text(&postponed), postponed.size_bytes);
+    if (!stream->is_handshaking)
+        notify_data(stream, buf_text(&postponed), postponed.size_bytes);
     if (stream->ssl != NULL && !stream->closed && !stream->is_interrupted)
         receive_tls(stream, "", 0);
     stream_end_read();
@@ -434,13 +460,24 @@ static struct stream *stream_new(uv_loop_t *loop, const struct stream_events *ev
     return stream;
 }
 
+static void attach_tls(struct stream *stream, SSL *ssl)
+{
+    SSL_set_bio(ssl, bio_new(), bio_new());
+    stream->ssl = ssl;
+    stream->has_tls = true;
+    stream->tls_bytes = TLS_NEW_BYTES;
+}
+
+bool stream_has_tls(const struct stream *stream)
+{
+    return stream->has_tls;
+}
+
 void stream_restart(struct stream *stream, SSL *ssl, struct bytes data)
 {
-    stream->ssl = ssl;
     if (ssl != NULL) {
         SSL_set_accept_state(ssl);
-        SSL_set_bio(ssl, bio_new(), bio_new());
-        stream->tls_bytes = TLS_NEW_BYTES;
+        attach_tls(stream, ssl);
     }
     if (data.size_bytes == 0)
         return;
@@ -493,7 +530,9 @@ static void on_connected(uv_connect_t *request, int status)
     }
     stream_set_options(stream);
     ASSERT(uv_read_start((uv_stream_t *)&stream->tcp, on_alloc, on_read) == 0);
-    if (stream->events.connected != NULL)
+    if (stream->is_handshaking)
+        stream_interrupt(stream, bytes_of_string("")); /* Its key shares count as the pod's time. */
+    else if (stream->events.connected != NULL)
         stream->events.connected(stream->events.user);
 }
 
@@ -517,12 +556,20 @@ struct stream *stream_connect(uv_loop_t *loop, uint32_t ip, uint16_t port,
     return stream;
 }
 
-struct stream *stream_connect_pod(uv_loop_t *loop, uint32_t ip, uint16_t port,
+struct stream *stream_connect_pod(uv_loop_t *loop, struct stream_pod to,
                                   const struct stream_events *events)
 {
-    struct stream *stream = stream_connect(loop, ip, port, events);
+    struct stream *stream = stream_connect(loop, to.ip, to.port, events);
     stream->reader = (struct reader){.read = on_scheduled, .user = stream};
-    stream->pod_ip = ip;
+    stream->pod_ip = to.ip;
+    if (to.tls != NULL) {
+        SSL *ssl = SSL_new(to.tls);
+        ASSERT(ssl != NULL);
+        SSL_set_connect_state(ssl);
+        attach_tls(stream, ssl);
+        stream->is_handshaking = true;
+        stream_note_traffic(TLS_NEW_BYTES);
+    }
     return stream;
 }
 

@@ -18,6 +18,7 @@
 struct reader;
 struct stream;
 typedef struct ssl_st SSL;
+typedef struct ssl_ctx_st SSL_CTX;
 
 struct stream_events {
     void *user;
@@ -37,9 +38,16 @@ void stream_restart(struct stream *stream, SSL *ssl, struct bytes data);
 /* Connects to `ip`, an IPv4 address in host byte order. */
 struct stream *stream_connect(uv_loop_t *loop, uint32_t ip, uint16_t port,
                               const struct stream_events *events);
-/* The same for a tenant's pod. read_scheduler.h decides when it is read. */
-struct stream *stream_connect_pod(uv_loop_t *loop, uint32_t ip, uint16_t port,
+struct stream_pod {
+    uint32_t ip;
+    uint16_t port;
+    SSL_CTX *tls; /* A client context, or NULL for plain TCP. */
+};
+/* The same for a tenant's pod. read_scheduler.h decides when it is read. With TLS, `connected`
+ * follows the handshake. */
+struct stream *stream_connect_pod(uv_loop_t *loop, struct stream_pod to,
                                   const struct stream_events *events);
+bool stream_has_tls(const struct stream *stream);
 /* Replaces the callbacks. */
 void stream_set_events(struct stream *stream, const struct stream_events *events);
 
@@ -120,6 +128,8 @@ void stream_close_charge(struct stream *stream);
 struct charge *stream_charge(struct stream *stream);
 /* Returns the size of the stream's buffers. */
 size_t stream_buffered_bytes(const struct stream *stream);
+/* Returns the memory of its TLS session that `stream_buffered_bytes` leaves out. */
+size_t stream_tls_state_bytes(const struct stream *stream);
 /* Limits each read from this stream to `size_bytes`. 0 restores the default. */
 void stream_limit_reads(struct stream *stream, size_t size_bytes);
 /* While set, all streams use small reads. */

@@ -25,6 +25,8 @@ struct stream {
     struct stream_owner *owner; /* May be NULL. */
     SSL *ssl;                   /* May be NULL. */
     int64_t tls_bytes;          /* Memory that OpenSSL allocated for this stream. */
+    bool has_tls;               /* Stays set when `stream_abort` frees the session. */
+    bool is_handshaking;        /* As a client. `connected` is still to come. */
     int timeout_ms;
     bool is_corked;
     struct buf corked; /* Output that waits for `stream_uncork`. */

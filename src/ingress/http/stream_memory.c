@@ -27,7 +27,7 @@ struct charge *stream_charge(struct stream *stream)
     return &stream->charge;
 }
 
-static size_t tls_state_bytes(const struct stream *stream)
+size_t stream_tls_state_bytes(const struct stream *stream)
 {
     size_t size_bytes = stream->tls_bytes > 0 ? (size_t)stream->tls_bytes : 0;
     return size_bytes < TLS_STATE_BYTES ? size_bytes : TLS_STATE_BYTES;
@@ -41,7 +41,7 @@ size_t stream_buffered_bytes(const struct stream *stream)
                    : 0;
     size_t tls_bytes = stream->tls_bytes > 0 ? (size_t)stream->tls_bytes : 0;
     return stream->unsent_bytes + stream->writes_count * sizeof(struct stream_write) + tls_bytes -
-           tls_state_bytes(stream) + stream->postponed.capacity_bytes;
+           stream_tls_state_bytes(stream) + stream->postponed.capacity_bytes;
 }
 
 void stream_after_each_read(void (*done)(void *context), void *context)
@@ -71,6 +71,6 @@ void stream_measure(void)
     struct stream *stream;
     LIST_FOREACH (stream, &charged, entry) {
         stream->charge.bytes[BUDGET_BUFFERS] += stream_buffered_bytes(stream);
-        stream->charge.bytes[BUDGET_STATE] += sizeof(*stream) + tls_state_bytes(stream);
+        stream->charge.bytes[BUDGET_STATE] += sizeof(*stream) + stream_tls_state_bytes(stream);
     }
 }

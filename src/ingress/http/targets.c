@@ -10,12 +10,12 @@
 #include "ingress/feed.h"
 #include "src/ingress/http/http_internal.h"
 
-/* The routes of one Ingress as received. `struct route`, `canary` and `access` point into `value`.
- */
+/* The routes of one Ingress as received. `struct route` and the policies point into `value`. */
 struct route_set {
     RB_ENTRY(route_set) node;
     struct canary canary; /* `weight_total` is 0 unless this is a canary. */
     struct access_policy access;
+    struct cors_policy cors;
     uint8_t *value;
     size_t value_bytes;
     struct route_set *next_changed;
@@ -244,6 +244,7 @@ static struct route take_route(struct http *http, const char *set, struct route 
     account_release(target->account);
     target->account = shared->account;
     target->pods_speak_h2 = shared->pods_speak_h2;
+    target->pods_speak_tls = shared->pods_speak_tls;
     target->speaks_openai = shared->speaks_openai;
     target->body_bytes_max = shared->body_bytes_max;
     target->timeout_ms = shared->timeout_ms;
@@ -314,6 +315,7 @@ static void take_set(struct http *http, struct route_set *set)
     uint64_t order = ingress_take_number(&reader, 8);
     struct target options = {.references = 0};
     options.pods_speak_h2 = ingress_take_number(&reader, 1) != 0;
+    options.pods_speak_tls = ingress_take_number(&reader, 1) != 0;
     options.body_bytes_max = ingress_take_number(&reader, 8);
     options.timeout_ms = ingress_take_number(&reader, 8);
     const char *owner = ingress_take_string(&reader);
@@ -328,6 +330,8 @@ static void take_set(struct http *http, struct route_set *set)
     const char *cookie = ingress_take_string(&reader);
     const char *cookie_path = ingress_take_string(&reader);
     const char *cookie_attributes = ingress_take_string(&reader);
+    set->cors.origins = ingress_take_string(&reader);
+    set->cors.edits = ingress_take_string(&reader);
     options.speaks_openai = model[0] != '\0';
     const struct access_policy *access = take_access(http, set, &reader);
     while (ingress_has_more(&reader)) {
@@ -335,6 +339,7 @@ static void take_set(struct http *http, struct route_set *set)
             http, set->key, (struct route){.order = order, .owner = owner, .source = set->key},
             &options, &reader);
         route.rules = set->canary.weight_total > 0 ? &set->canary : NULL;
+        route.cors = set->cors.origins[0] != '\0' ? &set->cors : NULL;
         route.model = options.speaks_openai ? model : NULL;
         affinity_configure(route.target, cookie, cookie_path[0] != '\0' ? cookie_path : route.path,
                            cookie_attributes);

@@ -8,7 +8,7 @@
 #include "base/minmax.h"
 #include "base/tree.h"
 
-/* The delay that a lane can add to a DNS query. It is enough for hundreds of ordinary requests, so
+/* The delay that a lane can add to other work. It is enough for hundreds of ordinary requests, so
  * connections wait only if the proxy is overloaded. */
 #define SLICE_NS (10 * UINT64_C(1000000))
 /* The time that an address gets in each round: about one handshake. */

@@ -4,10 +4,10 @@
  * head can refer to kilobytes of earlier fields. The scheduler does not need to know the kinds of
  * work, because it measures time. Connections are read as their input arrives, until that has taken
  * one time slice in an iteration of the loop. Further connections then wait, with their input in
- * the kernel, so that the loop can serve DNS queries. The addresses that wait get equal parts of
+ * the kernel, so that the loop can do its other work. The addresses that wait get equal parts of
  * the following slices, by deficit round robin (Shreedhar and Varghese, 1995).
  *
- * A process has one scheduler, as it has one event loop. */
+ * A process has one scheduler, as it has one event loop for HTTP. */
 #ifndef SHOAL_INGRESS_SCHEDULER_READ_SCHEDULER_H
 #define SHOAL_INGRESS_SCHEDULER_READ_SCHEDULER_H
 

@@ -3,10 +3,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "base/array.h"
 #include "base/text.h"
 #include "src/model/decode/access_annotations.h"
+#include "src/model/decode/cors_annotations.h"
 #include "src/model/decode/derive.h"
 #include "src/model/validation/foreign_annotations.h"
 
@@ -59,6 +61,13 @@ bool model_ingress_size(const char *text, uint64_t *ret_bytes)
     unsigned shift = unit != NULL ? 10 * (unsigned)(unit - units + 1) : 0;
     *ret_bytes = number == 0 ? UINT64_MAX : number << shift;
     return (end[0] == '\0' || (unit != NULL && end[1] == '\0')) && number <= UINT64_MAX >> 30;
+}
+
+bool model_ingress_protocol(const char *text, bool *ret_h2, bool *ret_tls)
+{
+    *ret_h2 = strcasecmp(text, "GRPC") == 0 || strcasecmp(text, "GRPCS") == 0;
+    *ret_tls = strcasecmp(text, "HTTPS") == 0 || strcasecmp(text, "GRPCS") == 0;
+    return *ret_h2 || *ret_tls || strcasecmp(text, "HTTP") == 0;
 }
 
 bool model_ingress_percent(const char *text, uint32_t *ret_percent)
@@ -117,7 +126,8 @@ static void decode_options(const struct model_pairs *annotations, struct model_i
     if (size != NULL)
         (void)model_ingress_size(size, &ingress->body_bytes_max);
     const char *protocol = annotation(annotations, "backend-protocol");
-    ingress->backend_h2 = protocol != NULL && string_equal(protocol, "GRPC");
+    if (protocol != NULL)
+        (void)model_ingress_protocol(protocol, &ingress->backend_h2, &ingress->backend_tls);
 }
 
 /* Browsers prefer Max-Age to Expires, and ingress-nginx takes seconds for both. */
@@ -306,6 +316,7 @@ struct model_ingress model_ingress_empty(const char *namespace_name, const char 
         .idle_timeout_ms = 1000 * IDLE_TIMEOUT_S_DEFAULT,
         .served_model = "",
         .affinity = {"", "", ""},
+        .cors = {"", ""},
         .canary = decode_canary(NULL, &(struct model_pairs){.count = 0}),
         .access = {.secret = "",
                    .realm = "",
@@ -344,6 +355,7 @@ int model_ingress_decode(struct bytes canonical, struct model_ingress *ret_ingre
     ingress.served_model =
         derive_text(&decoder, model_pairs_get(&annotations, MODEL_ANNOTATION_SERVED_MODEL));
     ingress.affinity = decode_affinity(&decoder, &annotations);
+    ingress.cors = model_decode_cors(&decoder, &annotations);
     ingress.canary = decode_canary(&decoder, &annotations);
     ingress.access = model_decode_access(&decoder, root->metadata);
     if (derive_end(&decoder, &ingress.memory, error) < 0)

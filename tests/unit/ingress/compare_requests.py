@@ -36,6 +36,7 @@ RESPONSES = {
     "/cached": b"HTTP/1.1 304 Not Modified\r\nETag: \"1\"\r\nContent-Length: 9\r\n\r\n",
     "/socket": b"HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n\r\n",
     "/close": b"",
+    "/own-cors": b"HTTP/1.1 200 OK\r\nAccess-Control-Allow-Origin: own\r\nAccess-Control-Expose-Headers: own\r\nContent-Length: 0\r\n\r\n",
 }
 
 
@@ -49,6 +50,8 @@ class Handler(socketserver.StreamRequestHandler):
         return self.rfile.readline() and body
 
     def handle(self):
+        if self.rfile.peek(1)[:1] == b"\x16":  # A TLS hello need not contain a line break.
+            return
         method, target, _ = self.rfile.readline().decode().split()
         headers = http.client.parse_headers(self.rfile)
         body = self.read_body(headers)
@@ -65,9 +68,11 @@ class Handler(socketserver.StreamRequestHandler):
 class Pod(socketserver.ThreadingTCPServer):
     daemon_threads, seen = True, set()
 
-    def __init__(self, name):
+    def __init__(self, name, tls=None):
         self.name = name
         super().__init__(("127.0.0.1", 0), Handler)
+        if tls is not None:
+            self.socket = tls.wrap_socket(self.socket, server_side=True)
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
     def handle_error(self, request, client_address):
@@ -88,7 +93,18 @@ def chunked(chunks):
 
 
 FORWARDED = ["X-Forwarded-For: 6.6.6.6, 192.0.2.1", "X-Forwarded-Proto: https", "X-Forwarded-Port: 8443"]
+CORS = {"Allow-Credentials": "true", "Allow-Methods": "GET, PUT", "Allow-Headers": "Authorization", "Max-Age": "9"}
+ORIGINS = ["https://a.example", "HTTPS://A.example", "http://a.example", "https://a.example:81", "https://a.example.evil", "https://aaexample", "null",
+           "http://x.b.example:81", "http://x.y.b.example:81", "http://b.example:81", "http://.b.example:81", "xhttps://a.example", ""]
+CORS_REQUESTS = {
+    f"{method} {path} from {origin or 'nowhere'} to {host}": request(path, *[f"Origin: {origin}"] * bool(origin), method=method, host=host)
+    for host in ("cors-all", "cors-some", "cors-denied", "cors-refused") for origin in ORIGINS
+    for method, path in (("GET", "/"), ("OPTIONS", "/"), ("GET", "/own-cors"))}
 REQUESTS = {
+    **CORS_REQUESTS,
+    "HTTPS to a pod": post(900, host="https"), "HTTPS to a plain pod": request(host="not-https"), "HTTP to a pod with TLS": request(host="only-https"),
+    **{f"the response {path} over HTTPS": request(path, host="https") for path in RESPONSES if path != "/socket"},
+    "a WebSocket over HTTPS": request("/socket", "Connection: Upgrade", "Upgrade: websocket", host="https"),
     "plain": request(), "TLS": request(via="tls"), "HEAD": request(method="HEAD"), "TRACE": request(method="TRACE"),
     "CONNECT": request("a.example:443", method="CONNECT"), "an unknown method": request(method="PURGE"),
     "HTTP/1.0": request(version="1.0"), "HTTP/1.0 with keep-alive": request("/", "Connection: keep-alive", version="1.0"),
@@ -138,6 +154,8 @@ DELIBERATE = {
     "a field named by Connection": {"x-hop"}, "an underscore": {"x_name"}, "a forged Forwarded field": {"forwarded"},
     "a forwarded host": {"host"}, "a forwarded scheme without a port": {"x-forwarded-port"},
     "a redirect of a directory": {"Location"}, "a field of 40 KB": {"status"}, "CONNECT": {"status"}, "the path /api%2Fx": {"pod"},
+    # The regular expression of ingress-nginx is not anchored at its start.
+    **dict.fromkeys(title for title in CORS_REQUESTS if "xhttps" in title and title.endswith("cors-some")),
     **dict.fromkeys(["the path /api/../x", "the path /x/../api", "the path /a%00", "a chunk extension", "an absolute target for another host"]),
 }
 
@@ -159,6 +177,7 @@ def exchange(ports, data, method, source=CLIENT, via="plain", later=None):
             response.begin()
             seen["status"] = response.status
             seen.update({name: response.getheader(name) for name in ("Location", "Set-Cookie", "ETag", "Retry-After", "Upgrade")})
+            seen["CORS"] = sorted((name.lower(), value) for name, value in response.getheaders() if name.lower().startswith("access-control-"))
             if response.status == 200:
                 seen["keeps alive"] = not response.will_close or response.length is None
                 body = response.read()
@@ -201,9 +220,17 @@ def nginx_config(directory, ports, pods):
     def root(to, rules=""):
         return f"location / {{ {rules} proxy_pass http://{to}; }}"
 
+    def cors(origins=None):
+        fields = "".join(f"more_set_headers 'Access-Control-{name}: {value}';" for name, value in {"Allow-Origin": "$http_origin", **CORS}.items())
+        return ((f"if ($http_origin ~* ({origins})$) {{ set $cors true; }}" if origins else "set $http_origin *; set $cors true;")
+                + f"if ($request_method = OPTIONS) {{ set $cors ${{cors}}options; }} if ($cors = true) {{ {fields} }}"
+                + f"if ($cors = trueoptions) {{ {fields} return 204; }}")
+
+    some_origins = r"(https://a\.example)|(http://[A-Za-z0-9\-]+\.b\.example:81)|(null)"
     upstreams = "".join(f"upstream {name} {{ {''.join('server %s:%d max_fails=0;' % each for each in addresses)} }}\n" for name, addresses in pods.items())
     paths = "".join(f"{kind}_temp_path {directory}/{kind};" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
-    return rf"""daemon off; master_process off; pid {directory}/pid; events {{}}
+    return rf"""load_module {pathlib.Path(NGINX).parents[1]}/lib/nginx/modules/ngx_http_headers_more_filter_module.so;
+daemon off; master_process off; pid {directory}/pid; events {{}}
 http {{
   access_log off; {paths} ssl_certificate {directory}/chain; ssl_certificate_key {directory}/key;
   set_real_ip_from {PROXY}; real_ip_header X-Forwarded-For; real_ip_recursive on;
@@ -232,6 +259,10 @@ http {{
   {server("listed", root("web", "if ($is_listed = '') { return 403; }"))}
   {server("secure", root("web", "if ($pass_scheme = http) { return 308 https://$redirect_host$redirect_uri; }"))}
   {"".join(server(name, root(name)) for name in ("refused", "partly", "two"))}
+  {server("cors-all", root("web", cors()))} {server("cors-some", root("web", cors(some_origins)))}
+  {server("cors-denied", root("web", cors() + "deny all;"))} {server("cors-refused", root("refused", cors()))}
+  {server("https", "location / { proxy_pass https://tls; }")} {server("not-https", "location / { proxy_pass https://web; }")}
+  {server("only-https", root("tls"))}
 }}"""
 
 
@@ -248,7 +279,16 @@ def start_haproxy(stack, path, plain_port, tls_port):
 def start_shoal(stack, pods, pem):
     edge, options = Edge(SHOAL), {"body_max": BODY_BYTES_MAX, "silence_ms": 2000}
     stack.callback(edge.close)
-    edge.feed(frame(BEGIN), frame(TRUSTED_PROXIES, b"", cidrs(PROXY)[4:]), frame(PROXY_PROTOCOL, b"", cidrs(BALANCER)[4:]),
+    edits = "".join(f"-Access-Control-{name}\n+Access-Control-{name}: {value}\n" for name, value in CORS.items())
+
+    def site(host, to, **settings):
+        return routes(host, (host, "/", False, to), **options, **settings)
+
+    edge.feed(frame(BEGIN), site("cors-all", "web", cors=("*", edits)), site("cors-refused", "refused", cors=("*", edits)),
+              site("cors-some", "web", cors=("https://a.example,http://*.b.example:81,null,", edits)),
+              site("cors-denied", "web", cors=("*", edits), rules_of_access=access(allow=["192.0.2.1"])),
+              site("https", "tls", tls=True), site("not-https", "web", tls=True), site("only-https", "tls"),
+              frame(TRUSTED_PROXIES, b"", cidrs(PROXY)[4:]), frame(PROXY_PROTOCOL, b"", cidrs(BALANCER)[4:]),
               certificate("a", *pem, "a.example"), *(backend(name, *addresses) for name, addresses in pods.items()),
               routes("a", ("a.example", "/", False, "web"), ("a.example", "/api", False, "api"), ("a.example", "/exact", True, "api"),
                      ("a.example", "/strip", False, "api", "/", False), *((name, "/", False, name) for name in ("refused", "partly", "two")), **options),
@@ -265,10 +305,12 @@ def observe(stack, path, ports):
 
 def main(stack, directory):
     web, api, closed = Pod("web").server_address, Pod("api").server_address, ("127.0.0.1", 1)
-    pods = {"web": [web], "api": [api], "refused": [closed], "partly": [closed, web], "two": [web, Pod("web").server_address]}
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    pods = {"tls": [Pod("tls", tls).server_address], "web": [web], "api": [api], "refused": [closed], "partly": [closed, web], "two": [web, Pod("web").server_address]}
     pem, ports = make_certificate("a.example"), free_ports("plain", "tls", "balancer port", "balancer TLS port")
     for name, text in ("chain", pem[0]), ("key", pem[1]), ("nginx.conf", nginx_config(directory, ports, pods)):
         (directory / name).write_text(text)
+    tls.load_cert_chain(directory / "chain", directory / "key")
     start(stack, [NGINX, "-e", directory / "error.log", "-c", directory / "nginx.conf"], ports["plain"])
     expected, actual = observe(stack, directory / "nginx.cfg", ports), observe(stack, directory / "shoal.cfg", start_shoal(stack, pods, pem))
     failures = 0
@@ -276,7 +318,7 @@ def main(stack, directory):
         keys = {key for key in expected[title] | actual[title] if expected[title].get(key) != actual[title].get(key)}
         # None stands for a request that only one of them accepts.
         deliberate = DELIBERATE.get(title, set())
-        if keys != deliberate and not (deliberate is None and "status" in keys):
+        if keys != deliberate and not (deliberate is None and keys & {"status", "CORS"}):
             failures += 1
             print(f"{title}: " + ("; ".join(f"{key}: nginx {expected[title].get(key)}, Shoal {actual[title].get(key)}" for key in sorted(keys)) or "no longer differs"))
     print(f"{len(REQUESTS)} requests, {len(DELIBERATE)} deliberate differences, {failures} others")

@@ -64,14 +64,14 @@ def access(closed=False, allow=(), deny=(), users=None, realm="", satisfy_any=Fa
             + b"".join(map(text, forward)) + struct.pack(">BIIII", satisfy_any, rps, rpm, burst, connections) + cidrs(*unlimited))
 
 
-def routes(key, *rules, order=0, redirects=False, h2=False, body_max=1 << 60, silence_ms=60000,
-           owner="me", canary=(0, 0, "", "", ""), mirrors=False, rules_of_access=access(), model="", affinity=("", "", "")):
+def routes(key, *rules, order=0, redirects=False, h2=False, tls=False, body_max=1 << 60, silence_ms=60000,
+           owner="me", canary=(0, 0, "", "", ""), mirrors=False, rules_of_access=access(), model="", affinity=("", "", ""), cors=("", "")):
     """Each rule is (host, path, exact, backend[, replacement, replaces all]).
 
-    A canary is (total, weight, header, value, cookie). `affinity` is (cookie, path, other attributes).
+    A canary is (total, weight, header, value, cookie). `affinity` is (cookie, path, other attributes). `cors` is (origins, edits).
     """
-    body = struct.pack(">QBQQ", order, h2, body_max, silence_ms) + text(owner)
-    body += struct.pack(">II", *canary[:2]) + bytes([mirrors]) + b"".join(text(rule) for rule in (*canary[2:], model, *affinity)) + rules_of_access
+    body = struct.pack(">QBBQQ", order, h2, tls, body_max, silence_ms) + text(owner)
+    body += struct.pack(">II", *canary[:2]) + bytes([mirrors]) + b"".join(text(rule) for rule in (*canary[2:], model, *affinity, *cors)) + rules_of_access
     for host, path, exact, to, *change in rules:
         replacement, whole = change or ("", False)
         body += text(host) + text(path) + bytes([exact, redirects]) + text(to) + text(replacement) + bytes([whole, 0])

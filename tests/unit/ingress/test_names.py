@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """The DNS server of the ingress proxy, over UDP and TCP, with and without an agent."""
 
+import ctypes
 import os
 import pathlib
 import random
@@ -85,6 +86,19 @@ class Names(unittest.TestCase):
         self.edge.connect()
         self.feed_all("b.x.svc.cluster.local")
         self.expect("a.x.svc.cluster.local", (3, []))
+
+    @unittest.skipUnless(os.geteuid() == 0, "stops one thread with ptrace")
+    def test_does_not_wait_for_the_proxy(self):
+        seize, interrupt, detach = 0x4206, 0x4207, 17
+        ptrace, pid = ctypes.CDLL(None).ptrace, self.edge.process.pid
+        self.feed_all("a.x.svc.cluster.local")
+        self.assertEqual((ptrace(seize, pid, None, None), ptrace(interrupt, pid, None, None)), (0, 0))
+        os.waitpid(pid, os.WUNTRACED)
+        try:
+            self.expect("a.x.svc.cluster.local", (0, ["10.1.1.1"]))
+            self.expect("a.x.svc.cluster.local", (0, ["10.1.1.1"]), tcp=True)
+        finally:
+            ptrace(detach, pid, None, None)
 
     def test_nonsense(self):
         self.feed_all("a.x.svc.cluster.local")

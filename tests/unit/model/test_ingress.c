@@ -76,6 +76,79 @@ START_TEST(affinity_has_the_defaults_of_ingress_nginx)
 }
 END_TEST
 
+START_TEST(backend_protocols_ignore_case)
+{
+    static const char *const protocols[] = {
+        NGINX "backend-protocol: HTTP", NGINX "backend-protocol: GRPC",
+        NGINX "backend-protocol: https", NGINX "backend-protocol: GRPCS"};
+    struct model_ingress ingress = decode(protocols[_i]);
+    ck_assert_int_eq(ingress.backend_h2, _i % 2);
+    ck_assert_int_eq(ingress.backend_tls, _i / 2);
+    model_ingress_fini(&ingress);
+}
+END_TEST
+
+#define SETS(name, value) "-Access-Control-" name "\n+Access-Control-" name ": " value "\n"
+
+START_TEST(cors_has_the_defaults_of_ingress_nginx)
+{
+    struct model_ingress off = decode(NGINX "cors-allow-origin: 'https://a'");
+    struct model_ingress plain = decode(NGINX "enable-cors: 'true'");
+    struct model_ingress full =
+        decode(NGINX "enable-cors: 'true', " NGINX
+                     "cors-allow-origin: 'https://a:1 ,app://*.b, null,', " NGINX
+                     "cors-allow-methods: GET, " NGINX "cors-allow-headers: \"A,\\nB\\n\", " NGINX
+                     "cors-expose-headers: '*', " NGINX "cors-allow-credentials: 'false', " NGINX
+                     "cors-max-age: '5'");
+    ck_assert_str_eq(off.cors.origins, "");
+    ck_assert_str_eq(plain.cors.origins, "*");
+    ck_assert_str_eq(
+        plain.cors.edits,
+        SETS("Allow-Credentials", "true")
+            SETS("Allow-Methods", "GET, PUT, POST, DELETE, PATCH, OPTIONS")
+                SETS("Allow-Headers", "DNT,Keep-Alive,User-Agent,X-Requested-With,If-Modified-"
+                                      "Since,Cache-Control,Content-Type,Range,Authorization")
+                    SETS("Max-Age", "1728000"));
+    ck_assert_str_eq(full.cors.origins, "https://a:1,app://*.b,null,");
+    ck_assert_str_eq(full.cors.edits, SETS("Allow-Methods", "GET") SETS("Allow-Headers", "A, B")
+                                          SETS("Expose-Headers", "*") SETS("Max-Age", "5"));
+    model_ingress_fini(&off);
+    model_ingress_fini(&plain);
+    model_ingress_fini(&full);
+}
+END_TEST
+
+static const char *const invalid_origins[] = {
+    "a.example",           "https://a.example/", "https://", "https://*",
+    "https://a.*.example", "https://a:",         "://a",     "https://a\\r\\nX: 1"};
+
+/* 0.4.0 may have stored such an Ingress. */
+START_TEST(invalid_cors_annotations_are_rejected_and_allow_nothing_more)
+{
+    char text[768];
+    struct model_ingress ingress;
+    struct error error = ERROR_INIT;
+    buf_auto_t description = BUF_INIT;
+    TEXT_FORMAT(
+        text,
+        "{\"apiVersion\":\"networking.k8s.io/"
+        "v1\",\"kind\":\"Ingress\",\"metadata\":{\"annotations\":{"
+        "\"" NGINX "cors-allow-origin\":\"%s\",\"" NGINX "cors-max-age\":\"1\\n+X: 1\",\"" NGINX
+        "enable-cors\":\"true\"},"
+        "\"name\":\"a\",\"namespace\":\"default\"},"
+        "\"spec\":{\"defaultBackend\":{\"service\":{\"name\":\"a\",\"port\":{\"number\":1}}}}}",
+        invalid_origins[_i]);
+    describe_load(text, strlen(text), &description);
+    ck_assert_ptr_nonnull(strstr(buf_text(&description), "a list of origins"));
+    ck_assert_ptr_nonnull(strstr(buf_text(&description), "a number of seconds"));
+    ck_assert_int_eq(model_ingress_decode(bytes_of_string(text), &ingress, &error), 0);
+    ck_assert_str_eq(ingress.cors.origins,
+                     strchr(invalid_origins[_i], 'X') != NULL ? "https://a," : "");
+    ck_assert_ptr_null(strstr(ingress.cors.edits, "+X"));
+    model_ingress_fini(&ingress);
+}
+END_TEST
+
 static const struct {
     const char *annotations;
     uint64_t silence_ms_max;
@@ -285,6 +358,10 @@ int main(void)
     TCase *tcase = tcase_create("ingress");
     tcase_add_test(tcase, each_host_has_the_default_backend_and_is_listed_once);
     tcase_add_test(tcase, affinity_has_the_defaults_of_ingress_nginx);
+    tcase_add_loop_test(tcase, backend_protocols_ignore_case, 0, 4);
+    tcase_add_test(tcase, cors_has_the_defaults_of_ingress_nginx);
+    tcase_add_loop_test(tcase, invalid_cors_annotations_are_rejected_and_allow_nothing_more, 0,
+                        ARRAY_LENGTH(invalid_origins));
     tcase_add_loop_test(tcase, the_longer_timeout_wins, 0, ARRAY_LENGTH(timeouts));
     tcase_add_loop_test(tcase, tls_hosts_redirect_by_default, 0, ARRAY_LENGTH(redirects));
     tcase_add_loop_test(tcase, recognizes_the_protection_of_other_controllers, 0,

@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "src/features/certificates/model/acme_annotations.h"
 #include "src/model/decode/access_annotations.h"
+#include "src/model/decode/cors_annotations.h"
 #include "src/model/kinds/common.h"
 #include "src/model/validation/foreign_annotations.h"
 #include "src/model/validation/formats.h"
@@ -102,6 +103,7 @@ static bool is_cookie_name(const char *text)
 #define FLAG    is_flag, "must be \"true\" or \"false\""
 #define SECONDS is_number, "must be a number of seconds, such as \"60\""
 #define NAME    is_name, "must consist of letters, digits, '-' and '_'"
+#define HEADERS model_cors_is_names, "must be a list of header names, such as \"Accept, X-Api-Key\""
 
 /* Known ingress-nginx annotations, except those for access control. An entry without `fits` is
  * rejected, because ignoring that annotation would be unsafe. Unlisted annotations cause a warning.
@@ -129,6 +131,15 @@ static const struct {
     {"session-cookie-expires", is_cookie_age, "must be a number of seconds, such as \"3600\""},
     {"session-cookie-samesite", is_same_site, "must be \"None\", \"Lax\" or \"Strict\""},
     {"session-cookie-secure", FLAG},
+    {"enable-cors", FLAG},
+    {"cors-allow-origin", model_cors_is_origins,
+     "must be \"*\" or a list of origins without a path, such as \"https://example.com, "
+     "http://localhost:3000\""},
+    {"cors-allow-methods", model_cors_is_names, "must be a list of methods, such as \"GET, POST\""},
+    {"cors-allow-headers", HEADERS},
+    {"cors-expose-headers", HEADERS},
+    {"cors-allow-credentials", FLAG},
+    {"cors-max-age", model_cors_is_age, "must be a number of seconds, such as \"3600\""},
     {"canary", FLAG},
     {"canary-weight", is_number, "must be an integer, such as \"20\""},
     {"canary-weight-total", is_total, "must be an integer from 100 to 999999"},
@@ -151,8 +162,9 @@ static void check_annotation(struct model_checker *checker, const char *name, co
     while (i < ARRAY_LENGTH(annotations) && !string_equal(name, annotations[i].name))
         i++;
     if (i == ARRAY_LENGTH(annotations)) {
-        bool known = STRING_IS_ONE_OF(value, "HTTP", "GRPC");
-        if (!string_equal(name, "backend-protocol") || !known)
+        bool is_h2, is_tls;
+        if (!string_equal(name, "backend-protocol") ||
+            !model_ingress_protocol(value, &is_h2, &is_tls))
             model_check_warn(checker, path, "is ignored");
     } else if (annotations[i].fits == NULL) {
         model_check_report(checker, path, MODEL_REASON_NOT_SUPPORTED, "is not supported: %s",

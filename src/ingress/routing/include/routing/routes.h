@@ -7,6 +7,7 @@
 #include "routing/access.h"
 #include "routing/canary.h"
 #include "routing/conditions.h"
+#include "routing/cors.h"
 
 #define ROUTE_HOST_BYTES_MAX 254
 
@@ -25,6 +26,7 @@ struct route {
     const struct canary *rules;
     const struct route *canary;         /* This route's canary, or NULL. Set by `routes_sort`. */
     const struct access_policy *access; /* NULL if the route serves every request. */
+    const struct cors_policy *cors;     /* NULL if the pods handle CORS themselves. */
     /* The model whose OpenAI requests it gets, or NULL. Routes for different models can have the
      * same host and path. A canary must have the model of its route. */
     const char *model;

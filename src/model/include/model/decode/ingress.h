@@ -123,6 +123,12 @@ struct model_ingress_affinity {
     const char *attributes; /* The others, each after "; ". */
 };
 
+/* Cross-origin resource sharing, in the form of routing/cors.h. No string is NULL. */
+struct model_ingress_cors {
+    const char *origins; /* "" if the proxy leaves CORS to the pods. */
+    const char *edits;
+};
+
 struct model_ingress {
     const char *namespace_name, *name; /* See `model_ingress_name`. */
     const char *class_name;            /* "" if there is none. */
@@ -136,11 +142,13 @@ struct model_ingress {
     struct model_ingress_certificate *certificates;
     size_t certificates_count;
     bool backend_h2;         /* The backends use HTTP/2, as gRPC servers do. */
+    bool backend_tls;        /* The backends use TLS. Their certificates are not verified. */
     uint64_t body_bytes_max; /* UINT64_MAX if unlimited. */
     uint64_t idle_timeout_ms;
     /* Its routes get only the OpenAI requests for this model. "" if they get all requests. */
     const char *served_model;
     struct model_ingress_affinity affinity;
+    struct model_ingress_cors cors;
     struct model_ingress_canary canary;
     struct model_ingress_access access;
 
@@ -163,6 +171,8 @@ bool model_ingress_pattern(const char *path, size_t *ret_path_bytes, int *ret_re
  * sets `ret_all` if it replaces the whole path. Returns false if it does not fit `rest`, the
  * capture group from `model_ingress_pattern`. */
 bool model_ingress_rewrite(const char *target, int rest, size_t *ret_bytes, bool *ret_all);
+/* Parses a backend-protocol annotation. Returns false for a protocol that the proxy lacks. */
+bool model_ingress_protocol(const char *text, bool *ret_h2, bool *ret_tls);
 /* Parses a percentage such as "5%", up to "100%". */
 bool model_ingress_percent(const char *text, uint32_t *ret_percent);
 /* Parses a size such as "8m", "512k", "1g" or "100". 0 means unlimited. */
