@@ -81,6 +81,12 @@ const char *serving_route_path(const json_t *route)
     return has_key(route, "path") ? field_text(route, "path") : "/";
 }
 
+static bool has_same_cors(const json_t *route, const json_t *other)
+{
+    const json_t *cors = field_at(route, "cors"), *other_cors = field_at(other, "cors");
+    return cors == other_cors || json_equal(cors, other_cors);
+}
+
 /* The oldest Ingress of an endpoint decides whether it has models, and who may use it. */
 static void check_endpoint_routes(struct service *service, const json_t *route,
                                   const struct model_path *path)
@@ -90,12 +96,12 @@ static void check_endpoint_routes(struct service *service, const json_t *route,
             if (has_key(route, "canary") || has_key(other, "canary") ||
                 !text_is(other, "host", field_text(route, "host")) ||
                 !string_equal(serving_route_path(other), serving_route_path(route)) ||
-                (has_key(other, "model") &&
+                (has_key(other, "model") && has_same_cors(route, other) &&
                  string_equal(field_text(other, "token"), field_text(route, "token"))))
                 continue;
             source_error(service->source, path,
                          "shares its host and path with service %.63s, so both need a `model` and "
-                         "the same `token`",
+                         "the same `token` and `cors`",
                          name);
             return;
         }
@@ -135,6 +141,35 @@ static void make_canary(struct service *service, const json_t *route, json_t *an
         json_string(buf_text(&text)));
 }
 
+static void put_list(json_t *annotations, const char *key, const json_t *list)
+{
+    buf_auto_t text = BUF_INIT;
+    JSON_ARRAY_FOREACH (item, list)
+        buf_printf(&text, "%s%s", text.size_bytes > 0 ? ", " : "", json_text(item));
+    if (text.size_bytes > 0)
+        put(annotations, key, json_string(buf_text(&text)));
+}
+
+/* The Ingress's validation checks the values. */
+static void enable_cors(struct service *service, const json_t *cors, json_t *annotations,
+                        const struct model_path *path)
+{
+    put(annotations, NGINX "enable-cors", json_string("true"));
+    put_list(annotations, NGINX "cors-allow-origin", field_at(cors, "origins"));
+    /* An unset variable must not open the route to all sites, as a missing annotation would. */
+    if (!has_key(annotations, NGINX "cors-allow-origin"))
+        source_error(service->source, MODEL_PATH_KEY(path, "origins"),
+                     "must list an origin, or \"*\" for all");
+    put_list(annotations, NGINX "cors-allow-methods", field_at(cors, "methods"));
+    put_list(annotations, NGINX "cors-allow-headers", field_at(cors, "headers"));
+    put_list(annotations, NGINX "cors-expose-headers", field_at(cors, "expose_headers"));
+    if (json_is_false(field_at(cors, "credentials")))
+        put(annotations, NGINX "cors-allow-credentials", json_string("false"));
+    if (has_key(cors, "max_age"))
+        put(annotations, NGINX "cors-max-age",
+            json_sprintf("%lld", (long long)convert_seconds(field_at(cors, "max_age"), 0)));
+}
+
 void serving_annotate_route(struct service *service, const json_t *route,
                             const struct manifest *ingress, const struct model_path *path)
 {
@@ -142,6 +177,12 @@ void serving_annotate_route(struct service *service, const json_t *route,
         make_canary(service, route, ingress->annotations, MODEL_PATH_KEY(path, "canary"));
     if (has_key(route, "token"))
         require_token(service, field_text(route, "token"), ingress, MODEL_PATH_KEY(path, "token"));
+    if (has_key(route, "backend_protocol"))
+        put(ingress->annotations, NGINX "backend-protocol",
+            json_string(field_text(route, "backend_protocol")));
+    if (has_key(route, "cors"))
+        enable_cors(service, field_at(route, "cors"), ingress->annotations,
+                    MODEL_PATH_KEY(path, "cors"));
     if (has_key(route, "model")) {
         check_endpoint_routes(service, route, path);
         put(ingress->annotations, MODEL_ANNOTATION_SERVED_MODEL,

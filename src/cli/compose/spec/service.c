@@ -210,8 +210,20 @@ static const struct spec_field mount[] = {
     {.name = NULL},
 };
 
+static const struct spec_field cors[] = {
+    {IS("credentials", BOOLEAN, OPT_OUT), HONORED(NULL, "`false` keeps scripts from reading responses to requests with cookies")},
+    {DISTINCT("expose_headers", LIST), HONORED(NULL, "further response headers that scripts may read")},
+    {DISTINCT("headers", LIST), HONORED(NULL, "the request headers that scripts may send; [the default](ingress.md#cors) includes `Authorization` and `Content-Type`")},
+    {IS("max_age", DURATION, 0), HONORED(NULL, "how long a browser may cache a preflight response")},
+    {DISTINCT("methods", LIST), HONORED(NULL, "the methods that scripts may use; the default is all common ones")},
+    {DISTINCT("origins", LIST | REQUIRED), HONORED(NULL, "the origins, such as `https://app.example.com`, or `*` for all")},
+    {.name = NULL},
+};
+
 static const struct spec_field ingress[] = {
+    {IS("backend_protocol", TEXT, 0), .choices = "http|https|grpc|grpcs", HONORED(NULL, "what the container's port speaks: `http` (the default), `https`, `grpc` or `grpcs`")},
     {IS("canary", SCALAR, ZERO), HONORED(NULL, "the [share of another service's requests](../how-to/canary.md) that this one gets, such as `10%`")},
+    {MAP("cors", cors, 0), HONORED(NULL, "lets the scripts of other sites [call the route](ingress.md#cors)")},
     {IS("host", TEXT, REQUIRED), HONORED(NULL, "the host name that every node serves")},
     {IS("issuer", TEXT, 0), HONORED(NULL, "the ACMEIssuer of the certificate")},
     {IS("model", TEXT, 0), HONORED(NULL, "the model whose OpenAI requests the route gets; other models can share its host")},
