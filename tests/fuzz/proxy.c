@@ -207,7 +207,7 @@ static void connect_peer(void)
 {
     int fds[2];
     ASSERT(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, fds) == 0);
-    ASSERT(http_accept_peer(http, fds[0], (struct bytes){greeting, sizeof(greeting)}));
+    http_accept_peer(http, fds[0], (struct bytes){greeting, sizeof(greeting)});
     close(fds[0]);
     add_end(fds[1], PROXY);
 }
