@@ -163,6 +163,7 @@ int containers_open(struct agent *agent, struct error *error)
         .log_retention_ms = agent->options->log_retention_ms,
         .log_budget_bytes = agent->options->log_budget_bytes,
         .log_file_bytes_max = agent->options->log_file_bytes,
+        .log_bytes_per_s = agent->options->log_bytes_per_s,
         .cgroup_parent = agent->options->cgroup_parent,
         .node_name = agent->name,
         .host_address = agent->local_address,

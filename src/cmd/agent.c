@@ -6,6 +6,7 @@
 #include "agent/agent.h"
 #include "base/array.h"
 #include "base/memory.h"
+#include "base/status/log_throttle.h"
 #include "base/text.h"
 #include "model/units/quantity.h"
 #include "model/units/timestamp.h"
@@ -18,6 +19,7 @@
 #define LOG_RETENTION_DEFAULT "7d"
 #define LOG_BUDGET_DEFAULT    "1Gi"
 #define LOG_FILE_SIZE_DEFAULT "10Mi"
+#define LOG_RATE_DEFAULT      "8Mi"
 #define AUDIT_BUDGET_DEFAULT  "200Mi"
 
 const struct cli_option agent_command_options[] = {
@@ -78,6 +80,10 @@ const struct cli_option agent_command_options[] = {
     {.name = "log-file-size",
      .value = "SIZE",
      .help = "Size of each of a container's five log files (default: " LOG_FILE_SIZE_DEFAULT ")"},
+    {.name = "log-rate",
+     .value = "SIZE",
+     .help = "Log output per second above which a container has to wait (default: " LOG_RATE_DEFAULT
+             ")"},
     {.name = "audit-policy",
      .value = "FILE",
      .help = "Kubernetes audit policy (default: writes, Secrets, exec and denied requests)"},
@@ -332,8 +338,12 @@ static int parse_logs(const struct cli_arguments *arguments, struct agent_option
     if (parse_size(arguments, "log-budget", LOG_BUDGET_DEFAULT, &agent->log_budget_bytes, error) <
             0 ||
         parse_size(arguments, "log-file-size", LOG_FILE_SIZE_DEFAULT, &agent->log_file_bytes,
-                   error) < 0)
+                   error) < 0 ||
+        parse_size(arguments, "log-rate", LOG_RATE_DEFAULT, &agent->log_bytes_per_s, error) < 0)
         return -1;
+    if (agent->log_bytes_per_s < LOG_BYTES_PER_S_MIN ||
+        agent->log_bytes_per_s > LOG_BYTES_PER_S_MAX)
+        return error_set(error, ERROR_INVALID, "--log-rate must be between 1Mi and 16Gi");
     return agent->log_file_bytes < (32 << 10)
                ? error_set(error, ERROR_INVALID, "--log-file-size must be at least 32Ki")
                : 0;

@@ -195,7 +195,7 @@ static void add_warning(const struct agent_pod *pod, struct pod_status *report, 
     struct bytes *message = &report->containers[first].message;
     const char *warning = pod->warning[0] != '\0' ? pod->warning : pod->closed_ports.message;
     if (message->size_bytes == 0 ||
-        (warning[0] != '\0' && bytes_have_prefix(*message, LOG_THROTTLE_PREFIX)))
+        (warning[0] != '\0' && bytes_have_prefix(*message, LOG_THROTTLE_MESSAGE)))
         *message = utf8_prefix(warning, WIRE_CONTAINER_STATUS_MESSAGE_BYTES_MAX);
 }
 

@@ -110,7 +110,7 @@ static void note_container(struct fact_scan *fact_scan,
         note(fact_scan, true, MODEL_UNMOUNTED_VOLUME_REASON, 0, "%s", message);
     else if (is_ready && string_has_prefix(message, KEPT_FILES_PREFIX))
         note(fact_scan, true, KEPT_FILES_REASON, 0, "%s", message);
-    else if (is_ready && string_has_prefix(message, LOG_THROTTLE_PREFIX))
+    else if (is_ready && string_has_prefix(message, LOG_THROTTLE_MESSAGE))
         note(fact_scan, true, LOG_THROTTLE_REASON, container->started_wall_ms, "%s", message);
     else if (is_ready && strstr(message, POD_PROBE_WARNING) != NULL)
         note(fact_scan, true, "ProbeWarning", container->started_wall_ms, "%s", message);

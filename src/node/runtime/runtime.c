@@ -307,6 +307,7 @@ static int set_config(struct runtime *runtime, const struct runtime_config *conf
         config->eviction_interval_ms ? config->eviction_interval_ms : EVICTION_CHECK_DEFAULT;
     runtime->usage_interval_ms =
         config->usage_interval_ms ? config->usage_interval_ms : METER_STEP_MS;
+    runtime->log_bytes_per_s = config->log_bytes_per_s;
     runtime->log_files_max = config->log_files_max ? config->log_files_max : LOG_FILES_DEFAULT;
     runtime->shim_exe = config->shim_exe ? mem_strdup(config->shim_exe) : NULL;
     runtime->backoff = (struct backoff_limits){

@@ -227,6 +227,7 @@ struct runtime {
     struct address host_address;
     uint64_t log_file_bytes_max;
     uint32_t log_files_max;
+    uint64_t log_bytes_per_s;
     char log_dir[RUNTIME_PATH_BYTES_MAX / 4]; /* "" if there is none. */
     uint64_t log_retention_ms, log_budget_bytes;
     struct log_history *log_history;

@@ -105,7 +105,7 @@ START_TEST(pod_lifecycle_is_recorded)
     container.message = text_of("Liveness probe warning: Probe terminated redirects");
     rig_report(&rig, &report);
     ck_assert_str_eq(reasons(EVENTS "?fieldSelector=type%3DWarning"), "Unhealthy ProbeWarning");
-    container.message = text_of(LOG_THROTTLE_PREFIX);
+    container.message = text_of(LOG_THROTTLE_MESSAGE);
     rig_report(&rig, &report);
     ck_assert_str_eq(reasons(EVENTS "?fieldSelector=reason%3DLogsThrottled"), "LogsThrottled");
 }

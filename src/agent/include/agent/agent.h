@@ -54,7 +54,7 @@ struct agent_options {
      * otherwise DATA_DIR/log, so that agents on one host do not share it. */
     const char *log_dir;
     uint64_t log_retention_ms, log_budget_bytes; /* Limits of the log history; 0 disables it. */
-    uint64_t log_file_bytes;
+    uint64_t log_file_bytes, log_bytes_per_s;
     const char *audit_policy_file; /* Default: `audit_policy_default`. */
     uint64_t audit_budget_bytes;   /* Disk space for the audit log; 0 disables it. */
     const char *listen;            /* IP[:PORT] to listen on. Default: all addresses, port 7600. */

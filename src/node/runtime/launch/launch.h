@@ -92,6 +92,7 @@ struct launch_container {
     const char *log_path;
     uint64_t log_bytes_max;
     uint32_t log_files_max;
+    uint64_t log_bytes_per_s; /* 0 for the default. */
 };
 
 /* The standard streams of an interactive process (child/streams.c). */

@@ -314,6 +314,7 @@ void launch_build_container(const struct managed_pod *pod,
         .bpf_last = filter->bpf_last,
         .log_bytes_max = runtime->log_file_bytes_max,
         .log_files_max = runtime->log_files_max,
+        .log_bytes_per_s = runtime->log_bytes_per_s,
     };
     TEXT_FORMAT(log, "%u.log", attempt);
     launch.log_path = path_of(pod, arena, "logs", container->name, log);

@@ -139,8 +139,7 @@ static void fill_container(const struct managed_container *container,
                                    : container->probe_warning[0] != 0 ? container->probe_warning
                                                                       : container->pod->warning);
         if (status->ready && status->message[0] == 0 && container->was_throttled)
-            TEXT_FORMAT(status->message, LOG_THROTTLE_PREFIX " of %d MiB/s",
-                        LOG_THROTTLE_MIB_PER_S);
+            TEXT_COPY(status->message, LOG_THROTTLE_MESSAGE);
         return;
     case CONTAINER_DONE:
         if (record->has_last) {

@@ -3,18 +3,25 @@
  * lost. The limit applies to bytes written to disk, because a 1-byte line becomes a 45-byte
  * record. */
 #include "base/status/log_throttle.h"
+#include "base/minmax.h"
 #include "src/node/runtime/shim/shim_internal.h"
 
-#define BYTES_PER_MS ((uint64_t)LOG_THROTTLE_MIB_PER_S << 10)
 /* Burst size, for startup output and stack traces. */
 #define BURST_BYTES ((uint64_t)16 << 20)
 /* A throttled container resumes once it has regained this much of BURST_BYTES. */
 #define PAUSE_BYTES ((uint64_t)1 << 20)
 
+static uint64_t bytes_per_ms(const struct instance *instance)
+{
+    const uint64_t rate =
+        instance->log_bytes_per_s != 0 ? instance->log_bytes_per_s : LOG_BYTES_PER_S_DEFAULT;
+    return min_u64(max_u64(rate, LOG_BYTES_PER_S_MIN), LOG_BYTES_PER_S_MAX) / 1000;
+}
+
 void throttle_charge(struct shim *shim, struct instance *instance, uint64_t size_bytes)
 {
     uint64_t now_ms = shim_boot_ms();
-    uint64_t paid_bytes = (now_ms - instance->log_debt_ms) * BYTES_PER_MS;
+    uint64_t paid_bytes = (now_ms - instance->log_debt_ms) * bytes_per_ms(instance);
     uint64_t debt_bytes =
         instance->log_debt_bytes > paid_bytes ? instance->log_debt_bytes - paid_bytes : 0;
     instance->log_debt_bytes = debt_bytes + size_bytes;
@@ -23,7 +30,7 @@ void throttle_charge(struct shim *shim, struct instance *instance, uint64_t size
         return;
     instance->is_throttled = true;
     instance->log_resume_ms =
-        now_ms + (instance->log_debt_bytes - BURST_BYTES + PAUSE_BYTES) / BYTES_PER_MS;
+        now_ms + (instance->log_debt_bytes - BURST_BYTES + PAUSE_BYTES) / bytes_per_ms(instance);
     LIST_INSERT_HEAD(&shim->throttled, instance, in_throttled);
     instance_update_reading(shim, instance);
     serve_send(shim, &(struct shim_message){.type = SHIM_THROTTLED,

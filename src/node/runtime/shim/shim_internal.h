@@ -86,6 +86,7 @@ struct instance {
      */
     LIST_ENTRY(instance) in_throttled;
     bool is_throttled;
+    uint64_t log_bytes_per_s; /* 0 for the default. */
     uint64_t log_debt_bytes;
     uint64_t log_debt_ms; /* Boot time at which `log_debt_bytes` was computed. */
     uint64_t log_resume_ms;

@@ -206,6 +206,7 @@ static void start_instance(struct shim *shim, uint64_t call_id, struct pod *pod,
     process_init(&instance->process, PROCESS_INSTANCE);
     instance->pod = pod;
     instance->attempt = launch->attempt;
+    instance->log_bytes_per_s = launch->log_bytes_per_s;
     TEXT_COPY(instance->name, launch->container.name);
     instance->output[0].fd = instance->output[1].fd = instance->channel.fd = -1;
     instance->input_fd = -1;

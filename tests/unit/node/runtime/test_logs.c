@@ -266,7 +266,7 @@ END_TEST
 
 static bool is_reported_throttled(struct rig *own, void *user)
 {
-    return string_has_prefix(rig_pod(own, 1)->containers[0].message, LOG_THROTTLE_PREFIX);
+    return string_has_prefix(rig_pod(own, 1)->containers[0].message, LOG_THROTTLE_MESSAGE);
 }
 
 START_TEST(a_throttled_container_is_reported)
@@ -276,6 +276,19 @@ START_TEST(a_throttled_container_is_reported)
     rig_start(&rig, &spec);
     rig_wait(&rig, is_reported_throttled, NULL, "the warning");
     ck_assert_uint_gt(runtime_log_usage(rig.runtime).throttles_count, 0);
+}
+END_TEST
+
+START_TEST(a_higher_rate_lets_a_flood_pass)
+{
+    struct rig_spec spec;
+    rig.config.log_bytes_per_s = LOG_BYTES_PER_S_MAX;
+    rig_close(&rig);
+    rig_open(&rig);
+    rig_script(&rig, &spec, 1, "yes | head -n 600000");
+    rig_start(&rig, &spec);
+    rig_wait_terminated(&rig, 1);
+    ck_assert_uint_eq(runtime_log_usage(rig.runtime).throttles_count, 0);
 }
 END_TEST
 
@@ -293,6 +306,7 @@ static Suite *suite(void)
     tcase_add_loop_test(c, a_tail_has_whole_lines, 1, 5);
     tcase_add_test(c, invalid_requests);
     tcase_add_test(c, a_flood_is_rotated);
+    tcase_add_test(c, a_higher_rate_lets_a_flood_pass);
     tcase_add_test(c, a_throttled_container_is_reported);
     suite_add_tcase(s, c);
     return s;

@@ -76,6 +76,8 @@ struct runtime_config {
     uint64_t log_file_bytes_max; /* 0 means 10 MiB. */
     /* Log files per container attempt, including the current one. Default: 5. */
     uint32_t log_files_max;
+    uint64_t log_bytes_per_s; /* For each container; see base/status/log_throttle.h. 0 for the
+                                 default. */
     /* Absolute. Logs are written to LOG_DIR/pods in the kubelet's layout. NULL keeps them in the
      * data directory. */
     const char *log_dir;
