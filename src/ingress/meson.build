@@ -2,6 +2,7 @@ ingress_inc = include_directories('include')
 ingress_lib = static_library('ingress',
   files(
     'feed.c',
+    'limits_reached.c',
     'dns/dns_server.c',
     'dns/dns_tcp.c',
     'dns/server_socket.c',

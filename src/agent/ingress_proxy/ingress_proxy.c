@@ -203,6 +203,24 @@ static void schedule_urgent(struct ingress_proxy *ingress_proxy)
                    after_us > at_us ? (after_us - at_us) / 1000 : 0, 0);
 }
 
+static void record_limits_reached(struct ingress_proxy *ingress_proxy)
+{
+    const struct agent *agent = ingress_proxy->agent;
+    char uid[17];
+    TEXT_FORMAT(uid, "%016llx", (unsigned long long)core_self(agent->core));
+    for (enum ingress_limit limit = 0; limit < INGRESS_LIMITS_COUNT; limit++)
+        if (request_counts_take_limit(ingress_proxy->counts, limit))
+            api_object_event(agent->api, &(struct api_object_event){
+                                             .kind = &model_kind_node,
+                                             .namespace_name = "",
+                                             .name = agent->api_host.node_name,
+                                             .uid = uid,
+                                             .container = "",
+                                             .warning = true,
+                                             .reason = ingress_limit_info(limit)->reason,
+                                             .message = ingress_limit_info(limit)->message});
+}
+
 static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
 {
     struct ingress_proxy *ingress_proxy = stream->data;
@@ -210,6 +228,7 @@ static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
         return;
     if (count >= 0 && request_counts_parse(ingress_proxy->counts, buffer->base, (size_t)count)) {
         request_counts_check_canaries(ingress_proxy->counts, check_canary, ingress_proxy->agent);
+        record_limits_reached(ingress_proxy);
         schedule_urgent(ingress_proxy);
         return;
     }
@@ -710,6 +729,15 @@ static void ingress_proxy_requests_each(void *context, api_requests_visit visit,
         request_counts_each(agent->ingress_proxy->counts, visit, user);
 }
 
+static void each_limit(void *context, api_limit_visit visit, void *user)
+{
+    const struct agent *agent = context;
+    for (enum ingress_limit limit = 0; limit < INGRESS_LIMITS_COUNT && agent->ingress_proxy != NULL;
+         limit++)
+        visit(user, ingress_limit_info(limit)->name,
+              request_counts_limit_reached(agent->ingress_proxy->counts, limit));
+}
+
 void ingress_proxy_each_request_delta(struct agent *agent, request_delta_visit visit, void *user)
 {
     if (agent->ingress_proxy != NULL)
@@ -763,4 +791,5 @@ const struct api_host_ingress host_ingress = {
     .resume = ingress_drain_cancel,
     .check_certificate = ingress_proxy_check_certificate,
     .each_route = ingress_proxy_requests_each,
+    .each_limit = each_limit,
 };

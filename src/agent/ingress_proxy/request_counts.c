@@ -44,6 +44,7 @@ TREE_GENERATE(entries, entry, node, compare)
 struct request_counts {
     struct entries entries;
     struct buf input;
+    uint64_t reached_counts[INGRESS_LIMITS_COUNT], taken_counts[INGRESS_LIMITS_COUNT];
 };
 
 struct request_counts *request_counts_new(void)
@@ -127,6 +128,11 @@ static bool apply_frame(struct request_counts *counts, const struct ingress_fram
 {
     struct ingress_reader reader = {frame->value.data, frame->value.data + frame->value.size_bytes,
                                     false};
+    if (frame->kind == INGRESS_LIMITS_REACHED) {
+        for (size_t i = 0; i < INGRESS_LIMITS_COUNT; i++)
+            counts->reached_counts[i] += ingress_take_number(&reader, 8);
+        return !reader.bad;
+    }
     struct entry *entry = frame->kind == INGRESS_COUNTS ? find_or_add(counts, frame->key) : NULL;
     if (entry == NULL)
         return false;
@@ -166,6 +172,18 @@ bool request_counts_parse(struct request_counts *counts, const void *data, size_
     }
     buf_consume(&counts->input, at);
     return good;
+}
+
+uint64_t request_counts_limit_reached(const struct request_counts *counts, enum ingress_limit limit)
+{
+    return counts->reached_counts[limit];
+}
+
+bool request_counts_take_limit(struct request_counts *counts, enum ingress_limit limit)
+{
+    const bool was_reached = counts->taken_counts[limit] != counts->reached_counts[limit];
+    counts->taken_counts[limit] = counts->reached_counts[limit];
+    return was_reached;
 }
 
 void request_counts_each(const struct request_counts *counts, api_requests_visit visit, void *user)

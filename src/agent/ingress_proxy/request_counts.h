@@ -1,4 +1,5 @@
-/* Request counters reported by the ingress proxy (INGRESS_COUNTS). Performs no I/O. */
+/* Request counters reported by the ingress proxy (INGRESS_COUNTS and INGRESS_LIMITS_REACHED).
+ * Performs no I/O. */
 #ifndef SHOAL_AGENT_INGRESS_PROXY_REQUEST_COUNTS_H
 #define SHOAL_AGENT_INGRESS_PROXY_REQUEST_COUNTS_H
 
@@ -6,6 +7,7 @@
 #include <stddef.h>
 
 #include "api/host/ingress.h"
+#include "ingress/limits_reached.h"
 
 struct request_counts;
 
@@ -16,6 +18,12 @@ void request_counts_clear(struct request_counts *counts);
 /* Parses the next bytes from the process. Returns false if they are malformed. */
 bool request_counts_parse(struct request_counts *counts, const void *data, size_t size_bytes);
 void request_counts_each(const struct request_counts *counts, api_requests_visit visit, void *user);
+
+/* Returns how often the limit was reached, by any proxy process, since this agent started. */
+uint64_t request_counts_limit_reached(const struct request_counts *counts,
+                                      enum ingress_limit limit);
+/* Returns true if it was reached since the last call. */
+bool request_counts_take_limit(struct request_counts *counts, enum ingress_limit limit);
 
 /* The requests of one route since the last `request_counts_each_delta`. */
 struct request_delta {

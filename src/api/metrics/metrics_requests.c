@@ -46,6 +46,12 @@ static void put_durations(void *user, const struct api_requests *requests)
     buf_printf(user, "} %" PRIu64 "\n", count);
 }
 
+static void put_limit(void *user, const char *name, uint64_t reached_count)
+{
+    buf_printf(user, "shoal_ingress_limit_reached_total{limit=\"%s\"} %" PRIu64 "\n", name,
+               reached_count);
+}
+
 void metrics_put_requests(const struct api_host *host, struct buf *out)
 {
     buf_append_text(
@@ -57,4 +63,8 @@ void metrics_put_requests(const struct api_host *host, struct buf *out)
                     "# HELP shoal_ingress_request_duration_seconds Time to complete a response.\n"
                     "# TYPE shoal_ingress_request_duration_seconds histogram\n");
     host->ingress->each_route(host->context, put_durations, out);
+    buf_append_text(out, "# HELP shoal_ingress_limit_reached_total Connections, requests and DNS "
+                         "queries that were dropped at a fixed limit.\n"
+                         "# TYPE shoal_ingress_limit_reached_total counter\n");
+    host->ingress->each_limit(host->context, put_limit, out);
 }

@@ -12,6 +12,7 @@
 #include "base/share.h"
 #include "base/tree.h"
 #include "dns/cache.h"
+#include "ingress/limits_reached.h"
 #include "src/ingress/dns/dns_tcp.h"
 #include "src/ingress/dns/upstream.h"
 
@@ -196,6 +197,7 @@ static void forward_query(struct dns_server *dns_server, const struct dns_reques
                                       dns_server->waiting_count};
     if (SHARE_DIVISOR * *client_count >= dns_server->waiting_max - others_count ||
         !share_fits(dns_server->waiting_max, share, 1)) {
+        ingress_limit_note_reached(INGRESS_LIMIT_DNS_QUERIES);
         dns_reply_error(query, DNS_CODE_SERVER_FAILED, &dns_server->reply);
         send_reply(dns_server, requester);
         return;

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/share.h"
+#include "ingress/limits_reached.h"
 
 #define BACKLOG 128
 #define IDLE_MS 10000
@@ -212,8 +213,10 @@ static void make_room_for_tenant(struct dns_tcp *tcp, uint64_t tenant)
             idlest = client;
         share_count(&share, client->tenant == tenant);
     }
-    if (!share_fits(tcp->clients_max, share, 1))
-        close_client(idlest);
+    if (share_fits(tcp->clients_max, share, 1))
+        return;
+    ingress_limit_note_reached(INGRESS_LIMIT_DNS_CONNECTIONS);
+    close_client(idlest);
 }
 
 static void on_connection(uv_stream_t *listener, int status)

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "ingress/limits_reached.h"
 #include "src/ingress/http/http_internal.h"
 #include "src/ingress/http/logins.h"
 
@@ -59,6 +60,7 @@ void access_control_give_up(struct downstream *client)
         return;
     }
     exchange_choose(client, client->target);
+    ingress_limit_note_reached(INGRESS_LIMIT_PASSWORD_CHECKS);
     downstream_respond(client, 503, "Too many passwords are waiting to be verified.");
 }
 

@@ -327,7 +327,7 @@ static bool charge_namespace(struct downstream *client, const struct http1_clien
         return true; /* A request for a model is routed twice. */
     const struct charge_address address = forwarding_charged_address(client, from);
     if (!account_admits(account, address)) {
-        client->http->shedding.for_slots_count++;
+        shedding_note_no_slot(client->http);
         return false;
     }
     charge_move(client->charge, account, address);

@@ -348,6 +348,7 @@ void shedding_init(struct http *http); /* Creates the budget, with `slots_max`. 
 /* A route can make a request a thousand times larger than what the client has sent. Call this once
  * the request is written, so that memory is measured soon enough. */
 void shedding_note_request(const struct downstream *client);
+void shedding_note_no_slot(struct http *http); /* Counts a dropped connection or request. */
 /* These drop connections and requests until the slots, or the memory, are within the budget. They
  * can free any client, so call them only at the end of an event loop callback. */
 void shed_surplus(struct http *http);

@@ -3,6 +3,7 @@
  * drift. It grows only with traffic, so it is measured after every fixed amount of traffic. */
 #include <stdio.h>
 
+#include "ingress/limits_reached.h"
 #include "src/ingress/http/h2_downstream.h"
 #include "src/ingress/http/h2_pod.h"
 #include "src/ingress/http/http_internal.h"
@@ -34,11 +35,17 @@ void shedding_init(struct http *http)
     stream_after_each_read(shed_if_due, http);
 }
 
+void shedding_note_no_slot(struct http *http)
+{
+    http->shedding.for_slots_count++;
+    ingress_limit_note_reached(INGRESS_LIMIT_SLOTS);
+}
+
 void shed_surplus(struct http *http)
 {
     struct charge *charge;
     while ((charge = budget_surplus(http->budget)) != NULL) {
-        http->shedding.for_slots_count++;
+        shedding_note_no_slot(http);
         charge->evict(charge);
     }
 }
@@ -73,6 +80,7 @@ static size_t shed_kind(struct http *http, enum budget_kind kind)
     while ((charge = budget_take_chosen(http->budget)) != NULL) {
         struct downstream *client = charge->request;
         http->shedding.for_memory_count++;
+        ingress_limit_note_reached(INGRESS_LIMIT_MEMORY);
         /* An error frees the buffers of a request too, and tells the client to retry. */
         if (kind == BUDGET_BUFFERS && client != NULL && client->target != NULL &&
             !client->responded) {

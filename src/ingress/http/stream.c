@@ -13,6 +13,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "ingress/limits_reached.h"
 #include "src/ingress/heaps/tls_memory.h"
 #include "src/ingress/http/stream_internal.h"
 
@@ -549,7 +550,11 @@ struct stream *stream_connect(uv_loop_t *loop, uint32_t ip, uint16_t port,
         .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(ip)};
     uv_connect_t *request = MEM_NEW(uv_connect_t);
     request->data = stream;
-    if (uv_tcp_connect(request, &stream->tcp, (struct sockaddr *)&address, on_connected) < 0) {
+    const int result =
+        uv_tcp_connect(request, &stream->tcp, (struct sockaddr *)&address, on_connected);
+    if (result == UV_EADDRNOTAVAIL)
+        ingress_limit_note_reached(INGRESS_LIMIT_LOCAL_PORTS);
+    if (result < 0) {
         mem_free(request);
         uv_timer_start(&stream->linger, on_failed, 0, 0);
     }

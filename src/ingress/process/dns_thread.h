@@ -1,9 +1,10 @@
 /* Runs the DNS server on a thread and an event loop of its own, so that no lookup waits for the
  * proxy's handshakes or requests (docs/adr/0056).
  *
- * The threads share no data structure. The proxy's thread reads the table, and passes on the
- * entries that concern DNS. The proxies of other nodes connect to the DNS port, so their
- * connections are passed in the other direction. Call all functions from the proxy's thread. */
+ * The threads share only the counters of ingress/limits_reached.h. The proxy's thread reads the
+ * table, and passes on the entries that concern DNS. The proxies of other nodes connect to the DNS
+ * port, so their connections are passed in the other direction. Call all functions from the proxy's
+ * thread. */
 #ifndef SHOAL_INGRESS_PROCESS_DNS_THREAD_H
 #define SHOAL_INGRESS_PROCESS_DNS_THREAD_H
 

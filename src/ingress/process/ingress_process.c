@@ -12,6 +12,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/text.h"
+#include "ingress/limits_reached.h"
 #include "src/ingress/dns/dns_server.h"
 #include "src/ingress/heaps/tls_memory.h"
 #include "src/ingress/http/http.h"
@@ -87,6 +88,8 @@ static void report_counts(struct ingress *ingress, bool all)
 {
     buf_auto_t frames = BUF_INIT;
     http_counts(ingress->http, all, &frames);
+    if (table_has_agent(ingress->table))
+        ingress_limits_take(&frames);
     table_send(ingress->table, bytes_of_buf(&frames));
 }
 

@@ -213,6 +213,11 @@ void table_stop(struct table *table)
     uv_close((uv_handle_t *)&table->listener, NULL);
 }
 
+bool table_has_agent(const struct table *table)
+{
+    return table->agent != NULL;
+}
+
 struct write {
     uv_write_t request;
     uint8_t data[];

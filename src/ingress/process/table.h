@@ -22,6 +22,7 @@ struct table_handlers {
 struct table *table_new(uv_loop_t *loop, int listen_fd, const struct table_handlers *handlers);
 /* Disconnects the agent and stops listening. The current entries stay in effect. */
 void table_stop(struct table *table);
+bool table_has_agent(const struct table *table);
 /* Sends frames to the agent, if one is connected. */
 void table_send(struct table *table, struct bytes frames);
 

@@ -366,6 +366,26 @@ static void tell_counts(struct request_counts *counts, uint64_t good_count, uint
     buf_fini(&frame);
 }
 
+START_TEST(limits_are_reported_once_and_counted_across_proxy_processes)
+{
+    struct request_counts *counts = request_counts_new();
+    for (uint64_t i = 1; i <= 2; i++) {
+        buf_auto_t frames = BUF_INIT;
+        ingress_limit_note_reached(INGRESS_LIMIT_MEMORY);
+        ingress_limit_note_reached(INGRESS_LIMIT_MEMORY);
+        ingress_limits_take(&frames);
+        ingress_limits_take(&frames);
+        request_counts_clear(counts);
+        ck_assert(request_counts_parse(counts, frames.data, frames.size_bytes));
+        ck_assert_uint_eq(request_counts_limit_reached(counts, INGRESS_LIMIT_MEMORY), 2 * i);
+        ck_assert(request_counts_take_limit(counts, INGRESS_LIMIT_MEMORY));
+        for (enum ingress_limit limit = 0; limit < INGRESS_LIMITS_COUNT; limit++)
+            ck_assert(!request_counts_take_limit(counts, limit));
+    }
+    request_counts_free(counts);
+}
+END_TEST
+
 struct judgment {
     uint64_t requests_count, failed_count;
     bool too_many;
@@ -490,6 +510,7 @@ int main(void)
     tcase_add_test(cases, table_cache_has_a_budget_per_namespace);
     tcase_add_test(cases, services_share_the_reverse_name_of_a_pod);
     tcase_add_test(cases, urgent_routes_are_reported_once_per_namespace);
+    tcase_add_test(cases, limits_are_reported_once_and_counted_across_proxy_processes);
     tcase_add_test(cases, error_rate_covers_recent_requests);
     tcase_add_test(cases, only_new_activity_and_held_requests_are_urgent);
     suite_add_tcase(suite, cases);

@@ -352,6 +352,11 @@ static int check_certificate(void *context, const char *chain, const char *key, 
     return 0;
 }
 
+static void each_limit(void *context, api_limit_visit visit, void *user)
+{
+    visit(user, "slots", 3);
+}
+
 static void requests_each(void *context, api_requests_visit visit, void *user)
 {
     static const uint64_t by_code[6] = {0, 0, 7, 0, 1, 0}, by_duration[12] = {5, 2, 1};
@@ -704,7 +709,8 @@ static const struct rig_host fakes = {
     .ingress = {.drain = host_await_last_requests,
                 .resume = host_ignore,
                 .check_certificate = check_certificate,
-                .each_route = requests_each},
+                .each_route = requests_each,
+                .each_limit = each_limit},
 };
 
 static void restore_meta(struct rig *rig, const char *key, const char *value)

@@ -15,6 +15,8 @@ import termios
 import time
 
 BEGIN, END, DOMAIN, NAME, BACKEND, ROUTES, CERTIFICATE, COUNTS, RESOLVER, TRUSTED_PROXIES, CHALLENGE, DNS_CLIENT, PROXY_PROTOCOL, ON_DEMAND, LIMIT, PEERS = range(1, 17)
+LIMITS_REACHED = 17
+LIMITS = "slots", "memory", "local_ports", "password_checks", "dns_queries", "dns_connections"
 TLS_HOSTS = 2  # for `redirects`
 
 
@@ -103,11 +105,24 @@ def counts(edge):
     data = edge.agent.recv(1 << 20)
     while data:
         size, kind, key_size = struct.unpack(">IBH", data[:7])
-        assert kind == COUNTS
+        assert kind in (COUNTS, LIMITS_REACHED)
         value = data[7 + key_size : size]  # Without the last four bytes, which count the queued requests.
-        found[data[7 : 7 + key_size].decode()] = struct.unpack(f">{len(value) // 8}Q", value)
+        if kind == COUNTS:
+            found[data[7 : 7 + key_size].decode()] = struct.unpack(f">{len(value) // 8}Q", value)
         data = data[4 + size :]
     return found
+
+
+def limits_reached(edge):
+    """Returns the names in the next report of limits that were reached."""
+    edge.agent.settimeout(60)
+    reader = edge.agent.makefile("rb")
+    with reader:
+        while True:
+            size, kind, _ = struct.unpack(">IBH", reader.read(7))
+            value = reader.read(size - 3)
+            if kind == LIMITS_REACHED:
+                return {limit for limit, count in zip(LIMITS, struct.unpack(f">{len(LIMITS)}Q", value)) if count}
 
 
 def listen(port=0):

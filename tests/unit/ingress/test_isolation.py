@@ -16,7 +16,7 @@ import unittest
 
 from access_rig import Pod, ask, basic
 from rig import (BEGIN, END, LIMIT, ON_DEMAND, PEERS, PROXY_PROTOCOL, TRUSTED_PROXIES, Edge, access, backend, certificate, cidrs, frame, frame2,
-                 listen, make_certificate, routes, sized)
+                 limits_reached, listen, make_certificate, routes, sized)
 
 EXE = sys.argv.pop(1)
 SLOTS = 160
@@ -140,6 +140,7 @@ class Isolation(unittest.TestCase):
     def test_silent_connections_and_partial_heads(self):
         self.start()
         self.withstand(b"", get("site")[:-2])
+        self.assertEqual(limits_reached(self.edge), {"slots"})
 
     def test_partial_proxy_headers(self):
         self.start(frame(PROXY_PROTOCOL, b"", cidrs("127.0.0.9")[4:]))

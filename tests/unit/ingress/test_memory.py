@@ -15,7 +15,7 @@ import threading
 import time
 import unittest
 
-from rig import (BEGIN, DOMAIN, END, NAME, ON_DEMAND, Edge, access, address, backend, certificate, frame, frame2, listen, make_certificate,
+from rig import (BEGIN, DOMAIN, END, NAME, ON_DEMAND, Edge, access, address, backend, certificate, frame, frame2, limits_reached, listen, make_certificate,
                  name, routes, text)
 
 EXE = sys.argv.pop(1)
@@ -159,6 +159,7 @@ class Memory(unittest.TestCase):
             upstreams[-1].sendall(frame2(4, 0, 0) + frame2(1, 5, 1, b"\x89") + frame2(1, 0, 1, b"\x00\x01x\xff\x80\xff\x03a"))
             self.ordinary.getresponse().read()
         self.expect_shed(upstreams, 100)
+        self.assertEqual(limits_reached(self.edge), {"memory"})
 
     def test_resets_that_the_client_provokes(self):
         """A window that overflows is a stream error, which frees the stream's slot without a RST_STREAM of the client."""

@@ -12,7 +12,7 @@ import threading
 import unittest
 import unittest.mock
 
-from rig import BEGIN, DNS_CLIENT, DOMAIN, END, NAME, RESOLVER, Edge, address, frame, name, text
+from rig import BEGIN, DNS_CLIENT, DOMAIN, END, NAME, RESOLVER, Edge, address, frame, limits_reached, name, text
 
 EXE = sys.argv.pop(1)
 
@@ -210,6 +210,7 @@ class Forwarding(unittest.TestCase):
             for _ in range(9):
                 self.send(client, *[question("a.example")] * 64)
         self.assertEqual(self.send(self.bind("127.0.0.1"), question("b.example")), [])
+        self.assertEqual(limits_reached(self.edge), {"dns_queries"})
 
     def test_the_pods_of_a_namespace_use_one_share(self):
         self.start(clients=[frame(DNS_CLIENT, bytes([127, 0, 0, pod]), text("") + text("shop")) for pod in range(2, 42)])

@@ -86,6 +86,9 @@ enum ingress_frame_kind {
     /* Key: empty. Value: bytes with the valid greetings, of which this proxy sends the first
      * (proto/request-queues.md). Then for each node: u32 IP, u16 port, and u8 is dead. */
     INGRESS_PEERS,
+    /* From the proxy to the agent. Key: empty. Value: for each `enum ingress_limit`, the u64 number
+     * of times that it was reached since the last such frame. */
+    INGRESS_LIMITS_REACHED,
     INGRESS_KINDS_COUNT,
 };
 

@@ -17,6 +17,7 @@ struct api_requests {
     uint32_t open_count, waiting_count; /* Now. The former includes the latter. */
 };
 typedef void (*api_requests_visit)(void *user, const struct api_requests *requests);
+typedef void (*api_limit_visit)(void *user, const char *name, uint64_t reached_count);
 
 struct api_host_ingress {
     /* Drains the ingress proxy before this node leaves the cluster. Calls `done` once, possibly
@@ -30,6 +31,8 @@ struct api_host_ingress {
     int (*check_certificate)(void *context, const char *chain, const char *key,
                              struct error *error);
     void (*each_route)(void *context, api_requests_visit visit, void *user);
+    /* Visits the fixed limits of the proxy and the DNS server. */
+    void (*each_limit)(void *context, api_limit_visit visit, void *user);
 };
 
 #endif
