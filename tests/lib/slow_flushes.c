@@ -1,6 +1,6 @@
-/* Slow disks for tests/release/slowness, which links this file into the binary with --wrap. Every
- * flush takes as many more milliseconds as /etc/shoal/flush-ms says. A slow flush on a process's
- * main thread is noted in /etc/shoal/blocked, with the process's first argument. */
+/* Slow disks for tests/lib/slow_flushes.sh, which links this file into the binary with --wrap.
+ * Every flush takes as many more milliseconds as /etc/shoal/flush-ms says. A slow flush on a
+ * process's main thread is noted in /etc/shoal/blocked, with the process's first argument. */
 #define _GNU_SOURCE
 #include <fcntl.h>
 #include <stdio.h>
