@@ -26,7 +26,7 @@ struct dns_tcp_client {
     struct dns_requester requester;
     uint64_t tenant, heard_ms;
     size_t references; /* Reference count: one for the connection, plus one per pending query. */
-    bool closed;
+    bool closed, must_yield;
     size_t unread_bytes, input_bytes;
     uint8_t input[2 + QUERY_BYTES_MAX];
 };
@@ -139,11 +139,21 @@ void dns_tcp_reply(struct dns_tcp_client *client, struct bytes packet)
     tcp->unread_bytes += write->size_bytes;
 }
 
+/* Returns the size of the current message with its prefix, or of the prefix until that is complete.
+ */
+static size_t expected_bytes(const struct dns_tcp_client *client)
+{
+    return client->input_bytes < 2 ? 2 : 2 + (size_t)(client->input[0] << 8 | client->input[1]);
+}
+
+/* A client can send thousands of queries at once, and libuv reads as long as it fills the buffer.
+ * An empty buffer makes it wait for the next iteration, so each client gets one query in each. */
 static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_buffer)
 {
     struct dns_tcp_client *client = handle->data;
-    *ret_buffer = uv_buf_init((char *)client->input + client->input_bytes,
-                              (unsigned)(sizeof(client->input) - client->input_bytes));
+    const size_t size_bytes = client->must_yield ? 0 : expected_bytes(client) - client->input_bytes;
+    client->must_yield = false;
+    *ret_buffer = uv_buf_init((char *)client->input + client->input_bytes, (unsigned)size_bytes);
 }
 
 static void take_message(struct dns_tcp_client *client, struct bytes message)
@@ -157,28 +167,11 @@ static void take_message(struct dns_tcp_client *client, struct bytes message)
         tcp->on_query(tcp->context, &client->requester, message);
 }
 
-static void take_queries(struct dns_tcp_client *client)
-{
-    size_t at = 0;
-    while (!client->closed && client->input_bytes - at >= 2) {
-        const uint8_t *data = client->input + at;
-        size_t size_bytes = (size_t)(data[0] << 8 | data[1]);
-        if (size_bytes > QUERY_BYTES_MAX) {
-            close_client(client);
-            return;
-        }
-        if (client->input_bytes - at < 2 + size_bytes)
-            break;
-        take_message(client, (struct bytes){data + 2, size_bytes});
-        at += 2 + size_bytes;
-    }
-    client->input_bytes -= at;
-    memmove(client->input, client->input + at, client->input_bytes);
-}
-
 static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
 {
     struct dns_tcp_client *client = stream->data;
+    if (count == 0 || count == UV_ENOBUFS)
+        return;
     if (count < 0) {
         close_client(client);
         return;
@@ -187,9 +180,14 @@ static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
     TAILQ_REMOVE(&client->tcp->clients, client, entry);
     TAILQ_INSERT_TAIL(&client->tcp->clients, client, entry);
     client->input_bytes += (size_t)count;
-    dns_tcp_retain(client);
-    take_queries(client);
-    dns_tcp_release(client);
+    const size_t size_bytes = expected_bytes(client);
+    if (size_bytes > sizeof(client->input)) {
+        close_client(client);
+    } else if (client->input_bytes == size_bytes) {
+        client->input_bytes = 0;
+        client->must_yield = true;
+        take_message(client, (struct bytes){client->input + 2, size_bytes - 2});
+    }
 }
 
 static void on_sweep(uv_timer_t *timer)

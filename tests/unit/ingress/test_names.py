@@ -5,6 +5,7 @@ import ctypes
 import os
 import pathlib
 import random
+import signal
 import socket
 import struct
 import sys
@@ -107,7 +108,7 @@ class Names(unittest.TestCase):
                 client.sendto(os.urandom(size), ("127.0.0.1", self.edge.port))
         with socket.create_connection(("127.0.0.1", self.edge.port), 5) as client:
             client.sendall(b"\xff" * 100)
-            self.assertEqual(client.recv(1), b"")
+            self.assertRaises(ConnectionResetError, client.recv, 1)  # The server has read only the length.
         self.edge.feed(b"\xff" * 100)
         self.edge.connect()
         self.feed_all("a.x.svc.cluster.local")
@@ -180,6 +181,17 @@ class Forwarding(unittest.TestCase):
         self.send(client, *queries)
         self.answer(*self.server.recvfrom(4096))
         self.assertEqual([client.recv(4096)[:4] for _ in queries], [query[:2] + b"\x81\x83" for query in queries])
+
+    def test_pipelined_queries_take_turns_with_other_clients(self):
+        self.start()
+        flood, other = (self.enterContext(socket.create_connection(("127.0.0.1", self.edge.port), 60)) for _ in range(2))
+        self.send(self.bind("127.0.0.1"))
+        self.edge.process.send_signal(signal.SIGSTOP)
+        os.waitpid(self.edge.process.pid, os.WUNTRACED)
+        for link, hosts in (flood, [f"f{i}.example" for i in range(50)]), (other, ["other.example"]):
+            link.sendall(b"".join(struct.pack(">H", len(query)) + query for query in map(question, hosts)))
+        self.edge.process.send_signal(signal.SIGCONT)
+        self.assertIn(b"other", b"".join(self.server.recv(4096) for _ in range(5)).lower())
 
     def test_a_pod_cannot_probe_for_the_id(self):
         self.start()
