@@ -10,10 +10,13 @@
 #include "src/ingress/http/api_dispatch.h"
 #include "src/ingress/http/http_internal.h"
 
-/* Timeout for connecting to a pod, including a TLS handshake. It leaves time to try a second pod
+/* Timeout for connecting to a pod. It leaves time to try a second pod
  * before the client gives up. */
 #define CONNECT_MS 2000
-#define TRIES_MAX  5
+/* The same with a TLS handshake, which a pod that has just started can take seconds for. It is the
+ * default of ingress-nginx. */
+#define CONNECT_TLS_MS 5000
+#define TRIES_MAX      5
 /* For a request that cannot be retried, reuse a connection only if it has been idle for at most
  * this long. The pod may be about to close an older one. */
 #define UNSAFE_IDLE_MS_MAX 1000
@@ -228,7 +231,7 @@ void exchange_connect(struct downstream *client)
         return;
     }
     client->upstream = pod_connect(backends, client->pod, protocol, client->charge, &events);
-    client->deadline_ms = now_ms(client) + CONNECT_MS;
+    client->deadline_ms = now_ms(client) + (protocol.tls ? CONNECT_TLS_MS : CONNECT_MS);
 }
 
 /* Returns false if the request's version has no usable pod. Otherwise the client may be freed. */

@@ -255,6 +255,9 @@ static void on_close(void *user)
     struct call *call = user;
     struct h2_pod *pod = call->pod;
     call->stream = NULL;
+    /* The request may have timed out. Nothing else would end a handshake that the pod ignores. */
+    if (!pod->connected)
+        retire(pod);
     if (--pod->requests_count == 0 && pod->stream != NULL)
         stream_open_charge(pod->stream, pod->idle_account, (struct charge_address){{0}});
     if (call->id == 0 || call->gone)

@@ -62,8 +62,9 @@ class PodTls(unittest.TestCase):
         self.serve(secure, self.send(b"tls"))
         self.serve(plain, self.send(b"plain"))
 
-    def test_grpc_negotiates_http2(self):
+    def test_grpc_negotiates_http2_and_abandons_a_stalled_handshake(self):
         client = self.send(b"h2")
+        self.accept()
         link = self.accept(server_context())
         self.assertEqual(link.selected_alpn_protocol(), "h2")
         received = b""
