@@ -41,7 +41,9 @@ static bool is_origin(struct bytes item)
     if (at == start || !string_has_prefix(at, "://"))
         return false;
     const char *host = at + (string_has_prefix(at, "://*.") ? strlen("://*.") : strlen("://"));
-    at = host + strspn(host, LETTERS DIGITS "-.");
+    at = host + strspn(host, LETTERS DIGITS "-._");
+    if (host[0] == '[' && host[1 + strspn(host + 1, DIGITS "abcdefABCDEF:")] == ']')
+        at = strchr(host, ']') + 1;
     if (at > host && at[0] == ':' && strspn(at + 1, DIGITS) > 0)
         at += 1 + strspn(at + 1, DIGITS);
     return at > host && at == start + item.size_bytes;
@@ -49,7 +51,8 @@ static bool is_origin(struct bytes item)
 
 bool model_cors_is_origins(const char *text)
 {
-    if (strlen(text) > ORIGINS_BYTES_MAX)
+    if (strlen(text) > ORIGINS_BYTES_MAX ||
+        (text[0] != '\0' && text[strspn(text, SEPARATORS)] == '\0'))
         return false;
     for (struct bytes item; (item = take_item(&text)).size_bytes > 0;)
         if (!is_origin(item))
@@ -60,14 +63,13 @@ bool model_cors_is_origins(const char *text)
 bool model_cors_is_names(const char *text)
 {
     const size_t length = strlen(text);
-    return length <= NAMES_BYTES_MAX && strspn(text, LETTERS DIGITS "-_*" SEPARATORS) == length;
+    return length <= NAMES_BYTES_MAX && strspn(text, LETTERS DIGITS "-_.*" SEPARATORS) == length;
 }
 
 bool model_cors_is_age(const char *text)
 {
     const size_t length = strlen(text);
-    return string_equal(text, "-1") ||
-           (length > 0 && length < 11 && strspn(text, DIGITS) == length);
+    return string_equal(text, "-1") || (length < 11 && strspn(text, DIGITS) == length);
 }
 
 /* An empty annotation counts as a missing one, as in ingress-nginx. */

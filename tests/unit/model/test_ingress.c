@@ -96,20 +96,20 @@ START_TEST(cors_has_the_defaults_of_ingress_nginx)
     struct model_ingress plain = decode(NGINX "enable-cors: 'true'");
     struct model_ingress full =
         decode(NGINX "enable-cors: 'true', " NGINX
-                     "cors-allow-origin: 'https://a:1 ,app://*.b, null,', " NGINX
+                     "cors-allow-origin: 'https://a:1 ,app://*.b, null, http://[::1]:2,', " NGINX
                      "cors-allow-methods: GET, " NGINX "cors-allow-headers: \"A,\\nB\\n\", " NGINX
                      "cors-expose-headers: '*', " NGINX "cors-allow-credentials: 'false', " NGINX
                      "cors-max-age: '5'");
     ck_assert_str_eq(off.cors.origins, "");
     ck_assert_str_eq(plain.cors.origins, "*");
-    ck_assert_str_eq(
-        plain.cors.edits,
-        SETS("Allow-Credentials", "true")
-            SETS("Allow-Methods", "GET, PUT, POST, DELETE, PATCH, OPTIONS")
-                SETS("Allow-Headers", "DNT,Keep-Alive,User-Agent,X-Requested-With,If-Modified-"
-                                      "Since,Cache-Control,Content-Type,Range,Authorization")
-                    SETS("Max-Age", "1728000"));
-    ck_assert_str_eq(full.cors.origins, "https://a:1,app://*.b,null,");
+    ck_assert_str_eq(plain.cors.edits,
+                     SETS("Allow-Credentials", "true")
+                         SETS("Allow-Methods", "GET, PUT, POST, DELETE, PATCH, OPTIONS")
+                             SETS("Allow-Headers",
+                                  "DNT,Keep-Alive,User-Agent,X-Requested-With,If-Modified-"
+                                  "Since,Cache-Control,Content-Type,Range,Authorization")
+                                 SETS("Max-Age", "1728000"));
+    ck_assert_str_eq(full.cors.origins, "https://a:1,app://*.b,null,http://[::1]:2,");
     ck_assert_str_eq(full.cors.edits, SETS("Allow-Methods", "GET") SETS("Allow-Headers", "A, B")
                                           SETS("Expose-Headers", "*") SETS("Max-Age", "5"));
     model_ingress_fini(&off);
@@ -118,9 +118,16 @@ START_TEST(cors_has_the_defaults_of_ingress_nginx)
 }
 END_TEST
 
-static const char *const invalid_origins[] = {
-    "a.example",           "https://a.example/", "https://", "https://*",
-    "https://a.*.example", "https://a:",         "://a",     "https://a\\r\\nX: 1"};
+static const char *const invalid_origins[] = {"a.example",
+                                              "https://a.example/",
+                                              "https://",
+                                              "https://*",
+                                              "https://a.*.example",
+                                              "https://a:",
+                                              " ",
+                                              "http://[::1",
+                                              "://a",
+                                              "https://a\\r\\nX: 1"};
 
 /* 0.4.0 may have stored such an Ingress. */
 START_TEST(invalid_cors_annotations_are_rejected_and_allow_nothing_more)

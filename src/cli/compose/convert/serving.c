@@ -1,4 +1,5 @@
 /* Converts the settings for model servers: sources, tokens and autoscaling (docs/adr/0279). */
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
@@ -141,28 +142,31 @@ static void make_canary(struct service *service, const json_t *route, json_t *an
         json_string(buf_text(&text)));
 }
 
-static void put_list(json_t *annotations, const char *key, const json_t *list)
+/* An empty list, or one of variables that are not set, must not stand for the default, which allows
+ * all origins and all common methods. The Ingress's validation checks the items. */
+static void put_cors_lists(struct service *service, const json_t *cors, json_t *annotations,
+                           const struct model_path *path)
 {
-    buf_auto_t text = BUF_INIT;
-    JSON_ARRAY_FOREACH (item, list)
-        buf_printf(&text, "%s%s", text.size_bytes > 0 ? ", " : "", json_text(item));
-    if (text.size_bytes > 0)
-        put(annotations, key, json_string(buf_text(&text)));
+    static const char *const lists[][2] = {{"origins", NGINX "cors-allow-origin"},
+                                           {"methods", NGINX "cors-allow-methods"},
+                                           {"headers", NGINX "cors-allow-headers"},
+                                           {"expose_headers", NGINX "cors-expose-headers"}};
+    for (size_t i = 0; i < ARRAY_LENGTH(lists); i++) {
+        buf_auto_t text = BUF_INIT;
+        JSON_ARRAY_FOREACH (item, field_at(cors, lists[i][0]))
+            buf_printf(&text, "%s%s", text.size_bytes > 0 ? ", " : "", json_text(item));
+        if (text.size_bytes > 0)
+            put(annotations, lists[i][1], json_string(buf_text(&text)));
+        else if (i == 0 || has_key(cors, lists[i][0]))
+            source_error(service->source, MODEL_PATH_KEY(path, lists[i][0]), "must not be empty");
+    }
 }
 
-/* The Ingress's validation checks the values. */
 static void enable_cors(struct service *service, const json_t *cors, json_t *annotations,
                         const struct model_path *path)
 {
     put(annotations, NGINX "enable-cors", json_string("true"));
-    put_list(annotations, NGINX "cors-allow-origin", field_at(cors, "origins"));
-    /* An unset variable must not open the route to all sites, as a missing annotation would. */
-    if (!has_key(annotations, NGINX "cors-allow-origin"))
-        source_error(service->source, MODEL_PATH_KEY(path, "origins"),
-                     "must list an origin, or \"*\" for all");
-    put_list(annotations, NGINX "cors-allow-methods", field_at(cors, "methods"));
-    put_list(annotations, NGINX "cors-allow-headers", field_at(cors, "headers"));
-    put_list(annotations, NGINX "cors-expose-headers", field_at(cors, "expose_headers"));
+    put_cors_lists(service, cors, annotations, path);
     if (json_is_false(field_at(cors, "credentials")))
         put(annotations, NGINX "cors-allow-credentials", json_string("false"));
     if (has_key(cors, "max_age"))

@@ -213,9 +213,9 @@ static const struct spec_field mount[] = {
 static const struct spec_field cors[] = {
     {IS("credentials", BOOLEAN, OPT_OUT), HONORED(NULL, "`false` keeps scripts from reading responses to requests with cookies")},
     {DISTINCT("expose_headers", LIST), HONORED(NULL, "further response headers that scripts may read")},
-    {DISTINCT("headers", LIST), HONORED(NULL, "the request headers that scripts may send; [the default](ingress.md#cors) includes `Authorization` and `Content-Type`")},
+    {DISTINCT("headers", LIST | ZERO), HONORED(NULL, "the request headers that scripts may send; [the default](ingress.md#cors) includes `Authorization` and `Content-Type`")},
     {IS("max_age", DURATION, 0), HONORED(NULL, "how long a browser may cache a preflight response")},
-    {DISTINCT("methods", LIST), HONORED(NULL, "the methods that scripts may use; the default is all common ones")},
+    {DISTINCT("methods", LIST | ZERO), HONORED(NULL, "the methods that scripts may use; the default is all common ones")},
     {DISTINCT("origins", LIST | REQUIRED), HONORED(NULL, "the origins, such as `https://app.example.com`, or `*` for all")},
     {.name = NULL},
 };

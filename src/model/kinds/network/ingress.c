@@ -32,6 +32,11 @@ static bool is_flag(const char *text)
     return STRING_IS_ONE_OF(text, "true", "false");
 }
 
+static bool is_off(const char *text)
+{
+    return string_equal(text, "off");
+}
+
 static bool is_number(const char *text)
 {
     size_t length = strlen(text);
@@ -131,6 +136,8 @@ static const struct {
     {"session-cookie-expires", is_cookie_age, "must be a number of seconds, such as \"3600\""},
     {"session-cookie-samesite", is_same_site, "must be \"None\", \"Lax\" or \"Strict\""},
     {"session-cookie-secure", FLAG},
+    {"proxy-ssl-verify", is_off,
+     "must be \"off\", because the proxy cannot verify the certificates of pods"},
     {"enable-cors", FLAG},
     {"cors-allow-origin", model_cors_is_origins,
      "must be \"*\" or a list of origins without a path, such as \"https://example.com, "
