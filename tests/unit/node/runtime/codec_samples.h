@@ -182,7 +182,6 @@ static void with_samples(int variant, void (*use)(int variant, const struct samp
         .bpf_last = FLAG(2),
         .log_path = "/log",
         .log_bytes_max = 10,
-        .log_bytes_per_s = 11,
         .log_files_max = 1000};
     const struct launch_exec launch_exec = {.pod_id = "id",
                                             .container_name = "name",
