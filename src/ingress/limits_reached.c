@@ -7,8 +7,8 @@
 
 static const struct ingress_limit_info infos[INGRESS_LIMITS_COUNT] = {
     [INGRESS_LIMIT_SLOTS] = {"slots", "IngressLimitReached",
-                             "The ingress proxy dropped connections or requests, because all of "
-                             "its slots were in use. Spread the clients over more nodes"},
+                             "The ingress proxy dropped connections or requests, because too many "
+                             "were open. Spread the clients over more nodes"},
     [INGRESS_LIMIT_MEMORY] =
         {"memory", "IngressLimitReached",
          "The ingress proxy dropped requests, because it had no memory left for them. Look for "
