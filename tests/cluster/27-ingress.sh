@@ -380,11 +380,31 @@ case_a_canary_goes_step_by_step() {
     then_no_shop
 }
 
-# Deploys a version that responds to every request with status 500.
+# Deploys a version that responds to every request with status 500. It needs a real server: the accept queue of nc has two
+# places, and after a burst of requests, the connections that did not fit stay half open for 30 s.
 ingress_broken() {
-    echo_pod | sed 's/101 Switching.*websocket/500 Broken\\r\\nContent-Length: 0\\r\\nConnection: close/; s/exec cat/exit/
-        /^apiVersion: networking/,$d'
-    echo ---
+    cat <<'YAML'
+apiVersion: v1
+kind: Pod
+metadata:
+  name: echo
+  labels: {app: echo}
+  annotations:
+    config: |
+      daemon off; user www-data; pid /tmp/pid; error_log stderr; events {}
+      http {
+        access_log off; keepalive_timeout 0; client_body_temp_path /tmp; proxy_temp_path /tmp; fastcgi_temp_path /tmp;
+        uwsgi_temp_path /tmp; scgi_temp_path /tmp;
+        server { listen 8080; return 500; }
+      }
+spec:
+  terminationGracePeriodSeconds: 1
+  volumes: [{name: config, downwardAPI: {items: [{path: nginx.conf, fieldRef: {fieldPath: "metadata.annotations['config']"}}]}}]
+  containers: [{name: main, image: 'shoal.example/web:1', args: [-c, /config/nginx.conf], volumeMounts: [{name: config, mountPath: /config}]}]
+---
+{apiVersion: v1, kind: Service, metadata: {name: echo}, spec: {selector: {app: echo}, ports: [{port: 8080}]}}
+---
+YAML
     ingress_canary 50 | sed 's/name: canary, port: {name: web}/name: echo, port: {number: 8080}/
         s/^  annotations:/&\n    shoal.dev\/canary-max-errors: "5%"/'
 }
