@@ -126,13 +126,15 @@ host_copy() {
 
 # host_power_on NAME: returns at once. The kernel has NVMe and ext4 built in, so it needs no initramfs. It keeps time with
 # the HPET, because on a busy host it measures the TSC's frequency so badly that its clock can run twice as fast.
+# HOSTS_DISK_BYTES_PER_S, if set, limits its writes.
 host_power_on() {
     local at=$HOSTS_DIR/$1 number=${1#host}
     qemu-system-x86_64 -machine q35,accel=tcg -cpu qemu64,+rdrand,+ssse3,+sse4.1,+sse4.2,+popcnt -smp 1 -m 1024 -nodefaults \
         -no-user-config -display none -daemonize -pidfile "$at.pid" -kernel "$at.kernel" \
         -chardev "file,id=console,path=$at.console,append=on" -serial chardev:console \
         -append "root=/dev/nvme0n1 rootwait rw console=ttyS0 loglevel=4 systemd.hostname=$1 mitigations=off nowatchdog tsc=unstable no_timer_check" \
-        -drive "file=$at.disk,if=none,id=disk,cache=unsafe" -device nvme,drive=disk,serial=root -device virtio-rng-pci \
+        -drive "file=$at.disk,if=none,id=disk,cache=unsafe,throttling.bps-write=${HOSTS_DISK_BYTES_PER_S:-0}" \
+        -device nvme,drive=disk,serial=root -device virtio-rng-pci \
         -netdev "tap,id=net,ifname=tap$number,script=no,downscript=no" \
         -device "virtio-net-pci,netdev=net,mac=52:54:00:00:00:0$number,romfile="
 }
