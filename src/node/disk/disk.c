@@ -2,7 +2,9 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -13,6 +15,8 @@
 #include "disk/salvage.h"
 #include "os/file.h"
 #include "src/node/disk/disk_internal.h"
+
+#define READER_TABLE_BYTES 8192 /* For LMDB's default of 126 readers. */
 
 const char *disk_table_name(enum disk_table table)
 {
@@ -151,6 +155,35 @@ int prepare_directory(const char *directory, struct error *error)
     return 0;
 }
 
+/* Creates what LMDB opens for the path `alias`: a link to the state file, and the reader table. The
+ * table is allocated now, because a full tmpfs would raise SIGBUS later. */
+static bool create_alias(const char *state_path, const char *alias, const char *table_path)
+{
+    char target[PATH_MAX];
+    fd_auto_t fd = open(table_path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    return fd >= 0 && posix_fallocate(fd, 0, READER_TABLE_BYTES) == 0 &&
+           realpath(state_path, target) != NULL && symlink(target, alias) == 0;
+}
+
+/* Every read transaction writes to LMDB's reader table, which is a mapped file beside the path that
+ * LMDB opens. On a busy disk, such a write waits seconds for the file system's journal, and the
+ * event loop would look dead to its peers. No other process uses the table, so it can be in memory.
+ */
+static int open_with_readers_in_memory(struct disk *disk, struct error *error)
+{
+    char directory[] = "/dev/shm/shoal-XXXXXX", alias[64], table_path[64];
+    if (mkdtemp(directory) == NULL)
+        return open_env(disk->path, disk->file_bytes_max, 0, &disk->env, error);
+    TEXT_FORMAT(alias, "%s/" STATE_FILE, directory);
+    TEXT_FORMAT(table_path, "%s/" STATE_LOCK_FILE, directory);
+    const bool is_open = create_alias(disk->path, alias, table_path) &&
+                         open_env(alias, disk->file_bytes_max, 0, &disk->env, &ERROR_INIT) == 0;
+    (void)unlink(alias);
+    (void)unlink(table_path);
+    (void)rmdir(directory);
+    return is_open ? 0 : open_env(disk->path, disk->file_bytes_max, 0, &disk->env, error);
+}
+
 static int open_state(struct disk *disk, const char *directory, struct error *error)
 {
     TEXT_FORMAT(disk->path, "%s/%s", directory, STATE_FILE);
@@ -162,7 +195,7 @@ static int open_state(struct disk *disk, const char *directory, struct error *er
     } else if (state_verify(disk->path, error) != 0) {
         return -1;
     }
-    if (open_env(disk->path, disk->file_bytes_max, 0, &disk->env, error) != 0)
+    if (open_with_readers_in_memory(disk, error) != 0)
         return -1;
     if (open_tables(disk->env, disk->path, false, disk->tables, error) != 0)
         return -1;

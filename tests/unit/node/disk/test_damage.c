@@ -292,10 +292,25 @@ START_TEST(an_interrupted_first_start)
 }
 END_TEST
 
+/* A write to a page of a file that is mapped waits for the journal of its file system. */
+START_TEST(no_file_of_the_directory_is_mapped_for_writing)
+{
+    char line[1024];
+    struct disk *disk = fixture_open();
+    commit_one(disk, DISK_META, "a", "1");
+    FILE *maps = fopen("/proc/self/maps", "re");
+    while (fgets(line, sizeof(line), maps) != NULL)
+        ck_assert_msg(!strstr(line, " rw-s ") || !strstr(line, fixture_path("")), "%s", line);
+    ck_assert_int_eq(fclose(maps), 0);
+    disk_close(disk);
+}
+END_TEST
+
 int main(void)
 {
     TCase *cases = tcase_create("damage");
     tcase_add_test(cases, a_truncated_file);
+    tcase_add_test(cases, no_file_of_the_directory_is_mapped_for_writing);
     tcase_add_test(cases, a_file_of_another_format);
     tcase_add_test(cases, a_page_of_noise_anywhere);
     tcase_add_test(cases, a_flipped_bit_in_the_structure);
