@@ -235,6 +235,19 @@ static void limit_health_check(const struct podspec *podspec, uint64_t image_sta
             start_ms + (uint64_t)probe->failure_threshold * probe->period_ms, UINT32_MAX);
 }
 
+static void limit_restarts(struct podspec *podspec)
+{
+    const char *limit = model_pairs_get(&podspec->spec.annotations, MODEL_ANNOTATION_RESTART_LIMIT);
+    struct runtime_pod *pod = &podspec->pod;
+    if (!is_enabled(podspec, MODEL_ANNOTATION_MAY_COMPLETE) ||
+        pod->restart_policy != RUNTIME_RESTART_ALWAYS)
+        return;
+    pod->restarts_max =
+        limit != NULL ? (uint32_t)min_u64(strtoull(limit, NULL, 10), UINT32_MAX) : 0;
+    pod->restart_policy = limit != NULL && pod->restarts_max == 0 ? RUNTIME_RESTART_NEVER
+                                                                  : RUNTIME_RESTART_ON_FAILURE;
+}
+
 int compose_settings_apply(struct podspec *podspec, const struct compose_task *task,
                            struct error *error)
 {
@@ -248,9 +261,7 @@ int compose_settings_apply(struct podspec *podspec, const struct compose_task *t
     await_ports(podspec, container);
     if (request_copies(podspec, task->data_dir, container, error) < 0)
         return -1;
-    if (is_enabled(podspec, MODEL_ANNOTATION_MAY_COMPLETE) &&
-        podspec->pod.restart_policy == RUNTIME_RESTART_ALWAYS)
-        podspec->pod.restart_policy = RUNTIME_RESTART_ON_FAILURE;
+    limit_restarts(podspec);
     open_devices(podspec, container);
     if (set_ulimits(podspec, container, error) < 0)
         return -1;

@@ -233,6 +233,7 @@ static const struct {
     {"PersistentVolumeClaimStatus", "shoal"},
     {"DaemonSetStatus", "pendingSlots"},
     {"DeploymentStatus", "completedReplicas"},
+    {"DeploymentStatus", "failedReplicas"},
     {"DeploymentStatus", "pendingSlots"},
     {"JobStatus", "attempt"},
     {"JobStatus", "pendingSlots"},

@@ -14,6 +14,7 @@
 #include "model/encoding/json_slice.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
+#include "model/pod/compose_settings.h"
 #include "model/pod/qos.h"
 #include "src/model/admission/pod_security.h"
 #include "src/model/admission/resource_amounts.h"
@@ -138,6 +139,8 @@ static struct model_workload derive_head(struct derivation *decoder,
             string_equal(model_pairs_text(&meta->annotations, MODEL_ANNOTATION_PLACEMENT), "pack"),
         .no_rebalance =
             string_equal(model_pairs_text(&meta->annotations, MODEL_ANNOTATION_REBALANCE), "never"),
+        .makes_room =
+            string_equal(model_pairs_text(&meta->annotations, MODEL_ANNOTATION_MAKE_ROOM), "true"),
     };
 }
 

@@ -136,6 +136,20 @@ START_TEST(a_pod_may_complete_on_request)
 }
 END_TEST
 
+#define LIMITED(limit)                                                                             \
+    POD("\"annotations\":{\"shoal.dev/may-complete\":\"true\",\"shoal.dev/"                        \
+        "restart-limit\":\"" limit "\"},")
+
+START_TEST(restarts_can_be_limited)
+{
+    struct podspec *podspec = translate(_i == 0 ? LIMITED("0") : LIMITED("2"), "");
+    ck_assert_int_eq(podspec->pod.restart_policy,
+                     _i == 0 ? RUNTIME_RESTART_NEVER : RUNTIME_RESTART_ON_FAILURE);
+    ck_assert_uint_eq(podspec->pod.restarts_max, _i == 0 ? 0 : 2);
+    podspec_free(podspec);
+}
+END_TEST
+
 #define TEMPLATES                                                                                  \
     "\"annotations\":{\"shoal.dev/expand-templates\":\"true\","                                    \
     "\"shoal.dev/hostname-template\":\"{{.Service.Name}}-{{ .Task.Slot }}\"},"
@@ -255,6 +269,7 @@ int main(void)
     tcase_add_loop_test(tcase, only_the_health_check_of_a_compose_service_is_exhausted, 0, 3);
     tcase_add_test(tcase, only_unmounted_volumes_of_compose_services_cause_a_warning);
     tcase_add_loop_test(tcase, a_pod_may_complete_on_request, 0, 2);
+    tcase_add_loop_test(tcase, restarts_can_be_limited, 0, 2);
     tcase_add_loop_test(tcase, templates_are_expanded_on_request, 0, 2);
     tcase_add_test(tcase, a_high_ulimit_requires_a_capability);
     tcase_add_test(tcase, only_marked_host_paths_become_devices);

@@ -61,6 +61,9 @@ struct pod_info {
     const struct pod_info *next; /* Only in `slot_assignments.pods`. */
 };
 
+/* How a replica that is not started again has ended (workload/exits.c). */
+enum slot_exit { SLOT_EXIT_NONE, SLOT_EXIT_SUCCEEDED, SLOT_EXIT_FAILED };
+
 /* A summary of one slot's valid assignments. Here, a pod also counts as available if it has
  * finished and keeps its slot. */
 struct slot_assignments {
@@ -81,6 +84,7 @@ struct slot_assignments {
     bool available;   /* Some pod, of any template, is available. */
     bool updated;     /* A pod of the current template is available. */
     bool scaled_down; /* The plan does not use the slot. It appears vacant, and is never filled. */
+    enum slot_exit exit; /* Set only if the slot has no pod of the current template. */
     struct slot_outcome outcome;
 };
 
@@ -92,6 +96,7 @@ struct pod_counts {
     uint32_t updated;   /* Active pods that run the current template. */
     /* Succeeded pods of the current template, unless the workload runs to completion. */
     uint32_t completed;
+    uint32_t failed; /* Slots with SLOT_EXIT_FAILED. */
     /* Container restarts in active pods; only for run-to-completion workloads. */
     uint32_t restarts;
 };

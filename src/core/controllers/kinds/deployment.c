@@ -30,6 +30,10 @@ static struct slot_action planned_action(const struct workload_view *workload, u
         else
             action.new_template = hash;
     }
+    /* The old pod may have stopped to make room for the new one, or exited for good. */
+    if (workload->spec->has_restart_limit ||
+        (workload->spec->makes_room && action.new_template != 0))
+        action.recreates_old = false;
     return action;
 }
 
@@ -58,7 +62,9 @@ static boot_ms_t decide(const struct workload_view *workload, struct slot_action
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         actions[i].surges =
             actions[i].old_template != 0 && actions[i].new_template != 0 && !is_surge_taken;
-        actions[i].waits = spec->strategy.recreate && old_pods_remain;
+        if (workload->slots[i].exit != SLOT_EXIT_NONE)
+            actions[i].idle = "its container has exited, and is not restarted";
+        actions[i].waits = actions[i].idle != NULL || (spec->strategy.recreate && old_pods_remain);
     }
     return BOOT_MS_NEVER;
 }
@@ -148,6 +154,8 @@ static void status(const struct workload_view *workload, json_t *status)
                             json_integer((json_int_t)(expected - pods->available)));
     if (pods->completed > 0)
         json_object_set_new(status, "completedReplicas", json_integer(completed));
+    if (pods->failed > 0)
+        json_object_set_new(status, "failedReplicas", json_integer(pods->failed));
     /* The API turns this field into the revision annotation. */
     if (workload->rollout.is_recorded || workload->adopted.revision != 0)
         json_object_set_new(status, "revision",

@@ -76,7 +76,8 @@ static bool slot_needs_pod(const struct pending_pass *pass, uint32_t ordinal)
     const struct controller *controller = pass->workload->controller;
     const struct slot_action *action = &pass->actions[ordinal];
     return controller_wants(controller, pass->workload->spec, ordinal) &&
-           !(controller->runs_to_completion && action->idle != NULL);
+           !(controller->runs_to_completion && action->idle != NULL) &&
+           pass->slots[ordinal].exit == SLOT_EXIT_NONE;
 }
 
 static bool is_needed(const struct pending_pass *pass, const struct model_mirror *mirror)

@@ -235,7 +235,8 @@ static bool is_settled(const struct control_workload *workload,
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         bool vacant = assignments[i].scaled_down ||
                       (assignments[i].count == 0 &&
-                       !controller_wants(workload->controller, workload->spec, i));
+                       (assignments[i].exit != SLOT_EXIT_NONE ||
+                        !controller_wants(workload->controller, workload->spec, i)));
         if (!vacant &&
             (assignments[i].count != 1 || !assignments[i].current || assignments[i].best.moves))
             return false;

@@ -5,6 +5,7 @@
 #include "src/core/controllers/lifecycle/lifecycle.h"
 #include "src/core/controllers/pods/unreachable.h"
 #include "src/core/controllers/reconcile/reconcile.h"
+#include "src/core/controllers/scheduling/scheduling.h"
 #include "src/core/controllers/state/assignment_order.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/pods.h"
@@ -15,7 +16,7 @@
 /* A standalone Pod is down while it restarts. Edits within this time cause a single restart, and
  * the client that made them can still read and update the running pod. */
 #define EDIT_DELAY_MS 1000
-/* How long a replacement looks for other capacity before a failing old pod makes room for it. */
+/* How long a replacement looks for other capacity before an old pod makes room for it. */
 #define MAKE_ROOM_MS 1000
 /* Retry delay if an adopted Pod cannot be deleted, such as when this node's clock is ahead. */
 #define DELETE_RETRY_MS 1000
@@ -58,21 +59,37 @@ static bool is_duplicate_pod(const struct surplus_check *check, const struct pod
     return false;
 }
 
-/* Returns true if an old pod that is not Ready should stop early, because it may hold the only port
- * or device that its replacement could use. A pod that was created after the edit stays: it found
- * room, so room is not what the replacement lacks. */
+/* Returns true if the queue has no place for the replacement, and will get one only from `own`. A
+ * terminating sibling is about to free a place too. */
+static bool holds_only_place(const struct surplus_check *check, const struct pod_info *own,
+                             const struct vacancy *vacancy)
+{
+    const struct slot_assignments *slots = check->slot - check->ordinal;
+    for (uint32_t i = 0; i < check->workload->slots_count; i++)
+        if (slots[i].count > slots[i].running)
+            return false;
+    return vacancy->room_boot_ms == BOOT_MS_NEVER &&
+           preemption_is_only_obstacle(check->ctx, check->workload, check->ordinal, own->pod_uid);
+}
+
+/* Returns true if an old pod should stop before its replacement starts, because it may hold the
+ * only port or device that the replacement could use. A pod that serves does that only with
+ * MODEL_ANNOTATION_MAKE_ROOM, and only if it is certain to help. A pod that was created after the
+ * edit stays: it found room, so room is not what the replacement lacks. */
 static bool blocks_replacement(const struct surplus_check *check, const struct pod_info *own)
 {
     const struct reconcile_context *ctx = check->ctx;
     struct control_workload *workload = check->workload;
     const struct vacancy *vacancy = vacancy_find(workload, check->ordinal, workload->template_hash);
-    if (own->template_hash != check->action->old_template || own->ready || check->slot->available ||
-        vacancy == NULL || !vacancy_is_due(vacancy) || workload->spec->paused ||
-        own->created_wall_ms > workload->written_wall_ms)
+    const bool serves = own->ready || check->slot->available;
+    if (own->template_hash != check->action->old_template ||
+        (serves && !workload->spec->makes_room) || vacancy == NULL || !vacancy_is_due(vacancy) ||
+        workload->spec->paused || own->created_wall_ms > workload->written_wall_ms)
         return false;
     const struct control_member *self = member_of(ctx->view, own->node);
     return self != NULL && place_eligible(workload->spec, self->record) == PLACE_ELIGIBLE &&
-           workload_reached_or_schedule(ctx, workload, vacancy->since_boot_ms + MAKE_ROOM_MS);
+           workload_reached_or_schedule(ctx, workload, vacancy->since_boot_ms + MAKE_ROOM_MS) &&
+           (!serves || holds_only_place(check, own, vacancy));
 }
 
 /* Returns true if the slot no longer has the pod's template, or needs the pod's resources. */

@@ -316,6 +316,27 @@ static bool choose_victims(struct preemptor *preemptor, const struct control_mem
                                 ret_cost);
 }
 
+bool preemption_is_only_obstacle(const struct reconcile_context *ctx,
+                                 const struct control_workload *workload, uint32_t ordinal,
+                                 const uint8_t old_uid[static 16])
+{
+    const struct control_member *self = member_of(ctx->view, ctx->control->config.node);
+    preemptor_auto_t preemptor = preemptor_of(ctx, workload, workload->spec, ordinal, NULL);
+    uint64_t capacity[PLACE_AMOUNTS_MAX] = {0};
+    struct place_cost cost;
+    STORE_NODE_PODS_FOREACH (assignment, ctx->view->store, self->node)
+        add_occupant(&preemptor, assignment);
+    if (mark_obstacles(&preemptor, self) == OBSTACLE_ELSEWHERE)
+        return false;
+    for (size_t i = 0; i < preemptor.count; i++)
+        preemptor.occupants[i].priority =
+            memcmp(preemptor.occupants[i].pod_uid, old_uid, 16) == 0 ? INT32_MIN : INT32_MAX;
+    place_amounts_of(&preemptor.need, &self->record->capacity, capacity);
+    return place_choose_victims(&preemptor.need, capacity, preemptor.occupants, preemptor.count,
+                                &cost) &&
+           cost.count == 1;
+}
+
 /* Returns true if the node is under pressure, or reserved for a higher priority. */
 static bool is_off_limits(const struct preemptor *preemptor, uint64_t node)
 {

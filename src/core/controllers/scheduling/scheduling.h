@@ -69,6 +69,11 @@ void priorities_changed(struct control *control, boot_ms_t boot_ms);
 bool preempt_for(const struct reconcile_context *ctx, struct control_workload *workload,
                  const struct version *version, struct candidates *candidates, uint32_t ordinal,
                  boot_ms_t since_boot_ms);
+/* Returns true if the slot's pod of the current template would fit on this node without the local
+ * pod `old_uid`, but not beside it. O(pods of this node). */
+bool preemption_is_only_obstacle(const struct reconcile_context *ctx,
+                                 const struct control_workload *workload, uint32_t ordinal,
+                                 const uint8_t old_uid[static 16]);
 /* Returns true if all of a gang's vacancies would fit on the nodes of `demand` without the pods of
  * lower priority. O(assignments). */
 bool preemption_would_fit(const struct reconcile_context *ctx,

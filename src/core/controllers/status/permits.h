@@ -4,7 +4,8 @@
  * - A permit records which node may start a run-once slot's pod, whether it has, and how the pod
  * finished. Only the permit's holder writes it.
  * - A verdict records that the cluster has given up on a slot's pod on an unreachable node. Any
- *   node may write it. */
+ *   node may write it. For a Deployment, it can instead record that the slot's pod has exited for
+ *   good, with the Deployment's generation as its `step` (workload/exits.c). */
 #ifndef SHOAL_CONTROLLERS_STATUS_PERMITS_H
 #define SHOAL_CONTROLLERS_STATUS_PERMITS_H
 

@@ -222,6 +222,7 @@ void workload_view_init(const struct control *control, const struct control_view
     for (uint32_t i = 0; i < workload->slots_count; i++)
         ret_view->slots[ret_view->first + i].scaled_down = !workload_has_slot(workload, i);
     run_show(workload, ret_view);
+    exits_show(view->store, workload, ret_view);
     adopted_show(control, view, workload, ret_view);
 }
 

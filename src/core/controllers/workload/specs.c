@@ -95,6 +95,7 @@ static enum silence_action action_on_silence(const struct control_workload *work
     if (workload->runs_once)
         return SILENCE_FAIL;
     const bool is_task = workload->controller->runs_to_completion ||
+                         workload->spec->never_restarts ||
                          (workload->controller->standalone &&
                           workload->spec->restart_policy == MODEL_RESTART_ON_FAILURE);
     return is_task || workload->has_leased_name ? SILENCE_RESTART : SILENCE_START_SPARE;

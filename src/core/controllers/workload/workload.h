@@ -19,6 +19,17 @@ bool pod_must_leave_node(const struct control_view *view, const struct control_w
                          const struct model_workload *spec, uint64_t node,
                          const uint8_t pod_uid[static 16]);
 
+/* ---- exits.c */
+/* Returns how a pod of this template and state has ended its slot, if it has. */
+enum slot_exit exit_of_pod(const struct model_workload *spec, uint64_t template_hash,
+                           enum wire_assignment_state state);
+/* Returns what the slot's verdict records for this metadata.generation. O(log objects). */
+enum slot_exit exit_recorded(const struct store *store, const struct control_workload *workload,
+                             uint32_t ordinal, uint64_t generation);
+/* Sets `exit` in the view's slots, and counts them. */
+void exits_show(const struct store *store, const struct control_workload *workload,
+                struct workload_view *view);
+
 /* ---- node_death_backoff.c */
 /* Returns how many nodes in a row died soon after starting a pod of the current template. */
 uint32_t deaths_known(const struct control_workload *workload, boot_ms_t now_boot_ms);

@@ -6,11 +6,15 @@
 #include "model/admission/pod_security.h"
 #include "model/encoding/json_search.h"
 #include "model/object/owner.h"
+#include "model/pod/compose_settings.h"
 #include "src/core/step/core_internal.h"
 #include "store/quarantine.h"
 #include "store/schemas.h"
 
 static const struct core_feature features[] = {
+    {.name = "a limit on restarts, such as `restart: \"no\"`,",
+     .schema = 14,
+     .text = "\"" MODEL_ANNOTATION_RESTART_LIMIT "\""},
     {.schema = 0},
 };
 

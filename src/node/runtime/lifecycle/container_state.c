@@ -246,9 +246,12 @@ static bool runs_again(const struct managed_container *container)
         return false;
     if (spec->sidecar)
         return !managed_pod_main_finished(pod);
+    const struct container_record *record = container_record(container);
+    const bool has_restarts_left =
+        pod->spec.restarts_max == 0 || record->restart_count < pod->spec.restarts_max;
     return resize_needs_restart(container) ||
-           decide_restart(pod->spec.restart_policy, spec->init_container,
-                          container_record(container)->last.exit_code);
+           (has_restarts_left &&
+            decide_restart(pod->spec.restart_policy, spec->init_container, record->last.exit_code));
 }
 
 void container_finished(struct managed_container *container, uint32_t epoch, bool had_oom_kills,

@@ -11,7 +11,7 @@ foreach name : ['acks', 'admission', 'adoption', 'autoscaler', 'backups', 'bad_p
       dependencies: [step_dep, check_dep]), suite: 'unit', timeout: 180)
 endforeach
 step_silence_rig = static_library('step_silence_rig', 'silence_rig.c', link_with: step_test_lib, dependencies: [step_dep, check_dep])
-foreach name : ['flapping', 'restarts', 'silence', 'temporary']
+foreach name : ['exits', 'flapping', 'restarts', 'silence', 'temporary']
   test('core/step/' + name, executable('test_step_' + name, 'test_' + name + '.c', link_with: step_silence_rig,
       dependencies: [step_dep, check_dep]), suite: 'unit', timeout: 180)
 endforeach

@@ -143,7 +143,10 @@ struct model_workload {
     bool has_data;      /* Has volumes with data, such as emptyDir or hostPath. */
     bool packs;         /* Fill one node before using the next. */
     bool no_rebalance;  /* Never move pods only to balance load. */
-    bool best_effort;   /* The pods have the QoS class BestEffort. */
+    /* A Deployment's settings of model/pod/compose_settings.h. A limit implies `may_complete`, and
+     * `never_restarts` is a limit of 0. */
+    bool may_complete, has_restart_limit, never_restarts, makes_room;
+    bool best_effort; /* The pods have the QoS class BestEffort. */
     bool host_network;
     bool user_namespace; /* hostUsers: false */
     model_privileges_t privileges;

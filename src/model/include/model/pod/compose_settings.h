@@ -20,6 +20,13 @@
 /* With "true", a Deployment's pod is not restarted after it exits with 0. It keeps its slot, and
  * counts in `status.completedReplicas`. */
 #define MODEL_ANNOTATION_MAY_COMPLETE "shoal.dev/may-complete"
+/* How often such a pod is restarted after a failure. It then fails, is not replaced, and counts in
+ * `status.failedReplicas`. With "0", it also waits for a silent node, as the pod of a Job does. */
+#define MODEL_ANNOTATION_RESTART_LIMIT "shoal.dev/restart-limit"
+
+/* On a Deployment. With "true", an old pod stops before its replacement starts if nothing else
+ * keeps the replacement from fitting. */
+#define MODEL_ANNOTATION_MAKE_ROOM "shoal.dev/make-room"
 
 /* With "true", Swarm's templates (task_template.h) are expanded in the values of variables. */
 #define MODEL_ANNOTATION_EXPAND_TEMPLATES "shoal.dev/expand-templates"

@@ -399,6 +399,7 @@ struct runtime_pod {
     bool has_fs_group;
     uint32_t fs_group; /* Owns the pod's volumes; containers join this group. */
     enum runtime_restart_policy restart_policy;
+    uint32_t restarts_max; /* How often that policy restarts each container; 0 for no limit. */
     /* Grace period for stops that the runtime initiates, such as after a failed liveness probe. 0
      * sends SIGKILL immediately. */
     uint32_t grace_ms;
