@@ -21,6 +21,10 @@ static int pod_exec_open(void *context, const uint8_t pod_uid[static 16],
         .container = options->container,
         .argv = options->argv,
         .argv_count = options->argv_count,
+        .user = options->user,
+        .cwd = options->cwd,
+        .env = options->env,
+        .env_count = options->env_count,
         .terminal = options->terminal,
     };
     const struct runtime_exec_callbacks passed = {

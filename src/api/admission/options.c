@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "src/api/admission/admit.h"
+#include "src/api/streams/exec.h"
 
 static void add_text(const struct api_request *request, const char *name, json_t *options)
 {
@@ -17,13 +18,13 @@ static void add_text(const struct api_request *request, const char *name, json_t
 }
 
 /* Adds all values of a parameter as a list. */
-static void add_list(const struct api_request *request, const char *name, bool is_numeric,
-                     json_t *options)
+static void add_list(const struct api_request *request, const char *parameter, const char *name,
+                     bool is_numeric, json_t *options)
 {
     json_auto_t *list = json_array();
     for (size_t i = 0; i < request->queries_count; i++) {
         const char *value = request->queries[i].value;
-        if (string_equal(request->queries[i].name, name))
+        if (string_equal(request->queries[i].name, parameter))
             json_array_append_new(list, is_numeric ? json_integer(strtol(value, NULL, 10))
                                                    : json_string(value));
     }
@@ -84,8 +85,9 @@ json_t *admit_connect_options(const struct api_request *request, const char *kin
     add_text(request, "container", options);
     /* `shoal cp` and `shoal image build` ignore the command, so it must not admit them. */
     if (request_query(request, "copy") == NULL && !string_equal(request->url.subresource, "build"))
-        add_list(request, "command", false, options);
-    add_list(request, "ports", true, options);
+        add_list(request, exec_has_settings(request) ? "run" : "command", "command", false,
+                 options);
+    add_list(request, "ports", "ports", true, options);
     return options;
 }
 

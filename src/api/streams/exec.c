@@ -147,12 +147,21 @@ void exec_receive(struct exec_session *session, enum exec_channel channel, struc
 
 /* ---- Starting a session */
 
+/* Returns the name of the parameter whose values become `argv`. */
+static const char *argv_parameter(const struct api_request *request, enum api_exec_kind kind)
+{
+    if (kind != API_EXEC_RUN)
+        return "path";
+    return exec_has_settings(request) ? "run" : "command";
+}
+
 void exec_begin(struct exec_session *session)
 {
     const struct api_host *host = host_of(session);
     const struct api_request *request = session->request;
     struct error error = ERROR_INIT;
     MEM_AUTO const char **argv = MEM_NEW_ARRAY(const char *, request->queries_count + 1);
+    MEM_AUTO const char **env = MEM_NEW_ARRAY(const char *, request->queries_count + 1);
     const struct api_exec_callbacks callbacks = {
         .user = session,
         .on_output = on_output,
@@ -167,7 +176,9 @@ void exec_begin(struct exec_session *session)
         .terminal = request_flag(request, "tty"),
         .cluster_wide = request_flag(request, "clusterWide"),
     };
-    const char *words = session->kind == API_EXEC_RUN ? "command" : "path";
+    if (session->kind == API_EXEC_RUN && exec_has_settings(request))
+        exec_read_settings(request, env, &options);
+    const char *words = argv_parameter(request, session->kind);
     for (size_t i = 0; i < request->queries_count && session->kind != API_EXEC_ATTACH; i++)
         if (string_equal(request->queries[i].name, words))
             argv[options.argv_count++] = request->queries[i].value;
@@ -211,7 +222,7 @@ void exec_serve(struct api_request *request, const struct wire_assignment *assig
         return;
     }
     if (kind != API_EXEC_ATTACH && kind != API_EXEC_BUILD &&
-        request_query(request, kind == API_EXEC_RUN ? "command" : "path") == NULL) {
+        request_query(request, argv_parameter(request, kind)) == NULL) {
         respond_failure(request, 400, "BadRequest", NULL,
                         kind == API_EXEC_RUN ? "a command is required"
                                              : "a path to copy is required");
@@ -248,7 +259,8 @@ static void serve_exec(struct api_request *request, const struct wire_assignment
 
 void exec_handle(struct api_request *request, const struct resource_path *path)
 {
-    target_route(request, path, "exec", "no command can run in it", serve_exec);
+    if (!exec_has_settings(request) || exec_allows_settings(request))
+        target_route(request, path, "exec", "no command can run in it", serve_exec);
 }
 
 static void serve_attach(struct api_request *request, const struct wire_assignment *assignment)

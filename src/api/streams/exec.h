@@ -51,4 +51,12 @@ void exec_spdy(struct exec_session *session);
 void exec_serve(struct api_request *request, const struct wire_assignment *assignment,
                 enum api_exec_kind kind);
 
+/* ---- exec_settings.c */
+bool exec_has_settings(const struct api_request *request);
+/* Returns false after responding if the settings are invalid, or the user may not choose them. */
+bool exec_allows_settings(struct api_request *request);
+/* The options borrow from the request and from `env`, which has room for all its parameters. */
+void exec_read_settings(const struct api_request *request, const char **env,
+                        struct api_exec_options *options);
+
 #endif

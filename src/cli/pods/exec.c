@@ -8,6 +8,13 @@ static const struct cli_option options[] = {
     {.name = "stdin", .letter = 'i', .help = "Pass stdin to the container"},
     {.name = "tty", .letter = 't', .help = "Allocate a TTY for the command"},
     {.name = "no-tty", .letter = 'T', .help = "Allocate no TTY for a service, even on a terminal"},
+    {.name = "user", .letter = 'u', .value = "USER[:GROUP]", .help = "User of the command"},
+    {.name = "workdir", .letter = 'w', .value = "DIR", .help = "Working directory of the command"},
+    {.name = "env",
+     .letter = 'e',
+     .value = "NAME[=VALUE]",
+     .help = "Set a variable; without =VALUE, taken from the environment",
+     .repeatable = true},
     {.name = NULL},
 };
 
@@ -25,7 +32,9 @@ const struct cli_command command_exec = {
     .summary = "Execute a command in a container",
     .description = "Exits with the command's exit code. Any agent can reach any pod. As in "
                    "Compose, the command\n"
-                   "for a service gets stdin, and a TTY if it runs on a terminal.",
+                   "for a service gets stdin, and a TTY if it runs on a terminal. --user, "
+                   "--workdir and --env also need\n"
+                   "the permission to create pods.",
     .examples = "shoal exec web sh                             # in a project's directory\n"
                 "shoal exec -it web-0 sh                       # a shell\n"
                 "shoal exec deployment/web cat /etc/hosts\n"

@@ -323,6 +323,26 @@ int session_call(struct cli *cli, struct client *client, const char *path, FILE 
                : error_set(error, ERROR_UNAVAILABLE, "lost the connection to the node");
 }
 
+/* Appends the command and the settings of `shoal exec`. With settings, the command is sent as
+ * "run", so that a node that would ignore them rejects the request. */
+static void append_command(const struct cli *cli, const struct cli_arguments *arguments,
+                           struct buf *path)
+{
+    const size_t plain_bytes = path->size_bytes;
+    percent_append(path, "&user=", cli_value(arguments, "user"));
+    percent_append(path, "&workdir=", cli_value(arguments, "workdir"));
+    for (size_t i = 0; i < cli_values_count(arguments, "env"); i++) {
+        const char *text = cli_value_at(arguments, "env", i);
+        const char *inherited = strchr(text, '=') == NULL ? cli->io.environment(text) : NULL;
+        if (inherited != NULL || strchr(text, '=') != NULL)
+            percent_append(path, "&env=", text);
+        percent_append(path, "%3D", inherited);
+    }
+    const char *key = path->size_bytes > plain_bytes ? "&run=" : "&command=";
+    for (size_t i = 1; i < cli_operands_count(arguments); i++)
+        percent_append(path, key, cli_operand(arguments, i));
+}
+
 int session_command(struct cli *cli, const struct cli_arguments *arguments, const char *verb)
 {
     struct error error = ERROR_INIT;
@@ -338,8 +358,8 @@ int session_command(struct cli *cli, const struct cli_arguments *arguments, cons
     if (result == 0) {
         session_path(resource_namespace(arguments), buf_text(&pod), verb, input, terminal,
                      cli_value(arguments, "container"), &path);
-        for (size_t i = 1; i < cli_operands_count(arguments); i++)
-            percent_append(&path, "&command=", cli_operand(arguments, i));
+        if (string_equal(verb, "exec"))
+            append_command(cli, arguments, &path);
         result = session_run(cli, client, buf_text(&path), input, terminal, &code, &error);
     }
     if (result < 0)

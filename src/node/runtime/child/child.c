@@ -274,7 +274,8 @@ void child_container(const struct launch_container *launch, const struct child_f
     if (begin(&launch->cgroups, fds, &failure) < 0 ||
         setup_oom_score(container->oom_score_adj, &failure) < 0 ||
         enter_pod(launch, fds->target_pidfd, &binds, &failure) < 0 ||
-        create_root(launch, fds, &binds, &failure) < 0 || setup_cwd(container->cwd, &failure) < 0 ||
+        create_root(launch, fds, &binds, &failure) < 0 ||
+        setup_cwd(container->cwd, true, &failure) < 0 ||
         freeze_root(container->read_only_rootfs, &failure) < 0 ||
         hooks_run(&hooks, RUNTIME_HOOK_START_CONTAINER, &failure) < 0 ||
         (fds->channel_fd >= 0 ? set_streams(container, fds, &failure) : set_stdio(fds, &failure)) <
@@ -319,7 +320,7 @@ void child_exec(const struct launch_exec *launch, const struct child_fds *fds)
     if ((launch->streams.wanted ? setup_streams(fds->channel_fd, &launch->streams, &failure)
                                 : set_stdio(fds, &failure)) < 0)
         exit_with_failure(fds->error_fd, &failure);
-    if (setup_cwd(launch->container.cwd, &failure) < 0 ||
+    if (setup_cwd(launch->container.cwd, false, &failure) < 0 ||
         confine(&launch->container, &confinement, fds, &identity, &failure) < 0)
         exit_with_failure(fds->error_fd, &failure);
     if (launch->copy_out != NULL || launch->copy_in != NULL)

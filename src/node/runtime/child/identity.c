@@ -125,13 +125,13 @@ int setup_keyring(const char *pod_id, struct step_failure *failure)
     return 0;
 }
 
-int setup_cwd(const char *cwd, struct step_failure *failure)
+int setup_cwd(const char *cwd, bool creates, struct step_failure *failure)
 {
     char real[4096];
     if (cwd == NULL)
         cwd = "/";
     int root_fd = open("/", O_PATH | O_DIRECTORY | O_CLOEXEC);
-    int fd = root_fd < 0 ? -1 : root_open_dir(root_fd, cwd, false);
+    int fd = root_fd < 0 ? -1 : (creates ? root_open_dir : root_open)(root_fd, cwd, false);
     if (fd < 0 && errno == EROFS)
         errno = ENOENT; /* A read-only volume lacks the directory; report it as missing. */
     if (fd < 0 || fchdir(fd) < 0)

@@ -54,7 +54,7 @@ int setup_user(const struct runtime_container *container, struct passwd_identity
                struct step_failure *failure);
 int setup_limits(const struct runtime_container *container, struct step_failure *failure);
 int setup_keyring(const char *pod_id, struct step_failure *failure);
-int setup_cwd(const char *cwd, struct step_failure *failure);
+int setup_cwd(const char *cwd, bool creates, struct step_failure *failure);
 int setup_seccomp(const uint8_t *bpf, size_t bpf_bytes, struct step_failure *failure);
 int setup_identity(const struct passwd_identity *identity, uint64_t caps_mask, bool no_new_privs,
                    struct step_failure *failure);

@@ -37,6 +37,11 @@ void action_free(struct action_run *run)
     for (size_t i = 0; i < run->session_action.argv_count; i++)
         mem_free((char *)(uintptr_t)run->session_action.argv[i]);
     mem_free((void *)(uintptr_t)run->session_action.argv);
+    for (size_t i = 0; i < run->settings.env_count; i++)
+        mem_free(run->settings.env[i]);
+    mem_free(run->settings.env);
+    mem_free(run->settings.user);
+    mem_free(run->settings.cwd);
     LIST_REMOVE(run, in_runtime);
     mem_free(run);
 }
@@ -159,6 +164,18 @@ static struct action_run *new_run(struct managed_container *container, const cha
 /* Placeholder argv[0] for file copies, which run no program. */
 static const char no_program[] = "copy";
 
+static struct session_settings copy_settings(const struct runtime_exec_options *options)
+{
+    struct session_settings settings = {
+        .user = options->user != NULL ? mem_strdup(options->user) : NULL,
+        .cwd = options->cwd != NULL ? mem_strdup(options->cwd) : NULL,
+        .env = MEM_NEW_ARRAY(char *, options->env_count + 1),
+        .env_count = options->env_count};
+    for (size_t i = 0; i < options->env_count; i++)
+        settings.env[i] = mem_strdup(options->env[i]);
+    return settings;
+}
+
 struct action_run *action_start_session(struct managed_container *container,
                                         const struct runtime_exec_options *options, int channel_fd,
                                         action_done_fn *done, void *user)
@@ -173,6 +190,7 @@ struct action_run *action_start_session(struct managed_container *container,
     run->session_action = (struct runtime_action){
         .kind = RUNTIME_ACTION_EXEC, .argv = argv, .argv_count = options->argv_count + before};
     run->action = &run->session_action;
+    run->settings = copy_settings(options);
     run->copy = options->copy;
     run->streams = (struct launch_streams){.wanted = true,
                                            .terminal = options->terminal,

@@ -10,6 +10,13 @@
 
 struct socket_run;
 
+/* What a session replaces of its container's settings. It owns the strings, which may be NULL. */
+struct session_settings {
+    char *user, *cwd;
+    char **env; /* "NAME=VALUE" */
+    size_t env_count;
+};
+
 struct action_run {
     LIST_ENTRY(action_run) in_runtime;
     struct managed_container *container;
@@ -31,6 +38,7 @@ struct action_run {
     struct launch_streams streams;
     /* For exec sessions, the target of `action`. Owns its argv. */
     struct runtime_action session_action;
+    struct session_settings settings;
     /* For exec sessions, the shim's end of the socket, until it is sent. Otherwise -1. */
     int channel_fd;
 };

@@ -1,5 +1,8 @@
 /* The worker job that builds an exec's launch spec, including its seccomp filter and cgroup. */
+#include <string.h>
+
 #include "base/memory.h"
+#include "base/text.h"
 #include "src/node/runtime/codecs.h"
 #include "src/node/runtime/exec/action_internal.h"
 #include "src/node/runtime/launch/launch_build.h"
@@ -10,6 +13,7 @@ struct exec_job {
     const struct managed_pod *pod;
     struct runtime_container container; /* A shallow copy. */
     const struct runtime_action *action;
+    struct session_settings settings; /* Borrowed from `run`. */
     const char *what;
     uint32_t attempt;
     uint32_t timeout_ms;
@@ -19,6 +23,36 @@ struct exec_job {
     struct error error;
     bool failed;
 };
+
+/* `must_not_be_root` and the container's capabilities still apply to another user. */
+static void apply_settings(const struct session_settings *settings, struct arena *arena,
+                           struct runtime_container *container)
+{
+    if (settings->user != NULL) {
+        container->user = settings->user;
+        container->run_as_uid = container->run_as_gid = RUNTIME_ID_UNSET;
+    }
+    if (settings->cwd != NULL)
+        container->cwd = settings->cwd;
+    if (settings->env_count == 0)
+        return;
+    struct runtime_env *env =
+        ARENA_NEW_ARRAY(arena, struct runtime_env, container->env_count + settings->env_count);
+    for (size_t i = 0; i < container->env_count; i++)
+        env[i] = container->env[i];
+    container->env = env;
+    for (size_t i = 0; i < settings->env_count; i++) {
+        const size_t length = strcspn(settings->env[i], "=");
+        char *name = ARENA_NEW_ARRAY(arena, char, length + 1);
+        memcpy(name, settings->env[i], length);
+        name[length] = '\0';
+        size_t at = 0;
+        while (at < container->env_count && !string_equal(env[at].name, name))
+            at++;
+        env[at] = (struct runtime_env){.name = name, .value = settings->env[i] + length + 1};
+        container->env_count += at == container->env_count;
+    }
+}
 
 static void run_exec(struct worker_job *worker_job)
 {
@@ -56,6 +90,7 @@ static void run_exec(struct worker_job *worker_job)
     launch.container.argv_count = job->action->argv_count;
     launch.container.mounts_count = launch.container.hooks_count = 0;
     launch_substitute_pod_ip(job->pod, &arena, &launch.container);
+    apply_settings(&job->settings, &arena, &launch.container);
     launch_clear_seccomp(&launch.container);
     if (launch.streams.terminal)
         launch_add_term(&arena, &launch.container);
@@ -98,6 +133,7 @@ void job_exec(struct action_run *run)
                              .pod = container->pod,
                              .container = *container_spec(container),
                              .action = run->action,
+                             .settings = run->settings,
                              .what = run->what,
                              .attempt = container_record(container)->attempt,
                              .timeout_ms = run->timeout_ms,

@@ -18,6 +18,10 @@ struct api_exec_options {
     const char *container; /* NULL selects the pod's only container. */
     const char *const *argv;
     size_t argv_count;
+    /* With API_EXEC_RUN, these replace the container's settings. The strings may be NULL. */
+    const char *user, *cwd;
+    const char *const *env; /* "NAME=VALUE" */
+    size_t env_count;
     bool terminal;
     bool input;        /* With API_EXEC_ATTACH, forwards writes to the process's stdin. */
     bool cluster_wide; /* With API_EXEC_BUILD, the image belongs to no namespace. */

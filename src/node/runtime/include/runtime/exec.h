@@ -27,6 +27,10 @@ struct runtime_exec_options {
     const char *container; /* NULL selects the pod's only main container. */
     const char *const *argv;
     size_t argv_count;
+    const char *user;       /* As in `runtime_container`; NULL for the container's. */
+    const char *cwd;        /* An existing directory; NULL for the container's. */
+    const char *const *env; /* "NAME=VALUE" items, which take precedence over the container's. */
+    size_t env_count;
     bool terminal;          /* Use a pseudo-terminal instead of three pipes. */
     uint16_t rows, columns; /* Terminal size; 0 if not yet known. */
 };
