@@ -26,6 +26,7 @@ struct build_request {
     const char *cpus, *memory, *disk; /* The pod's limits, as quantities; each may be NULL. */
     bool host_network;
     bool no_cache;
+    bool pulls; /* Ask the registries for newer base images. */
     bool quiet; /* Print only the image ID. */
 };
 

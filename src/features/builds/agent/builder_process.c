@@ -110,6 +110,7 @@ static json_t *report_sandbox(struct agent_build *build, const char *why_root)
 struct lookup {
     struct agent_build *build;
     const char *name;
+    bool wants_newest; /* A tag that came from a registry counts as missing. */
     char stored[IMAGE_REFERENCE_BYTES_MAX];
     struct fetch_request request; /* How to get the image if it was not found. */
     char digest[IMAGE_DIGEST_BYTES_MAX];
@@ -142,6 +143,12 @@ static void look_up(void *owner, void *context)
     if (namespace_images_find(agent, build->namespace_name, lookup->request.image, secrets, &image,
                               &lookup->error) < 0)
         return;
+    if (lookup->wants_newest && image->is_pulled && reference.digest[0] == '\0' &&
+        lookup->request.loaded.digest[0] == '\0') {
+        error_set(&lookup->error, ERROR_NOT_FOUND, "the image may be out of date");
+        image_free(image);
+        return;
+    }
     if (build->excludes_tenants && image_scope_check_privileged(image, build->namespace_name,
                                                                 lookup->name, &lookup->error) < 0) {
         image_free(image);
@@ -153,9 +160,10 @@ static void look_up(void *owner, void *context)
     image_free(image);
 }
 
-static json_t *resolve(struct agent_build *build, const char *name, struct error *error)
+static json_t *resolve(struct agent_build *build, const char *name, bool wants_newest,
+                       struct error *error)
 {
-    struct lookup lookup = {.build = build, .name = name};
+    struct lookup lookup = {.build = build, .name = name, .wants_newest = wants_newest};
     struct peers_progress sender = {.node = 0};
     if (build->pins_count == BASES_MAX) {
         error_set(error, ERROR_LIMIT, "a build is limited to %d base images", BASES_MAX);
@@ -166,6 +174,7 @@ static json_t *resolve(struct agent_build *build, const char *name, struct error
         builder_send(build->builder.control_fd, json_pack("{s:b}", "pulling", 1));
         if (fetch_image(build->agent, &lookup.request, &build->progress, &sender, error) < 0)
             return NULL;
+        lookup.wants_newest = false;
         jobs_call(build->agent->jobs, look_up, &lookup);
     }
     *error = lookup.error;
@@ -273,7 +282,8 @@ static json_t *reply_to(struct agent_build *build, const json_t *request, struct
     if (why_root != NULL)
         return report_sandbox(build, json_text(why_root));
     if (name != NULL)
-        return resolve(build, json_text(name), error);
+        return resolve(build, json_text(name), json_is_true(json_object_get(request, "pull")),
+                       error);
     if (layer == NULL)
         return load(build, error);
     return image_store_mark_for_users(build->agent->image_store, json_text(layer), error) < 0

@@ -99,6 +99,7 @@ static int add_options(const struct build_request *request, json_t *message, str
     json_t *tags = json_array();
     json_object_set_new(message, "tags", tags);
     json_object_set_new(message, "noCache", json_boolean(request->no_cache));
+    json_object_set_new(message, "pull", json_boolean(request->pulls));
     json_object_set_new(message, "quiet", json_boolean(request->quiet));
     bool is_valid = request->target == NULL ||
                     json_object_set_new(message, "target", json_string(request->target)) == 0;

@@ -38,6 +38,7 @@ static const struct cli_option options[] = {
      .repeatable = true},
     {.name = "target", .value = "STAGE", .help = "Stage to build (default: the last)"},
     {.name = "no-cache", .help = "Do not use the build cache"},
+    {.name = "pull", .help = "Look for newer base images"},
     {.name = "network",
      .value = "default|host",
      .help = "Network of the steps; host is for cluster administrators"},
@@ -134,6 +135,7 @@ static int run_build(struct cli *cli, const struct cli_arguments *arguments)
         .disk = cli_value(arguments, "disk"),
         .host_network = network != NULL && string_equal(network, "host"),
         .no_cache = cli_flag(arguments, "no-cache", false),
+        .pulls = cli_flag(arguments, "pull", false),
         .quiet = progress != NULL && string_equal(progress, "quiet"),
     };
     int result = build_in_cluster(cli, arguments, &request, NULL, &error);

@@ -28,7 +28,8 @@ static int resolve(void *context, const char *image, char ret_digest[static IMAG
     struct image_reference ignored;
     if (image_reference_parse(image, &ignored, error) < 0)
         return -1;
-    builder_send(BUILDER_FD_CONTROL, json_pack("{s:s}", "resolve", image));
+    builder_send(BUILDER_FD_CONTROL,
+                 json_pack("{s:s, s:b}", "resolve", image, "pull", field_true(request, "pull")));
     json_t *reply = builder_receive(BUILDER_FD_CONTROL, error);
     if (json_object_get(reply, "pulling") != NULL) {
         if (!json_is_true(json_object_get(request, "quiet")))

@@ -4,7 +4,7 @@
  * - stdin: the size of the request as MODEL_BUILD_SIZE_CHARS hex digits, the request, and the build
  *   context as a tar stream. The request is a JSON object with "dockerfile" and "ignore" (the
  *   contents of those files), "file" and "directory" (their names, for messages), "tags", "target",
- *   "arguments", "labels", "secrets", "noCache" and "quiet".
+ *   "arguments", "labels", "secrets", "noCache", "pull" and "quiet".
  * - stderr: the progress.
  * - stdout: the manifest digest of the image, if it has a tag. */
 #ifndef SHOAL_MODEL_POD_BUILD_POD_H

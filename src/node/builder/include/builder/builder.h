@@ -17,6 +17,7 @@
  *
  *   {"whyRoot": REASON}  First, with "" in a user namespace. The agent replies with {}.
  *   {"resolve": IMAGE}   The agent replies with {"digest"}, after {"pulling": true} if it pulls.
+ *                        With "pull": true, it pulls a tag even if the node has it.
  *   {"layer": DIGEST}    The agent calls image_store_mark_for_users() and replies with {}.
  *   {"load": true}       The agent loads BUILDER_ARCHIVE and replies with {}.
  *   {"error", "code"}    The build has failed. A reply can have this form too.
