@@ -44,6 +44,7 @@ cmd_lib = static_library('cmd', service, pods_service, doctor_gpu_script, files(
     'local/loopback.c',
     'local/node.c',
     'local/process.c',
+    'local/publisher.c',
     'local/settings.c',
     'local/user.c',
     'local_agent.c',

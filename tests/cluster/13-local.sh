@@ -186,3 +186,34 @@ YAML
     expect_equal "processes" "" "$(shoal_processes m1)"
     expect_no_match "the routes" '10\.213\.' "$(machine_exec m1 ip route show table all)"
 }
+
+case_a_local_cluster_publishes_ports_on_localhost() {
+    local file
+    _given_a_workstation
+    file=$MACHINES_DIR/shared/compose.yaml
+    machine_spawn m1 own python3 -m http.server --directory /etc --bind 127.0.0.1 7002
+    _sudo_local up --nodes 2
+    _alice shoal image load - <"$MACHINES_DIR/shared/busybox-1.tar"
+    cat >"$file" <<'YAML'
+name: shop
+x-server: &server {image: 'shoal.example/busybox:1', command: httpd -f -p 80 -h /etc, init: true,
+  deploy: {placement: {constraints: [node.hostname == node-2]}}}
+services:
+  web: {<<: *server, ports: ['800:80', '8080:80', '7002:80']}
+  db: {<<: *server, ports: ['127.0.0.1:7001:80']}
+YAML
+    output=$(_alice shoal up -n default -f "$file")
+    expect_match "the URLs" 'http://localhost:800.*http://10.213.0.1.:7002' "$output"
+    expect_match "the notes" '8080 of localhost no longer leads to Ingresses.*7002 of localhost is in use' "$output"
+    _name_at() { _alice curl -sS -m 3 "http://localhost:$1/hostname"; }
+    expect_equal "the ports" 'web web db' "$(for port in 800 8080 7001; do _name_at $port; done | xargs)"
+    expect_match "the machine's own program" alice "$(_alice curl -sS -m 3 http://localhost:7002/passwd)"
+    ! machine_exec m2 curl -s -m 1 http://m1:800/ || fail "a neighbor reaches the port"
+    _sudo_local power-off node-1
+    expect_equal "without a node" 'web web web web' "$(for _ in 1 2 3 4; do _name_at 800; done | xargs)"
+    _sudo_local up
+    _alice shoal down -n default -f "$file"
+    expect_soon_equal 10 "the ports after down" "" machine_exec m1 ss -Hltn '( sport = 800 or sport = 7001 )'
+    _sudo_local down --yes
+    expect_equal "processes" "" "$(shoal_processes m1)"
+}

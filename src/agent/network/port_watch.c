@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "api/tenants.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/decode/pod.h"
@@ -33,7 +34,9 @@ struct port_watch {
     pthread_mutex_t lock;
     json_t *trusted; /* Namespaces, as keys. Needs `lock`. */
     /* These belong to the worker while it runs. */
-    struct buf path;
+    struct buf path, published_path;
+    struct buf published; /* What that file has, if `has_published`. */
+    bool has_published;
     struct podnet_ports_review review;
 };
 
@@ -125,20 +128,30 @@ static void note_declared_ports(struct podnet_declared *declared, const struct s
     }
 }
 
-/* After a failure to save the table, the next review tries again. */
+static bool replace_file(const struct buf *path, const struct buf *contents, bool is_durable)
+{
+    buf_auto_t new_path = BUF_INIT;
+    buf_printf(&new_path, "%s.new", buf_text(path));
+    fd_auto_t fd = open(buf_text(&new_path), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    return fd >= 0 && fd_write_all(fd, buf_text(contents), contents->size_bytes) == 0 &&
+           (!is_durable || fsync(fd) == 0) && rename(buf_text(&new_path), buf_text(path)) == 0;
+}
+
+/* After a failure to write a file, the next review tries again. */
 static void review_ports(void *context)
 {
     struct port_watch *watch = context;
-    struct buf *saved = &watch->review.saved;
-    buf_auto_t new_path = BUF_INIT;
-    podnet_review_ports(watch->agent->podnet, &watch->review);
-    if (saved->size_bytes == 0)
-        return;
-    buf_printf(&new_path, "%s.new", buf_text(&watch->path));
-    fd_auto_t fd = open(buf_text(&new_path), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    if (fd >= 0 && fd_write_all(fd, saved->data, saved->size_bytes) == 0 && fsync(fd) == 0 &&
-        rename(buf_text(&new_path), buf_text(&watch->path)) == 0)
-        buf_clear(saved);
+    struct podnet_ports_review *review = &watch->review;
+    podnet_review_ports(watch->agent->podnet, review);
+    if ((!watch->has_published ||
+         !bytes_equal(bytes_of_buf(&review->published), bytes_of_buf(&watch->published))) &&
+        replace_file(&watch->published_path, &review->published, false)) {
+        watch->has_published = true;
+        buf_clear(&watch->published);
+        buf_append_bytes(&watch->published, bytes_of_buf(&review->published));
+    }
+    if (review->saved.size_bytes > 0 && replace_file(&watch->path, &review->saved, true))
+        buf_clear(&review->saved);
 }
 
 static void on_ports_due(uv_timer_t *timer);
@@ -193,6 +206,7 @@ void port_watch_open(struct agent *agent, void (*on_lost_frontends)(struct agent
     CORE_OBJECTS_FOREACH (object, agent->core, NAMESPACES_PREFIX)
         port_watch_changed(agent, object->key);
     buf_printf(&watch->path, "%s/ports", agent->options->data_dir);
+    buf_printf(&watch->published_path, "%s/" PODNET_PUBLISHED_PORTS_FILE, agent->options->run_dir);
     if (file_read_optional(buf_text(&watch->path), PORTS_FILE_BYTES_MAX, &saved, &error) < 0)
         agent_warn("the previous owners of this node's ports are unknown: %s", error.message);
     podnet_load_ports(agent->podnet, buf_text(&saved),
@@ -214,6 +228,9 @@ void port_watch_free(struct agent *agent)
         return;
     json_decref(watch->trusted);
     buf_fini(&watch->path);
+    buf_fini(&watch->published_path);
+    buf_fini(&watch->published);
+    buf_fini(&watch->review.published);
     buf_fini(&watch->review.conflict);
     buf_fini(&watch->review.saved);
     mem_free(watch);

@@ -153,17 +153,66 @@ void reach_check_ingress(const struct reach_view *view, const struct compose_end
     }
 }
 
-void reach_append_ingress_port(const json_t *nodes, bool is_https, struct buf *url)
+/* ---- Local clusters */
+
+/* Returns the port of localhost that leads to Ingresses, or 0 if the cluster is not local. */
+static long local_ingress_port(const json_t *nodes, bool is_https)
 {
     const char *name =
         is_https ? MODEL_ANNOTATION_LOCAL_HTTPS_PORT : MODEL_ANNOTATION_LOCAL_HTTP_PORT;
     long port = 0;
     JSON_ARRAY_FOREACH (node, nodes)
         if (port == 0)
-            port = strtol(json_text(json_object_get(field_at(node, "metadata.annotations"), name)),
-                          NULL, 10);
+            port = strtol(project_annotation(node, name), NULL, 10);
+    return port;
+}
+
+void reach_append_ingress_port(const json_t *nodes, bool is_https, struct buf *url)
+{
+    const long port = local_ingress_port(nodes, is_https);
     if (port > 0 && port <= UINT16_MAX && port != (is_https ? 443 : 80))
         buf_printf(url, ":%ld", port);
+}
+
+/* Returns a new object with what all nodes report in MODEL_LOCAL_PORTS_PATH_FORMAT. */
+static json_t *read_local_ports(const json_t *nodes)
+{
+    json_t *ports = json_object();
+    JSON_ARRAY_FOREACH (node, nodes) {
+        buf_auto_t path = BUF_INIT;
+        buf_printf(&path, MODEL_LOCAL_PORTS_PATH_FORMAT, project_name(node));
+        json_auto_t *own = json_load_file(buf_text(&path), 0, NULL);
+        JSON_OBJECT_FOREACH (port, is_open, own)
+            if (!json_is_true(json_object_get(ports, port)))
+                json_object_set(ports, port, is_open);
+    }
+    return ports;
+}
+
+bool reach_is_on_localhost(const json_t *nodes, const struct compose_endpoint *endpoint,
+                           struct buf *tips)
+{
+    char key[8];
+    if (endpoint->host != NULL || endpoint->udp || local_ingress_port(nodes, false) == 0)
+        return false;
+    json_auto_t *ports = read_local_ports(nodes);
+    TEXT_FORMAT(key, "%u", endpoint->port);
+    const json_t *is_open = json_object_get(ports, key);
+    if (!json_is_false(is_open))
+        return is_open != NULL;
+    const bool is_https = endpoint->port == local_ingress_port(nodes, true);
+    if (!is_https && endpoint->port != local_ingress_port(nodes, false)) {
+        buf_printf(tips, "Port %s of localhost is in use by another program.\n", key);
+        return false;
+    }
+    /* The forwarder prefers a published port to Ingresses, but cannot reach a node's 127.0.0.1. */
+    buf_printf(
+        tips,
+        "Port %s of localhost %s Ingresses. To move those, run: sudo shoal local up --%s-port "
+        "PORT\n",
+        key, endpoint->address == NULL ? "no longer leads to" : "belongs to",
+        is_https ? "https" : "http");
+    return endpoint->address == NULL;
 }
 
 /* ---- The container */

@@ -1,5 +1,5 @@
 /* The forwarder of `shoal local`: an unprivileged process in the host's network namespace. It
- * forwards the published ports to the first node that accepts, and the nodes' DNS queries to the
+ * forwards the API and Ingresses to the first node that accepts, and the nodes' DNS queries to the
  * host's name servers, which often listen only on loopback. Like inetd, it forks for each
  * connection or query. */
 #include <errno.h>
@@ -89,16 +89,26 @@ int local_connect(struct address address, const char *interface, int type)
     return -1;
 }
 
-/* Prefers the same node for all connections, so that clients of the API read their own writes. */
-static void forward_to_node(const struct local *local, int client_fd, int port)
+/* Ingresses have 8080 by default, which many projects publish. Such a port comes first, because the
+ * user has asked for that number. */
+static int connect_node(const struct local *local, int node, int port)
 {
     static const uint16_t targets[LOCAL_PORTS_COUNT] = {
         AGENT_API_PORT_DEFAULT, AGENT_HTTP_PORT_DEFAULT, AGENT_HTTPS_PORT_DEFAULT};
+    const uint32_t ip = local_node_ip(local, node);
+    const int fd = port != LOCAL_API
+                       ? local_connect(local_address(ip, local->ports[port]), "", SOCK_STREAM)
+                       : -1;
+    return fd >= 0 ? fd : local_connect(local_address(ip, targets[port]), "", SOCK_STREAM);
+}
+
+/* Prefers the same node for all connections, so that clients of the API read their own writes. */
+static void forward_to_node(const struct local *local, int client_fd, int port)
+{
     for (int node = 1; node <= LOCAL_NODES_MAX; node++) {
-        const struct address address = local_address(local_node_ip(local, node), targets[port]);
         /* A pidfd, which ends the relay when the node exits. */
         fd_auto_t node_fd = local_process_open(local_node_name(node).text);
-        fd_auto_t server_fd = node_fd < 0 ? -1 : local_connect(address, "", SOCK_STREAM);
+        fd_auto_t server_fd = node_fd < 0 ? -1 : connect_node(local, node, port);
         if (server_fd >= 0) {
             local_relay(client_fd, server_fd, node_fd);
             return;

@@ -78,7 +78,8 @@ int local_process_register(const char *name, struct error *error);
 /* Lets the command continue, and redirects the output to `log_fd` unless that is -1. */
 void local_process_detach(int log_fd);
 int local_process_become(uid_t uid, gid_t gid, struct error *error);
-/* Returns a pidfd, or -1 if the process is not running. Both work without root. */
+/* Returns a pidfd, or -1 if the process is not running. Both work without root, and the second also
+ * in a node. */
 int local_process_open(const char *name);
 bool local_process_runs(const char *name);
 void local_process_signal(const char *name, int number);
@@ -109,6 +110,24 @@ void local_loopback_ports(const char *registries_path, const char *hosts_path,
 int local_loopback_listen(struct error *error);
 /* Starts the relay as an unprivileged child. The caller keeps its descriptors. */
 void local_loopback_start(int listener_fd, int host_netns_fd);
+
+/* ---- publisher.c */
+#define LOCAL_PUBLISHED_MAX 512 /* Each takes one of 1,024 descriptors. */
+
+struct local_published {
+    struct {
+        uint32_t ip; /* The address in the node that leads to the port. */
+        uint16_t port;
+    } items[LOCAL_PUBLISHED_MAX];
+    size_t count;
+};
+
+/* Parses PODNET_PUBLISHED_PORTS_FILE. `relayed` is from local_loopback_ports(). */
+void local_published_parse(const char *text, uint32_t node_ip,
+                           const struct podnet_local_ports *relayed,
+                           struct local_published *ret_ports);
+/* Starts a child that opens the calling node's published ports on the host's localhost. */
+void local_publisher_start(const struct local *local, int node, int host_netns_fd);
 
 /* ---- node.c. A node shuts down on SIGTERM, and restarts its agent on SIGHUP. */
 bool local_node_is_on(int node);

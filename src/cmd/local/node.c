@@ -12,6 +12,7 @@
 #include "agent/agent.h"
 #include "base/array.h"
 #include "base/text.h"
+#include "model/object/local_ports.h"
 #include "network/local_network.h"
 #include "os/clock.h"
 #include "os/file.h"
@@ -199,6 +200,7 @@ static int run_node(const struct local *local, const void *context, struct error
         open("/var/log/agent.log", O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
     local_loopback_start(relay_fd, host_netns_fd);
     close(relay_fd);
+    local_publisher_start(local, node, host_netns_fd);
     close(host_netns_fd);
     while (supervise_agent(local, node, &signals))
         continue;
@@ -218,6 +220,7 @@ int local_node_power_off(int node, struct error *error)
     /* The link goes first: after a real power failure, nothing closes the node's connections. */
     if (podnet_local_disconnect(name.text, error) < 0 || local_process_kill(name.text, error) < 0)
         return -1;
+    unlink(local_format(MODEL_LOCAL_PORTS_PATH_FORMAT, name.text).text);
     return local_remove(LOCAL_RUN_DIR, name.text, error);
 }
 

@@ -86,19 +86,23 @@ int local_process_become(uid_t uid, gid_t gid, struct error *error)
     return 0;
 }
 
-int local_process_open(const char *name)
+/* Returns the PID, which is 0 if the process is in an outer PID namespace, or -1. */
+static pid_t find_process(const char *name)
 {
     struct flock lock = {.l_type = F_RDLCK};
     fd_auto_t fd = open(local_format(LOCK_FORMAT, name).text, O_RDONLY | O_CLOEXEC);
-    return fd >= 0 && fcntl(fd, F_GETLK, &lock) == 0 && lock.l_type == F_WRLCK
-               ? pidfd_open(lock.l_pid, 0)
-               : -1;
+    return fd >= 0 && fcntl(fd, F_GETLK, &lock) == 0 && lock.l_type == F_WRLCK ? lock.l_pid : -1;
+}
+
+int local_process_open(const char *name)
+{
+    const pid_t pid = find_process(name);
+    return pid > 0 ? pidfd_open(pid, 0) : -1;
 }
 
 bool local_process_runs(const char *name)
 {
-    fd_auto_t process_fd = local_process_open(name);
-    return process_fd >= 0;
+    return find_process(name) >= 0;
 }
 
 void local_process_signal(const char *name, int number)

@@ -115,6 +115,22 @@ START_TEST(a_large_response_follows_a_half_close)
 }
 END_TEST
 
+START_TEST(a_published_port_is_reached_at_the_node_unless_it_is_only_on_loopback)
+{
+    static struct local_published ports;
+    const struct podnet_local_ports relayed = {.items = {5000}, .count = 1};
+    /* 2130706433 is 127.0.0.1, and 99 is a floating address. */
+    local_published_parse(
+        "2130706433 80\n0 80\n0 81\n2130706433 81\n2130706433 82\n99 83\n0 5000\nx", 7, &relayed,
+        &ports);
+    ck_assert_uint_eq(ports.count, 3);
+    for (size_t i = 0; i < ports.count; i++) {
+        ck_assert_uint_eq(ports.items[i].port, 80 + i);
+        ck_assert_uint_eq(ports.items[i].ip, i < 2 ? 7 : 2130706433);
+    }
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("local");
@@ -124,6 +140,7 @@ int main(void)
     tcase_add_test(tcase, settings_are_stored_and_checked);
     tcase_add_test(tcase, a_node_keeps_the_search_list_but_not_the_servers);
     tcase_add_test(tcase, only_configured_ports_of_localhost_are_relayed);
+    tcase_add_test(tcase, a_published_port_is_reached_at_the_node_unless_it_is_only_on_loopback);
     tcase_add_test(tcase, the_kubeconfig_is_the_first_of_the_list);
     tcase_add_test(tcase, a_large_response_follows_a_half_close);
     suite_add_tcase(suite, tcase);

@@ -285,6 +285,8 @@ void podnet_review_ports(struct podnet *podnet, struct podnet_ports_review *revi
             buf_printf(&review->conflict, "%s port %u, the hostPort of a pod in namespace %s",
                        published->obstacle, published->owner.port, published->owner.namespace_name);
     }
+    buf_clear(&review->published);
+    port_table_list_published(&podnet->ports, &review->published);
     if (podnet->ports.is_unsaved) {
         buf_clear(&review->saved);
         port_table_save(&podnet->ports, &review->saved);

@@ -206,6 +206,16 @@ size_t port_table_count_of(const struct port_table *table, const char *namespace
     return count;
 }
 
+void port_table_list_published(const struct port_table *table, struct buf *text)
+{
+    for (size_t i = 0; i < table->count; i++) {
+        const struct port_owner *owner = &table->owners[i];
+        if (owner->is_active && owner->protocol == IPPROTO_TCP &&
+            (owner->kind == PORT_SERVICE || owner->kind == PORT_POD))
+            buf_printf(text, "%u %u\n", owner->ip, owner->port);
+    }
+}
+
 /* ---- Lines of "KIND PROTOCOL IP PORT NAMESPACE" */
 
 void port_table_save(struct port_table *table, struct buf *text)

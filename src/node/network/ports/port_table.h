@@ -57,6 +57,8 @@ void port_table_next_idle(const struct port_table *table, char name[static PODNE
 /* Returns the number of ports that the namespace's pods own. O(n). */
 size_t port_table_count_of(const struct port_table *table, const char *namespace_name);
 
+/* Appends the contents of PODNET_PUBLISHED_PORTS_FILE. */
+void port_table_list_published(const struct port_table *table, struct buf *text);
 void port_table_save(struct port_table *table, struct buf *text);
 /* Adds saved owners as idle since `now_ms`. Skips lines that are invalid. */
 void port_table_load(struct port_table *table, const char *text, uint64_t now_ms);

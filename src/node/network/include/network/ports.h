@@ -14,12 +14,17 @@ struct podnet_declared {
     uint8_t ports[65536 / 8];
 };
 
+/* In the agent's run directory. It has a line "IP PORT" for each TCP port that the node forwards to
+ * a pod or a Service. The IP is a decimal number, and 0 for all addresses. */
+#define PODNET_PUBLISHED_PORTS_FILE "published-ports"
+
 struct podnet_ports_review {
     /* Input. Afterwards, it names the namespace whose ports the next review needs. */
     struct podnet_declared declared;
     bool has_lost_frontends; /* The caller must set all frontends again. */
     struct buf conflict;     /* Describes a port that a running pod has lost, if there is one. */
     struct buf saved;        /* The table, for podnet_load_ports(), if it has changed. */
+    struct buf published;    /* The contents of PODNET_PUBLISHED_PORTS_FILE. */
 };
 
 /* Call before podnet_adopt(). `proxy_ports` are the TCP ports of the ingress proxy, or 0. */
