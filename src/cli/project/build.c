@@ -6,6 +6,8 @@
 static const struct cli_option options[] = {
     CONVERT_PROJECT_OPTIONS,
     CLI_OPTION_NAMESPACE,
+    UP_OPTION_BUILD_ARG,
+    {.name = "pull", .help = "Look for newer base images"},
     {.name = "no-cache", .help = "Run every step again"},
     {.name = "quiet-build", .letter = 'q', .help = "Do not print the progress of builds"},
     {.name = "no-deps", .help = "Leave out the dependencies of the named services (default: true)"},

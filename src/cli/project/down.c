@@ -20,6 +20,10 @@ static const struct cli_option options[] = {
     {.name = "remove-orphans",
      .help = "Also remove the services that were deployed from another directory"},
     {.name = "timeout",
+     .letter = 't',
+     .value = "SECONDS",
+     .help = "Kill containers after this time, if their stop_grace_period is longer"},
+    {.name = "wait-timeout",
      .value = "DURATION",
      .help = "Time to wait for the pods to terminate (default: 10m)"},
     {.name = "dry-run", .help = "Show what would be deleted"},
@@ -158,9 +162,15 @@ static int run_down(struct cli *cli, const struct cli_arguments *arguments)
     struct error error = ERROR_INIT;
     struct project project;
     bool deletes_volumes = cli_flag(arguments, "volumes", false);
+    long grace_s = -1;
     int code = project_init(&project, cli, arguments);
     if (code != CLI_OK)
         return code;
+    if (arguments_number(arguments, "timeout", 0, INT32_MAX, &grace_s, &error) < 0)
+        return cli_usage_error(cli, arguments, "%s; to limit the wait, use --wait-timeout",
+                               error.message);
+    /* With a grace period of 0, the API would forget a pod that may still run. */
+    project.grace_s_max = grace_s < 0 ? 0 : grace_s == 0 ? 1 : (uint32_t)grace_s;
     project.compose = convert_load_project(cli, arguments);
     if (project.compose == NULL ||
         (deletes_volumes && compose_project_convert(project.compose) < 0))

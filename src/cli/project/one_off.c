@@ -87,6 +87,7 @@ static json_t *pod_of(const struct up *up, const struct compose_service *service
     json_object_del(container, "startupProbe");
     json_object_del(field_at(pod, "metadata.annotations"), MODEL_ANNOTATION_IMAGE_HEALTH_CHECK);
     json_object_del(field_at(pod, "metadata.annotations"), MODEL_ANNOTATION_MAY_COMPLETE);
+    json_object_del(field_at(pod, "metadata.annotations"), MODEL_ANNOTATION_RESTART_LIMIT);
     json_object_del(field_at(pod, "metadata.annotations"), MODEL_ANNOTATION_AWAIT_PORTS);
     json_object_del(spec, "topologySpreadConstraints");
     json_object_del(field_at(spec, "affinity"), "podAntiAffinity");

@@ -35,15 +35,16 @@ static const enum model_kind kinds[] = {
 int project_init(struct project *project, struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
+    const char *option = arguments_accepts(arguments, "wait-timeout") ? "wait-timeout" : "timeout";
     const char *timeout =
-        arguments_accepts(arguments, "timeout") ? cli_value(arguments, "timeout") : NULL;
+        arguments_accepts(arguments, option) ? cli_value(arguments, option) : NULL;
     *project = (struct project){.cli = cli,
                                 .namespace_name = resource_namespace(arguments),
                                 .is_dry_run = arguments_accepts(arguments, "dry-run") &&
                                               cli_flag(arguments, "dry-run", false),
                                 .timeout = timeout != NULL ? timeout : "10m"};
     return duration_parse(project->timeout, &project->timeout_ms, &error) < 0
-               ? cli_usage_error(cli, arguments, "--timeout: %s", error.message)
+               ? cli_usage_error(cli, arguments, "--%s: %s", option, error.message)
                : CLI_OK;
 }
 
@@ -75,6 +76,18 @@ json_t *project_find(const json_t *objects, const json_t *object)
             return other;
     }
     return NULL;
+}
+
+bool project_is_same_service(const json_t *a, const json_t *b)
+{
+    return compose_is_workload(project_kind(a)) && compose_is_workload(project_kind(b)) &&
+           string_equal(project_name(a), project_name(b));
+}
+
+int project_exit_code(const json_t *pod)
+{
+    return (int)field_number(json_array_get(field_at(pod, "status.containerStatuses"), 0),
+                             "state.terminated.exitCode", 1);
 }
 
 void project_print(const struct project *project, const json_t *object, const char *result)
@@ -276,6 +289,25 @@ static const json_t *find_pod_of(const struct project *project, const json_t *po
     return NULL;
 }
 
+/* Deleting a pod that is terminating can shorten its grace period, but not lengthen it. */
+static int limit_grace(const struct project *project, const json_t *pods, struct error *error)
+{
+    json_auto_t *options =
+        json_pack("{s:I}", "gracePeriodSeconds", (json_int_t)project->grace_s_max);
+    JSON_ARRAY_FOREACH (pod, pods) {
+        if (field_number(pod, "metadata.deletionGracePeriodSeconds", 0) <= project->grace_s_max ||
+            !string_equal(project_label(pod, COMPOSE_LABEL_PROJECT), project->compose->label))
+            continue;
+        json_auto_t *named = json_pack("{s:s, s:s, s:{s:s}}", "apiVersion", "v1", "kind", "Pod",
+                                       "metadata", "name", project_name(pod));
+        if (project_write(project, "DELETE", named, "application/json", options, error) < 0 &&
+            error->code != ERROR_NOT_FOUND)
+            return -1;
+        *error = ERROR_INIT;
+    }
+    return 0;
+}
+
 static int await_pods(const struct project *project, const json_t *workloads, struct error *error)
 {
     uint64_t until_ms = client_now_ms(project->client) + project->timeout_ms;
@@ -284,8 +316,10 @@ static int await_pods(const struct project *project, const json_t *workloads, st
     for (bool is_left = true; is_left && result == 0;) {
         json_auto_t *pods = NULL;
         result = project_list_pods(project, &pods, error);
+        if (result == 0 && project->grace_s_max > 0)
+            result = limit_grace(project, pods, error);
         const json_t *pod = find_pod_of(project, pods, workloads);
-        is_left = pod != NULL;
+        is_left = result == 0 && pod != NULL;
         if (is_left && client_now_ms(project->client) >= until_ms) {
             result = error_set(error, ERROR_TIMEOUT, "pod %s is still terminating after %s",
                                project_name(pod), project->timeout);

@@ -18,9 +18,10 @@ struct project {
     bool writes_as_editor; /* Writes have at most the rights of an editor of the namespace. */
     const char *timeout;   /* As the user wrote it. */
     uint64_t timeout_ms;
+    uint32_t grace_s_max; /* For the pods that project_delete() terminates; 0 for no limit. */
 };
 
-/* Parses --timeout, --dry-run and --namespace. Returns an exit code. */
+/* Parses --dry-run, --namespace, and --wait-timeout or else --timeout. Returns an exit code. */
 int project_init(struct project *project, struct cli *cli, const struct cli_arguments *arguments);
 
 /* `object` is a manifest, or an object from project_list(). */
@@ -30,6 +31,10 @@ const char *project_label(const json_t *object, const char *key);      /* "" if 
 const char *project_annotation(const json_t *object, const char *key); /* Likewise. */
 /* Returns the element of `objects` with the kind and name of `object`, or NULL. */
 json_t *project_find(const json_t *objects, const json_t *object);
+/* Returns true for two workloads with the same name, which may differ in kind. */
+bool project_is_same_service(const json_t *a, const json_t *b);
+/* Returns the exit code of a finished pod's first container, or 1 if it has none. */
+int project_exit_code(const json_t *pod);
 /* Prints a line such as "deployment.apps/web RESULT". */
 void project_print(const struct project *project, const json_t *object, const char *result);
 

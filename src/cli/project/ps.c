@@ -8,12 +8,16 @@
 #include "model/units/timestamp.h"
 #include "src/cli/output/table.h"
 #include "src/cli/project/context.h"
+#include "src/cli/project/ps_format.h"
 #include "src/cli/project/stopping.h"
 
 static const struct cli_option options[] = {
     CLI_OPTION_NAMESPACE,
     {.name = "all", .letter = 'a', .help = "Include what has exited or was stopped"},
     {.name = "quiet", .letter = 'q', .help = "Print only the names of the pods"},
+    {.name = "format",
+     .value = "FORMAT",
+     .help = "table, json for one object per line, or a text with fields such as {{.Name}}"},
     {.name = NULL},
 };
 
@@ -21,6 +25,7 @@ struct ps {
     const struct project *project;
     bool shows_all, is_quiet;
     struct table table;
+    json_t *rows; /* For --format. */
     size_t hidden_count;
 };
 
@@ -63,24 +68,28 @@ static void add_pod_row(struct ps *ps, const json_t *object, const json_t *pod)
     const json_t *model = NULL;
     struct pod_state state;
     char age[TIMESTAMP_TEXT_BYTES_MAX];
-    buf_auto_t ports = BUF_INIT;
+    buf_auto_t ports = BUF_INIT, status = BUF_INIT;
     pod_state_of(pod, now_wall_ms, &state);
     if (state.done && !ps->shows_all) {
         ps->hidden_count++;
         return;
     }
+    const char *service = service_of_workload(ps->project, object, &model);
+    buf_printf(&status, "%s%s", state.status,
+               string_equal(state.status, "Running") && !state.healthy ? " (not ready)" : "");
+    describe_ports(model, pod, &ports);
+    json_array_append_new(ps->rows,
+                          ps_format_row(pod, service, buf_text(&status), buf_text(&ports)));
     table_cell(&ps->table, TONE_NONE, "%s", project_name(pod));
     if (ps->is_quiet)
         return;
-    table_cell(&ps->table, TONE_NONE, "%s", service_of_workload(ps->project, object, &model));
-    table_cell(&ps->table, state.tone, "%s%s", state.status,
-               string_equal(state.status, "Running") && !state.healthy ? " (not ready)" : "");
+    table_cell(&ps->table, TONE_NONE, "%s", service);
+    table_cell(&ps->table, state.tone, "%s", buf_text(&status));
     table_cell(&ps->table, TONE_NONE, "%lld", (long long)state.restarts);
     table_cell(
         &ps->table, TONE_NONE, "%s",
         timestamp_format_age(field_text(pod, "metadata.creationTimestamp"), now_wall_ms, age));
     table_cell(&ps->table, TONE_NONE, "%s", field_text(pod, "spec.nodeName"));
-    describe_ports(model, pod, &ports);
     table_cell(&ps->table, TONE_NONE, "%s", buf_text(&ports));
 }
 
@@ -133,7 +142,10 @@ static int run_ps(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
     struct project project;
+    const char *format = cli_value(arguments, "format");
+    json_auto_t *rows = json_array();
     struct ps ps = {.project = &project,
+                    .rows = rows,
                     .shows_all = cli_flag(arguments, "all", false),
                     .is_quiet = cli_flag(arguments, "quiet", false)};
     int code = project_init(&project, cli, arguments);
@@ -142,6 +154,8 @@ static int run_ps(struct cli *cli, const struct cli_arguments *arguments)
         TABLE_COLUMNS(&ps.table, "SERVICE", "STATUS", "RESTARTS", "AGE", "NODE", "PORTS");
     if (context_open(&project, arguments, &error) < 0 || fill_rows(&ps, arguments, &error) < 0)
         code = error.code != ERROR_NONE ? cli_fail(cli, &error) : CLI_FAILURE;
+    else if (format != NULL && !string_equal(format, "table") && !ps.is_quiet)
+        code = ps_format_print(cli, format, rows, &error) < 0 ? cli_fail(cli, &error) : CLI_OK;
     else if (!table_is_empty(&ps.table))
         table_print(&ps.table, cli, !ps.is_quiet);
     else
@@ -158,6 +172,7 @@ const struct cli_command command_ps = {
     .synopsis = "[SERVICE...]",
     .summary = "List the pods of a Compose project",
     .description = "Outside a project's directory, lists the pods of the namespace.",
+    .examples = "shoal ps --format 'table {{.Service}}\\t{{.State}}\\t{{.Health}}'",
     .options = options,
     .operands = CLI_OPERANDS_OTHER,
     .remote = true,

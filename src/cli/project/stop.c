@@ -54,7 +54,7 @@ static int start_one(const struct project *project, const json_t *object, bool r
     if (!project_kind(object)->has_rollouts)
         return 0;
     /* As in Docker, a container that has exited starts again. */
-    if (!restarts && field_number(object, "status.completedReplicas", 0) == 0)
+    if (!restarts && !stopping_has_exits(object))
         return 1;
     return stopping_restart(project, object, error) < 0 ? -1 : 1;
 }

@@ -19,6 +19,12 @@ bool stopping_is_stopped(const json_t *object)
            field_number(object, "spec.replicas", 0) == 0;
 }
 
+bool stopping_has_exits(const json_t *object)
+{
+    return field_number(object, "status.completedReplicas", 0) > 0 ||
+           field_number(object, "status.failedReplicas", 0) > 0;
+}
+
 bool stopping_is_idle(const json_t *object)
 {
     const char *phase = field_text(object, "status.phase");

@@ -6,6 +6,8 @@
 
 /* Returns true if stopping_stop() has stopped the workload. Accepts NULL. */
 bool stopping_is_stopped(const json_t *object);
+/* Returns true if a replica of the Deployment has exited, and is not restarted. Accepts NULL. */
+bool stopping_has_exits(const json_t *object);
 /* Returns true for a pod or Job that has finished, or a workload that was stopped. */
 bool stopping_is_idle(const json_t *object);
 /* Stops the workloads or pods, and waits until their containers have exited. */

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/json_foreach.h"
 #include "base/text.h"
 #include "src/cli/objects/convert.h"
 #include "src/cli/output/output.h"
@@ -12,11 +13,20 @@
 #include "src/cli/project/stopping.h"
 #include "src/cli/watch/watch.h"
 
+#define EXIT_CODE_INTERRUPTED 130 /* As a shell reports SIGINT. */
+
 static const struct cli_option options[] = {
     CONVERT_PROJECT_OPTIONS,
     CLI_OPTION_NAMESPACE,
     UP_IMAGE_OPTIONS,
     {.name = "no-deps", .help = "Do not include the dependencies of the named services"},
+    {.name = "scale",
+     .value = "SERVICE=COUNT",
+     .help = "Number of replicas, until the next `shoal up`",
+     .repeatable = true},
+    {.name = "exit-code-from",
+     .value = "SERVICE",
+     .help = "Print the logs until it exits, stop all services, and exit with its code"},
     {.name = "force-recreate", .help = "Replace the pods even if nothing has changed"},
     {.name = "remove-orphans",
      .help = "Delete what is no longer in the file, except volumes (default: true)"},
@@ -65,6 +75,19 @@ int up_select(struct up *up, size_t names_count, struct error *error)
     return 0;
 }
 
+static int select_exit(struct up *up, struct error *error)
+{
+    const char *name = cli_value(up->arguments, "exit-code-from");
+    for (size_t i = 0; i < up->services_count && name != NULL; i++) {
+        struct up_service *service = &up->services[i];
+        service->gives_exit_code = string_equal(service->compose->name, name);
+        if (service->gives_exit_code && service->stage == UP_SKIPPED)
+            return error_set(error, ERROR_INVALID,
+                             "--exit-code-from: service %s is not among those to start", name);
+    }
+    return 0;
+}
+
 /* ---- Pruning */
 
 static void drop_listed(json_t *objects, const json_t *manifests)
@@ -98,14 +121,28 @@ static void drop_inactive(const struct up *up, json_t *orphans)
     free(notes);
 }
 
-/* Returns a new array of the project's `objects` that are no longer in its files. */
+/* Returns true if a selected service is about to get a workload of another kind in its place. */
+static bool is_superseded_workload(const struct up *up, const json_t *object)
+{
+    for (size_t i = 0; i < up->services_count; i++)
+        if (up->services[i].stage != UP_SKIPPED &&
+            project_is_same_service(object, up->services[i].compose->workload))
+            return project_kind(object) != project_kind(up->services[i].compose->workload);
+    return false;
+}
+
+/* Returns a new array of the project's `objects` that are no longer in its files. Even without
+ * pruning, a service must not run as two workloads. */
 static json_t *find_orphans(const struct up *up, const json_t *objects)
 {
-    if (cli_operands_count(up->arguments) > 0 || !cli_flag(up->arguments, "remove-orphans", true))
-        return json_array();
-    json_t *orphans = up_orphans(objects, up->project.compose->objects);
+    const bool prunes =
+        cli_operands_count(up->arguments) == 0 && cli_flag(up->arguments, "remove-orphans", true);
+    json_t *orphans = prunes ? up_orphans(objects, up->project.compose->objects) : json_array();
     if (json_array_size(orphans) > 0)
         drop_inactive(up, orphans);
+    JSON_ARRAY_FOREACH (object, objects)
+        if (is_superseded_workload(up, object) && project_find(orphans, object) == NULL)
+            json_array_append(orphans, object);
     return orphans;
 }
 
@@ -168,9 +205,11 @@ static int load_and_deploy(struct up *up, struct cli *cli)
     if (code != CLI_OK)
         return code;
     up->project.compose = convert_load_project(cli, arguments);
+    if (up->project.compose != NULL && up_override_model(up, &error) < 0)
+        return cli_fail(cli, &error);
     if (up->project.compose == NULL || compose_project_convert(up->project.compose) < 0)
         return CLI_FAILURE;
-    if (up_select(up, cli_operands_count(arguments), &error) < 0 ||
+    if (up_select(up, cli_operands_count(arguments), &error) < 0 || select_exit(up, &error) < 0 ||
         home_connect(&up->project, arguments, &error) < 0 || deploy(up, &error) < 0)
         return cli_fail(cli, &error);
     return CLI_OK;
@@ -199,13 +238,10 @@ static bool has_applied_any(const struct up *up)
     return false;
 }
 
-/* As in Compose, a signal stops the services. */
-static int attach_to_services(const struct up *up)
+static int stop_services(const struct up *up)
 {
     struct error error = ERROR_INIT;
     json_auto_t *workloads = NULL, *selected = json_array();
-    if (!watch_project(up, &(struct watch_options){.follows_files = false}))
-        return CLI_OK;
     if (project_list_workloads(&up->project, &workloads, &error) < 0)
         return cli_fail(up->project.cli, &error);
     for (size_t i = 0; i < up->services_count; i++)
@@ -215,12 +251,25 @@ static int attach_to_services(const struct up *up)
                                                              : CLI_OK;
 }
 
+/* As in Compose, a signal stops the services. Returns an exit code. */
+static int attach_to_services(const struct up *up)
+{
+    const bool awaits_exit = cli_value(up->arguments, "exit-code-from") != NULL;
+    int code = awaits_exit ? EXIT_CODE_INTERRUPTED : CLI_OK;
+    const struct watch_options attached = {.stop = stop_services, .ret_exit_code = &code};
+    if (watch_project(up, &attached) && stop_services(up) != CLI_OK)
+        return CLI_FAILURE;
+    return code;
+}
+
 static int run_up(struct cli *cli, const struct cli_arguments *arguments)
 {
     const bool watches = cli_flag(arguments, "watch", false);
     const bool is_dry_run = cli_flag(arguments, "dry-run", false);
-    const bool detaches = cli_flag(arguments, "detach",
-                                   cli->compose == NULL || cli_values_count(arguments, "wait") > 0);
+    const bool awaits_exit = cli_value(arguments, "exit-code-from") != NULL;
+    const bool detaches =
+        cli_flag(arguments, "detach",
+                 !awaits_exit && (cli->compose == NULL || cli_values_count(arguments, "wait") > 0));
     const struct watch_options watching = {
         .follows_files = true, .started_wall_ms = cli->io.now_wall_ms(), .deploy = deploy_one};
     /* A service that fails is what the user is about to fix. */
@@ -232,6 +281,9 @@ static int run_up(struct cli *cli, const struct cli_arguments *arguments)
                     cli_flag(arguments, "no-build", false)))
         return cli_usage_error(cli, arguments,
                                "--watch cannot be combined with --detach, --dry-run or --no-build");
+    if (awaits_exit && (watches || detaches))
+        return cli_usage_error(cli, arguments,
+                               "--exit-code-from cannot be combined with --detach or --watch");
     int code = load_and_deploy(&up, cli);
     if (up.project.compose != NULL) {
         (void)fflush(cli->io.out);

@@ -22,10 +22,11 @@ enum up_health { UP_HEALTHY, UP_PROGRESSING, UP_FAILING, UP_GAVE_UP };
 struct up_service {
     struct compose_service *compose;
     enum up_stage stage;
-    bool must_complete; /* Another service waits for its Job to succeed. */
-    json_t *live;       /* Its workload in the cluster, or NULL if there is none. */
-    bool is_replaced;   /* This run replaces its pods. */
-    json_t *old_pods;   /* The UIDs of the pods that this run replaces, as keys. */
+    bool must_complete;   /* Another service waits for its Job to succeed. */
+    bool gives_exit_code; /* The command waits for it to exit, so no exit is a failure. */
+    json_t *live;         /* Its workload in the cluster, or NULL if there is none. */
+    bool is_replaced;     /* This run replaces its pods. */
+    json_t *old_pods;     /* The UIDs of the pods that this run replaces, as keys. */
     json_t *routes; /* Its Services and Ingresses that exist, and are updated once it is ready. */
 
     uint64_t applied_ms; /* When this run applied it, or 0. */
@@ -67,9 +68,13 @@ struct up {
 
 /* Entries for the option table of a command that calls up_prepare(). */
 /* clang-format off */
+#define UP_OPTION_BUILD_ARG \
+    {.name = "build-arg", .value = "NAME=VALUE", .repeatable = true, \
+     .help = "Value for ARG NAME in every build; without =VALUE, taken from the environment"}
 #define UP_IMAGE_OPTIONS \
     {.name = "build", .help = "Build images, reusing unchanged steps (default: true)"}, \
     {.name = "no-build", .help = "Keep the images that the services run now"}, \
+    UP_OPTION_BUILD_ARG, \
     {.name = "quiet-build", .help = "Do not print the progress of builds"}, \
     {.name = "pull", .value = "always|missing", \
      .help = "When to look for newer images (default: each service's pull_policy)"}
@@ -82,6 +87,9 @@ int up_init(struct up *up, struct cli *cli);
 int up_select(struct up *up, size_t names_count, struct error *error);
 /* Validates the selected services, gets their images, and completes their manifests. */
 int up_prepare(struct up *up, struct error *error);
+
+/* up_options.c: applies --scale and --exit-code-from to the loaded project's model. */
+int up_override_model(const struct up *up, struct error *error);
 
 /* up_deploy.c: creates the services from `project.compose`, which up_fini() frees. */
 void up_add_services(struct up *up, enum up_stage stage);

@@ -326,7 +326,10 @@ int up_apply_service(struct up *up, struct up_service *service, bool restarts, s
     bool runs_again = service->live != NULL && project_kind(manifest)->runs_to_completion &&
                       (restarts || must_run_again(up, service));
     int result = runs_again ? delete_job(up, service, error) : 0;
-    if (result == 0 && stopping_is_stopped(service->live))
+    /* If the manifest has a count, applying it starts the service without running its old version.
+     */
+    if (result == 0 && stopping_is_stopped(service->live) &&
+        field_number(manifest, "spec.replicas", 0) == 0)
         result = stopping_undo(project, service->live, error);
     if (result == 0 && !project_kind(manifest)->runs_to_completion)
         result = apply_rollout(up, service, &applied, error);

@@ -9,6 +9,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "compose/groups.h"
 #include "model/admission/pod_security.h"
 #include "model/encoding/json_field.h"
@@ -72,13 +73,16 @@ static int keep_secrets(struct inputs *inputs, json_t *secrets, struct error *er
     return 0;
 }
 
-static int fill_request(const struct compose_build *build, struct inputs *inputs,
-                        struct build_request *request, struct error *error)
+static int fill_request(const struct cli_arguments *arguments, const struct compose_build *build,
+                        struct inputs *inputs, struct build_request *request, struct error *error)
 {
     request->tags = inputs->pointers;
     for (size_t i = 0; i < request->tags_count; i++)
         inputs->pointers[inputs->pointers_count++] = json_text(json_array_get(build->tags, i));
     request->arguments = keep_pairs(inputs, build->args);
+    /* A later value replaces an earlier one. */
+    for (size_t i = 0; i < cli_values_count(arguments, "build-arg"); i++)
+        inputs->pointers[inputs->pointers_count++] = cli_value_at(arguments, "build-arg", i);
     request->labels = keep_pairs(inputs, build->labels);
     request->secrets = inputs->pointers + inputs->pointers_count;
     if (keep_secrets(inputs, build->secrets, error) < 0)
@@ -98,6 +102,14 @@ static int submit_build(struct up *up, const struct build_request *request,
     return error_set(error, ERROR_UNSUPPORTED, "this binary cannot build images");
 }
 
+/* The option is a flag for `shoal build`, and has a value for the other commands. */
+static bool pulls_bases(const struct cli_arguments *arguments)
+{
+    return string_equal(arguments->command->name, "build")
+               ? cli_flag(arguments, "pull", false)
+               : string_equal(string_or_empty(cli_value(arguments, "pull")), "always");
+}
+
 static int build_image(struct up *up, const struct compose_build *build, const char *namespace_name,
                        struct buf *ret_reference, struct error *error)
 {
@@ -107,11 +119,13 @@ static int build_image(struct up *up, const struct compose_build *build, const c
         .file = build->dockerfile,
         .target = build->target,
         .tags_count = json_array_size(build->tags),
-        .arguments_count = json_object_size(build->args),
+        .arguments_count =
+            json_object_size(build->args) + cli_values_count(up->arguments, "build-arg"),
         .labels_count = json_object_size(build->labels),
         .secrets_count = json_object_size(build->secrets),
         .no_cache = build->no_cache || (arguments_accepts(up->arguments, "no-cache") &&
                                         cli_flag(up->arguments, "no-cache", false)),
+        .pulls = build->pulls || pulls_bases(up->arguments),
         .quiet = cli_flag(up->arguments, "quiet-build", false),
     };
     struct inputs inputs = {
@@ -119,7 +133,7 @@ static int build_image(struct up *up, const struct compose_build *build, const c
         .pointers = MEM_NEW_ARRAY(const char *, request.tags_count + request.arguments_count +
                                                     request.labels_count + request.secrets_count),
         .fds = MEM_NEW_ARRAY(int, request.secrets_count + 1)};
-    bool has_failed = fill_request(build, &inputs, &request, error) < 0 ||
+    bool has_failed = fill_request(up->arguments, build, &inputs, &request, error) < 0 ||
                       submit_build(up, &request, ret_reference, error) < 0;
     for (size_t i = 0; i < inputs.fds_count; i++)
         fd_close(inputs.fds[i]);

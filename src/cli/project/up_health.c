@@ -27,6 +27,7 @@ struct census {
     int64_t restarts_count;
     const json_t *crashed;   /* A pod that is down after its container has exited, or NULL. */
     const json_t *completed; /* A replica that has exited with 0, or NULL. */
+    const json_t *failed;    /* A replica that has failed and is not restarted, or NULL. */
 };
 
 bool up_has_completed(const struct up_service *service)
@@ -53,6 +54,8 @@ static void count_pod(const struct up *up, const struct up_service *service, con
     if (state.done && !is_job(service)) {
         if (state.healthy && up_has_completed(service))
             census->completed = pod;
+        else if (!state.healthy && field_number(service->live, "status.failedReplicas", 0) > 0)
+            census->failed = pod;
         return; /* An evicted pod stays listed after it was replaced. */
     }
     const bool runs = field_at(container, "state.running") != NULL;
@@ -193,7 +196,15 @@ static void assess_rollout(const struct up *up, struct up_service *service, cons
 {
     const bool is_complete = is_rolled_out(up, service, census);
     const json_t *crashed = census->crashed;
-    if (census->completed != NULL && is_server(service, census->completed)) {
+    if (service->gives_exit_code &&
+        (census->started_count > 0 || census->completed != NULL || census->failed != NULL)) {
+        set_health(service, UP_HEALTHY, "", "");
+    } else if (census->failed != NULL) {
+        set_health(service, UP_GAVE_UP, "", "");
+        buf_printf(&service->state, "it has exited with code %d, and is not restarted",
+                   project_exit_code(census->failed));
+        crashed = census->failed;
+    } else if (census->completed != NULL && is_server(service, census->completed)) {
         set_health(service, UP_GAVE_UP, "it has exited with code 0", "");
         crashed = census->completed;
     } else if (service->health == UP_FAILING && census->has_terminating) {

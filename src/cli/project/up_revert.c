@@ -10,6 +10,7 @@
 #include "model/object/revision.h"
 #include "src/cli/client/patch.h"
 #include "src/cli/output/output.h"
+#include "src/cli/project/stopping.h"
 #include "src/cli/project/up.h"
 #include "src/cli/workloads/rollout.h"
 
@@ -32,6 +33,23 @@ static bool is_revertible(const json_t *object)
     const struct model_kind_info *kind = project_kind(object);
     return !kind->holds_data && !kind->owns_volume_data && !kind->runs_to_completion &&
            field_at(object, "metadata.deletionTimestamp") == NULL;
+}
+
+/* Returns true if restoring the Deployment would repeat a command that has ended. */
+static bool has_ended(const json_t *object)
+{
+    return stopping_has_exits(object) && field_number(object, "status.readyReplicas", 0) == 0;
+}
+
+/* Returns true if the workload has replaced a Job. Deleting it would leave the service with
+ * neither.
+ */
+static bool has_replaced_job(const json_t *before, const json_t *workload)
+{
+    JSON_ARRAY_FOREACH (old, before)
+        if (project_kind(old)->runs_to_completion && project_is_same_service(old, workload))
+            return true;
+    return false;
 }
 
 static bool has_ready_service(const json_t *objects)
@@ -115,13 +133,14 @@ static void plan_object(struct reversal *reversal, const json_t *before, const j
 static void plan(struct reversal *reversal, const json_t *before, const json_t *orphans)
 {
     JSON_ARRAY_FOREACH (object, before) {
-        if (is_revertible(object))
+        if (is_revertible(object) && !has_ended(object))
             plan_object(reversal, before, object,
                         project_find(orphans, object) != NULL ||
                             is_applied_in_vain(reversal->failed, before, object));
     }
     JSON_ARRAY_FOREACH (object, reversal->current) {
         if (is_revertible(object) && project_find(before, object) == NULL &&
+            !has_replaced_job(before, object) &&
             is_applied_in_vain(reversal->failed, before, object))
             json_array_append(reversal->added, object);
     }

@@ -3,6 +3,7 @@
 #include "model/encoding/json_field.h"
 #include "model/pod/identity.h"
 #include "src/cli/output/output.h"
+#include "src/cli/project/stopping.h"
 #include "src/cli/project/up.h"
 
 /* Pods retry forever, and a service often fails until another one has initialized. So `up` gives up
@@ -71,7 +72,8 @@ static int apply_unblocked(struct start *start, struct error *error)
     for (size_t i = 0; i < up->services_count; i++) {
         struct up_service *service = &up->services[i];
         /* As in Compose, a container that has exited starts again. */
-        bool restarts = up->recreates || (!up->is_rollback && up_has_completed(service));
+        bool restarts = up->recreates || (service->gives_exit_code && service->live != NULL) ||
+                        (!up->is_rollback && stopping_has_exits(service->live));
         if (service->stage != UP_WAITING || !check_dependencies(up, service, &restarts))
             continue;
         if (up_apply_service(up, service, restarts, error) < 0)

@@ -154,7 +154,7 @@ static void describe_failure(const struct up_service *service,
     output_plain(text, buf_text(&reach->problem));
 }
 
-/* A node's loopback address is not that of the client, even in a local cluster. */
+/* A node's loopback address is not that of the client. */
 static void add_tip(const struct up *up, const struct up_service *service,
                     const struct compose_endpoint *endpoint, struct buf *tips)
 {
@@ -173,11 +173,15 @@ static void survey_service(const struct up *up, const struct reach_view *view,
         struct reach reach;
         check_endpoint(up, view, service, endpoint, &reach);
         if (reach.state == REACH_OK) {
-            format_url(view->nodes, endpoint, reach.address, &url);
+            const bool is_local = reach_is_on_localhost(view->nodes, endpoint, &survey->tips);
+            if (is_local)
+                buf_printf(&url, "%s://localhost:%u", scheme_of(endpoint), endpoint->port);
+            else
+                format_url(view->nodes, endpoint, reach.address, &url);
             table_cell(&survey->table, TONE_NONE, "%s", service->compose->name);
             table_cell(&survey->table, TONE_BOLD, "%s", buf_text(&url));
             survey->rows_count++;
-            if (endpoint->address != NULL && !endpoint->udp &&
+            if (endpoint->address != NULL && !endpoint->udp && !is_local &&
                 !cli_target_is_local(up->project.cli))
                 add_tip(up, service, endpoint, &survey->tips);
         } else if (reach.state == REACH_REFUSED && endpoint->host == NULL) {
@@ -192,10 +196,11 @@ static void survey_service(const struct up *up, const struct reach_view *view,
     }
 }
 
-/* A service that is scaled to zero is meant to be unreachable. */
+/* A service that is scaled to zero, or is about to exit, is meant to be unreachable. */
 static bool has_urls(const struct up_service *service)
 {
-    return service->stage != UP_SKIPPED && service->compose->endpoints_count > 0 &&
+    return service->stage != UP_SKIPPED && !service->gives_exit_code &&
+           service->compose->endpoints_count > 0 &&
            field_number(service->compose->workload, "spec.replicas", 1) > 0;
 }
 

@@ -218,8 +218,11 @@ static int choose_name(struct run *run, struct error *error)
 /* The steps of `shoal up` read options that this command leaves at their defaults. */
 static json_t *prepare_service(const struct run *run)
 {
-    static const struct cli_option defaults[] = {
-        {.name = "no-build"}, {.name = "quiet-build"}, {.name = "timeout"}, {.name = NULL}};
+    static const struct cli_option defaults[] = {{.name = "no-build"},
+                                                 {.name = "quiet-build"},
+                                                 {.name = "build-arg"},
+                                                 {.name = "timeout"},
+                                                 {.name = NULL}};
     struct cli_arguments arguments = *run->arguments;
     arguments_register(&arguments, defaults);
     return one_off_prepare(run->cli, &arguments);

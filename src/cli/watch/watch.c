@@ -141,6 +141,32 @@ static bool has_finished(const struct watch *watch)
     return !log_merge_is_live(watch->logs);
 }
 
+/* Returns a finished pod that this run has started for the service with `gives_exit_code`, or NULL.
+ */
+static const json_t *find_awaited_exit(const struct watch *watch)
+{
+    for (size_t i = 0; i < watch->up->services_count; i++) {
+        const struct up_service *service = &watch->up->services[i];
+        JSON_ARRAY_FOREACH (pod, watch->pods)
+            if (service->gives_exit_code && stopping_is_idle(pod) &&
+                project_is_service_pod(watch->project, pod,
+                                       project_name(service->compose->workload)) &&
+                json_object_get(service->old_pods, field_text(pod, "metadata.uid")) == NULL)
+                return pod;
+    }
+    return NULL;
+}
+
+/* The logs end with their containers, and are printed up to there. */
+static void finish_with_exit_code(struct watch *watch, const json_t *pod)
+{
+    *watch->options->ret_exit_code = project_exit_code(pod);
+    release_signals(watch);
+    const bool has_stopped = watch->options->stop(watch->up) == CLI_OK;
+    while (has_stopped && log_merge_is_live(watch->logs))
+        uv_run(client_loop(watch->project->client), UV_RUN_ONCE);
+}
+
 /* ---- Files */
 
 /* The deployment reads the current files, so it serves all such rules of the service. */
@@ -236,7 +262,10 @@ static void run_rounds(struct watch *watch)
             run_round(watch, polls);
         else
             uv_run(client_loop(client), UV_RUN_ONCE);
-        if (!watch->options->follows_files && has_finished(watch))
+        const json_t *exited = find_awaited_exit(watch);
+        if (exited != NULL)
+            finish_with_exit_code(watch, exited);
+        if (exited != NULL || (!watch->options->follows_files && has_finished(watch)))
             return;
     }
 }

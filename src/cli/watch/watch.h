@@ -12,10 +12,14 @@ struct watch_options {
     wall_ms_t started_wall_ms; /* Before the deployment read the first file. */
     /* Deploys one service again, and prints any error. */
     void (*deploy)(const struct up *up, const char *service, bool waits);
+    /* These are used once the service with `gives_exit_code` has exited. `stop` stops all services.
+     */
+    int (*stop)(const struct up *up);
+    int *ret_exit_code;
 };
 
 /* Runs until a signal arrives, and returns true. Without `follows_files`, returns false once all
- * pods have finished. */
+ * pods have finished, or `stop` has been called. */
 bool watch_project(const struct up *up, const struct watch_options *options);
 
 #endif

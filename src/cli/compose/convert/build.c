@@ -43,6 +43,7 @@ void service_build(struct service *service, json_t *value, const struct model_pa
         .labels = map_or_empty(source, value, "labels"),
         .secrets = source_keep(source, build_secrets(service, json_object_get(value, "secrets"))),
         .no_cache = has_key(value, "no_cache") || has_key(value, "no_cache_filter"),
+        .pulls = field_true(value, "pull"),
         .always = text_is(service->model, "pull_policy", "build")};
     if (path_is_remote(build.context))
         source_error(source, MODEL_PATH_KEY(path, "context"),

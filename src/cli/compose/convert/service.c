@@ -2,7 +2,6 @@
 #include <sodium.h>
 #include <stdlib.h>
 
-#include "base/array.h"
 #include "base/assert.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
@@ -93,14 +92,13 @@ static bool may_exit(const json_t *model)
     return restart_of(model) == RESTART_NEVER || restart_of(model) == RESTART_ON_FAILURE;
 }
 
-/* Servers are often declared with `restart: on-failure`, but should not be Jobs. */
-static bool is_server(const struct service *service)
+/* Returns how often the container is restarted after a failure, or -1 if there is no limit. */
+static int64_t restart_limit_of(const json_t *model)
 {
-    static const char *const signs[] = {"ports", "expose", "healthcheck.test", "x-shoal.ingress"};
-    for (size_t i = 0; i < ARRAY_LENGTH(signs); i++)
-        if (field_at(service->model, signs[i]) != NULL)
-            return true;
-    return is_awaited(service, COMPOSE_STARTED) || is_awaited(service, COMPOSE_HEALTHY);
+    const char *retries = strchr(field_text(model, "restart"), ':');
+    const int64_t limit = field_number(model, "deploy.restart_policy.max_attempts",
+                                       retries != NULL ? strtoll(retries + 1, NULL, 10) : 0);
+    return restart_of(model) == RESTART_NEVER ? 0 : limit > 0 ? limit : -1;
 }
 
 static enum service_kind choose_kind(const struct service *service, const struct model_path *path)
@@ -116,9 +114,7 @@ static enum service_kind choose_kind(const struct service *service, const struct
     if (mode[0] != '\0' && !string_equal(mode, "replicated"))
         source_error(service->source, MODEL_PATH_KEY(MODEL_PATH_KEY(path, "deploy"), "mode"),
                      "must be replicated, global or replicated-job");
-    bool runs_once =
-        is_awaited(service, COMPOSE_COMPLETED) || (may_exit(service->model) && !is_server(service));
-    return runs_once ? SERVICE_JOB : SERVICE_DEPLOYMENT;
+    return is_awaited(service, COMPOSE_COMPLETED) ? SERVICE_JOB : SERVICE_DEPLOYMENT;
 }
 
 /* ---- The workload */
@@ -145,9 +141,7 @@ static void add_default_hostname(struct service *service)
 
 static void finish_job(struct service *service)
 {
-    const char *retries = strchr(field_text(service->model, "restart"), ':');
-    int64_t limit = field_number(service->model, "deploy.restart_policy.max_attempts",
-                                 retries != NULL ? strtoll(retries + 1, NULL, 10) : 0);
+    const int64_t limit = restart_limit_of(service->model);
     enum restart restart = restart_of(service->model);
     bool is_retried = restart == RESTART_UNSET
                           ? text_is(service->model, "deploy.mode", "replicated-job")
@@ -171,14 +165,16 @@ static void choose_restarts(struct service *service, const struct model_path *pa
 {
     const struct model_path *at = MODEL_PATH_KEY(path, "restart");
     const enum restart restart = restart_of(service->model);
-    if (service->kind == SERVICE_DEPLOYMENT && restart != RESTART_ALWAYS)
-        put(service->pod_annotations, MODEL_ANNOTATION_MAY_COMPLETE, json_string("true"));
-    if (service->kind == SERVICE_DAEMON_SET && may_exit(service->model))
-        source_note(service->source, at, "a global service is restarted whenever it exits");
-    else if (restart == RESTART_NEVER ||
-             strchr(field_text(service->model, "restart"), ':') != NULL ||
-             field_at(service->model, "deploy.restart_policy.max_attempts") != NULL)
-        source_note(service->source, at, "a server is restarted whenever it fails");
+    const int64_t limit = restart_limit_of(service->model);
+    if (service->kind == SERVICE_DAEMON_SET || restart == RESTART_ALWAYS) {
+        if (may_exit(service->model) || limit >= 0)
+            source_note(service->source, at, "the service is restarted whenever it exits");
+        return;
+    }
+    put(service->pod_annotations, MODEL_ANNOTATION_MAY_COMPLETE, json_string("true"));
+    if (limit >= 0)
+        put(service->pod_annotations, MODEL_ANNOTATION_RESTART_LIMIT,
+            json_sprintf("%lld", (long long)limit));
 }
 
 /* Keeps the old pod until the new one listens. Files often publish ports that are rarely open,
@@ -219,6 +215,9 @@ static void finish_server(struct service *service, const struct model_path *path
         (void)put_default(
             service->workload, "strategy",
             json_pack("{s:{s:i, s:i}}", "rollingUpdate", "maxSurge", 0, "maxUnavailable", 1));
+    if (service->kind == SERVICE_DEPLOYMENT && !service->writes_data &&
+        !has_key(service->workload, "strategy"))
+        put(service->annotations, MODEL_ANNOTATION_MAKE_ROOM, json_string("true"));
     const bool rolls = !service->writes_data || service->kind != SERVICE_DEPLOYMENT;
     if (rolls)
         await_endpoints(service);

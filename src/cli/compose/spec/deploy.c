@@ -34,7 +34,7 @@ const struct spec_field spec_build[] = {
     {IS("platforms", TEXT, LIST), WARNED("an image has the platform of the node that builds it")},
     {IS("privileged", BOOLEAN, 0), WARNED(CONFINED)},
     {IS("provenance", SCALAR, 0), HARMLESS(NO_ATTESTATIONS)},
-    {IS("pull", BOOLEAN, 0), WARNED("update a base image with `shoal image pull`")},
+    {IS("pull", BOOLEAN, 0)},
     {IS("sbom", SCALAR, 0), HARMLESS(NO_ATTESTATIONS)},
     {MAP("secrets", build_secret, LIST), .short_key = "source"},
     {IS("shm_size", BYTES, 0), WARNED(CONFINED)},
@@ -103,7 +103,7 @@ static const struct spec_field placement[] = {
 static const struct spec_field restart_policy[] = {
     {IS("condition", TEXT, 0), HONORED(NULL, "like `restart`")},
     {IS("delay", DURATION, ZERO), HARMLESS(BACKOFF)},
-    {IS("max_attempts", INTEGER, ZERO), HONORED(NULL, "the `backoffLimit` of a Job")},
+    {IS("max_attempts", INTEGER, ZERO), HONORED(NULL, "like the N of `restart: on-failure:N`")},
     {IS("window", DURATION, ZERO), HARMLESS(BACKOFF)},
     {.name = NULL},
 };

@@ -62,6 +62,7 @@ struct compose_build {
     json_t *labels;                /* Maps names to strings. */
     json_t *secrets;               /* Maps IDs to their contents, in base64. */
     bool no_cache;
+    bool pulls;  /* Looks for newer base images. */
     bool always; /* The service has `pull_policy: build`. */
 };
 
