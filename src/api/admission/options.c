@@ -8,7 +8,6 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "src/api/admission/admit.h"
-#include "src/api/streams/exec.h"
 
 static void add_text(const struct api_request *request, const char *name, json_t *options)
 {
@@ -83,10 +82,11 @@ json_t *admit_connect_options(const struct api_request *request, const char *kin
         if (request_flag(request, flags[i]))
             json_object_set_new(options, flags[i], json_true());
     add_text(request, "container", options);
-    /* `shoal cp` and `shoal image build` ignore the command, so it must not admit them. */
+    /* `shoal cp` and `shoal image build` ignore the command, so it must not admit them. For
+     * "run", see streams/exec_settings.c. */
     if (request_query(request, "copy") == NULL && !string_equal(request->url.subresource, "build"))
-        add_list(request, exec_has_settings(request) ? "run" : "command", "command", false,
-                 options);
+        add_list(request, request_query(request, "run") != NULL ? "run" : "command", "command",
+                 false, options);
     add_list(request, "ports", "ports", true, options);
     return options;
 }

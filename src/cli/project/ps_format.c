@@ -4,6 +4,7 @@
 
 #include "base/json/dump.h"
 #include "base/json_foreach.h"
+#include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
@@ -67,7 +68,7 @@ static int expand(const char *format, json_t *row, bool names_fields, struct buf
             if (json_is_integer(value) && !names_fields)
                 buf_printf(text, "%lld", (long long)json_integer_value(value));
             else
-                output_plain(text, names_fields ? name : json_string_value(value));
+                output_plain(text, names_fields ? name : json_text(value));
             at += length;
         }
     }

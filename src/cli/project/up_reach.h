@@ -36,7 +36,7 @@ void reach_check_ingress(const struct reach_view *view, const struct compose_end
 void reach_append_ingress_port(const json_t *nodes, bool is_https, struct buf *url);
 /* Sends one HTTP request to the pod, and returns true if the connection is refused. */
 bool reach_is_refused(const struct project *project, const json_t *pod, uint16_t port);
-/* Returns true if a local cluster on this machine has opened the published port on localhost.
+/* Returns true if a local cluster on this host has opened the published port on localhost.
  * Appends a line to `tips` if something else has that port, or loses it. */
 bool reach_is_on_localhost(const json_t *nodes, const struct compose_endpoint *endpoint,
                            struct buf *tips);

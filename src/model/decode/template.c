@@ -9,7 +9,6 @@
 #include "base/hash.h"
 #include "base/minmax.h"
 #include "base/text.h"
-#include "model/pod/compose_settings.h"
 #include "model/pod/config_refs.h"
 #include "model/pod/finish_requests.h"
 #include "model/pod/gpu_sharing.h"
@@ -339,17 +338,6 @@ static struct model_turns derive_turns(const struct kube_object_meta *meta)
         annotated_ms(meta, MODEL_ANNOTATION_IDLE_CONNECTION, MODEL_IDLE_CONNECTION_S_MAX)};
 }
 
-static void derive_exits(const struct kube_object_meta *meta, struct model_workload *workload)
-{
-    const char *limit = model_pairs_get(&meta->annotations, MODEL_ANNOTATION_RESTART_LIMIT);
-    workload->may_complete =
-        workload->kind == MODEL_KIND_DEPLOYMENT &&
-        string_equal(model_pairs_text(&meta->annotations, MODEL_ANNOTATION_MAY_COMPLETE), "true");
-    workload->has_restart_limit = workload->may_complete && limit != NULL;
-    workload->never_restarts = workload->has_restart_limit && strtoull(limit, NULL, 10) == 0;
-    workload->no_rebalance |= workload->has_restart_limit; /* A move would be a restart. */
-}
-
 /* Returns 0 if the pod does not share a GPU. Setting the lowest bit keeps a hash from being 0. */
 static uint64_t gpu_group_of(const struct kube_object_meta *meta,
                              const struct model_workload *workload)
@@ -393,5 +381,4 @@ void derive_template(struct derivation *decoder, const struct kube_pod_template_
     if (workload->requests.extended_count > 0)
         workload->configs = derive_configs(decoder, spec);
     workload->turns = derive_turns(template->metadata);
-    derive_exits(template->metadata, workload);
 }

@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "model/object/revision.h"
+#include "model/pod/compose_settings.h"
 #include "src/model/decode/template.h"
 #include "src/model/kinds/common.h"
 
@@ -73,10 +74,21 @@ static void check_update(struct model_checker *checker, json_t *before, json_t *
                           "delete the Deployment first or use another name");
 }
 
+static void derive_exits(const struct kube_object_meta *meta, struct model_workload *workload)
+{
+    const char *limit = model_pairs_get(&meta->annotations, MODEL_ANNOTATION_RESTART_LIMIT);
+    workload->may_complete =
+        string_equal(model_pairs_text(&meta->annotations, MODEL_ANNOTATION_MAY_COMPLETE), "true");
+    workload->has_restart_limit = workload->may_complete && limit != NULL;
+    workload->never_restarts = workload->has_restart_limit && strtoull(limit, NULL, 10) == 0;
+    workload->no_rebalance |= workload->has_restart_limit; /* A move would be a restart. */
+}
+
 static void decode(struct derivation *decoder, struct bytes text, struct model_workload *workload)
 {
     KUBE_LOCAL(deployment_spec, spec, text);
     derive_template(decoder, spec->template, spec->invalid_field, NO_SLOT_CLAIMS, workload);
+    derive_exits(spec->template->metadata, workload);
     const struct kube_rolling_update_deployment *rolling = spec->strategy->rolling_update;
     workload->strategy = (struct model_strategy){
         .recreate = spec->strategy->type == KUBE_STRATEGY_RECREATE,
