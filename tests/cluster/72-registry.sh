@@ -189,3 +189,19 @@ case_a_moved_tag_gives_one_version_the_same_bytes() {
     remove_added_images
     then_clean
 }
+
+case_a_build_asks_for_a_newer_base_only_with_pull() {
+    local context=$MACHINES_DIR/shared/context
+    given_disposable_cluster
+    registry_start m6
+    cp -- "$SHOAL_CACHE"/images/{busybox,web}-1.tar "$MACHINES_DIR/shared/"
+    mkdir -p "$context"
+    printf 'FROM %s/base:1\nENV BUILT=1\n' "$REGISTRY_HOST" >"$context/Dockerfile"
+    registry_push m6 "docker-archive:$MACHINES_DIR/shared/busybox-1.tar" base:1
+    machine_exec m1 shoal image build -t app:1 "$context"
+    registry_push m6 "oci-archive:$MACHINES_DIR/shared/web-1.tar" base:1
+    expect_no_match "an ordinary build" pulling "$(machine_exec m1 shoal image build -t app:1 "$context")"
+    machine_exec m1 shoal run --rm app:1 sh -c 'test ! -e /etc/nginx'
+    expect_match "--pull" pulling "$(machine_exec m1 shoal image build --pull -t app:1 "$context")"
+    expect_match "the new base" nginx "$(machine_exec m1 shoal run --rm app:1 -v 2>&1)"
+}
