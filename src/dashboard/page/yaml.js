@@ -1,5 +1,5 @@
 // Objects as YAML, and the differences between their revisions.
-import { FAILSAFE_SCHEMA, Type, dump, types } from 'js-yaml';
+import { CORE_SCHEMA, FAILSAFE_SCHEMA, NOT_RESOLVED, defineMappingTag, defineScalarTag, dump, loadAll, mapTag, mergeTag, nullCoreTag } from 'js-yaml';
 import { useMemo, useState } from 'preact/hooks';
 import { Age, Empty, Panel } from './components.js';
 import { diff } from './diff.js';
@@ -21,10 +21,22 @@ export const manifestOf = (object) => without(tidy(object, 'creationTimestamp', 
 
 // Keeps unquoted words such as 0400, yes and 2026-01-31 as they are written, because js-yaml and the API interpret them differently.
 class Word extends String {}
-export const VERBATIM = { noRefs: true, schema: FAILSAFE_SCHEMA.extend({ implicit: [types.merge, new Type('!word', { kind: 'scalar', instanceOf: Word,
-  resolve: (text) => /^(~|[-+.]*\w[-+.\w]*)$/.test(text), construct: (text) => new Word(text), represent: String }), types.null] }) };
+const wordTag = defineScalarTag('!word', { implicit: true, identify: (value) => value instanceof Word, represent: String,
+  resolve: (text) => (/^[-+.]*\w[-+.:\w]*$/.test(text) ? new Word(text) : NOT_RESOLVED) });
+const keyOf = (key) => (key instanceof Word ? String(key) : key);
+const wordMapTag = defineMappingTag(mapTag.tagName, { ...mapTag,
+  addPair: (map, key, value) => mapTag.addPair(map, keyOf(key), value), has: (map, key) => mapTag.has(map, keyOf(key)) });
+export const VERBATIM = { noRefs: true, schema: FAILSAFE_SCHEMA.withTags(mergeTag, nullCoreTag, wordTag, wordMapTag) };
 
-export const toYaml = (value) => (value ? dump(value, { lineWidth: -1, noRefs: true, noArrayIndent: true, skipInvalid: true }) : '');
+// Returns undefined for a text without a document.
+export function fromYaml(text, options) {
+  const documents = loadAll(text, { schema: CORE_SCHEMA.withTags(mergeTag) });
+  if (documents.length > 1) throw new Error('Expected one YAML document, but found several.');
+  // Duplicate keys have been rejected above. With `json`, a Word can replace a key that `<<` has merged.
+  return options && documents.length > 0 ? loadAll(text, { ...options, json: true })[0] : documents[0];
+}
+
+export const toYaml = (value) => (value ? dump(value, { lineWidth: -1, noRefs: true, seqNoIndent: true, skipInvalid: true }) : '');
 
 export const Yaml = ({ value }) => html`<pre class="code" tabindex="0">${toYaml(value)}</pre>`;
 

@@ -1,6 +1,6 @@
 // Previews the changes that a manifest would make, and then applies it.
 import { signal } from '@preact/signals';
-import { dump, load } from 'js-yaml';
+import { dump } from 'js-yaml';
 import { useEffect, useState } from 'preact/hooks';
 import { FIELD_MANAGER, ask, perform } from '../actions.js';
 import { harmsOf, ifNotFound, request, send } from '../api.js';
@@ -10,7 +10,7 @@ import { counted } from '../model.js';
 import { Change, outcomeOf } from '../preview.js';
 import { apiPath } from '../resources.js';
 import { can, scope } from '../session.js';
-import { VERBATIM } from '../yaml.js';
+import { VERBATIM, fromYaml } from '../yaml.js';
 
 const EXAMPLE = `apiVersion: apps/v1
 kind: Deployment
@@ -52,12 +52,12 @@ addEventListener('drop', (event) => {
 const defaultNamespace = () => scope.value || 'default';
 export const canApply = () => can('patch', 'deployments', defaultNamespace());
 
-const itemsOf = (list) => load(list, VERBATIM).items.map((item) => dump(item, VERBATIM));
+const itemsOf = (list) => fromYaml(list, VERBATIM).items.map((item) => dump(item, VERBATIM));
 
 // Returns { body, object } for each object. The API gets the original text, so that it interprets the YAML as it does for the CLI.
 const documentsOf = (text) => text.split(/^---(?=\s|$)/m).flatMap((body) => {
-  const object = load(body);
-  return object?.kind === 'List' ? itemsOf(body).map((item) => ({ body: item, object: load(item) })) : object ? [{ body, object }] : [];
+  const object = fromYaml(body);
+  return object?.kind === 'List' ? itemsOf(body).map((item) => ({ body: item, object: fromYaml(item) })) : object ? [{ body, object }] : [];
 });
 
 async function locate({ apiVersion, kind, metadata }) {

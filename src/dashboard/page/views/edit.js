@@ -1,5 +1,5 @@
 // Edits an object as YAML. The change is previewed first, and never overwrites one that somebody else made in the meantime.
-import { dump, load } from 'js-yaml';
+import { dump } from 'js-yaml';
 import { useEffect, useState } from 'preact/hooks';
 import { FIELD_MANAGER, ask, perform } from '../actions.js';
 import { harmsOf, ifNotFound, request, send } from '../api.js';
@@ -9,7 +9,7 @@ import { LOADING, html, unavailable } from '../known.js';
 import { decodeText, projectOf } from '../model.js';
 import { Change, ObjectDiff, outcomeOf } from '../preview.js';
 import { linkTo, objectPath, resourceOf } from '../resources.js';
-import { LAST_APPLIED, TextDiff, VERBATIM, manifestOf, toYaml } from '../yaml.js';
+import { LAST_APPLIED, TextDiff, VERBATIM, fromYaml, manifestOf, toYaml } from '../yaml.js';
 
 const ATTEMPTS_MAX = 5; // The status of an object can change between reading and writing it.
 
@@ -25,13 +25,13 @@ function textOf(object) {
 
 // Adds what the editor omits. The API interprets the YAML, as it does for the CLI.
 function bodyOf(text, current) {
-  const edited = load(text, VERBATIM);
+  const edited = fromYaml(text, VERBATIM);
   if (!edited?.metadata) throw new Error('The object needs apiVersion, kind and metadata.name.');
   const { uid, resourceVersion, annotations = {} } = current.metadata;
   Object.assign(edited.metadata, { uid, resourceVersion });
   if (LAST_APPLIED in annotations) edited.metadata.annotations = { ...edited.metadata.annotations, [LAST_APPLIED]: annotations[LAST_APPLIED] };
   // Without a status subresource, the status of a custom object is replaced too.
-  return dump({ ...(current.status && { status: load(JSON.stringify(current.status), VERBATIM) }), ...edited }, { ...VERBATIM, skipInvalid: true });
+  return dump({ ...(current.status && { status: fromYaml(JSON.stringify(current.status), VERBATIM) }), ...edited }, { ...VERBATIM, skipInvalid: true });
 }
 
 // Replaces the object with `text`, provided that nothing but its status has changed since `base`. Otherwise the Error has `current`.
