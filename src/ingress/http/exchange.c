@@ -564,9 +564,13 @@ static void on_ended(void *user)
         client->outcome = OUTCOME_FAILED;
         downstream_free(client);
     } else if (may_retry(client)) {
-        if (client->reused) /* The pod may be healthy, so it may get the request again. */
+        /* A client can make a healthy pod close a new connection, so that is only a failed
+         * response. An idle one may have timed out, and its pod may get the request again. */
+        if (client->reused)
             client->request = downstream_next_number(client->http);
-        try_another(client, !client->reused);
+        else
+            client->outcome = OUTCOME_FAILED;
+        try_another(client, false);
     } else {
         client->outcome = OUTCOME_FAILED;
         downstream_respond(client, 502, "The pod closed the connection without a response.");

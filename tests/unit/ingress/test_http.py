@@ -394,6 +394,21 @@ class Http(unittest.TestCase):
             good.status = broken.status = 200
             self.assertIn("two", {self.ask()[1].split()[0] for _ in range(17)})
 
+    def test_a_request_that_every_pod_drops_takes_none_out_of_service(self):
+        def serve(server, name):
+            with contextlib.suppress(OSError):
+                while True:
+                    with server.accept()[0] as client:
+                        if b"/drop" not in client.recv(4096):
+                            client.sendall(b"HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 1\r\n\r\n%d" % name)
+
+        servers = [self.enterContext(socket.create_server(("127.0.0.1", 0))) for _ in range(6)]  # One more than a request tries.
+        for name, server in enumerate(servers):
+            threading.Thread(target=serve, args=(server, name), daemon=True).start()
+        self.feed(backend("web", *(server.getsockname() for server in servers)), routes("a", ("", "/", False, "web")))
+        self.assertEqual(self.ask("/drop")[0], 502)
+        self.assertEqual(len({self.ask()[1] for _ in range(18)}), 6)
+
     def test_a_malformed_body_counts_as_a_failure(self):
         broken = self.pods[1]
         broken.status = None
