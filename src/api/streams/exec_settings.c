@@ -7,8 +7,10 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "model/admission/pod_security.h"
 #include "src/api/admission/admit.h"
 #include "src/api/auth/authorize.h"
+#include "src/api/lookup/lookup.h"
 #include "src/api/streams/exec.h"
 
 #define USER_BYTES_MAX 255
@@ -57,6 +59,15 @@ static bool is_under_admission(struct api_request *request)
     return admit_is_needed(request, phases, "CONNECT");
 }
 
+/* A pod that is older than its namespace's level may lack runAsNonRoot. */
+static bool forbids_root(const struct api_request *request)
+{
+    const struct store_object *namespace =
+        lookup_get(request->api->host.core, &model_kind_namespace, "", request->url.namespace_name);
+    return namespace != NULL &&
+           model_pod_security_of(namespace->body, "enforce").level == MODEL_POD_SECURITY_RESTRICTED;
+}
+
 /* The settings give nothing that the user could not get with a new pod. */
 bool exec_allows_settings(struct api_request *request)
 {
@@ -72,6 +83,13 @@ bool exec_allows_settings(struct api_request *request)
         respond_failure(request, 403, "Forbidden", NULL,
                         "admission policies or webhooks apply to pods, so only a cluster "
                         "administrator can set the user, directory or variables of a command");
+        return false;
+    }
+    if (!access_is_owner(&request->user) && request_query(request, "user") != NULL &&
+        forbids_root(request)) {
+        respond_failure(request, 403, "Forbidden", NULL,
+                        "the namespace has the Pod Security level restricted, so only a cluster "
+                        "administrator can set the user of a command");
         return false;
     }
     return access_requires(request, &creation);
