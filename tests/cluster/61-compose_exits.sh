@@ -45,6 +45,43 @@ case_a_job_stops_before_its_service_becomes_a_deployment() {
     expect_match "the order" 'job.batch/worker deleted.*deployment.apps/worker created' "$(compose_run one up worker)"
 }
 
+case_a_revert_neither_repeats_a_command_nor_doubles_a_service() {
+    local before file=$MACHINES_DIR/shared/one/compose.yaml
+    given_disposable_cluster
+    compose_write one <<'YAML'
+x-base: &base {image: 'shoal.example/busybox:1', init: true, restart: 'no'}
+services:
+  web: {SLEEPER}
+  db: {SLEEPER, volumes: ['data:/data']}
+  once: {<<: *base, command: [sh, -c, 'until [ -e /tmp/end ]; do sleep 0.2; done']}
+volumes: {data: {}}
+YAML
+    compose_run one up
+    before=$(compose_run one ps -q once)
+    sed -i "s/until .* done'\]/sleep 8; exit 1'], healthcheck: {test: 'false'}/; s/db: {/&deploy: {mode: replicated-job}, /" "$file"
+    compose_run one up >"$MACHINES_DIR/up.log" 2>&1 &
+    expect_soon 30 "the update starts" grep -q 'once configured' "$MACHINES_DIR/up.log"
+    compose_run one exec "$before" touch /tmp/end || true
+    ! wait $! || fail "the update succeeds"
+    expect_no_match "the reversal" 'Reverting.*(once|db) ' "$(<"$MACHINES_DIR/up.log")"
+    expect_equal "the workloads" 'deployment.apps/once deployment.apps/web job.batch/db' "$(compose_run one get deployments,jobs -o name | xargs)"
+    sed -i 's/sleep 8; //' "$file"
+    expect_fail 1 compose_run one up --keep-failed once
+    expect_fail 1 compose_run one start once --timeout 30s
+    expect_match "start" 'has failed, and is not restarted' "$output"
+}
+
+case_an_exit_code_does_not_release_the_services_that_wait_for_it() {
+    given_disposable_cluster
+    compose_write one <<'YAML'
+services:
+  migrate: {image: 'shoal.example/busybox:1', command: [sh, -c, 'sleep 2; exit 4']}
+  app: {SLEEPER, depends_on: {migrate: {condition: service_completed_successfully}}}
+YAML
+    expect_fail 1 compose_run one up --exit-code-from migrate
+    expect_equal "the service that waits" "" "$(compose_run one get deployments -o name)"
+}
+
 case_the_everyday_options_of_compose_work() {
     local dir=$MACHINES_DIR/shared/one option
     local -i started_s
@@ -104,6 +141,10 @@ YAML
     expect_equal "another user" 403 "$(status_of 'run=id&user=0')"
     machine_exec m1 shoal patch role visitor --type json -p '[{"op": "add", "path": "/rules/0/verbs/-", "value": "create"}]'
     expect_soon_equal 10 "with the right" 101 status_of 'run=id&user=0'
+    machine_exec m1 shoal label namespace default pod-security.kubernetes.io/enforce=restricted
+    expect_soon_equal 10 "in a restricted namespace" 403 status_of 'run=id&user=0'
+    machine_exec m1 shoal label namespace default pod-security.kubernetes.io/enforce-
+    expect_soon_equal 10 "without the level" 101 status_of 'run=id&user=0'
     machine_exec m1 shoal apply -f - <<'YAML'
 {apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingAdmissionPolicy, metadata: {name: no-root}, spec: {
  matchConstraints: {resourceRules: [{apiGroups: [apps], apiVersions: [v1], operations: [CREATE], resources: [deployments]}]},

@@ -84,6 +84,16 @@ bool project_is_same_service(const json_t *a, const json_t *b)
            string_equal(project_name(a), project_name(b));
 }
 
+bool project_pod_has_finished(const json_t *pod)
+{
+    return STRING_IS_ONE_OF(field_text(pod, "status.phase"), "Succeeded", "Failed");
+}
+
+bool project_pod_has_exited(const json_t *pod)
+{
+    return project_pod_has_finished(pod) && field_text(pod, "status.reason")[0] == '\0';
+}
+
 int project_exit_code(const json_t *pod)
 {
     return (int)field_number(json_array_get(field_at(pod, "status.containerStatuses"), 0),
@@ -278,6 +288,8 @@ static const json_t *find_pod_of(const struct project *project, const json_t *po
                                  const json_t *workloads)
 {
     JSON_ARRAY_FOREACH (pod, pods) {
+        if (project_pod_has_exited(pod)) /* On a node that is down, it stays listed. */
+            continue;
         if (workloads == NULL && field_at(pod, "metadata.deletionTimestamp") != NULL &&
             !string_equal(field_text(pod, "status.reason"), "NodeLost") &&
             string_equal(project_label(pod, COMPOSE_LABEL_PROJECT), project->compose->label))

@@ -33,6 +33,9 @@ const char *project_annotation(const json_t *object, const char *key); /* Likewi
 json_t *project_find(const json_t *objects, const json_t *object);
 /* Returns true for two workloads with the same name, which may differ in kind. */
 bool project_is_same_service(const json_t *a, const json_t *b);
+bool project_pod_has_finished(const json_t *pod);
+/* Likewise, but false if the pod was evicted, or given up with its node. */
+bool project_pod_has_exited(const json_t *pod);
 /* Returns the exit code of a finished pod's first container, or 1 if it has none. */
 int project_exit_code(const json_t *pod);
 /* Prints a line such as "deployment.apps/web RESULT". */

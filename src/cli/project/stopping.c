@@ -27,8 +27,7 @@ bool stopping_has_exits(const json_t *object)
 
 bool stopping_is_idle(const json_t *object)
 {
-    const char *phase = field_text(object, "status.phase");
-    return stopping_is_stopped(object) || STRING_IS_ONE_OF(phase, "Succeeded", "Failed") ||
+    return stopping_is_stopped(object) || project_pod_has_finished(object) ||
            string_equal(field_condition(object, "Complete"), "True") ||
            string_equal(field_condition(object, "Failed"), "True");
 }

@@ -23,17 +23,19 @@ struct up_service {
     struct compose_service *compose;
     enum up_stage stage;
     bool must_complete;   /* Another service waits for its Job to succeed. */
+    bool must_succeed;    /* Likewise, or for it to be healthy. */
     bool gives_exit_code; /* The command waits for it to exit, so no exit is a failure. */
     json_t *live;         /* Its workload in the cluster, or NULL if there is none. */
     bool is_replaced;     /* This run replaces its pods. */
-    json_t *old_pods;     /* The UIDs of the pods that this run replaces, as keys. */
-    json_t *routes; /* Its Services and Ingresses that exist, and are updated once it is ready. */
+    json_t *old_pods; /* Maps the UIDs of the pods that this run replaces to whether they ran. */
+    json_t *routes;   /* Its Services and Ingresses that exist, and are updated once it is ready. */
 
     uint64_t applied_ms; /* When this run applied it, or 0. */
 
     /* What the polls have found. */
     enum up_health health;
     bool has_started;
+    bool has_old_exit; /* A replica that this run replaces has exited for good by itself. */
     bool is_assessed;
     bool was_failing; /* It had a problem before this run applied any service. */
     bool has_failed;  /* Since its last new pod became ready. */

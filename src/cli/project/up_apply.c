@@ -13,7 +13,7 @@
 #include "src/cli/project/up.h"
 
 /* Each step relies on the ones before it, so no write may be accepted without its coordinator. */
-#define QUERY        "?fieldManager=" UP_MANAGER "&fieldValidation=Strict&force=true&coordinated=true"
+#define QUERY "?fieldManager=" UP_MANAGER "&fieldValidation=Strict&force=true&coordinated=true"
 #define RESULT_BYTES sizeof(((struct client_response *)NULL)->result)
 
 static int prefix_title(const json_t *object, struct error *error)

@@ -20,9 +20,11 @@ void up_add_services(struct up *up, enum up_stage stage)
         struct compose_service *service = &up->project.compose->services[i];
         up->services[i] = (struct up_service){
             .compose = service, .stage = stage, .old_pods = json_object(), .routes = json_array()};
-        for (size_t k = 0; k < service->dependencies_count; k++)
-            up->services[service->dependencies[k].service].must_complete |=
-                service->dependencies[k].condition == COMPOSE_COMPLETED;
+        for (size_t k = 0; k < service->dependencies_count; k++) {
+            struct up_service *awaited = &up->services[service->dependencies[k].service];
+            awaited->must_complete |= service->dependencies[k].condition == COMPOSE_COMPLETED;
+            awaited->must_succeed |= service->dependencies[k].condition != COMPOSE_STARTED;
+        }
     }
 }
 
@@ -68,7 +70,6 @@ static json_t *holdings_of(const json_t *workload)
     const json_t *pod = field_at(compose_pod_template(workload), "spec");
     const json_t *container = json_array_get(field_at(pod, "containers"), 0);
     json_t *holdings = json_object();
-    add_holding(holdings, "name", pod != NULL ? project_name(workload) : "");
     add_holding(holdings, "network", field_true(pod, "hostNetwork") ? "host" : "");
     JSON_ARRAY_FOREACH (item, field_at(pod, "volumes")) {
         add_holding(holdings, "claim", field_text(item, "persistentVolumeClaim.claimName"));
@@ -97,6 +98,7 @@ static bool is_in_the_way(const struct up *up, const json_t *orphan)
         JSON_OBJECT_FOREACH (key, unused, held)
             is_needed |=
                 json_object_get(wanted, key) != NULL && json_object_get(shared, key) == NULL;
+        is_needed |= project_is_same_service(orphan, up->services[i].compose->workload);
         is_needed |=
             project_is_policy_kind(project_kind(orphan)) &&
             string_equal(project_name(orphan), project_name(up->services[i].compose->workload));

@@ -24,6 +24,7 @@ struct census {
     size_t count, started_count, ready_count;
     size_t sound_count; /* Those that have become ready without a restart. */
     bool has_old, has_terminating;
+    bool has_old_exit; /* An old pod has finished, although nothing has stopped it. */
     int64_t restarts_count;
     const json_t *crashed;   /* A pod that is down after its container has exited, or NULL. */
     const json_t *completed; /* A replica that has exited with 0, or NULL. */
@@ -82,6 +83,8 @@ static struct census take_census(const struct up *up, const struct up_service *s
             census.has_terminating = true;
         else if (!is_old(service, pod))
             count_pod(up, service, pod, &census);
+        else if (json_is_true(json_object_get(service->old_pods, field_text(pod, "metadata.uid"))))
+            census.has_old_exit |= project_pod_has_exited(pod);
     }
     return census;
 }
@@ -196,7 +199,7 @@ static void assess_rollout(const struct up *up, struct up_service *service, cons
 {
     const bool is_complete = is_rolled_out(up, service, census);
     const json_t *crashed = census->crashed;
-    if (service->gives_exit_code &&
+    if (service->gives_exit_code && !service->must_succeed &&
         (census->started_count > 0 || census->completed != NULL || census->failed != NULL)) {
         set_health(service, UP_HEALTHY, "", "");
     } else if (census->failed != NULL) {
@@ -236,6 +239,7 @@ static void assess(const struct up *up, struct up_service *service, const json_t
             take_problem(service, problem, pods);
     }
     service->restarts_count = census.restarts_count;
+    service->has_old_exit |= census.has_old_exit;
     if (service->stage == UP_WAITING && !service->is_assessed)
         service->was_failing = service->health != UP_HEALTHY;
     service->is_assessed = true;

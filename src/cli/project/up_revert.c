@@ -35,19 +35,21 @@ static bool is_revertible(const json_t *object)
            field_at(object, "metadata.deletionTimestamp") == NULL;
 }
 
-/* Returns true if restoring the Deployment would repeat a command that has ended. */
-static bool has_ended(const json_t *object)
+/* Returns true if restoring the Deployment would repeat a command that has ended, before the failed
+ * run or during it. */
+static bool has_ended(const struct up *up, const json_t *object)
 {
-    return stopping_has_exits(object) && field_number(object, "status.readyReplicas", 0) == 0;
+    const struct up_service *service = up_service_of(up, object);
+    return (stopping_has_exits(object) && field_number(object, "status.readyReplicas", 0) == 0) ||
+           (service != NULL && service->has_old_exit && compose_is_workload(project_kind(object)));
 }
 
-/* Returns true if the workload has replaced a Job. Deleting it would leave the service with
- * neither.
- */
-static bool has_replaced_job(const json_t *before, const json_t *workload)
+/* Returns true if the workload's service is a Job among the `objects`. Since a Job is neither
+ * restored nor deleted, the service would otherwise be left with both workloads, or with none. */
+static bool is_job_in(const json_t *objects, const json_t *workload)
 {
-    JSON_ARRAY_FOREACH (old, before)
-        if (project_kind(old)->runs_to_completion && project_is_same_service(old, workload))
+    JSON_ARRAY_FOREACH (other, objects)
+        if (project_kind(other)->runs_to_completion && project_is_same_service(other, workload))
             return true;
     return false;
 }
@@ -133,15 +135,15 @@ static void plan_object(struct reversal *reversal, const json_t *before, const j
 static void plan(struct reversal *reversal, const json_t *before, const json_t *orphans)
 {
     JSON_ARRAY_FOREACH (object, before) {
-        if (is_revertible(object) && !has_ended(object))
+        if (is_revertible(object) && !has_ended(reversal->failed, object) &&
+            !is_job_in(reversal->current, object))
             plan_object(reversal, before, object,
                         project_find(orphans, object) != NULL ||
                             is_applied_in_vain(reversal->failed, before, object));
     }
     JSON_ARRAY_FOREACH (object, reversal->current) {
         if (is_revertible(object) && project_find(before, object) == NULL &&
-            !has_replaced_job(before, object) &&
-            is_applied_in_vain(reversal->failed, before, object))
+            !is_job_in(before, object) && is_applied_in_vain(reversal->failed, before, object))
             json_array_append(reversal->added, object);
     }
 }

@@ -62,7 +62,8 @@ static void note_old_pods(struct up_service *service, const json_t *pods)
     for (size_t i = 0; i < json_array_size(pods) && service->live != NULL; i++) {
         const json_t *pod = json_array_get(pods, i);
         if (model_pod_belongs_to(pod, field_text(service->live, "metadata.uid")))
-            json_object_set_new(service->old_pods, field_text(pod, "metadata.uid"), json_true());
+            json_object_set_new(service->old_pods, field_text(pod, "metadata.uid"),
+                                json_boolean(!project_pod_has_finished(pod)));
     }
 }
 

@@ -119,6 +119,12 @@ int rollout_check_progress(const json_t *workload, const char *title, struct err
 {
     const json_t *progressing =
         field_find(field_at(workload, "status.conditions"), "type", "Progressing");
+    if (field_number(workload, "status.failedReplicas", 0) > 0 &&
+        field_number(workload, "status.observedGeneration", 0) >=
+            field_number(workload, "metadata.generation", 0))
+        return error_set(error, ERROR_UNAVAILABLE,
+                         "a pod of %s has failed, and is not restarted; see `shoal logs %s`", title,
+                         title);
     if (!string_equal(field_text(progressing, "reason"), "ProgressDeadlineExceeded"))
         return 0;
     return error_set(error, ERROR_TIMEOUT, "the rollout of %s failed: %s", title,

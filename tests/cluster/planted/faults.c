@@ -16,7 +16,7 @@
 
 #define DISK_WAIT_MS 800
 
-#define WRAP(name) __typeof__(name) __real_##name, __wrap_##name
+#define WRAP(name) typeof(name) __real_##name, __wrap_##name
 WRAP(route);
 WRAP(core_enter_request);
 WRAP(workload_reconcile);

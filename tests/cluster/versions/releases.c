@@ -9,7 +9,7 @@
 #define SCHEMA CORE_SCHEMA
 #endif
 
-#define WRAP(name) __typeof__(name) __real_##name, __wrap_##name
+#define WRAP(name) typeof(name) __real_##name, __wrap_##name
 WRAP(core_new);
 WRAP(agent_formats);
 
