@@ -2,7 +2,8 @@ project('shoal', 'c',
   version: '0.5.0-dev',
   license: 'MIT',
   meson_version: '>=1.0.0',
-  default_options: ['c_std=c17', 'warning_level=2', 'buildtype=debugoptimized', 'b_ndebug=false'])
+  # c2x is C23. The Meson of Debian 12 knows only that name.
+  default_options: ['c_std=c2x', 'warning_level=2', 'buildtype=debugoptimized', 'b_ndebug=false'])
 
 cc = meson.get_compiler('c')
 fs = import('fs')
@@ -10,6 +11,12 @@ static_exe = get_option('static_exe')
 client_only = get_option('client_only') # See docs/adr/0231-portable-client.md.
 is_linux = host_machine.system() == 'linux'
 assert(is_linux or client_only, 'The agent runs only on Linux: pass -Dclient_only=true')
+
+# The cross compilers for ARM64 and macOS are a few releases behind. See docs/development/dependencies.md.
+compiler_versions = meson.is_cross_build() ? {'gcc': '15', 'clang': '20'} : {'gcc': '16', 'clang': '22'}
+assert(cc.version().version_compare('>=' + compiler_versions.get(cc.get_id(), '0')),
+  'Shoal needs GCC @0@ or clang @1@, but the compiler is @2@ @3@: set CC, or run scripts/deps'.format(
+    compiler_versions['gcc'], compiler_versions['clang'], cc.get_id(), cc.version()))
 
 add_project_arguments(cc.get_supported_arguments([
   '-Wconversion', '-Wsign-conversion', '-Wshadow', '-Wvla', '-Wstrict-prototypes',
@@ -29,7 +36,7 @@ endif
 if get_option('fuzz') # libFuzzer needs coverage from all code. Combine with -Db_sanitize=address,undefined.
   add_project_arguments('-fsanitize=fuzzer-no-link', language: 'c')
 endif
-# For modules that use Linux APIs. The core is plain C17.
+# For modules that use Linux APIs. The core is plain C23.
 gnu_source = ['-D_GNU_SOURCE']
 
 # Tests spend most of their time in the core, which is very slow with sanitizers and no optimization.

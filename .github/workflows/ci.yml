@@ -25,6 +25,8 @@ jobs:
       - uses: actions/checkout@34e114876b0b11c390a56381ad16ebd13914f8d5 # v4.3.1
         with:
           persist-credentials: false
+      # For the compiler.
+      - uses: mamba-org/setup-micromamba@add3a49764cedee8ee24e82dfde87f5bc2914462 # v2.0.7
       - run: .ci/in-debian env SHOAL_UPGRADE=1 scripts/test full
 
   parts:
@@ -54,7 +56,7 @@ jobs:
       - uses: actions/checkout@34e114876b0b11c390a56381ad16ebd13914f8d5 # v4.3.1
         with:
           persist-credentials: false
-      # For kubectl, Helm, Go and actionlint.
+      # For the compiler, kubectl, Helm, Go and actionlint.
       - uses: mamba-org/setup-micromamba@add3a49764cedee8ee24e82dfde87f5bc2914462 # v2.0.7
       - run: .ci/in-debian env SHOAL_UPGRADE=1 scripts/test release "$PART"
       - if: always()

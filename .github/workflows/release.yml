@@ -17,9 +17,9 @@ jobs:
       - uses: actions/checkout@34e114876b0b11c390a56381ad16ebd13914f8d5 # v4.3.1
         with:
           persist-credentials: false
-      - run: .ci/in-debian .ci/run full
-      # For zig, which compiles the client for macOS.
+      # For the compilers.
       - uses: mamba-org/setup-micromamba@add3a49764cedee8ee24e82dfde87f5bc2914462 # v2.0.7
+      - run: .ci/in-debian .ci/run full
       - run: .ci/in-debian env SHOAL_UPGRADE=1 scripts/package
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with:

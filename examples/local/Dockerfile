@@ -1,8 +1,9 @@
 # Builds Shoal and runs a local cluster in a privileged container. See docs/how-to/local.md.
 #   docker build -t shoal -f examples/local/Dockerfile .
 ARG BASE=docker.io/library/debian:13-slim
+ARG COMPILER=docker.io/library/gcc:16
 
-FROM $BASE AS build
+FROM $COMPILER AS build
 WORKDIR /shoal
 COPY scripts scripts
 RUN scripts/deps build

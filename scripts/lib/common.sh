@@ -17,7 +17,11 @@ SHOAL_BUILD_SANITIZE=${SHOAL_BUILD_SANITIZE:-$SHOAL_ROOT/build-sanitize}
 # The binary under test. Override it to test a sanitizer build or a downloaded release.
 SHOAL_BIN=${SHOAL_BIN:-$SHOAL_BUILD_RELEASE/src/cmd/shoal}
 SHOAL_SIM=${SHOAL_SIM:-$SHOAL_BUILD_RELEASE/tests/sim/shoal-sim}
-CLANG_FORMAT_VERSION=19 # Debian 12 and 13 both have it.
+GCC_VERSION=16
+CLANG_VERSION=22 # Of the second compiler, and of clang-format.
+# If the host's compiler is too old, scripts/deps installs one here.
+SHOAL_COMPILER_DIR=$SHOAL_CACHE/gcc-$GCC_VERSION/wrappers
+[[ :$PATH: == *:$SHOAL_COMPILER_DIR:* ]] || PATH=$SHOAL_COMPILER_DIR:$PATH
 { export LC_ALL=C.UTF-8; } 2>/dev/null # The virtual machine of the demo has no locales.
 [[ :$PATH: == *:/usr/sbin:* ]] || PATH+=:/usr/sbin # Debian omits it for ordinary users.
 

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Cross-compiles the release binary with Debian's cross compiler. The target's libraries are unpacked, not installed.
+# Cross-compiles the release binary with conda-forge's cross compiler. The target's Debian libraries are unpacked, not installed.
 # Source this file after common.sh and packages.sh.
 
 # Maps each supported Debian architecture to the CPU name that compilers and emulators use.
@@ -55,15 +55,16 @@ _cross_prepare() {
 }
 
 _cross_file() {
-    local cpu=${cross_cpus[$1]} root
+    local cpu=${cross_cpus[$1]} root tools
     root=$(_cross_root "$1")
-    packages_install "gcc-${cpu//_/-}-linux-gnu" >&2
+    tools=$SHOAL_CACHE/gcc-$1/bin/$cpu-conda-linux-gnu
+    packages_conda "$SHOAL_CACHE/gcc-$1" "gcc_impl_linux-${cpu/x86_64/64}>=15" >&2
     cat <<MESON
 [binaries]
-# Without -B, the compiler prefers the C library of Debian's cross toolchain, which gets no security updates.
-c = ['$cpu-linux-gnu-gcc', '--sysroot=$root', '-B$root/usr/lib/$cpu-linux-gnu']
-ar = '$cpu-linux-gnu-gcc-ar'
-strip = '$cpu-linux-gnu-strip'
+# Without these, the compiler prefers the C library of its own toolchain, which gets no security updates.
+c = ['$tools-gcc', '--sysroot=$root', '-B$root/usr/lib/$cpu-linux-gnu', '-idirafter', '$root/usr/include/$cpu-linux-gnu']
+ar = '$tools-ar'
+strip = '$tools-strip'
 pkgconfig = 'pkg-config'
 pkg-config = 'pkg-config'
 exe_wrapper = ['$(_cross_emulator "$1")', '-L', '$root']

@@ -28,6 +28,11 @@ def debian_component(package):
     return Component(name, version, f"pkg:deb/debian/{quote(name)}@{quote(version)}?{qualifiers}")
 
 
+def compiler_component(version):
+    """Describes the runtime library of a compiler that is not Debian's."""
+    return Component("libgcc", version, f"pkg:generic/gcc@{quote(version)}")
+
+
 def npm_component(name, version):
     return Component(name, version, f"pkg:npm/{quote(name)}@{quote(version)}")
 

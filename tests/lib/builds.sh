@@ -27,7 +27,7 @@ build_sanitize() {
 
 # build_fuzz TARGET...: builds with clang, the sanitizers and the coverage counters of libFuzzer.
 build_fuzz() {
-    [[ -f $SHOAL_BUILD_FUZZ/build.ninja ]] || CC=clang meson setup "$SHOAL_BUILD_FUZZ" "$SHOAL_ROOT" -Dfuzz=true \
+    [[ -f $SHOAL_BUILD_FUZZ/build.ninja ]] || CC=clang-$CLANG_VERSION meson setup "$SHOAL_BUILD_FUZZ" "$SHOAL_ROOT" -Dfuzz=true \
         -Doptimization=1 "${sanitizer_options[@]}" || return
     ninja -C "$SHOAL_BUILD_FUZZ" -j "$jobs" "$@"
 }

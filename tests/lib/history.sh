@@ -16,9 +16,9 @@ old_build() (
     exec {lock}>>"$tree.lock" # Parts of the release tests run side by side.
     flock "$lock"
     [[ -d $tree ]] || _unpack_previous_release "$tree" || return
-    # The release knows its own build options, so its own script builds it.
+    # The release knows its own build options, so its own script builds it, with the compiler that it was released with.
     # shellcheck disable=SC2016
-    SHOAL_BUILD_RELEASE=$tree/build bash -ec 'source "$0/scripts/lib/common.sh"; build_release' "$tree" >&2 || return
+    CC=/usr/bin/gcc SHOAL_BUILD_RELEASE=$tree/build bash -ec 'source "$0/scripts/lib/common.sh"; build_release' "$tree" >&2 || return
     printf '%s' "$tree/build"
 )
 

@@ -17,7 +17,7 @@ Each message also has wire_put_X, which appends the top-level form [id, map].
 def generate(protocol):
     out = [GENERATED.format(files=", ".join(protocol.files)),
            "#ifndef SHOAL_WIRE_MESSAGES_H", "#define SHOAL_WIRE_MESSAGES_H", "",
-           "#include <stdbool.h>", "#include <stddef.h>", "#include <stdint.h>", "",
+           "#include <stddef.h>", "#include <stdint.h>", "",
            '#include "base/buf.h"', '#include "wire/codec.h"', "",
            "/*", *(" * " + line for line in CONVENTIONS.strip().splitlines()), " */", "",
            "/* The highest `since` in the schema. */",

@@ -177,7 +177,7 @@ def dump_value(value, name):
 
 
 def bounded(struct):
-    return [f"_Static_assert(sizeof(struct wire_{struct.name}) <= {struct.min_size_bytes()} * WIRE_EXPANSION_MAX,",
+    return [f"static_assert(sizeof(struct wire_{struct.name}) <= {struct.min_size_bytes()} * WIRE_EXPANSION_MAX,",
             f'               "a list of {struct.name} could take too much memory: give it a required field");']
 
 

@@ -74,7 +74,7 @@ def load(paths, root):
 
 def type_check(owner, member, c_types):
     cases = ", ".join(f"{c_type}: 1" for c_type in c_types)
-    return f'_Static_assert(_Generic((({owner} *)0)->{member}, {cases}, default: 0), "{member} has the wrong type");'
+    return f'static_assert(_Generic((({owner} *)0)->{member}, {cases}, default: 0), "{member} has the wrong type");'
 
 
 def field_entry(owner, field):
