@@ -14,7 +14,6 @@
 #define SHOAL_CORE_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -3,8 +3,6 @@
 #ifndef SHOAL_AGENT_CSI_NODE_H
 #define SHOAL_AGENT_CSI_NODE_H
 
-#include <stdbool.h>
-
 struct agent;
 
 /* Call it once the running pods have been adopted. Drivers can register only if

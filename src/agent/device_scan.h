@@ -2,8 +2,6 @@
 #ifndef SHOAL_AGENT_DEVICE_SCAN_H
 #define SHOAL_AGENT_DEVICE_SCAN_H
 
-#include <stdbool.h>
-
 struct agent;
 
 /* Scans the host in a job, unless the previous scan is still running. Requires the runtime. */

@@ -29,7 +29,7 @@ static bool is_disk_error(int errnum)
 /* Reaches the disk of the volumes without writing to it. Returns 0 or an errno. */
 static int probe_disk(const char *data_dir)
 {
-    _Alignas(PROBE_BLOCK_BYTES) char block[PROBE_BLOCK_BYTES];
+    alignas(PROBE_BLOCK_BYTES) char block[PROBE_BLOCK_BYTES];
     struct stat data, volumes;
     fd_auto_t data_fd = open(data_dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
     if (data_fd < 0 || fstat(data_fd, &data) < 0)

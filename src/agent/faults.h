@@ -3,7 +3,6 @@
 #ifndef SHOAL_AGENT_FAULTS_H
 #define SHOAL_AGENT_FAULTS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define FAULTS_CHECK_MS 2000

@@ -4,7 +4,7 @@
 #include "shoal/core.h"
 
 /* Every release refuses a data directory with another number, so a node could not go back to it. */
-_Static_assert(DISK_FORMAT == 6, "the disk format is frozen; see docs/development/extending.md");
+static_assert(DISK_FORMAT == 6, "the disk format is frozen; see docs/development/extending.md");
 
 struct agent_formats agent_formats(void)
 {

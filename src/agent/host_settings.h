@@ -2,7 +2,6 @@
 #ifndef SHOAL_AGENT_HOST_SETTINGS_H
 #define SHOAL_AGENT_HOST_SETTINGS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/limit.h"

@@ -4,7 +4,6 @@
 #define SHOAL_AGENT_JOBS_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <uv.h>
 
 struct jobs;

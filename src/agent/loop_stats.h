@@ -3,7 +3,6 @@
 #ifndef SHOAL_AGENT_LOOP_STATS_H
 #define SHOAL_AGENT_LOOP_STATS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <uv.h>
 

@@ -32,7 +32,7 @@ static void *execute_again(void *unused)
 
 /* execve(2) in a new thread terminates all others. Only then do the workers and builders that they
  * have started receive their PR_SET_PDEATHSIG. */
-_Noreturn void agent_restart_now(void)
+[[noreturn]] void agent_restart_now(void)
 {
     pthread_t thread;
     if (thread_start(&thread, 0, execute_again, NULL, &ERROR_INIT) == 0)
@@ -40,7 +40,7 @@ _Noreturn void agent_restart_now(void)
     _exit(1);
 }
 
-_Noreturn void agent_restart(void)
+[[noreturn]] void agent_restart(void)
 {
     signal(SIGTERM, SIG_DFL); /* The event loop may no longer handle these. */
     signal(SIGINT, SIG_DFL);

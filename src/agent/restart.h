@@ -5,8 +5,8 @@
 
 /* Runs this build again with the same arguments, or else exits with status 1. Nothing is shut down
  * or written, so the next run recovers as from a crash. Any thread may call it. */
-_Noreturn void agent_restart(void);
+[[noreturn]] void agent_restart(void);
 /* Does not pause first. After a crash, memory may be corrupt, so no other thread may continue. */
-_Noreturn void agent_restart_now(void);
+[[noreturn]] void agent_restart_now(void);
 
 #endif

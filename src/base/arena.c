@@ -1,7 +1,7 @@
 /* A bump allocator. It frees all of its allocations at once, so callers need not track them. */
 #include "base/arena.h"
 
-#include <stdalign.h>
+#include <stdckdint.h>
 #include <stdint.h>
 #include <string.h>
 
@@ -58,7 +58,7 @@ void arena_clear(struct arena *arena)
 void *arena_alloc(struct arena *arena, size_t count, size_t size_bytes)
 {
     size_t total_bytes = 0;
-    ASSERT(!__builtin_mul_overflow(count, size_bytes, &total_bytes));
+    ASSERT(!ckd_mul(&total_bytes, count, size_bytes));
     size_t limit_bytes = arena->limit_bytes ? arena->limit_bytes : BUF_LIMIT_BYTES_DEFAULT;
     ASSERT(total_bytes <= limit_bytes && arena->used_bytes <= limit_bytes - total_bytes);
     total_bytes = (total_bytes + alignof(max_align_t) - 1) & ~(alignof(max_align_t) - 1);

@@ -2,7 +2,6 @@
  * know only once. */
 #include "base/intern.h"
 
-#include <stdalign.h>
 #include <stdint.h>
 #include <string.h>
 

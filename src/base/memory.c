@@ -1,7 +1,7 @@
 /* Heap allocation that aborts instead of returning NULL. */
 #include "base/memory.h"
 
-#include <stdbool.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -13,7 +13,7 @@
 static size_t product(size_t count, size_t size_bytes)
 {
     size_t total_bytes = 0;
-    ASSERT(!__builtin_mul_overflow(count, size_bytes, &total_bytes));
+    ASSERT(!ckd_mul(&total_bytes, count, size_bytes));
     return total_bytes;
 }
 

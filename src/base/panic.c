@@ -4,7 +4,7 @@
 
 #include "base/assert.h"
 
-_Noreturn void panic(const char *file, int line, const char *what)
+[[noreturn]] void panic(const char *file, int line, const char *what)
 {
     fprintf(stderr, "shoal: %s:%d: assertion failed: %s\n", file, line, what);
     abort();

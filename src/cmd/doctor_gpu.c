@@ -10,7 +10,10 @@
 #include "cli/run.h"
 #include "device/device.h"
 #include "src/cmd/cmd_internal.h"
-#include "src/cmd/doctor_gpu_script.h"
+
+static const unsigned char doctor_gpu_script[] = {
+#embed "doctor_gpu.py"
+};
 
 #define GPU_RESOURCE "nvidia.com/gpu"
 

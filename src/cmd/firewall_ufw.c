@@ -13,8 +13,8 @@
 #define UFW_USER_RULES  "/etc/ufw/user.rules"
 #define UFW_USER6_RULES "/etc/ufw/user6.rules"
 #define UFW_AFTER_RULES "/etc/ufw/after.rules"
-#define BLOCK_BEGIN     "\n# BEGIN Shoal. `shoal install` and `shoal uninstall` maintain this block.\n"
-#define BLOCK_END       "# END Shoal\n"
+#define BLOCK_BEGIN "\n# BEGIN Shoal. `shoal install` and `shoal uninstall` maintain this block.\n"
+#define BLOCK_END   "# END Shoal\n"
 
 static bool file_contains(const char *path, const char *text)
 {

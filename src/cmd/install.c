@@ -14,8 +14,14 @@
 #include "src/cmd/cmd_internal.h"
 #include "src/cmd/firewalls.h"
 #include "src/cmd/installation.h"
-#include "src/cmd/pods_service.h"
-#include "src/cmd/service.h"
+
+static const unsigned char shoal_service[] = {
+#embed "shoal.service"
+};
+
+static const unsigned char shoal_pods_service[] = {
+#embed "shoal-pods.service"
+};
 
 #define START_TIMEOUT_MS 15000
 #define PAUSE_MS         100

@@ -22,13 +22,7 @@ if client_only
 endif
 
 cmd_deps = [base_dep, os_dep, seal_dep, dns_dep, dirtree_dep, transport_dep, runtime_dep, ingress_dep, network_dep, device_dep, builder_dep, registry_dep, agent_dep, cli_dep, uv_dep]
-service = custom_target('service.h', input: 'shoal.service', output: 'service.h',
-  command: [import('python').find_installation(), files('../node/runtime/child/embed.py'), '@INPUT@', '@OUTPUT@', 'shoal_service'])
-pods_service = custom_target('pods_service.h', input: 'shoal-pods.service', output: 'pods_service.h',
-  command: [import('python').find_installation(), files('../node/runtime/child/embed.py'), '@INPUT@', '@OUTPUT@', 'shoal_pods_service'])
-doctor_gpu_script = custom_target('doctor_gpu_script.h', input: 'doctor_gpu.py', output: 'doctor_gpu_script.h',
-  command: [import('python').find_installation(), files('../node/runtime/child/embed.py'), '@INPUT@', '@OUTPUT@', 'doctor_gpu_script'])
-cmd_lib = static_library('cmd', service, pods_service, doctor_gpu_script, files(
+cmd_lib = static_library('cmd', files(
     'agent.c',
     'capabilities.c',
     'doctor.c',

@@ -17,7 +17,7 @@
 #define CONNECT_SHORT_MS 1500
 #define CONNECT_LONG_MS  10000
 
-_Static_assert(READ_BYTES >= HTTP_STREAM_READ_BYTES_MIN, "a read takes a whole TLS record");
+static_assert(READ_BYTES >= HTTP_STREAM_READ_BYTES_MIN, "a read takes a whole TLS record");
 
 struct cluster {
     uv_loop_t *loop;

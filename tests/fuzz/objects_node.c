@@ -73,7 +73,7 @@ static struct http *proxy;
 
 /* ---- Replacements. Each is declared with the type of the original, so they cannot drift apart. */
 
-#define WRAP(name) __typeof__(name) __wrap_##name, __real_##name
+#define WRAP(name) typeof(name) __wrap_##name, __real_##name
 
 /* Short timers fire at once. The long ones retry or sweep, and never fire. */
 WRAP(uv_timer_start);

@@ -13,7 +13,7 @@ size_t LLVMFuzzerMutate(uint8_t *data, size_t size, size_t size_max) __attribute
 
 #define PICK(mutation, array) ((array)[below((mutation), ARRAY_LENGTH(array))])
 #define DIGITS                "0123456789"
-#define DIGEST                "sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+#define DIGEST "sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 
 /* clang-format off */
 /* Strings are not sorted by format. A field takes one that its format accepts. */

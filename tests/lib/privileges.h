@@ -1,8 +1,6 @@
 /* The one way in which a C test may depend on being root, so that nothing is left out silently. */
 #pragma once
 
-#include <stdbool.h>
-
 #define TEST_EXIT_SKIPPED 77 /* Meson reports a program with this exit status as skipped. */
 
 /* Returns true if the process is root with CAP_SYS_ADMIN, which root in a container usually lacks.

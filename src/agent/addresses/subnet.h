@@ -2,7 +2,6 @@
 #ifndef SHOAL_AGENT_ADDRESSES_SUBNET_H
 #define SHOAL_AGENT_ADDRESSES_SUBNET_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/address.h"

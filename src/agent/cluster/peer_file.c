@@ -70,7 +70,7 @@ size_t peer_file_list(const struct agent *agent,
 
 void peer_file_load(struct agent *agent)
 {
-    _Static_assert(PEER_FILE_PEERS_MAX <= CORE_SEEDS_MAX, "every peer can be a seed");
+    static_assert(PEER_FILE_PEERS_MAX <= CORE_SEEDS_MAX, "every peer can be a seed");
     struct error ignored = ERROR_INIT;
     size_t members_count = 0;
     (void)disk_each(agent->disk, DISK_MEMBERS, count_member, &members_count, &ignored);

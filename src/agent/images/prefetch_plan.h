@@ -5,7 +5,6 @@
 #ifndef SHOAL_AGENT_IMAGES_PREFETCH_PLAN_H
 #define SHOAL_AGENT_IMAGES_PREFETCH_PLAN_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

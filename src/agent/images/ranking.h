@@ -3,7 +3,6 @@
 #ifndef SHOAL_AGENT_IMAGES_RANKING_H
 #define SHOAL_AGENT_IMAGES_RANKING_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

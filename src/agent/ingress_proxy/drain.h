@@ -4,8 +4,6 @@
 #ifndef SHOAL_AGENT_INGRESS_PROXY_DRAIN_H
 #define SHOAL_AGENT_INGRESS_PROXY_DRAIN_H
 
-#include <stdbool.h>
-
 struct agent;
 
 /* Starts draining. Calls `done` exactly once: when the last request has finished, after 30 s, or

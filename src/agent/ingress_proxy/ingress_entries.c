@@ -21,11 +21,11 @@
 #include "tls/certificate.h"
 
 /* An admitted Ingress and up to 32 KiB of certificates or users must fit in one frame. */
-_Static_assert(INGRESS_BYTES_MAX + (64 << 10) <= INGRESS_FRAME_BYTES_MAX,
-               "an Ingress must fit in a frame");
+static_assert(INGRESS_BYTES_MAX + (64 << 10) <= INGRESS_FRAME_BYTES_MAX,
+              "an Ingress must fit in a frame");
 
-_Static_assert(MODEL_SERVED_MODEL_CHARS_MAX <= OPENAI_NAME_CHARS_MAX,
-               "requests can name every model");
+static_assert(MODEL_SERVED_MODEL_CHARS_MAX <= OPENAI_NAME_CHARS_MAX,
+              "requests can name every model");
 
 static const uint8_t redirects[] = {[MODEL_INGRESS_REDIRECT_TLS_HOSTS] = INGRESS_REDIRECT_TLS_HOSTS,
                                     [MODEL_INGRESS_REDIRECT_NONE] = INGRESS_REDIRECT_NONE,
@@ -92,7 +92,7 @@ static void put_access(struct agent *agent, const struct model_ingress *ingress,
 
 static void put_options(const struct model_route_options *options, struct buf *value)
 {
-    _Static_assert(MODEL_ROUTE_MIRROR_ALL == INGRESS_MIRROR_ALL, "the shares must have one unit");
+    static_assert(MODEL_ROUTE_MIRROR_ALL == INGRESS_MIRROR_ALL, "the shares must have one unit");
     const struct model_route_mirror *mirror = &options->mirror;
     char backend[INGRESS_PROXY_BACKEND_BYTES_MAX];
     ingress_put_string(value, options->owner);
@@ -246,8 +246,8 @@ void table_entries_of_ingress(struct agent *agent, const char *key, struct buf *
 
 static void note_on_demand(void *context, const char *key, const char *target_key)
 {
-    static const char *const prefixes[MODEL_KINDS_COUNT] = {
-        [MODEL_KIND_INGRESS] = "r", [MODEL_KIND_SERVICE] = "b"};
+    static const char *const prefixes[MODEL_KINDS_COUNT] = {[MODEL_KIND_INGRESS] = "r",
+                                                            [MODEL_KIND_SERVICE] = "b"};
     const char *prefix = prefixes[model_key_kind(key)->kind];
     buf_auto_t name = BUF_INIT;
     if (prefix == NULL)

@@ -9,7 +9,7 @@
 #include "effect/canary_errors.h"
 #include "ingress/feed.h"
 
-_Static_assert(API_DURATIONS_COUNT == INGRESS_BUCKETS_COUNT, "the duration buckets must match");
+static_assert(API_DURATIONS_COUNT == INGRESS_BUCKETS_COUNT, "the duration buckets must match");
 
 struct entry {
     RB_ENTRY(entry) node;

@@ -3,7 +3,6 @@
 #ifndef SHOAL_AGENT_INGRESS_PROXY_REQUEST_COUNTS_H
 #define SHOAL_AGENT_INGRESS_PROXY_REQUEST_COUNTS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "api/host/ingress.h"

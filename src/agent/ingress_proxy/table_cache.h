@@ -4,8 +4,6 @@
 #ifndef SHOAL_AGENT_INGRESS_PROXY_TABLE_CACHE_H
 #define SHOAL_AGENT_INGRESS_PROXY_TABLE_CACHE_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 
 /* Maximum size of one group's frames, enough for about 50,000 pods behind headless Services.

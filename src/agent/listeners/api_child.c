@@ -77,7 +77,7 @@ static void kill_child(struct api_child *child)
  * not reading its messages. */
 static void send_message(struct api_child *child, struct iovec data, int fd)
 {
-    _Alignas(struct cmsghdr) char rights[CMSG_SPACE(sizeof(fd))] = {0};
+    alignas(struct cmsghdr) char rights[CMSG_SPACE(sizeof(fd))] = {0};
     struct msghdr message = {.msg_iov = &data, .msg_iovlen = 1};
     if (fd >= 0) {
         message.msg_control = rights;

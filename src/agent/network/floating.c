@@ -121,7 +121,7 @@ static size_t select_links(const struct floating *floating, const struct service
 
 /* ---- Reporting */
 
-_Static_assert(ARP_LINKS_MAX <= WIRE_NODE_STATUS_LINKS_COUNT_MAX, "all links can be reported");
+static_assert(ARP_LINKS_MAX <= WIRE_NODE_STATUS_LINKS_COUNT_MAX, "all links can be reported");
 
 static void report(struct floating *floating, const struct podnet_address *links, size_t count)
 {

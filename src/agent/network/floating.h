@@ -4,7 +4,6 @@
 #ifndef SHOAL_AGENT_NETWORK_FLOATING_H
 #define SHOAL_AGENT_NETWORK_FLOATING_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct agent;

@@ -38,7 +38,7 @@ struct policy_feed {
 
 /* ---- Conversion to the pod network's types */
 
-_Static_assert(POLICY_ANY == PODNET_ANY, "set indexes are copied unchanged");
+static_assert(POLICY_ANY == PODNET_ANY, "set indexes are copied unchanged");
 
 static struct podnet_policy_rule convert_rule(struct arena *arena, const struct policy_rule *rule)
 {

@@ -3,7 +3,6 @@
 #ifndef SHOAL_AGENT_NETWORK_SERVICES_H
 #define SHOAL_AGENT_NETWORK_SERVICES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct agent;

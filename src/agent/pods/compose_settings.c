@@ -166,8 +166,8 @@ static bool adds_capability(const struct runtime_container *container, const cha
 static int set_ulimits(struct podspec *podspec, struct runtime_container *container,
                        struct error *error)
 {
-    _Static_assert(MODEL_ULIMITS_MAX <= RUNTIME_RLIMITS_MAX, "the runtime takes all limits");
-    _Static_assert(RLIMIT_NPROC == 6 && RLIMIT_NOFILE == 7, "the model has Linux's usual numbers");
+    static_assert(MODEL_ULIMITS_MAX <= RUNTIME_RLIMITS_MAX, "the runtime takes all limits");
+    static_assert(RLIMIT_NPROC == 6 && RLIMIT_NOFILE == 7, "the model has Linux's usual numbers");
     const char *text = model_pairs_text(&podspec->spec.annotations, MODEL_ANNOTATION_ULIMITS);
     struct model_ulimits limits = {.count = 0};
     if (text[0] != '\0' && !model_ulimits_parse(text, &limits))

@@ -14,8 +14,8 @@ static int pod_exec_open(void *context, const uint8_t pod_uid[static 16],
     struct agent *agent = context;
     struct runtime_exec *exec = NULL;
     char id[RUNTIME_POD_ID_CHARS + 1];
-    static const enum runtime_copy copies[] = {
-        [API_EXEC_COPY_OUT] = RUNTIME_COPY_OUT, [API_EXEC_COPY_IN] = RUNTIME_COPY_IN};
+    static const enum runtime_copy copies[] = {[API_EXEC_COPY_OUT] = RUNTIME_COPY_OUT,
+                                               [API_EXEC_COPY_IN] = RUNTIME_COPY_IN};
     const struct runtime_exec_options converted = {
         .copy = copies[options->kind],
         .container = options->container,

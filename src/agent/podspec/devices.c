@@ -26,7 +26,7 @@
 #include "src/agent/podspec/grant.h"
 #include "src/agent/podspec/pod_table.h"
 
-_Static_assert(AGENT_SHARES_MAX <= DEVICE_SHARES_MAX, "every allowed share must fit");
+static_assert(AGENT_SHARES_MAX <= DEVICE_SHARES_MAX, "every allowed share must fit");
 
 /* ---- The inventory */
 

@@ -3,7 +3,6 @@
 #ifndef SHOAL_AGENT_SCRAPES_GAUGES_H
 #define SHOAL_AGENT_SCRAPES_GAUGES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

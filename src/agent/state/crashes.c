@@ -66,7 +66,7 @@ static struct {
     atomic_uint_fast64_t pongs_count;
 } crashes = {.recorded = ATOMIC_FLAG_INIT};
 
-static _Thread_local const struct trail_subject *worker_subject;
+static thread_local const struct trail_subject *worker_subject;
 const struct trail_subject crashes_state_file = {.key = "state.mdb"};
 
 /* ---- recording; async-signal-safe */
@@ -191,7 +191,7 @@ static char thread_state(const char *tid)
  * opendir(3), because the event loop's thread may hold the allocator's lock. */
 static bool other_thread_works(void)
 {
-    _Alignas(struct dirent64) char entries[2048];
+    alignas(struct dirent64) char entries[2048];
     char self[24];
     bool works = false;
     TEXT_FORMAT(self, "%d", (int)gettid());

@@ -6,7 +6,6 @@
 #ifndef SHOAL_AGENT_VOLUMES_CAPTURE_H
 #define SHOAL_AGENT_VOLUMES_CAPTURE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/error.h"

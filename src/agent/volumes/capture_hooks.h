@@ -3,7 +3,6 @@
 #ifndef SHOAL_AGENT_VOLUMES_CAPTURE_HOOKS_H
 #define SHOAL_AGENT_VOLUMES_CAPTURE_HOOKS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/error.h"

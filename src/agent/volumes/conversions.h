@@ -3,8 +3,6 @@
 #ifndef SHOAL_AGENT_VOLUMES_CONVERSIONS_H
 #define SHOAL_AGENT_VOLUMES_CONVERSIONS_H
 
-#include <stdbool.h>
-
 struct agent;
 
 enum conversion_cause { CONVERSION_REQUESTED, CONVERSION_NEEDED };

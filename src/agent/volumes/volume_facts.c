@@ -33,7 +33,7 @@
  * marked dead. */
 #define UP_AFTER_MS 60000
 
-_Static_assert(VOLUME_PVC_BYTES_MAX >= MODEL_KEY_TEXT_BYTES_MAX, "any key must fit in a manifest");
+static_assert(VOLUME_PVC_BYTES_MAX >= MODEL_KEY_TEXT_BYTES_MAX, "any key must fit in a manifest");
 
 enum volume_presence volume_facts_presence(const struct agent *agent, uint64_t node)
 {

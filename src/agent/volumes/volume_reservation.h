@@ -4,8 +4,6 @@
 #ifndef SHOAL_AGENT_VOLUMES_VOLUME_RESERVATION_H
 #define SHOAL_AGENT_VOLUMES_VOLUME_RESERVATION_H
 
-#include <stdbool.h>
-
 struct agent;
 struct api_volume_assignment;
 struct error;

@@ -362,7 +362,7 @@ static bool find_token_user(struct api *api, const char *token, struct access_us
                             struct error *error)
 {
     uint8_t hash[SEAL_DIGEST_BYTES];
-    _Static_assert(SEAL_DIGEST_BYTES == ACCESS_HASH_BYTES, "token hashes must be digests");
+    static_assert(SEAL_DIGEST_BYTES == ACCESS_HASH_BYTES, "token hashes must be digests");
     if (strchr(token, '.') != NULL)
         return find_account(api, token, user, error) ||
                (error->code == ERROR_NONE && oidc_find_user(api, token, user, error));

@@ -4,7 +4,6 @@
 #ifndef SHOAL_API_AUTH_ROLES_H
 #define SHOAL_API_AUTH_ROLES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

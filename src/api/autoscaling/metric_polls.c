@@ -78,7 +78,7 @@ static const struct extension *find_adapter(struct api *api, const char *group)
 
 static void append_expression(const json_t *expression, struct buf *text)
 {
-    const char *operator= field_text(expression, "operator");
+    const char *operator = field_text(expression, "operator");
     const json_t *values = json_object_get(expression, "values");
     buf_printf(text, ",%s%s", string_equal(operator, "DoesNotExist") ? "!" : "",
                field_text(expression, "key"));

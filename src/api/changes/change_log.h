@@ -9,7 +9,6 @@
 #ifndef SHOAL_API_CHANGES_CHANGE_LOG_H
 #define SHOAL_API_CHANGES_CHANGE_LOG_H
 
-#include <stdbool.h>
 #include <sys/queue.h>
 
 #include "base/buf.h"

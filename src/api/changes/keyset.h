@@ -2,7 +2,6 @@
 #ifndef SHOAL_API_CHANGES_KEYSET_H
 #define SHOAL_API_CHANGES_KEYSET_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

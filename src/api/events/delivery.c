@@ -94,7 +94,7 @@ void events_members_changed(struct api *api)
 {
     struct event_namespace *namespace = NULL;
     TAILQ_FOREACH (namespace, &api->events->store.namespaces, link)
-    namespace->undelivered = true;
+        namespace->undelivered = true;
     if (!TAILQ_EMPTY(&api->events->store.namespaces))
         deliver_within(api->events, DELAY_MS);
 }
@@ -103,8 +103,8 @@ static void pause_deliveries(const struct events *events, struct event_namespace
                              const struct holders *holders, uint64_t pause_ms)
 {
     if (holders->members_count > UNPACED_MEMBERS_MAX && !holders->has_self)
-    namespace->paused_until_boot_ms =
-        api_now(events->api).boot_ms + (pause_ms < PAUSE_MS_MAX ? pause_ms : PAUSE_MS_MAX);
+        namespace->paused_until_boot_ms =
+            api_now(events->api).boot_ms + (pause_ms < PAUSE_MS_MAX ? pause_ms : PAUSE_MS_MAX);
 }
 
 static uint64_t random_delay_ms(const struct events *events, const struct holders *holders)
@@ -199,7 +199,7 @@ static void fill_batch(struct events *events, struct event_namespace *namespace,
         namespace->common_mark = 0;
     }
     if (entry == NULL && !namespace->is_in_transit)
-    namespace->common_mark = holders->identity;
+        namespace->common_mark = holders->identity;
     if (!namespace->is_in_transit && !holders->has_self)
         event_store_drop(&events->store, namespace, is_delivered, holders);
 }

@@ -1,7 +1,6 @@
 #include "src/api/leases/lease_writes.h"
 
 #include <inttypes.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 

@@ -2,8 +2,6 @@
 #ifndef SHOAL_API_PROXY_LINKS_H
 #define SHOAL_API_PROXY_LINKS_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 
 #define LINKS_NAME_CHARS_MAX 12 /* Longer than every tag and attribute name of interest. */

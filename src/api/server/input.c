@@ -10,7 +10,7 @@
 #include "src/api/server/connection.h"
 #include "src/api/server/route.h"
 
-_Static_assert(API_HEADERS_BYTES_MAX == HTTP1_HEAD_BYTES_MAX, "the parser enforces the limit");
+static_assert(API_HEADERS_BYTES_MAX == HTTP1_HEAD_BYTES_MAX, "the parser enforces the limit");
 
 /* ---- Request headers */
 

@@ -12,7 +12,7 @@
 #include <sys/socket.h>
 #include <sys/syscall.h>
 
-_Static_assert(SOCKET_NONBLOCK == SOCK_NONBLOCK, "callers that run only on Linux pass either");
+static_assert(SOCKET_NONBLOCK == SOCK_NONBLOCK, "callers that run only on Linux pass either");
 
 int socket_open(int family, int type)
 {

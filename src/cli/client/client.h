@@ -4,7 +4,6 @@
 #define SHOAL_CLI_CLIENT_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <uv.h>
 

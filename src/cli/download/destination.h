@@ -9,7 +9,6 @@
 #define SHOAL_CLI_DOWNLOAD_DESTINATION_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <sys/types.h>
 

@@ -3,7 +3,6 @@
 #define SHOAL_CLI_DOWNLOAD_FILE_KINDS_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 /* Starts the name of a file that is being received. */
 #define FILE_PARTIAL_PREFIX    ".shoal-partial-"

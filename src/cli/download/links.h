@@ -5,7 +5,6 @@
 #define SHOAL_CLI_DOWNLOAD_LINKS_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 #include "src/cli/run/gitignore.h"
 

@@ -3,8 +3,6 @@
 #ifndef SHOAL_CLI_DOWNLOAD_PATH_SET_H
 #define SHOAL_CLI_DOWNLOAD_PATH_SET_H
 
-#include <stdbool.h>
-
 struct path_set;
 
 struct path_set *path_set_new(void);

@@ -4,7 +4,6 @@
 #ifndef SHOAL_CLI_DOWNLOAD_RECORDS_H
 #define SHOAL_CLI_DOWNLOAD_RECORDS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

@@ -5,7 +5,6 @@
 #define SHOAL_CLI_DOWNLOAD_SURVEY_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 #include "src/cli/download/path_set.h"
 #include "src/cli/download/records.h"

@@ -4,7 +4,6 @@
 #define SHOAL_CLI_LOGIN_PLUGIN_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 #define LOGIN_PATH "/shoal/v1/oidc"
 #define LOGIN_API_VERSION                                                                          \

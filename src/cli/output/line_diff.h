@@ -2,8 +2,6 @@
 #ifndef SHOAL_CLI_OUTPUT_LINE_DIFF_H
 #define SHOAL_CLI_OUTPUT_LINE_DIFF_H
 
-#include <stdbool.h>
-
 #include "src/cli/output/output.h"
 
 /* Prints the hunks with three lines of context under `--- BEFORE` and `+++ AFTER` headings. Returns

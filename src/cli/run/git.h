@@ -2,8 +2,6 @@
 #ifndef SHOAL_CLI_RUN_GIT_H
 #define SHOAL_CLI_RUN_GIT_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 
 /* Returns true if the absolute path `directory`, which ends with "/", has an entry ".git". */

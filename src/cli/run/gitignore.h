@@ -3,8 +3,6 @@
 #ifndef SHOAL_CLI_RUN_GITIGNORE_H
 #define SHOAL_CLI_RUN_GITIGNORE_H
 
-#include <stdbool.h>
-
 #include "base/error.h"
 
 struct gitignore;

@@ -7,7 +7,6 @@
 #define SHOAL_CLI_RUN_RESULTS_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/error.h"

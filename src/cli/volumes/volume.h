@@ -3,7 +3,6 @@
 #define SHOAL_CLI_VOLUMES_VOLUME_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 #include "base/buf.h"
 #include "base/time.h"

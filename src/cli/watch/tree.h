@@ -4,7 +4,6 @@
 #define SHOAL_CLI_WATCH_TREE_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <uv.h>
 

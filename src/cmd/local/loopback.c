@@ -99,7 +99,7 @@ static void forward_to_host(int client_fd)
         fprintf(stderr, "nothing listens on port %u of the host's localhost\n", port);
 }
 
-static _Noreturn void serve(int listener_fd)
+[[noreturn]] static void serve(int listener_fd)
 {
     for (int children_count = 0;;) {
         fd_auto_t client_fd = accept(listener_fd, NULL, NULL);

@@ -29,7 +29,7 @@
 /* An agent that fails sooner cannot start, so its node powers off instead of retrying. */
 #define AGENT_STARTUP_MS 5000
 
-_Static_assert(LOCAL_NODES_MAX <= AGENT_JOIN_MAX + 1, "each node is given all others to join");
+static_assert(LOCAL_NODES_MAX <= AGENT_JOIN_MAX + 1, "each node is given all others to join");
 
 /* ---- Files */
 
@@ -117,7 +117,7 @@ static int redirect_to_host(const struct local *local, int node, struct error *e
     return 0;
 }
 
-static _Noreturn void exec_agent(const struct local *local, int node)
+[[noreturn]] static void exec_agent(const struct local *local, int node)
 {
     char capacity[64];
     size_t count = 0;

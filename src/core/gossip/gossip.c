@@ -44,7 +44,7 @@ struct gossip *gossip_new(const struct gossip_config *config)
 
 void gossip_clear(struct gossip *gossip)
 {
-    for (int class = 0; class < GOSSIP_CLASS_COUNT; class ++)
+    for (int class = 0; class < GOSSIP_CLASS_COUNT; class++)
         lane_clear(&gossip->lanes[class]);
     gossip->due_boot_ms = BOOT_MS_NEVER;
 }
@@ -310,7 +310,7 @@ void gossip_flushed(struct gossip *gossip, struct instant now, size_t members_co
     watch_for_storms(gossip, now.boot_ms, 0);
     if (members_count < 2)
         gossip_clear(gossip);
-    for (int class = 0; class < GOSSIP_CLASS_COUNT; class ++)
+    for (int class = 0; class < GOSSIP_CLASS_COUNT; class++)
         count += gossip->lanes[class].count;
     gossip->due_boot_ms = count > 0 ? now.boot_ms + gossip->config.round_gap_ms : BOOT_MS_NEVER;
 }
@@ -323,7 +323,7 @@ boot_ms_t gossip_deadline(const struct gossip *gossip)
 void gossip_stats(const struct gossip *gossip, struct gossip_stats *ret_stats)
 {
     *ret_stats = gossip->stats;
-    for (int class = 0; class < GOSSIP_CLASS_COUNT; class ++) {
+    for (int class = 0; class < GOSSIP_CLASS_COUNT; class++) {
         ret_stats->updates_count[class] = gossip->lanes[class].count;
         ret_stats->bytes[class] = gossip->lanes[class].bytes;
     }
@@ -334,11 +334,11 @@ void gossip_validate(const struct gossip *gossip)
     /* The tree macros do not accept const. */
     struct gossip *inside = (struct gossip *)(uintptr_t)gossip;
     bool empty = true;
-    for (int class = 0; class < GOSSIP_CLASS_COUNT; class ++) {
+    for (int class = 0; class < GOSSIP_CLASS_COUNT; class++) {
         struct lane *lane = &inside->lanes[class];
         ASSERT(lane->count <= gossip->config.updates_max / GOSSIP_CLASS_COUNT);
         ASSERT(lane->bytes <= gossip->config.bytes_max / GOSSIP_CLASS_COUNT);
-        lane_validate(lane, (enum gossip_class) class);
+        lane_validate(lane, (enum gossip_class)class);
         empty = empty && lane->count == 0;
     }
     ASSERT(empty || gossip->due_boot_ms != BOOT_MS_NEVER);

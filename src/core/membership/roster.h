@@ -62,7 +62,7 @@ struct entry {
     uint64_t renewed : 1;         /* Marked dead, but peers reported a newer record. */
     uint64_t restarted : 1;       /* With `renewed`: the reported record has a later generation. */
 };
-_Static_assert(sizeof(struct entry) == 32, "an entry must take 32 bytes");
+static_assert(sizeof(struct entry) == 32, "an entry must take 32 bytes");
 
 struct slots {
     uint32_t *items;

@@ -9,7 +9,7 @@
 #include "model/units/display.h"
 #include "model/units/quantity.h"
 
-_Static_assert(MODEL_QUANTITY_TEXT_BYTES_MAX == MODEL_AMOUNT_TEXT_BYTES_MAX, "one buffer for both");
+static_assert(MODEL_QUANTITY_TEXT_BYTES_MAX == MODEL_AMOUNT_TEXT_BYTES_MAX, "one buffer for both");
 
 static void format(enum amount_unit unit, uint64_t value, bool exact,
                    char text[static MODEL_AMOUNT_TEXT_BYTES_MAX])

@@ -2,7 +2,6 @@
 #ifndef SHOAL_PLACEMENT_SHORTAGE_H
 #define SHOAL_PLACEMENT_SHORTAGE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "placement/allocator.h"

@@ -175,8 +175,8 @@ static void count_largest_shares(const struct registers *registers,
 
 void registers_measure_limits(const struct registers *registers, struct limits *limits)
 {
-    static const enum limit of_pool[] = {
-        [REGISTER_POOL_LEASES] = LIMIT_LEASES, [REGISTER_POOL_SYSTEM] = LIMIT_REGISTERS};
+    static const enum limit of_pool[] = {[REGISTER_POOL_LEASES] = LIMIT_LEASES,
+                                         [REGISTER_POOL_SYSTEM] = LIMIT_REGISTERS};
     struct limit_usage *fullest = &limits->of[LIMIT_NAMESPACE_REGISTERS];
     size_t largest[REGISTER_POOLS_COUNT] = {0}, max = registers->config.registers_max;
     count_largest_shares(registers, largest);

@@ -342,13 +342,13 @@ const char *core_route_request(struct core *core, const struct tenant_request *r
 
 /* ---- Members */
 
-_Static_assert((int)CORE_MEMBER_UNKNOWN == (int)MEMBER_UNKNOWN &&
-                   (int)CORE_MEMBER_ALIVE == (int)MEMBER_ALIVE &&
-                   (int)CORE_MEMBER_SUSPECT == (int)MEMBER_SUSPECT &&
-                   (int)CORE_MEMBER_DEAD == (int)MEMBER_DEAD &&
-                   (int)CORE_MEMBER_LEFT == (int)MEMBER_LEFT,
-               "the public names of the same states");
-_Static_assert(CORE_ACCUSERS_MAX == MEMBER_ACCUSERS_MAX, "one limit");
+static_assert((int)CORE_MEMBER_UNKNOWN == (int)MEMBER_UNKNOWN &&
+                  (int)CORE_MEMBER_ALIVE == (int)MEMBER_ALIVE &&
+                  (int)CORE_MEMBER_SUSPECT == (int)MEMBER_SUSPECT &&
+                  (int)CORE_MEMBER_DEAD == (int)MEMBER_DEAD &&
+                  (int)CORE_MEMBER_LEFT == (int)MEMBER_LEFT,
+              "the public names of the same states");
+static_assert(CORE_ACCUSERS_MAX == MEMBER_ACCUSERS_MAX, "one limit");
 
 const char *core_member_status_name(enum core_member_status status)
 {

@@ -47,7 +47,7 @@
  * of proto/gossip.toml needs. */
 #define ARENA_BYTES_MAX ((size_t)32 << 20)
 
-_Static_assert(CORE_SCHEMA <= STORE_SCHEMA_MAX, "the store counts the objects of each schema");
+static_assert(CORE_SCHEMA <= STORE_SCHEMA_MAX, "the store counts the objects of each schema");
 
 /* Controllers search earlier versions for pod templates, and nodes keep their images. */
 static bool needs_earlier_body(const struct store_object *version)

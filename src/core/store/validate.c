@@ -184,14 +184,14 @@ static void check_workloads(const struct store *store, struct recount *recount)
 static const void *entry_item(const void *context, uint32_t id, union index_space *space)
 {
     struct entry_probe probe = entry_probe_of(entry_at(context, id));
-    _Static_assert(sizeof(probe) <= sizeof(*space), "a probe must fit in index_space");
+    static_assert(sizeof(probe) <= sizeof(*space), "a probe must fit in index_space");
     return memcpy(space, &probe, sizeof(probe));
 }
 
 static const void *record_item(const void *context, uint32_t id, union index_space *space)
 {
     struct record_probe probe = record_probe_of(context, record_at(context, id));
-    _Static_assert(sizeof(probe) <= sizeof(*space), "a probe must fit in index_space");
+    static_assert(sizeof(probe) <= sizeof(*space), "a probe must fit in index_space");
     return memcpy(space, &probe, sizeof(probe));
 }
 

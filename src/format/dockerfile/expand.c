@@ -1,6 +1,5 @@
 #include "dockerfile/expand.h"
 
-#include <stdbool.h>
 #include <string.h>
 
 #include "base/text.h"

@@ -9,8 +9,8 @@
 #define NONCE_BYTES crypto_aead_xchacha20poly1305_ietf_NPUBBYTES
 #define TAG_BYTES   crypto_aead_xchacha20poly1305_ietf_ABYTES
 
-_Static_assert(SEAL_TEXT_KEY_BYTES == crypto_aead_xchacha20poly1305_ietf_KEYBYTES, "key size");
-_Static_assert(SEAL_TEXT_EXTRA_BYTES == NONCE_BYTES + TAG_BYTES, "layout");
+static_assert(SEAL_TEXT_KEY_BYTES == crypto_aead_xchacha20poly1305_ietf_KEYBYTES, "key size");
+static_assert(SEAL_TEXT_EXTRA_BYTES == NONCE_BYTES + TAG_BYTES, "layout");
 
 void seal_text_derive(const uint8_t key[static SEAL_TEXT_KEY_BYTES], const char *domain,
                       uint8_t ret_key[static SEAL_TEXT_KEY_BYTES])

@@ -22,11 +22,10 @@
 
 static const char signature_domain[] = "shoal datagram 2";
 
-_Static_assert(NONCE_OFFSET + NONCE_BYTES == SEAL_DATAGRAM_HEADER_BYTES, "proto/envelope.md 3.1");
-_Static_assert(NONCE_BYTES == crypto_aead_xchacha20poly1305_ietf_NPUBBYTES,
-               "proto/envelope.md 3.3");
-_Static_assert(SEAL_DATAGRAM_TAG_BYTES == crypto_aead_xchacha20poly1305_ietf_ABYTES,
-               "proto/envelope.md 3.3");
+static_assert(NONCE_OFFSET + NONCE_BYTES == SEAL_DATAGRAM_HEADER_BYTES, "proto/envelope.md 3.1");
+static_assert(NONCE_BYTES == crypto_aead_xchacha20poly1305_ietf_NPUBBYTES, "proto/envelope.md 3.3");
+static_assert(SEAL_DATAGRAM_TAG_BYTES == crypto_aead_xchacha20poly1305_ietf_ABYTES,
+              "proto/envelope.md 3.3");
 
 /* Builds the associated data: header, optional introduction, cluster ID and destination. Returns
  * its size. */

@@ -20,12 +20,12 @@
 #define HELLO_VERSION_MIN 2
 #define HELLO_VERSION_MAX 15
 
-_Static_assert(HELLO_MAC + MAC_BYTES == SEAL_HANDSHAKE_HELLO_BYTES, "proto/envelope.md 4.1");
-_Static_assert(RESPONSE_SEALED + SEALED_BYTES == SEAL_HANDSHAKE_RESPONSE_BYTES,
-               "proto/envelope.md 4.2");
-_Static_assert(PLAIN_BYTES + crypto_aead_xchacha20poly1305_ietf_ABYTES == SEALED_BYTES,
-               "proto/envelope.md 4.2");
-_Static_assert(SEALED_BYTES == SEAL_HANDSHAKE_PROOF_BYTES, "proto/envelope.md 4.3");
+static_assert(HELLO_MAC + MAC_BYTES == SEAL_HANDSHAKE_HELLO_BYTES, "proto/envelope.md 4.1");
+static_assert(RESPONSE_SEALED + SEALED_BYTES == SEAL_HANDSHAKE_RESPONSE_BYTES,
+              "proto/envelope.md 4.2");
+static_assert(PLAIN_BYTES + crypto_aead_xchacha20poly1305_ietf_ABYTES == SEALED_BYTES,
+              "proto/envelope.md 4.2");
+static_assert(SEALED_BYTES == SEAL_HANDSHAKE_PROOF_BYTES, "proto/envelope.md 4.3");
 
 /* Hashes `label` and `pieces` with BLAKE2b, keyed unless `key` is NULL. Pieces have fixed sizes, so
  * the concatenation is unambiguous. */

@@ -6,9 +6,9 @@
 #include "base/assert.h"
 #include "base/big_endian.h"
 
-_Static_assert(SEAL_PUBLIC_KEY_BYTES == crypto_sign_PUBLICKEYBYTES, "proto/envelope.md 1");
-_Static_assert(SEAL_SECRET_KEY_BYTES == crypto_sign_SECRETKEYBYTES, "proto/envelope.md 1");
-_Static_assert(SEAL_SIGNATURE_BYTES == crypto_sign_BYTES, "proto/envelope.md 1");
+static_assert(SEAL_PUBLIC_KEY_BYTES == crypto_sign_PUBLICKEYBYTES, "proto/envelope.md 1");
+static_assert(SEAL_SECRET_KEY_BYTES == crypto_sign_SECRETKEYBYTES, "proto/envelope.md 1");
+static_assert(SEAL_SIGNATURE_BYTES == crypto_sign_BYTES, "proto/envelope.md 1");
 
 uint64_t seal_node_id(const uint8_t public_key[static SEAL_PUBLIC_KEY_BYTES])
 {

@@ -4,7 +4,7 @@
 
 #define DOMAIN "shoal member 1"
 
-_Static_assert(SIGNER_SIGNATURE_BYTES == SEAL_SIGNATURE_BYTES, "proto/envelope.md 1");
+static_assert(SIGNER_SIGNATURE_BYTES == SEAL_SIGNATURE_BYTES, "proto/envelope.md 1");
 
 static void sign(const void *context, struct bytes statement,
                  uint8_t ret_signature[static SIGNER_SIGNATURE_BYTES])

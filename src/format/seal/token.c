@@ -30,10 +30,10 @@ static const struct format token_format = {"token", "shoal", TOKEN_VERSION, TOKE
 static const struct format key_file_format = {"key file", "shoalkey", KEY_FILE_VERSION,
                                               KEY_FILE_BYTES, 72};
 
-_Static_assert(1 + SEAL_CLUSTER_ID_BYTES + 1 + 8 + SEAL_KEY_BYTES + CHECKSUM_BYTES == TOKEN_BYTES,
-               "layout");
-_Static_assert(1 + SEAL_CLUSTER_ID_BYTES + 1 + SEAL_KEY_BYTES + CHECKSUM_BYTES == KEY_FILE_BYTES,
-               "layout");
+static_assert(1 + SEAL_CLUSTER_ID_BYTES + 1 + 8 + SEAL_KEY_BYTES + CHECKSUM_BYTES == TOKEN_BYTES,
+              "layout");
+static_assert(1 + SEAL_CLUSTER_ID_BYTES + 1 + SEAL_KEY_BYTES + CHECKSUM_BYTES == KEY_FILE_BYTES,
+              "layout");
 
 /* Computes a checksum against typos and truncation. A forged token fails in the handshake. */
 static void checksum(const uint8_t *data, size_t size_bytes,

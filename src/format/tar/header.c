@@ -19,7 +19,7 @@ struct ustar {
     char prefix[155];
     char padding[12];
 };
-_Static_assert(sizeof(struct ustar) == TAR_BLOCK_BYTES, "a header is one block");
+static_assert(sizeof(struct ustar) == TAR_BLOCK_BYTES, "a header is one block");
 
 size_t tar_padding_bytes(uint64_t size_bytes)
 {

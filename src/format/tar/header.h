@@ -3,7 +3,6 @@
 #ifndef SHOAL_TAR_HEADER_H
 #define SHOAL_TAR_HEADER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

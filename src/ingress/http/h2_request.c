@@ -146,8 +146,8 @@ void h2_request_add_body(struct h2_request *request, struct bytes data)
 static void reopen_window(struct h2_request *request)
 {
     struct h2 *h2 = request->h2;
-    struct upload_pool *pools[UPLOAD_LEVELS_COUNT] = {
-        [UPLOAD_CONNECTION] = &h2->uploads, [UPLOAD_TOTAL] = &h2->http->uploads};
+    struct upload_pool *pools[UPLOAD_LEVELS_COUNT] = {[UPLOAD_CONNECTION] = &h2->uploads,
+                                                      [UPLOAD_TOTAL] = &h2->http->uploads};
     int32_t open_bytes = nghttp2_session_get_stream_local_window_size(h2->session, request->id);
     if (request->gone || open_bytes < 0)
         return;

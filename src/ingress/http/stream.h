@@ -6,8 +6,6 @@
 #ifndef SHOAL_INGRESS_HTTP_STREAM_H
 #define SHOAL_INGRESS_HTTP_STREAM_H
 
-#include <stdbool.h>
-
 #include <uv.h>
 
 #include "base/buf.h"

@@ -66,7 +66,7 @@ static void set_certificate(struct api_proxy *proxy, struct bytes texts)
 static bool take_message(struct api_proxy *proxy)
 {
     uint8_t data[API_PROXY_MESSAGE_BYTES_MAX];
-    _Alignas(struct cmsghdr) char rights[CMSG_SPACE(sizeof(int))];
+    alignas(struct cmsghdr) char rights[CMSG_SPACE(sizeof(int))];
     struct iovec vector = {data, sizeof(data)};
     struct msghdr message = {.msg_iov = &vector,
                              .msg_iovlen = 1,

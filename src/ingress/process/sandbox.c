@@ -6,7 +6,6 @@
 #include <grp.h>
 #include <seccomp.h>
 #include <signal.h>
-#include <stdbool.h>
 #include <unistd.h>
 
 #include <sys/mount.h>

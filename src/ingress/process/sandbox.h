@@ -2,7 +2,6 @@
 #ifndef SHOAL_INGRESS_PROCESS_SANDBOX_H
 #define SHOAL_INGRESS_PROCESS_SANDBOX_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -11,7 +11,6 @@
 #ifndef SHOAL_INGRESS_SCHEDULER_READ_SCHEDULER_H
 #define SHOAL_INGRESS_SCHEDULER_READ_SCHEDULER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <bsd/sys/queue.h>

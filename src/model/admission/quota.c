@@ -91,11 +91,11 @@ static bool scope_holds(enum kube_quota_scope scope,
     if (scope == KUBE_QUOTA_SCOPE_NOT_BEST_EFFORT)
         return !is_best_effort(pod_spec);
     /* The remaining scope is PriorityClass. */
-    if (expression->operator== KUBE_OPERATOR_IN)
+    if (expression->operator == KUBE_OPERATOR_IN)
         return model_strings_contain(&expression->values, class);
-    if (expression->operator== KUBE_OPERATOR_NOT_IN)
+    if (expression->operator == KUBE_OPERATOR_NOT_IN)
         return !model_strings_contain(&expression->values, class);
-    return (class[0] != '\0') == (expression->operator!= KUBE_OPERATOR_DOES_NOT_EXIST);
+    return (class[0] != '\0') == (expression->operator != KUBE_OPERATOR_DOES_NOT_EXIST);
 }
 
 static bool scopes_hold(const struct kube_resource_quota *quota, const json_t *pod_spec,

@@ -4,7 +4,6 @@
 #define SHOAL_MODEL_ADMISSION_RESOURCE_AMOUNTS_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/container_size.h"

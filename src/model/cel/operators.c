@@ -1,4 +1,6 @@
 /* The operators, and the functions of optional values. */
+#include <stdckdint.h>
+
 #include "base/array.h"
 #include "src/model/cel/library.h"
 
@@ -8,11 +10,11 @@ static struct cel_value int_arithmetic(const struct cel_call *call)
     struct cel_value result = {.kind = call->arguments[0].kind};
     bool overflows = false;
     if (call->variant == '+')
-        overflows = __builtin_add_overflow(a, b, &result.integer);
+        overflows = ckd_add(&result.integer, a, b);
     else if (call->variant == '-')
-        overflows = __builtin_sub_overflow(a, b, &result.integer);
+        overflows = ckd_sub(&result.integer, a, b);
     else if (call->variant == '*')
-        overflows = __builtin_mul_overflow(a, b, &result.integer);
+        overflows = ckd_mul(&result.integer, a, b);
     else if (b == 0)
         return cel_error(call->variant == '/' ? "division by zero" : "modulus by zero");
     else if (a == INT64_MIN && b == -1)
@@ -28,11 +30,11 @@ static struct cel_value uint_arithmetic(const struct cel_call *call)
     uint64_t result = 0;
     bool overflows = false;
     if (call->variant == '+')
-        overflows = __builtin_add_overflow(a, b, &result);
+        overflows = ckd_add(&result, a, b);
     else if (call->variant == '-')
-        overflows = __builtin_sub_overflow(a, b, &result);
+        overflows = ckd_sub(&result, a, b);
     else if (call->variant == '*')
-        overflows = __builtin_mul_overflow(a, b, &result);
+        overflows = ckd_mul(&result, a, b);
     else if (b == 0)
         return cel_error(call->variant == '/' ? "division by zero" : "modulus by zero");
     else

@@ -1,5 +1,6 @@
 /* Kubernetes' quantity library. Unlike a resource amount (units/quantity.c), a quantity here has a
  * sign and any magnitude. It keeps 36 significant digits. */
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -159,7 +160,7 @@ static struct cel_value as_integer(const struct cel_call *call)
     int64_t integer = (int64_t)*quantity->mantissa;
     bool fits = quantity->is_small && quantity->exponent >= 0;
     for (int32_t i = 0; i < quantity->exponent && fits && integer != 0; i++)
-        fits = !__builtin_mul_overflow(integer, 10, &integer);
+        fits = !ckd_mul(&integer, integer, 10);
     if (call->variant)
         return CEL_BOOL_OF(fits);
     return fits ? CEL_INT_OF(integer) : cel_error("cannot convert value to integer");

@@ -105,8 +105,8 @@ const struct cel_type *cel_type_of_variable(struct cel_compiler *compiler,
 const struct cel_type *cel_type_of_field(struct cel_compiler *compiler,
                                          const struct cel_type *object, const char *name)
 {
-    static const char *const implied[][3] = {
-        [CEL_RESOURCE] = {"apiVersion", "kind"}, [CEL_METADATA] = {"name", "generateName"}};
+    static const char *const implied[][3] = {[CEL_RESOURCE] = {"apiVersion", "kind"},
+                                             [CEL_METADATA] = {"name", "generateName"}};
     const char *path = join(compiler, object->name, name);
     if (string_in_list(name, implied[object->role]))
         return CEL_SIMPLE(compiler, CEL_STRING);

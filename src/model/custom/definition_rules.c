@@ -17,8 +17,8 @@
     model_check_report((checker), (path), MODEL_REASON_##reason, __VA_ARGS__)
 #define AT(path, name) MODEL_PATH_KEY((path), (name))
 
-#define APPROVAL          "api-approved.kubernetes.io"
-#define LABEL             "at most 63 letters, digits and '-', starting with a letter and not ending with '-'"
+#define APPROVAL "api-approved.kubernetes.io"
+#define LABEL "at most 63 letters, digits and '-', starting with a letter and not ending with '-'"
 #define WARNING_CHARS_MAX 256
 
 /* ---- Names */

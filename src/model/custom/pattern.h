@@ -3,7 +3,6 @@
 #ifndef SHOAL_MODEL_CUSTOM_PATTERN_H
 #define SHOAL_MODEL_CUSTOM_PATTERN_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

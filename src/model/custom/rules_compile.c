@@ -1,4 +1,5 @@
 /* Compiles rules, and checks those of a CustomResourceDefinition. */
+#include <stdckdint.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -256,9 +257,7 @@ static uint64_t count_inside(const struct node *node)
         return node->count;
     if (max == NULL || node->count == CEL_COUNT_UNBOUNDED)
         return CEL_COUNT_UNBOUNDED;
-    return __builtin_mul_overflow(node->count, limit > 0 ? limit : 0, &count)
-               ? CEL_COUNT_UNBOUNDED - 1
-               : count;
+    return ckd_mul(&count, node->count, limit > 0 ? limit : 0) ? CEL_COUNT_UNBOUNDED - 1 : count;
 }
 
 static void check_node(struct walk *walk, const struct node *node)

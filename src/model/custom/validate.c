@@ -88,10 +88,10 @@ static void require(struct validation *validation, const struct model_path *path
 
 static const char *type_of(const json_t *value)
 {
-    static const char *const names[] = {
-        [JSON_OBJECT] = "object",   [JSON_ARRAY] = "array", [JSON_STRING] = "string",
-        [JSON_INTEGER] = "integer", [JSON_REAL] = "number", [JSON_TRUE] = "boolean",
-        [JSON_FALSE] = "boolean",   [JSON_NULL] = "null"};
+    static const char *const names[] = {[JSON_OBJECT] = "object", [JSON_ARRAY] = "array",
+                                        [JSON_STRING] = "string", [JSON_INTEGER] = "integer",
+                                        [JSON_REAL] = "number",   [JSON_TRUE] = "boolean",
+                                        [JSON_FALSE] = "boolean", [JSON_NULL] = "null"};
     return names[json_typeof(value)];
 }
 

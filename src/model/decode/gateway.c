@@ -150,7 +150,7 @@ static void decode_allowed_namespaces(struct derivation *decoder,
     listener->selector_size = selector->match_labels.count;
     KUBE_FOREACH (requirement, selector->match_expressions) {
         listener->selector_size += 1 + requirement->values.count;
-        if (requirement->operator> KUBE_OPERATOR_DOES_NOT_EXIST)
+        if (requirement->operator > KUBE_OPERATOR_DOES_NOT_EXIST)
             derive_fail(decoder, "operator");
     }
 }

@@ -200,7 +200,7 @@ static void put_header_edit(const struct rule_decoder *state, const char *name, 
         (void)rule_rejects(state, "a header modifier with an invalid name or value");
     else if (rule_is_framing_header(name) || (strcasecmp(name, "host") == 0 && !is_set))
         (void)rule_rejects(state, "a modifier of a header that belongs to the connection");
-    else if (strcasecmp(name, "host") == 0 &&
+    else if (is_set && strcasecmp(name, "host") == 0 &&
              (value[0] == '\0' || strpbrk(value, " \t/\\?#@,") != NULL))
         (void)rule_rejects(state, "a Host header that is not a host with an optional port");
     if (removes)

@@ -77,10 +77,10 @@ static bool names_one_node(const struct kube_node_selector_term *term)
 {
     bool is_named = term->match_fields.count > 0;
     KUBE_FOREACH (item, term->match_fields)
-        is_named = is_named && item->operator== KUBE_OPERATOR_IN;
+        is_named = is_named && item->operator == KUBE_OPERATOR_IN;
     KUBE_FOREACH (item, term->match_expressions)
         is_named = is_named || (string_equal(item->key, "kubernetes.io/hostname") &&
-                                item->operator== KUBE_OPERATOR_IN && item->values.count == 1);
+                                item->operator == KUBE_OPERATOR_IN && item->values.count == 1);
     return is_named;
 }
 

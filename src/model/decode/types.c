@@ -66,8 +66,8 @@ bool model_toleration_matches(const struct kube_toleration *toleration, const ch
         return false;
     if (toleration->key[0] != '\0' && !string_equal(toleration->key, taint_key))
         return false;
-    return toleration->operator== KUBE_TOLERATION_OPERATOR_EXISTS ||
-        string_equal(toleration->value, taint_value);
+    return toleration->operator == KUBE_TOLERATION_OPERATOR_EXISTS ||
+           string_equal(toleration->value, taint_value);
 }
 
 bool model_strings_contain(const struct model_strings *strings, const char *text)

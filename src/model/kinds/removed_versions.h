@@ -3,7 +3,6 @@
 #define SHOAL_MODEL_KINDS_REMOVED_VERSIONS_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 #include "model/kind.h"
 

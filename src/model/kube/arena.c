@@ -13,7 +13,7 @@ struct model_arena_chunk {
     struct model_arena_chunk *next;
     size_t used_bytes;
     size_t capacity_bytes;
-    _Alignas(uint64_t) unsigned char data[];
+    alignas(uint64_t) unsigned char data[];
 };
 
 static void chunk_add(struct model_arena *arena, size_t size_bytes)
@@ -30,7 +30,7 @@ static void chunk_add(struct model_arena *arena, size_t size_bytes)
 void *model_arena_alloc(struct model_arena *arena, size_t count, size_t size_bytes)
 {
     ASSERT(size_bytes > 0 && count <= (SIZE_MAX / 2) / size_bytes);
-    size_t align = _Alignof(uint64_t);
+    size_t align = alignof(uint64_t);
     size_t needed_bytes = (count * size_bytes + align - 1) / align * align;
     struct model_arena_chunk *chunk = arena->chunks;
     if (chunk == NULL || chunk->capacity_bytes - chunk->used_bytes < needed_bytes) {

@@ -2,6 +2,7 @@
  * a value of its type, or returns false. */
 #include "src/model/kube/reader.h"
 
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -39,8 +40,8 @@ static const uint8_t value_bytes[] = {
     [KUBE_CLASS_RAW] = sizeof(struct bytes),
     [KUBE_CLASS_MESSAGE] = sizeof(void *),
 };
-_Static_assert(sizeof(enum kube_class) == sizeof(uint32_t), "an enum is stored as `narrow`");
-_Static_assert(_Alignof(union value) == sizeof(char *), "a map entry's value follows its key");
+static_assert(sizeof(enum kube_class) == sizeof(uint32_t), "an enum is stored as `narrow`");
+static_assert(alignof(union value) == sizeof(char *), "a map entry's value follows its key");
 
 static int peek(const struct reader *reader)
 {
@@ -90,8 +91,8 @@ static bool read_integer(struct reader *reader, int64_t min, int64_t max, int64_
     int64_t number = 0;
     for (size_t i = 0; i < digits.size_bytes; i++) {
         const int digit = digits.data[i] - '0';
-        if (digit < 0 || digit > 9 || __builtin_mul_overflow(number, 10, &number) ||
-            __builtin_add_overflow(number, sign * digit, &number))
+        if (digit < 0 || digit > 9 || ckd_mul(&number, number, 10) ||
+            ckd_add(&number, number, sign * digit))
             return false;
     }
     *ret_number = number;

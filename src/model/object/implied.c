@@ -91,8 +91,8 @@ static const struct implied cronjob_rows[] = {{{"spec", "jobTemplate", "metadata
 
 #define SCALING_POLICY(type, value)                                                                \
     "{\"periodSeconds\":15,\"type\":\"" type "\",\"value\":" value "}"
-#define UP_POLICIES                   "[" SCALING_POLICY("Pods", "4") "," SCALING_POLICY("Percent", "100") "]"
-#define DOWN_POLICIES                 "[" SCALING_POLICY("Percent", "100") "]"
+#define UP_POLICIES   "[" SCALING_POLICY("Pods", "4") "," SCALING_POLICY("Percent", "100") "]"
+#define DOWN_POLICIES "[" SCALING_POLICY("Percent", "100") "]"
 #define SCALING_RULES(policies, more) "{\"policies\":" policies ",\"selectPolicy\":\"Max\"" more "}"
 
 static const struct implied autoscaler_rows[] = {

@@ -51,7 +51,7 @@ bool model_source_copy_is_complete(struct bytes body)
 {
     return bytes_equal_string(slice_member(body, "state"), "1");
 }
-_Static_assert(MODEL_COPY_COMPLETE == 1, "the state is stored as a number");
+static_assert(MODEL_COPY_COMPLETE == 1, "the state is stored as a number");
 
 bool model_source_copy_decode(const char *key, struct bytes body,
                               struct model_source_copy *ret_copy)

@@ -6,7 +6,6 @@
 #define SHOAL_MODEL_PATCH_FIELD_SET_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 /* Returns whether `set`, which a client may have sent, has the form described above. */
 bool fieldset_is_valid(json_t *set);

@@ -4,7 +4,6 @@
 #define SHOAL_MODEL_POD_PVC_TEMPLATES_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 /* Returns the templates of a canonical object of any kind. The result is NULL or empty if there are
  * none. */

@@ -20,10 +20,10 @@ static bool is_integer(const char *text)
 void model_check_node_selector_requirement(struct model_checker *checker, json_t *object,
                                            const struct model_path *path)
 {
-    const char *operator= model_json_text(object, "operator");
+    const char *operator = model_json_text(object, "operator");
     const json_t *values = json_object_get(object, "values");
     const char *first = json_text(json_array_get(values, 0));
-    if (operator== NULL || !model_check_has_no_errors(checker))
+    if (operator == NULL || !model_check_has_no_errors(checker))
         return;
     bool compares = operator[0] == 'G' || operator[0] == 'L';
     bool exists = STRING_IS_ONE_OF(operator, "Exists", "DoesNotExist");

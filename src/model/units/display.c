@@ -1,7 +1,6 @@
 #include "model/units/display.h"
 
 #include <inttypes.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 

@@ -11,8 +11,8 @@
 #include "base/array.h"
 #include "base/ascii.h"
 
-#define TEXT_CHARS_MAX     64
-#define FRACTION_DIGITS    18 /* Maximum fractional digits, so that 10^18 * 2^60 fits in 128 bits. */
+#define TEXT_CHARS_MAX  64
+#define FRACTION_DIGITS 18 /* Maximum fractional digits, so that 10^18 * 2^60 fits in 128 bits. */
 #define EXPONENT_MAGNITUDE 100
 
 __extension__ typedef unsigned __int128 wide;

@@ -2,8 +2,6 @@
 #ifndef SHOAL_MODEL_VALIDATION_FORMATS_H
 #define SHOAL_MODEL_VALIDATION_FORMATS_H
 
-#include <stdbool.h>
-
 #include "model/schema/schema.h"
 
 bool model_format_fits(enum model_format format, const char *text);

@@ -98,9 +98,9 @@ void model_check_meta(struct model_checker *checker, json_t *object, const struc
 void model_check_selector_expression(struct model_checker *checker, json_t *object,
                                      const struct model_path *path)
 {
-    const char *operator= model_json_text(object, "operator");
+    const char *operator = model_json_text(object, "operator");
     size_t values_count = json_array_size(json_object_get(object, "values"));
-    if (operator== NULL)
+    if (operator == NULL)
         return;
     bool wants_values = STRING_IS_ONE_OF(operator, "In", "NotIn");
     if (wants_values && values_count == 0 && model_check_has_no_errors(checker))

@@ -3,8 +3,6 @@
 #ifndef SHOAL_MODEL_VALIDATION_OWN_NAMES_H
 #define SHOAL_MODEL_VALIDATION_OWN_NAMES_H
 
-#include <stdbool.h>
-
 #define MODEL_OWN_PREFIX "shoal.dev/"
 
 /* Where a name has an effect. */

@@ -30,10 +30,10 @@ static const char *const container_lists[] = {"initContainers", "containers"};
 void model_check_toleration(struct model_checker *checker, json_t *object,
                             const struct model_path *path)
 {
-    const char *operator= model_json_text(object, "operator");
+    const char *operator = model_json_text(object, "operator");
     const char *effect = model_json_text(object, "effect");
-    bool exists = operator!= NULL && string_equal(operator, "Exists");
-    if (operator== NULL && checker->is_minimal)
+    bool exists = operator != NULL && string_equal(operator, "Exists");
+    if (operator == NULL && checker->is_minimal)
         model_json_put(object, "operator", json_string("Equal"));
     if (json_object_get(object, "key") == NULL && !exists && model_check_has_no_errors(checker))
         model_check_report(checker, MODEL_PATH_KEY(path, "operator"), MODEL_REASON_INVALID,

@@ -40,7 +40,7 @@
 
 /* ---- The parent */
 
-static _Noreturn void supervise(pid_t child, const sigset_t *signals)
+[[noreturn]] static void supervise(pid_t child, const sigset_t *signals)
 {
     int status = 0;
     while (waitpid(child, &status, WNOHANG) == 0) {

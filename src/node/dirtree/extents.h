@@ -5,7 +5,6 @@
 #ifndef SHOAL_DIRTREE_EXTENTS_H
 #define SHOAL_DIRTREE_EXTENTS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

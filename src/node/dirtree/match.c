@@ -114,7 +114,7 @@ static void mark_changes(struct match *match)
         uint32_t before = S_ISDIR(new[i].type) ? of_new[i].namesake : of_new[i].partner;
         if (i > 0 && match_is_placed(match, i))
             of_new[new[i].first].is_changed = of_new[new[i].parent].is_changed = true;
-        else if (new[i].first == i &&new[i].hash != old[before].hash)
+        else if (new[i].first == i && new[i].hash != old[before].hash)
             of_new[i].is_changed = true;
     }
     for (uint32_t i = 1; i < match->old->nodes_count; i++)

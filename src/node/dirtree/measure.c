@@ -1,4 +1,6 @@
 /* Measures the disk usage of a tree, counting a file with several hard links once. */
+#include <stdckdint.h>
+
 #include "dirtree/dirtree.h"
 #include "os/clock.h"
 #include "src/node/dirtree/open.h"
@@ -12,7 +14,7 @@ static bool add(void *context, int dir_fd, const char *name, const struct stat *
     uint64_t links_count = S_ISDIR(status->st_mode) || status->st_nlink == 0 ? 1 : status->st_nlink;
     size->bytes += (uint64_t)status->st_blocks * 512 / links_count;
     uint64_t length_bytes = S_ISREG(status->st_mode) ? (uint64_t)status->st_size / links_count : 0;
-    if (__builtin_add_overflow(size->apparent_bytes, length_bytes, &size->apparent_bytes))
+    if (ckd_add(&size->apparent_bytes, size->apparent_bytes, length_bytes))
         size->apparent_bytes = UINT64_MAX;
     size->files_count++;
     const uint64_t changed_wall_ms =

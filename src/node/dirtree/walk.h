@@ -2,7 +2,6 @@
 #ifndef SHOAL_DIRTREE_WALK_H
 #define SHOAL_DIRTREE_WALK_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/stat.h>
 

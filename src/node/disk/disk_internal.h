@@ -4,7 +4,6 @@
 
 #include <lmdb.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

@@ -100,7 +100,7 @@ static void set_state(struct copy *copy, enum copy_state state)
 
 /* The reader cannot be told, and must not continue with other bytes. This is not a crash, which
  * would quarantine the object on all nodes. It can run in the handler of SIGBUS. */
-static _Noreturn void exit_unreadable(const struct copy *copy)
+[[noreturn]] static void exit_unreadable(const struct copy *copy)
 {
     static const char what[] = "shoal: restarting, because state.mdb is unreadable or damaged at ";
     const char *key = (const char *)copy->key.data;

@@ -3,7 +3,6 @@
 #ifndef SHOAL_IMAGE_RING_H
 #define SHOAL_IMAGE_RING_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,7 +2,6 @@
 #ifndef SHOAL_IMAGE_STRING_LIST_H
 #define SHOAL_IMAGE_STRING_LIST_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "image/image.h"

@@ -243,7 +243,7 @@ static void forget_flow(void *context, struct nlmsghdr *header)
 static bool read_flows(struct nl_sock *socket,
                        void (*visit)(void *context, struct nlmsghdr *header), void *context)
 {
-    _Alignas(struct nlmsghdr) uint8_t response[DUMP_BYTES_MAX];
+    alignas(struct nlmsghdr) uint8_t response[DUMP_BYTES_MAX];
     ssize_t size_bytes = recv(nl_socket_get_fd(socket), response, sizeof(response), MSG_DONTWAIT);
     if (size_bytes <= 0)
         return size_bytes < 0 && (errno == EINTR || errno == ENOBUFS);

@@ -86,9 +86,9 @@ void firewall_survey_read(struct firewall_survey *ret_survey)
 #define POD_LINKS_NFT      "\"" PODNET_LINK_PREFIX "*\""
 #define POD_LINKS_IPTABLES PODNET_LINK_PREFIX "+"
 
-_Static_assert(PODNET_TUNNEL_PORT == 7601 && PODNET_WIREGUARD_PORT == 7602,
-               "the rules below name these ports");
-_Static_assert(PODNET_CONNECTION_MARK == 0x1000, "the rules below name this mark");
+static_assert(PODNET_TUNNEL_PORT == 7601 && PODNET_WIREGUARD_PORT == 7602,
+              "the rules below name these ports");
+static_assert(PODNET_CONNECTION_MARK == 0x1000, "the rules below name this mark");
 
 static const struct advised_rule {
     enum firewall_traffic traffic;

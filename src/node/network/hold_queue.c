@@ -134,7 +134,7 @@ static bool read_addresses(const struct nlattr *payload, struct held_packet *pac
 
 bool hold_queue_receive(struct hold_queue *queue, struct held_packet *ret_packet)
 {
-    _Alignas(struct nlmsghdr) uint8_t bytes[MESSAGE_BYTES_MAX];
+    alignas(struct nlmsghdr) uint8_t bytes[MESSAGE_BYTES_MAX];
     struct nlmsghdr *header = (struct nlmsghdr *)(void *)bytes;
     struct nfqnl_msg_packet_hdr packet;
     const ssize_t size_bytes = recv(hold_queue_fd(queue), bytes, sizeof(bytes), MSG_DONTWAIT);

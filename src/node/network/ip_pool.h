@@ -4,7 +4,6 @@
 #ifndef SHOAL_NETWORK_IP_POOL_H
 #define SHOAL_NETWORK_IP_POOL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define POOL_GATEWAY 1u

@@ -311,7 +311,7 @@ static int kernel_error(int errnum, struct error *error)
  * and an acknowledgment of the last message. */
 static int read_replies(int fd, uint32_t sequence_first, struct error *error)
 {
-    _Alignas(struct nlmsghdr) uint8_t response[RESPONSE_BYTES_MAX];
+    alignas(struct nlmsghdr) uint8_t response[RESPONSE_BYTES_MAX];
     bool acknowledged = false;
     int errnum = 0;
     for (;;) {
@@ -368,7 +368,7 @@ int nft_commit(struct nft *nft, struct nl_sock *socket, struct error *error)
 int nft_read_counter(struct nl_sock *socket, const char *table, const char *name,
                      uint64_t *ret_packets_count, struct error *error)
 {
-    _Alignas(struct nlmsghdr) uint8_t response[RESPONSE_BYTES_MAX];
+    alignas(struct nlmsghdr) uint8_t response[RESPONSE_BYTES_MAX];
     struct nft request = {.table = table, .sequence_next = 1};
     nft_begin(&request, NFT_MSG_GETOBJ, 0);
     put_counter(request.message, table, name);

@@ -21,7 +21,6 @@
 #ifndef SHOAL_NETWORK_NFT_H
 #define SHOAL_NETWORK_NFT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -34,8 +34,8 @@
 /* How long to keep a reduced MTU before trying a larger one (RFC 8899 5.1.1, PMTU_RAISE_TIMER). */
 #define RAISE_MS 600000
 
-_Static_assert(PATH_SAMPLE_MS % SILENT_RETRY_MS == 0 && PATH_SIZE_SAMPLE_MS % SILENT_RETRY_MS == 0,
-               "one timer serves all rotations");
+static_assert(PATH_SAMPLE_MS % SILENT_RETRY_MS == 0 && PATH_SIZE_SAMPLE_MS % SILENT_RETRY_MS == 0,
+              "one timer serves all rotations");
 
 struct finder_peer {
     struct path_peer public;

@@ -11,7 +11,7 @@
 enum { PROBE_FLAGS_AT = 4, PROBE_TOKEN_AT = 5, PROBE_PADDING_AT = 13 };
 enum { PROBE_IS_RESPONSE = 1, PROBE_DIRECT_FAILS = 2 };
 
-_Static_assert(PATH_PROBE_BYTES_MIN == PATH_PROBE_HEADERS_BYTES + PROBE_PADDING_AT, "sizes");
+static_assert(PATH_PROBE_BYTES_MIN == PATH_PROBE_HEADERS_BYTES + PROBE_PADDING_AT, "sizes");
 
 uint32_t path_probe_ip(uint32_t network, uint8_t prefix_bits, enum path_kind kind)
 {

@@ -4,7 +4,6 @@
 #define SHOAL_NETWORK_PODNET_INTERNAL_H
 
 #include <pthread.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <net/if.h>

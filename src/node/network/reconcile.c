@@ -279,7 +279,7 @@ static void read_message(struct podnet *podnet, struct nlmsghdr *header,
 static bool read_all(struct podnet *podnet, struct nl_sock *socket,
                      struct podnet_changes *ret_changes)
 {
-    _Alignas(struct nlmsghdr) uint8_t buffer[MESSAGE_BYTES_MAX];
+    alignas(struct nlmsghdr) uint8_t buffer[MESSAGE_BYTES_MAX];
     bool is_complete = true;
     while (socket != NULL) {
         ssize_t size_bytes = recv(nl_socket_get_fd(socket), buffer, sizeof(buffer), MSG_DONTWAIT);

@@ -19,7 +19,7 @@
 /* Keeps a router's mapping open, and bounds the time until peers learn its new address. */
 #define KEEPALIVE_S 10
 
-_Static_assert(PODNET_KEY_BYTES == WG_KEY_LEN, "key sizes must match");
+static_assert(PODNET_KEY_BYTES == WG_KEY_LEN, "key sizes must match");
 
 void podnet_name_wireguard(const struct podnet *podnet, char name[static IFNAMSIZ])
 {

@@ -31,8 +31,8 @@ struct pool_child {
     void *context;
 };
 
-static _Thread_local LIST_HEAD(, pool_child) children;
-static _Thread_local size_t children_count;
+static thread_local LIST_HEAD(, pool_child) children;
+static thread_local size_t children_count;
 
 static void on_child_closed(uv_handle_t *poll)
 {

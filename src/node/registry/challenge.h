@@ -3,8 +3,6 @@
 #ifndef SHOAL_REGISTRY_CHALLENGE_H
 #define SHOAL_REGISTRY_CHALLENGE_H
 
-#include <stdbool.h>
-
 #define CHALLENGE_TEXT_BYTES_MAX 2048
 
 /* Invariant: all strings are printable ASCII, and "" if absent. */

@@ -3,7 +3,6 @@
 #define SHOAL_REGISTRY_CREDENTIALS_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Returns true for any of Docker Hub's names, which differ between images, config.json and DNS. */

@@ -1,6 +1,5 @@
 #include "resolver/channel.h"
 
-#include <stdbool.h>
 #include <string.h>
 
 #include "base/text.h"

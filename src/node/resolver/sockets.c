@@ -1,7 +1,5 @@
 #include "resolver/sockets.h"
 
-#include <stdbool.h>
-
 #include "base/memory.h"
 
 /* A c-ares socket that the event loop polls. */

@@ -10,7 +10,6 @@
 #ifndef SHOAL_RUNTIME_INTERNAL_H
 #define SHOAL_RUNTIME_INTERNAL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <bsd/sys/queue.h>

@@ -19,7 +19,7 @@
 /* Sends or receives the downloader's ends of the lanes. */
 static int pass_lanes(int fd, int fds[static IMAGE_TREE_LANES], bool sends, struct error *error)
 {
-    _Alignas(struct cmsghdr) char control[CMSG_SPACE(FDS_BYTES)] = {0};
+    alignas(struct cmsghdr) char control[CMSG_SPACE(FDS_BYTES)] = {0};
     const struct cmsghdr header = {
         .cmsg_len = CMSG_LEN(FDS_BYTES), .cmsg_level = SOL_SOCKET, .cmsg_type = SCM_RIGHTS};
     char byte = 0;

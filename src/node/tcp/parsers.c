@@ -103,7 +103,7 @@ static void reap(struct tcp_parser *parser)
 
 static void on_readable(uv_poll_t *poll, int status, int events)
 {
-    static _Alignas(max_align_t) uint8_t packet[PACKET_BYTES_MAX];
+    static alignas(max_align_t) uint8_t packet[PACKET_BYTES_MAX];
     struct tcp_parser *parser = poll->data;
     const ssize_t size = status < 0 ? 0 : recv(parser->fd, packet, sizeof(packet), MSG_DONTWAIT);
     if (size > 0 && parser->user != NULL)

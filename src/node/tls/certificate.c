@@ -1,7 +1,6 @@
 /* Validates certificates and keys from users and from ACME servers. */
 #include "tls/certificate.h"
 
-#include <stdbool.h>
 #include <string.h>
 #include <time.h>
 

@@ -3,7 +3,6 @@
 #ifndef SHOAL_TRANSPORT_CONNECTION_H
 #define SHOAL_TRANSPORT_CONNECTION_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/queue.h>

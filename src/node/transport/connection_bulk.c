@@ -99,7 +99,7 @@ struct opened {
     enum seal_chunk chunk;
 };
 
-_Static_assert(sizeof(struct opened) <= SEAL_CHUNK_EXTRA_BYTES, "the header must fit in a frame");
+static_assert(sizeof(struct opened) <= SEAL_CHUNK_EXTRA_BYTES, "the header must fit in a frame");
 
 /* Stops at an invalid frame. The event loop then fails to open it too, and rejects it. */
 static void open_in_worker(void *context)

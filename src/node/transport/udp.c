@@ -117,7 +117,7 @@ static bool take_error(struct udp *udp)
     struct net *net = udp->net;
     uint8_t quoted[SEAL_DATAGRAM_HEADER_BYTES];
     union sockaddr_any to;
-    _Alignas(struct cmsghdr) uint8_t control[256];
+    alignas(struct cmsghdr) uint8_t control[256];
     struct iovec piece = {quoted, sizeof(quoted)};
     struct msghdr header = {.msg_name = &to,
                             .msg_namelen = sizeof(to),

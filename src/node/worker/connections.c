@@ -13,7 +13,7 @@
 struct envelope {
     struct msghdr message;
     struct iovec part;
-    _Alignas(struct cmsghdr) char rights[CMSG_SPACE(sizeof(int))];
+    alignas(struct cmsghdr) char rights[CMSG_SPACE(sizeof(int))];
     char byte;
 };
 

@@ -177,7 +177,7 @@ bool __wrap_podnet_key(struct podnet *podnet, uint8_t ret_key[static PODNET_KEY_
     return false;
 }
 
-__typeof__(podnet_allow_metadata) __wrap_podnet_allow_metadata;
+typeof(podnet_allow_metadata) __wrap_podnet_allow_metadata;
 
 int __wrap_podnet_allow_metadata(struct podnet *podnet, const char *namespace_name, bool is_allowed,
                                  struct error *error)
@@ -210,9 +210,9 @@ void __wrap_usage_open(struct agent *agent)
 
 /* ---- the pods interface that the agent calls */
 
-__typeof__(pods_start) __wrap_pods_start;
-__typeof__(pods_stop) __wrap_pods_stop;
-__typeof__(containers_open) __wrap_containers_open;
+typeof(pods_start) __wrap_pods_start;
+typeof(pods_stop) __wrap_pods_stop;
+typeof(containers_open) __wrap_containers_open;
 
 void __wrap_pods_start(struct agent *agent, const struct effect *effect)
 {

@@ -104,7 +104,7 @@ static void on_tunnel(void *context, struct net_tunnel *tunnel, const struct sea
 static void on_probe(uv_poll_t *poll, int status, int events)
 {
     uint8_t probe[PROBE_BYTES];
-    _Alignas(struct cmsghdr) uint8_t control[CMSG_SPACE(sizeof(struct in_pktinfo))];
+    alignas(struct cmsghdr) uint8_t control[CMSG_SPACE(sizeof(struct in_pktinfo))];
     struct sockaddr_in from;
     struct in_pktinfo to;
     struct msghdr header = {.msg_name = &from,

@@ -3,7 +3,6 @@
 #ifndef SHOAL_SIM_SIM_H
 #define SHOAL_SIM_SIM_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>

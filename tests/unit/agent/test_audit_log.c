@@ -26,8 +26,8 @@ static struct agent agent = {.options = &options, .loop = &loop, .listeners = &l
 static struct api_audit sink;
 static bool has_problem;
 
-__typeof__(api_start_audit) __wrap_api_start_audit;
-__typeof__(agent_failure) __wrap_agent_failure;
+typeof(api_start_audit) __wrap_api_start_audit;
+typeof(agent_failure) __wrap_agent_failure;
 
 void __wrap_api_start_audit(struct api *api, const struct api_audit *audit)
 {

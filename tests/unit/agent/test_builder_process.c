@@ -13,9 +13,9 @@
 static struct agent owner;
 static char problem[512] = "unchanged";
 
-__typeof__(jobs_call) __wrap_jobs_call;
-__typeof__(agent_problem) __wrap_agent_problem;
-__typeof__(cache_mounts_return) __wrap_cache_mounts_return;
+typeof(jobs_call) __wrap_jobs_call;
+typeof(agent_problem) __wrap_agent_problem;
+typeof(cache_mounts_return) __wrap_cache_mounts_return;
 
 void __wrap_jobs_call(struct jobs *jobs, void (*function)(void *owner, void *argument),
                       void *argument)

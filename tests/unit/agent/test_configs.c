@@ -107,9 +107,9 @@ static uint8_t refreshed[4 * PODS_COUNT];
 static size_t refreshed_count;
 static bool is_calm, is_quarantined;
 
-__typeof__(quarantine_enter_pod) __wrap_quarantine_enter_pod;
-__typeof__(core_leave) __wrap_core_leave;
-__typeof__(agent_due) __wrap_agent_due;
+typeof(quarantine_enter_pod) __wrap_quarantine_enter_pod;
+typeof(core_leave) __wrap_core_leave;
+typeof(agent_due) __wrap_agent_due;
 
 /* Unless `is_calm`, each pod exceeds the budget of an iteration, and meanwhile an object changes.
  */
@@ -152,7 +152,7 @@ static bool updates_first_pod(const char *key)
 }
 
 static size_t reads_count;
-__typeof__(core_get) __wrap_core_get;
+typeof(core_get) __wrap_core_get;
 
 const struct store_object *__wrap_core_get(const struct core *core, const char *key)
 {
@@ -209,7 +209,7 @@ START_TEST(a_failed_volume_does_not_hold_back_the_next)
 }
 END_TEST
 
-__typeof__(core_is_quarantined) __wrap_core_is_quarantined;
+typeof(core_is_quarantined) __wrap_core_is_quarantined;
 bool __wrap_core_is_quarantined(const struct core *core, const char *key)
 {
     return is_quarantined;
@@ -217,7 +217,7 @@ bool __wrap_core_is_quarantined(const struct core *core, const char *key)
 
 static bool awaits_lost_objects;
 
-__typeof__(core_awaits_lost_objects) __wrap_core_awaits_lost_objects;
+typeof(core_awaits_lost_objects) __wrap_core_awaits_lost_objects;
 bool __wrap_core_awaits_lost_objects(const struct core *core)
 {
     return awaits_lost_objects;

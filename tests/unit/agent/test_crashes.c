@@ -269,7 +269,7 @@ static int sleep_in_child(void *unused)
 /* The parent of a vfork is in the same state as a thread that waits for a disk. */
 static void *wait_uninterruptibly(void *unused)
 {
-    static _Alignas(16) char stack[256 << 10];
+    static alignas(16) char stack[256 << 10];
     (void)clone(sleep_in_child, stack + sizeof(stack), CLONE_VFORK | SIGCHLD, NULL);
     return unused;
 }

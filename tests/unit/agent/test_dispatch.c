@@ -19,8 +19,8 @@ static uv_loop_t loop;
 static struct agent agent;
 static size_t flushes_count;
 
-__typeof__(api_flush) __wrap_api_flush;
-__typeof__(api_deadline) __wrap_api_deadline;
+typeof(api_flush) __wrap_api_flush;
+typeof(api_deadline) __wrap_api_deadline;
 
 /* Stands for a request whose handler leaves work for a subsystem. */
 void __wrap_api_flush(struct api *api)

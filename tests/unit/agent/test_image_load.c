@@ -10,13 +10,13 @@
 #include "src/agent/image_api.h"
 #include "src/agent/jobs.h"
 
-static _Thread_local bool is_needed_for_commits;
+static thread_local bool is_needed_for_commits;
 static const atomic_bool *cancelled;
 static int calls_count, blocking_calls_count;
 
-__typeof__(image_load_begin) __wrap_image_load_begin;
-__typeof__(image_load_finish) __wrap_image_load_finish;
-__typeof__(image_load_abort) __wrap_image_load_abort;
+typeof(image_load_begin) __wrap_image_load_begin;
+typeof(image_load_finish) __wrap_image_load_finish;
+typeof(image_load_abort) __wrap_image_load_abort;
 
 int __wrap_image_load_begin(struct image_store *store, const struct image_load_options *options,
                             struct image_load **ret_load, int *ret_fd, struct error *error)

@@ -10,8 +10,8 @@
 static uint16_t peer_port; /* Of the only peer, or 0. */
 static bool has_synchronized;
 
-__typeof__(core_next_member) __wrap_core_next_member;
-__typeof__(core_has_synchronized) __wrap_core_has_synchronized;
+typeof(core_next_member) __wrap_core_next_member;
+typeof(core_has_synchronized) __wrap_core_has_synchronized;
 
 const struct core_member *__wrap_core_next_member(struct core_members_walk *walk)
 {

@@ -13,9 +13,9 @@ enum trait { PUBLIC = 1, NAT = 2, ENCRYPTS = 4, NO_KEY = 8 };
 static struct wire_member records[RELAY + 1];
 static struct core_link peer_link;
 
-__typeof__(core_self) __wrap_core_self;
-__typeof__(core_member_record) __wrap_core_member_record;
-__typeof__(core_link) __wrap_core_link;
+typeof(core_self) __wrap_core_self;
+typeof(core_member_record) __wrap_core_member_record;
+typeof(core_link) __wrap_core_link;
 
 uint64_t __wrap_core_self(const struct core *core)
 {

@@ -19,10 +19,10 @@ enum { SELF = 1, PEER };
 
 static const char *peer_response;
 
-__typeof__(jobs_call) __wrap_jobs_call;
-__typeof__(ranking_add_members) __wrap_ranking_add_members;
-__typeof__(bridge_open) __wrap_bridge_open;
-__typeof__(image_store_list_users) __wrap_image_store_list_users;
+typeof(jobs_call) __wrap_jobs_call;
+typeof(ranking_add_members) __wrap_ranking_add_members;
+typeof(bridge_open) __wrap_bridge_open;
+typeof(image_store_list_users) __wrap_image_store_list_users;
 
 void __wrap_jobs_call(struct jobs *jobs, void (*function)(void *owner, void *argument),
                       void *argument)

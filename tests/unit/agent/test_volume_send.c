@@ -24,9 +24,9 @@ static struct agent agent;
 static char *binding_text;
 static struct memo memo;
 
-__typeof__(core_get) __wrap_core_get;
-__typeof__(runtime_uses_path) __wrap_runtime_uses_path;
-__typeof__(volume_find) __wrap_volume_find;
+typeof(core_get) __wrap_core_get;
+typeof(runtime_uses_path) __wrap_runtime_uses_path;
+typeof(volume_find) __wrap_volume_find;
 
 /* Stands for both the PVC, whose body is not read, and its VolumeBinding. */
 const struct store_object *__wrap_core_get(const struct core *core, const char *key)

@@ -55,7 +55,7 @@ struct rig_host {
     struct api_host_volumes volumes;
     struct api_host_ingress ingress;
     struct api_host_backup backup;
-    __typeof__(((struct api_host){0}).post) post;
+    typeof(((struct api_host){0}).post) post;
 };
 
 struct rig {

@@ -521,8 +521,8 @@ static void grant(const char *rule)
 #define ANNOTATED(annotations, spec)                                                               \
     "{'metadata':{'name':'w'},'spec':{'selector':{'matchLabels':{'app':'w'}},'template':{"         \
     "'metadata':{'annotations':{" annotations "},'labels':{'app':'w'}}," spec "}}}"
-#define DEVICE     SPEC("'volumes':[{'name':'shoal-device-v','hostPath':{'path':'/dev/sda'}}],", "10m")
-#define DISK       SPEC("'volumes':[{'name':'v','hostPath':{'path':'/dev/sda'}}],", "10m")
+#define DEVICE SPEC("'volumes':[{'name':'shoal-device-v','hostPath':{'path':'/dev/sda'}}],", "10m")
+#define DISK   SPEC("'volumes':[{'name':'v','hostPath':{'path':'/dev/sda'}}],", "10m")
 #define SYSCTL(id) SPEC("'securityContext':{'sysctls':[{'name':'" id "','value':'1'}]},", "10m")
 
 static const struct {
@@ -718,9 +718,9 @@ END_TEST
 #define SHOAL(plural) "/apis/shoal.dev/v1/namespaces/default/" plural
 #define LARGE         "'template':{" SPEC("'restartPolicy':'Never',", "200m") "}"
 #define GANG          "'annotations':{'shoal.dev/gang':'true'}"
-#define RANKS         "'completionMode':'Indexed','completions':11,'parallelism':11,'template':{" NEVER "}"
-#define CRON          "'schedule':'0 0 1 1 *','jobTemplate':"
-#define LARGE_STEP    "'steps':[{'name':'a','template':{" SPEC("", "200m") "}}]"
+#define RANKS "'completionMode':'Indexed','completions':11,'parallelism':11,'template':{" NEVER "}"
+#define CRON  "'schedule':'0 0 1 1 *','jobTemplate':"
+#define LARGE_STEP "'steps':[{'name':'a','template':{" SPEC("", "200m") "}}]"
 
 /* None of these fits a quota of 100m. The spec has a place for one more field. */
 static const struct {

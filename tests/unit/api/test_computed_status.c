@@ -25,8 +25,8 @@
     "{metadata: {name: a}, spec: {maxReplicas: 2, scaleTargetRef: {kind: Deployment, name: a}}}"
 #define INGRESS(class)                                                                             \
     "{metadata: {name: " class "}, spec: {ingressClassName: " class ", defaultBackend: {service: " \
-                                                                    "{name: s, port: {number: "    \
-                                                                    "80}}}}}"
+    "{name: s, port: {number: "                                                                    \
+    "80}}}}}"
 
 static struct rig rig;
 static struct response response;

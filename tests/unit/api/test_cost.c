@@ -21,7 +21,7 @@ static struct {
 } work;
 
 #define COUNT(counter, type, name, arguments, ...)                                                 \
-    __typeof__(name) __real_##name, __wrap_##name;                                                 \
+    typeof(name) __real_##name, __wrap_##name;                                                     \
     type __wrap_##name(__VA_ARGS__)                                                                \
     {                                                                                              \
         work.counter++;                                                                            \
@@ -44,7 +44,7 @@ static void *count_allocation(size_t size_bytes)
 /* In the URL and the body, '@' stands for the namespace and '#' for the name. */
 static const char *expand(const char *template, const char *team, const char *name, struct buf *out)
 {
-    for (; *template != '\0'; template ++)
+    for (; *template != '\0'; template++)
         if (*template == '@' || *template == '#')
             buf_append_text(out, *template == '@' ? team : name);
         else
@@ -152,7 +152,7 @@ static void measure(struct call what, const char *name)
 
 START_TEST(a_request_ignores_other_namespaces)
 {
-    __typeof__(work) empty[ARRAY_LENGTH(calls)];
+    typeof(work) empty[ARRAY_LENGTH(calls)];
     for (size_t i = 0; i < ARRAY_LENGTH(calls); i++) {
         measure(calls[i], "early");
         empty[i] = work;

@@ -23,7 +23,7 @@
     "{\"metadata\":{\"name\":\"" name "\"},\"subjects\":[" subject                                 \
     "],\"roleRef\":{\"kind\":\"ClusterRole\",\"name\":\"" role "\"}}"
 #define NAMED(kind, name) "{\"kind\":\"" kind "\",\"name\":\"" name "\"}"
-#define ROBOT             "{\"kind\":\"ServiceAccount\",\"name\":\"robot\",\"namespace\":\"default\"}"
+#define ROBOT "{\"kind\":\"ServiceAccount\",\"name\":\"robot\",\"namespace\":\"default\"}"
 #define POD(name, spec)                                                                            \
     "{\"metadata\":{\"name\":\"" name "\"},\"spec\":{" spec                                        \
     "\"containers\":[{\"name\":\"main\",\"image\":\"i\"}]}}"

@@ -16,9 +16,9 @@ static size_t members_count;
 static uint64_t self, version;
 static exchange_done pending_done;
 
-__typeof__(core_next_member) __wrap_core_next_member;
-__typeof__(core_self) __wrap_core_self;
-__typeof__(exchange_run) __wrap_exchange_run, __real_exchange_run;
+typeof(core_next_member) __wrap_core_next_member;
+typeof(core_self) __wrap_core_self;
+typeof(exchange_run) __wrap_exchange_run, __real_exchange_run;
 
 const struct core_member *__wrap_core_next_member(struct core_members_walk *walk)
 {

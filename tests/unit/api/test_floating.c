@@ -255,11 +255,10 @@ END_TEST
 
 #define NETWORKING "/apis/networking.k8s.io/v1"
 #define INGRESS(class)                                                                             \
-    "{\"metadata\":{\"name\":\"a\"},\"spec\":{\"ingressClassName\":\"" class                       \
-        "\",\"rules\":[{"                                                                          \
-        "\"host\":\"a.io\",\"http\":{\"paths\":[{\"path\":\"/"                                     \
-        "\",\"pathType\":\"Prefix\",\"backend\":{"                                                 \
-        "\"service\":{\"name\":\"a\",\"port\":{\"number\":80}}}}]}}]}}"
+    "{\"metadata\":{\"name\":\"a\"},\"spec\":{\"ingressClassName\":\"" class "\",\"rules\":[{"     \
+    "\"host\":\"a.io\",\"http\":{\"paths\":[{\"path\":\"/"                                         \
+    "\",\"pathType\":\"Prefix\",\"backend\":{"                                                     \
+    "\"service\":{\"name\":\"a\",\"port\":{\"number\":80}}}}]}}]}}"
 
 START_TEST(the_deletion_of_a_class_moves_no_host)
 {
@@ -387,11 +386,11 @@ END_TEST
 #define HOST_INGRESS(name, class)                                                                  \
     "{\"metadata\":{\"name\":\"" name "\"},\"shoal\":" FORGED                                      \
     ",\"spec\":{\"ingressClassName\":\"" class "\","                                               \
-                                               "\"rules\":[{\"host\":\"a.io\",\"http\":{"          \
-                                               "\"paths\":[{\"path\":\"/"                          \
-                                               "\",\"pathType\":\"Prefix\","                       \
-                                               "\"backend\":{\"service\":{\"name\":\"s\","         \
-                                               "\"port\":{\"number\":80}}}}]}}]}}"
+    "\"rules\":[{\"host\":\"a.io\",\"http\":{"                                                     \
+    "\"paths\":[{\"path\":\"/"                                                                     \
+    "\",\"pathType\":\"Prefix\","                                                                  \
+    "\"backend\":{\"service\":{\"name\":\"s\","                                                    \
+    "\"port\":{\"number\":80}}}}]}}]}}"
 
 START_TEST(a_host_outlasts_the_oldest_object_of_its_owner)
 {

@@ -108,7 +108,7 @@ static void setup(void)
 {
     rig_init(&rig);
     rig.https.serve = serve;
-    provider = (__typeof__(provider)){.issuer = ISSUER, .redirect = REDIRECT("/moved")};
+    provider = (typeof(provider)){.issuer = ISSUER, .redirect = REDIRECT("/moved")};
     for (uint8_t i = 0; i < 2; i++)
         keys[i] = jwt_key_derive((uint8_t[JWT_SEED_BYTES]){i});
     configure("{}", 200);

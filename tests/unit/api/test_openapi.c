@@ -84,7 +84,7 @@ END_TEST
 /* ---- Reuse */
 
 static size_t schemas_count;
-__typeof__(model_definition_schema) __wrap_model_definition_schema, __real_model_definition_schema;
+typeof(model_definition_schema) __wrap_model_definition_schema, __real_model_definition_schema;
 
 struct bytes __wrap_model_definition_schema(struct bytes body, const char *version)
 {

@@ -466,8 +466,8 @@ END_TEST
     POD_WITH(                                                                                      \
         "p",                                                                                       \
         "\"affinity\":{\"nodeAffinity\":{\"requiredDuringSchedulingIgnoredDuringExecution\":{"     \
-        "\"nodeSelectorTerms\":[{\"matchFields\":[{\"key\":\"metadata.name\",\"operator\":\""      \
-        operator"\",\"values\":[\"" name "\"]}]}]}}},",                                            \
+        "\"nodeSelectorTerms\":[{\"matchFields\":[{\"key\":\"metadata.name\",\"operator\":"        \
+        "\"" operator "\",\"values\":[\"" name "\"]}]}]}}},",                                      \
         "")
 
 static const char *const selections[][2] = {{NAMED("In", "n1"), "Running"},

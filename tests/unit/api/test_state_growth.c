@@ -15,7 +15,7 @@
 #define JOBS "/apis/batch/v1/namespaces/default/jobs"
 
 enum { ROUNDS_COUNT = 400, ROUND_MS = 600000, SECRETS_COUNT = 8, TOMBSTONES_MAX = 400 };
-_Static_assert(ROUNDS_COUNT / 2 * ROUND_MS > 24 * 3600000, "half of the run must exceed a day");
+static_assert(ROUNDS_COUNT / 2 * ROUND_MS > 24 * 3600000, "half of the run must exceed a day");
 
 static struct rig rig;
 static struct prng prng;

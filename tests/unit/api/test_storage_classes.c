@@ -17,7 +17,7 @@
     "\"spec\":{" fields_ "\"accessModes\":[\"ReadWriteOnce\"],"                                    \
     "\"resources\":{\"requests\":{\"storage\":\"1Gi\"}}}"
 #define CLAIM(name_, fields_) "{\"metadata\":{\"name\":\"" name_ "\"}," SPEC(fields_) "}"
-#define DEFAULT(value_)       "\"annotations\":{\"" MODEL_ANNOTATION_DEFAULT_CLASS "\":\"" value_ "\"}"
+#define DEFAULT(value_) "\"annotations\":{\"" MODEL_ANNOTATION_DEFAULT_CLASS "\":\"" value_ "\"}"
 #define DEFAULT_CLASS(name_)                                                                       \
     "{\"metadata\":{\"name\":\"" name_ "\"," DEFAULT("true") "},\"provisioner\":\"a\"}"
 #define GROW(size_) "{\"spec\":{\"resources\":{\"requests\":{\"storage\":\"" size_ "\"}}}}"

@@ -111,7 +111,7 @@ static void patch(const char *token, const char *url, const char *body, int stat
 #define WARNS(part) ck_assert_msg(strstr(response.head, part) != NULL, "%s", response.head)
 
 #define CRONJOB(spec) "'jobTemplate':{'spec':{" TEMPLATE("'restartPolicy':'Never'," spec) "}}"
-#define STEPS(spec)   "'spec':{'steps':[{'name':'a'," TEMPLATE("'restartPolicy':'Never'," spec) "}]}"
+#define STEPS(spec) "'spec':{'steps':[{'name':'a'," TEMPLATE("'restartPolicy':'Never'," spec) "}]}"
 
 /* ---- Privileges and tenants, in either order */
 
@@ -530,7 +530,7 @@ START_TEST(aggregation_is_checked_like_a_wider_role)
 #define ROLES                RBAC "/clusterroles"
 #define PART(name, of, more) "{'metadata':{'name':'" name "','labels':{'of':'" of "'}}," more "}"
 #define ALLOWS(verb)         "'rules':[{'apiGroups':['*'],'resources':['*'],'verbs':['" verb "']}]"
-#define SELECTS(of)          "'aggregationRule':{'clusterRoleSelectors':[{'matchLabels':{'of':'" of "'}}]}"
+#define SELECTS(of) "'aggregationRule':{'clusterRoleSelectors':[{'matchLabels':{'of':'" of "'}}]}"
     obtain(owner, ACCESS, TENANT, tenant);
     post(owner, ROLES, PART("top", "none", SELECTS("top")), 201);
     post(owner, ROLES, PART("middle", "top", SELECTS("middle")), 201);

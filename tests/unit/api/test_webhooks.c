@@ -26,7 +26,7 @@
 #define VALIDATING     CONFIGURATIONS "validatingwebhookconfigurations"
 #define CONFIGMAPS     "/api/v1/namespaces/default/configmaps"
 #define DEPLOYMENTS    "/apis/apps/v1/namespaces/default/deployments"
-#define EVERYTHING     "{operations: ['*'], apiGroups: ['*'], apiVersions: ['*'], resources: ['*/*']}"
+#define EVERYTHING "{operations: ['*'], apiGroups: ['*'], apiVersions: ['*'], resources: ['*/*']}"
 /* The path of a webhook selects its behavior in `serve`. */
 #define WEBHOOK_WITH(path, rule, more)                                                             \
     "{name: " path ".example.com, clientConfig: {url: 'https://hooks.example.com/" path "'}, "     \

@@ -5,7 +5,6 @@
 #define SHOAL_TESTS_CLI_FAKE_H
 
 #include <check.h>
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/array.h"

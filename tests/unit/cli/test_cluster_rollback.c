@@ -8,7 +8,7 @@
 
 #define CHECK "admin rollback check --schema %d"
 
-__typeof__(core_new) __real_core_new, __wrap_core_new;
+typeof(core_new) __real_core_new, __wrap_core_new;
 
 struct core *__wrap_core_new(const struct core_config *config, struct instant now)
 {

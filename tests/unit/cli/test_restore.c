@@ -16,7 +16,7 @@
     "{\"metadata\":{},\"spec\":{\"group\":\"example.com\",\"scope\":\"Namespaced\",\"names\":{"    \
     "\"kind\":\"Gear\",\"plural\":\"gears\",\"shortNames\":[\"gr\"]},\"versions\":[{\"name\":"     \
     "\"v1\",\"served\":true}]}}"
-#define UID             "00000000-0000-4000-0000-000000000000" /* Of every object that is not generated. */
+#define UID "00000000-0000-4000-0000-000000000000" /* Of every object that is not generated. */
 #define BINDING(prefix) "volumebindings.shoal.dev/" prefix UID
 
 static const struct {

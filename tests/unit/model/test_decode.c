@@ -77,10 +77,10 @@ START_TEST(a_pod_decodes_as_one_replica)
     ck_assert_uint_eq(workload.node_selector.count, 2);
     ck_assert_str_eq(workload.node_selector.items[0].key, "arch");
     ck_assert_uint_eq(workload.tolerations.count, 2);
-    ck_assert(workload.tolerations.items[0]->operator== KUBE_TOLERATION_OPERATOR_EXISTS);
+    ck_assert(workload.tolerations.items[0]->operator == KUBE_TOLERATION_OPERATOR_EXISTS);
     ck_assert_int_eq(workload.tolerations.items[0]->effect, KUBE_TAINT_EFFECT_NO_EXECUTE);
     ck_assert_int_eq(workload.tolerations.items[0]->toleration_seconds, 5);
-    ck_assert(workload.tolerations.items[1]->operator!= KUBE_TOLERATION_OPERATOR_EXISTS);
+    ck_assert(workload.tolerations.items[1]->operator != KUBE_TOLERATION_OPERATOR_EXISTS);
     ck_assert_str_eq(workload.tolerations.items[1]->value, "c");
     ck_assert_int_eq(workload.tolerations.items[1]->effect, KUBE_TAINT_EFFECT_UNSET);
     ck_assert(!workload.tolerations.items[1]->has_toleration_seconds);
@@ -133,7 +133,7 @@ START_TEST(requests_are_counted_as_kubernetes_counts_them)
     for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         /* A Pod has its default requests filled in and a template does not. Both give the same
          * totals. */
-        for (int template = 0; template <2; template ++) {
+        for (int template = 0; template < 2; template++) {
             struct buf text = BUF_INIT;
             buf_printf(&text, template ? DEPLOYMENT("", "", "", "%s") : POD("%s"), cases[i].spec);
             struct model_workload workload = workload_of(buf_text(&text));

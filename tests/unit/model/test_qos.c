@@ -9,9 +9,9 @@
 
 #define CONTAINER(resources, more) "{'name':'a','image':'a','resources':{" resources "}" more "}"
 #define MEMORY(amount)             CONTAINER("'requests':{'memory':'" amount "'}", "")
-#define SIDECAR(amount)            CONTAINER("'requests':{'memory':'" amount "'}", ",'restartPolicy':'Always'")
-#define EMPTY                      CONTAINER("", "")
-#define FIXED                      CONTAINER("'limits':{'cpu':'1m','memory':'1Gi'}", "")
+#define SIDECAR(amount) CONTAINER("'requests':{'memory':'" amount "'}", ",'restartPolicy':'Always'")
+#define EMPTY           CONTAINER("", "")
+#define FIXED           CONTAINER("'limits':{'cpu':'1m','memory':'1Gi'}", "")
 
 static struct model_pod pod_of(const char *containers, const char *init)
 {

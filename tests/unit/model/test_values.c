@@ -274,10 +274,10 @@ START_TEST(selectors_match_as_in_kubernetes)
         {"none", KUBE_OPERATOR_DOES_NOT_EXIST, NULL, 0, true},
     };
     for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
-        const struct kube_label_selector_requirement requirement = {
-            .key = cases[i].key,
-            .operator= cases[i].operator,
-            .values = {cases[i].values, cases[i].values_count} },
+        const struct kube_label_selector_requirement
+            requirement = {.key = cases[i].key,
+                           .operator = cases[i].operator,
+                           .values = {cases[i].values, cases[i].values_count}},
             *item = &requirement;
         struct kube_label_selector selector = {.match_expressions = {&item, 1}};
         ck_assert_msg(model_selector_matches(&selector, &labels) == cases[i].matches, "case %zu",
@@ -302,18 +302,18 @@ START_TEST(tolerations_match_as_in_kubernetes)
         bool matches; /* Whether it tolerates a=b:NoSchedule. */
     } cases[] = {
         {{.key = "a", .value = "b", .effect = KUBE_TAINT_EFFECT_NO_SCHEDULE}, true},
-        {{.key = "a", .value = "b"}, true}, {{.key = "a", .value = "c"}, false},
+        {{.key = "a", .value = "b"}, true},
+        {{.key = "a", .value = "c"}, false},
         {{.key = "a", .value = "b", .effect = KUBE_TAINT_EFFECT_NO_EXECUTE}, false},
-        {{.key = "a", .value = "", .operator= KUBE_TOLERATION_OPERATOR_EXISTS }, true},
-         {{.key = "", .value = "", .operator= KUBE_TOLERATION_OPERATOR_EXISTS }, true},
-          {{.key = "",
-            .value = "",
-            .operator= KUBE_TOLERATION_OPERATOR_EXISTS,
-            .effect = KUBE_TAINT_EFFECT_NO_EXECUTE},
-           false},
-          {
-              {.key = "b", .value = "", .operator= KUBE_TOLERATION_OPERATOR_EXISTS }, false},
-         };
+        {{.key = "a", .value = "", .operator = KUBE_TOLERATION_OPERATOR_EXISTS}, true},
+        {{.key = "", .value = "", .operator = KUBE_TOLERATION_OPERATOR_EXISTS}, true},
+        {{.key = "",
+          .value = "",
+          .operator = KUBE_TOLERATION_OPERATOR_EXISTS,
+          .effect = KUBE_TAINT_EFFECT_NO_EXECUTE},
+         false},
+        {{.key = "b", .value = "", .operator = KUBE_TOLERATION_OPERATOR_EXISTS}, false},
+    };
     for (size_t i = 0; i < ARRAY_LENGTH(cases); i++)
         ck_assert_msg(model_toleration_matches(&cases[i].toleration, "a", "b",
                                                KUBE_TAINT_EFFECT_NO_SCHEDULE) == cases[i].matches,

@@ -3,7 +3,6 @@
 #ifndef SHOAL_AGENT_H
 #define SHOAL_AGENT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/cidr.h"

@@ -3,7 +3,6 @@
 #define SHOAL_AGENT_BACKUP_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 #include "base/buf.h"
 #include "base/error.h"

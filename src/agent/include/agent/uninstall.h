@@ -2,8 +2,6 @@
 #ifndef SHOAL_AGENT_UNINSTALL_H
 #define SHOAL_AGENT_UNINSTALL_H
 
-#include <stdbool.h>
-
 #include "base/error.h"
 
 /* Returns true if the stored state lists other nodes, live or dead, and this node has not left the

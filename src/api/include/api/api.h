@@ -6,7 +6,6 @@
 #ifndef SHOAL_API_API_H
 #define SHOAL_API_API_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

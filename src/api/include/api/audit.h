@@ -4,7 +4,6 @@
 #define SHOAL_API_AUDIT_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 #include "base/buf.h"
 #include "base/error.h"

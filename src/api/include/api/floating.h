@@ -2,8 +2,6 @@
 #ifndef SHOAL_API_FLOATING_H
 #define SHOAL_API_FLOATING_H
 
-#include <stdbool.h>
-
 struct api;
 
 /* Tells the API that a floating address, its holder or its problem has changed, so that watches

@@ -3,7 +3,6 @@
 #ifndef SHOAL_API_HOST_H
 #define SHOAL_API_HOST_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

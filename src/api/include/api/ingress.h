@@ -2,8 +2,6 @@
 #ifndef SHOAL_API_INGRESS_H
 #define SHOAL_API_INGRESS_H
 
-#include <stdbool.h>
-
 #include "api/api.h"
 #include "model/decode/ingress.h"
 #include "shoal/core.h"

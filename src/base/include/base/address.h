@@ -2,7 +2,6 @@
 #ifndef SHOAL_BASE_ADDRESS_H
 #define SHOAL_BASE_ADDRESS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

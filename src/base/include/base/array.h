@@ -9,7 +9,7 @@
 #define ARRAY_LENGTH(array) (sizeof(array) / sizeof((array)[0]))
 
 /* The size of an array in bytes. A pointer does not compile. */
-#define ARRAY_BYTES(array) _Generic(&(array), __typeof__((array)[0])(*)[]: sizeof(array))
+#define ARRAY_BYTES(array) _Generic(&(array), typeof((array)[0])(*)[]: sizeof(array))
 
 /* These cover all of `array`. The other argument must point to at least as many bytes. */
 #define ARRAY_COPY(array, from)   ((void)memcpy(array, from, ARRAY_BYTES(array)))

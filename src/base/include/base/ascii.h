@@ -2,7 +2,6 @@
 #ifndef SHOAL_BASE_ASCII_H
 #define SHOAL_BASE_ASCII_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/text.h"

@@ -3,7 +3,7 @@
 #define SHOAL_BASE_ASSERT_H
 
 /* Prints the location and message to stderr and aborts. */
-_Noreturn void panic(const char *file, int line, const char *what);
+[[noreturn]] void panic(const char *file, int line, const char *what);
 
 #define ASSERT(condition) ((condition) ? (void)0 : panic(__FILE__, __LINE__, #condition))
 #define UNREACHABLE()     panic(__FILE__, __LINE__, "unreachable")

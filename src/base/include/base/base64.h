@@ -3,8 +3,6 @@
 #ifndef SHOAL_BASE_BASE64_H
 #define SHOAL_BASE_BASE64_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 
 bool base64_is_valid(const char *text);

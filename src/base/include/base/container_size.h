@@ -2,7 +2,6 @@
 #ifndef SHOAL_BASE_CONTAINER_SIZE_H
 #define SHOAL_BASE_CONTAINER_SIZE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/minmax.h"

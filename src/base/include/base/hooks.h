@@ -11,7 +11,7 @@
 /* Runs the statement that follows for each table of `list` that has `hook`. `table` points to the
  * entry of the list. */
 #define HOOKS_FOREACH(table, list, hook)                                                           \
-    for (__typeof__(&(list)[0]) table = (list); *table != NULL; table++)                           \
+    for (typeof(&(list)[0]) table = (list); *table != NULL; table++)                               \
         if ((*table)->hook != NULL)
 
 #define HOOKS_CALL(list, hook, ...)                                                                \

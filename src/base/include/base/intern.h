@@ -6,7 +6,6 @@
 #ifndef SHOAL_BASE_INTERN_H
 #define SHOAL_BASE_INTERN_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/buf.h"

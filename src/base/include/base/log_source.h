@@ -2,8 +2,6 @@
 #ifndef SHOAL_BASE_LOG_SOURCE_H
 #define SHOAL_BASE_LOG_SOURCE_H
 
-#include <stdbool.h>
-
 #include "base/time.h"
 
 /* Size limit of `origin`. The descriptions of all archives are held in memory. */

@@ -3,18 +3,17 @@
 #ifndef SHOAL_BASE_POD_RULES_H
 #define SHOAL_BASE_POD_RULES_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Maximum containers, including init containers (proto/gossip.toml, containers). */
 #define POD_CONTAINERS_MAX 32
 /* Maximum volumes and mounts. Each mount holds a file descriptor while its container starts. */
-#define POD_VOLUMES_MAX            512
-#define POD_MOUNTS_MAX             512  /* Maximum mounts per container. */
-#define POD_PORTS_MAX              1000 /* Maximum ports per container. */
-#define POD_GROUPS_MAX             256 /* Supplementary groups. Three stack arrays have this size. */
-#define POD_CAPS_MAX               64 /* Maximum entries in `capabilities.add`, and in `capabilities.drop`. */
-#define POD_HEADERS_MAX            64   /* Maximum headers per HTTP probe. */
+#define POD_VOLUMES_MAX 512
+#define POD_MOUNTS_MAX  512  /* Maximum mounts per container. */
+#define POD_PORTS_MAX   1000 /* Maximum ports per container. */
+#define POD_GROUPS_MAX  256  /* Supplementary groups. Three stack arrays have this size. */
+#define POD_CAPS_MAX    64 /* Maximum entries in `capabilities.add`, and in `capabilities.drop`. */
+#define POD_HEADERS_MAX 64 /* Maximum headers per HTTP probe. */
 #define POD_GRPC_SERVICE_BYTES_MAX 1024 /* The service name in a gRPC probe. */
 #define POD_SYSCTLS_MAX            16
 /* Maximum image pull secrets. Their names must fit in one request between nodes. */

@@ -2,7 +2,6 @@
 #ifndef SHOAL_BASE_PRNG_H
 #define SHOAL_BASE_PRNG_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct prng {

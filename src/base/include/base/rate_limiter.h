@@ -4,7 +4,6 @@
 #ifndef SHOAL_BASE_RATE_LIMITER_H
 #define SHOAL_BASE_RATE_LIMITER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -6,7 +6,6 @@
 #ifndef SHOAL_BASE_SHARE_H
 #define SHOAL_BASE_SHARE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

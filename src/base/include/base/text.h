@@ -2,12 +2,11 @@
 #ifndef SHOAL_BASE_TEXT_H
 #define SHOAL_BASE_TEXT_H
 
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 
 /* The size of an array of char. Anything else, such as a pointer, does not compile. */
-#define TEXT_CAPACITY(array) _Generic(&(array), char(*)[sizeof(array)]: sizeof(array))
+#define TEXT_CAPACITY(array) _Generic(&(array), char (*)[sizeof(array)]: sizeof(array))
 
 /* These write as much as fits in `array`, and a NUL. Where truncation would be an error, check the
  * result of snprintf() instead. */

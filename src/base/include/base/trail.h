@@ -6,7 +6,6 @@
 #ifndef SHOAL_BASE_TRAIL_H
 #define SHOAL_BASE_TRAIL_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -7,7 +7,7 @@
 #include <bsd/sys/tree.h>
 #include <string.h>
 
-/* RB_GENERATE_STATIC with an attribute that strict C17 accepts. */
+/* RB_GENERATE_STATIC with an attribute that strict C23 accepts. */
 #define TREE_GENERATE(name, type, field, compare)                                                  \
     RB_GENERATE_INTERNAL(name, type, field, compare, __attribute__((unused)) static)
 

@@ -4,7 +4,6 @@
 #define SHOAL_CLI_CLI_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdio.h>
 
 #include "base/time.h"

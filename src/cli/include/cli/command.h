@@ -3,7 +3,6 @@
 #ifndef SHOAL_CLI_COMMAND_H
 #define SHOAL_CLI_COMMAND_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/error.h"

@@ -3,7 +3,6 @@
 #ifndef SHOAL_CLI_TRANSPORT_H
 #define SHOAL_CLI_TRANSPORT_H
 
-#include <stdbool.h>
 #include <uv.h>
 
 #include "base/buf.h"

@@ -5,7 +5,6 @@
 #ifndef SHOAL_CONTROLLERS_AUTOSCALING_ALGORITHM_H
 #define SHOAL_CONTROLLERS_AUTOSCALING_ALGORITHM_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -242,8 +242,8 @@ static bool predates_name(const struct store_object *object, const struct wire_m
 bool pv_node_meets(const struct wire_member *member, const char *key, enum kube_operator relation,
                    struct model_strings values)
 {
-    const struct kube_node_selector_requirement *item =
-        &(struct kube_node_selector_requirement){.key = key, .operator= relation, .values = values};
+    const struct kube_node_selector_requirement *item = &(struct kube_node_selector_requirement){
+        .key = key, .operator = relation, .values = values};
     const struct kube_node_selector_term *term =
         &(struct kube_node_selector_term){.match_expressions = {&item, 1}};
     return terms_select((struct kube_node_selector_term_list){&term, 1}, member);

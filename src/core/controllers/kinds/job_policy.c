@@ -37,7 +37,7 @@ static bool rule_matches(const struct kube_pod_failure_policy_rule *rule,
                      bytes_equal_string(container->name, codes->container_name);
         if (meant && container->exit_code != 0 &&
             is_listed(codes->values, container->exit_code) !=
-                (codes->operator== KUBE_OPERATOR_NOT_IN))
+                (codes->operator == KUBE_OPERATOR_NOT_IN))
             return true;
     }
     return false;

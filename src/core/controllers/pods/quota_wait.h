@@ -4,8 +4,6 @@
 #ifndef SHOAL_CONTROLLERS_PODS_QUOTA_WAIT_H
 #define SHOAL_CONTROLLERS_PODS_QUOTA_WAIT_H
 
-#include <stdbool.h>
-
 #include "base/bytes.h"
 
 struct reconcile_context;

@@ -34,7 +34,7 @@ void turn_begin(const struct reconcile_context *ctx, struct control_pod *pod,
         return;
     /* A model's turn is shortened once its load time is known. */
     const uint64_t turn_ms = yielding->settings.turn_ms != 0 ? yielding->settings.turn_ms
-                             : yielding->is_model            ? TURN_MS_MAX
+                             : yielding->is_model ? TURN_MS_MAX
                                                   : FIRST_TURN_MS << yielding->short_turns;
     pod->turn = (struct pod_turn){.started_boot_ms = ctx->view->now.boot_ms};
     assignment->turn = WIRE_TURN_HELD;

@@ -3,7 +3,6 @@
 #define SHOAL_CONTROLLERS_STATE_INDEX_RANGES_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 typedef bool (*ranges_test)(const void *context, uint32_t ordinal);

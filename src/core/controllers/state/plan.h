@@ -8,7 +8,6 @@
 #define SHOAL_CONTROLLERS_STATE_PLAN_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "model/kube/shoal.h"

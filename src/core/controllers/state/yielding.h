@@ -2,7 +2,6 @@
 #ifndef SHOAL_CONTROLLERS_STATE_YIELDING_H
 #define SHOAL_CONTROLLERS_STATE_YIELDING_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/time.h"

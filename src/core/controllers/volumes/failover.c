@@ -187,7 +187,7 @@ static const char *prepare_takeover(const struct reconcile_context *ctx,
         return "no majority of the voters is reachable (see shoal lease list)";
     if (!is_fenced)
         return volume->claim.binding.leased ? "the lease of the volume's node has not expired"
-               : is_off                     ? "the binding is being read"
+               : is_off ? "the binding is being read"
                         : "the volume has no lease, and its node may be running";
     return NULL;
 }

@@ -258,7 +258,7 @@ void queue_read_nodes(struct place_queue *queue, const struct place_cluster *clu
     queue_free_nodes(queue);
     queue->nodes_count = cluster->count;
     queue->nodes = MEM_NEW_ARRAY(struct queue_node, cluster->count);
-    queue->rows = MEM_NEW_ARRAY(int64_t, cluster->count *ROWS_COUNT * queue->columns_count);
+    queue->rows = MEM_NEW_ARRAY(int64_t, cluster->count * ROWS_COUNT * queue->columns_count);
     queue->capacity = (struct usage){.of = {0}};
     for (size_t i = 0; i < cluster->count; i++) {
         const struct place_node node = cluster->read(cluster->context, i);

@@ -59,7 +59,7 @@ bool core_volume_has_newer_orphan(struct core *core, const struct store_object *
     return control_volume_has_newer_orphan(&view, claim->key, advice);
 }
 
-_Static_assert(CORE_RELEASE_MS_MAX >= 2 * REGISTER_SLOW_MS_MAX, "a release may take two writes");
+static_assert(CORE_RELEASE_MS_MAX >= 2 * REGISTER_SLOW_MS_MAX, "a release may take two writes");
 
 enum core_release core_volumes_release(const struct core *core)
 {

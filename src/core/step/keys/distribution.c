@@ -80,7 +80,7 @@ static int decode(struct bytes encoded, struct ring *ret_ring, struct error *err
                      verdict != WIRE_OK ? wire_verdict_name(verdict) : "it holds no key");
 }
 
-_Static_assert(CORE_KEYS_MAX == RING_LIVE_MAX, "one limit");
+static_assert(CORE_KEYS_MAX == RING_LIVE_MAX, "one limit");
 
 int core_keys_decode(struct bytes encoded, struct wire_ring_key ret_keys[CORE_KEYS_MAX],
                      size_t *ret_count, struct error *error)

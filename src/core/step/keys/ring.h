@@ -10,7 +10,6 @@
 #ifndef SHOAL_STEP_KEYS_RING_H
 #define SHOAL_STEP_KEYS_RING_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

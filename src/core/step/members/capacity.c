@@ -10,7 +10,7 @@
 
 #define OBJECTS_MAX_DEFAULT 100000
 
-_Static_assert(MODEL_DATA_OBJECT_BYTES_MAX == WIRE_OBJECT_BODY_BYTES_MAX, "a Secret fits the wire");
+static_assert(MODEL_DATA_OBJECT_BYTES_MAX == WIRE_OBJECT_BODY_BYTES_MAX, "a Secret fits the wire");
 
 size_t capacity_own_objects_max(const struct core_config *config)
 {

@@ -11,11 +11,11 @@
 
 const char *coordinator_key_text(struct bytes key, char text[static WIRE_OBJECT_KEY_BYTES_MAX + 1])
 {
-    _Static_assert(WIRE_COMMIT_KEY_BYTES_MAX == WIRE_OBJECT_KEY_BYTES_MAX &&
-                       WIRE_COMMIT_COMPANION_BYTES_MAX == WIRE_OBJECT_KEY_BYTES_MAX &&
-                       WIRE_STORED_QUERY_KEY_BYTES_MAX == WIRE_OBJECT_KEY_BYTES_MAX &&
-                       WIRE_STORED_QUERY_COMPANION_BYTES_MAX == WIRE_OBJECT_KEY_BYTES_MAX,
-                   "every key must fit");
+    static_assert(WIRE_COMMIT_KEY_BYTES_MAX == WIRE_OBJECT_KEY_BYTES_MAX &&
+                      WIRE_COMMIT_COMPANION_BYTES_MAX == WIRE_OBJECT_KEY_BYTES_MAX &&
+                      WIRE_STORED_QUERY_KEY_BYTES_MAX == WIRE_OBJECT_KEY_BYTES_MAX &&
+                      WIRE_STORED_QUERY_COMPANION_BYTES_MAX == WIRE_OBJECT_KEY_BYTES_MAX,
+                  "every key must fit");
     if (key.size_bytes == 0)
         return NULL;
     memcpy(text, key.data, key.size_bytes);

@@ -2,7 +2,6 @@
 #ifndef SHOAL_STEP_MEMBERS_SIDE_H
 #define SHOAL_STEP_MEMBERS_SIDE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/time.h"

@@ -140,7 +140,7 @@ bool voters_can_replace(const struct core *core, uint64_t node)
 
 size_t core_voters(const struct core *core, struct core_voter ret_voters[static CORE_VOTERS_MAX])
 {
-    _Static_assert(CORE_VOTERS_MAX == ROSTER_TARGETS_MAX, "every voter must fit");
+    static_assert(CORE_VOTERS_MAX == ROSTER_TARGETS_MAX, "every voter must fit");
     struct register_quorum quorum;
     register_quorum_of(registers_roster(core->registers), false, &quorum);
     for (size_t i = 0; i < quorum.targets_count; i++)

@@ -22,7 +22,7 @@
 #define SOURCE_MS   5000
 #define ALL_BUCKETS UINT64_MAX
 
-_Static_assert(STORE_BUCKETS_COUNT == 64, "one bit for each bucket");
+static_assert(STORE_BUCKETS_COUNT == 64, "one bit for each bucket");
 
 static void persist_pending(struct core *core)
 {

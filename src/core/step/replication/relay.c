@@ -13,7 +13,7 @@
 #define FLUSH_BATCHES_MAX (2 * GOSSIP_PACKETS_MAX)
 #define ANNOUNCED_MAX     WIRE_BATCH_HINT_IDS_COUNT_MAX
 
-_Static_assert(GOSSIP_SMALL_BYTES_MAX == WIRE_BATCH_RECORDS_BYTES_MAX, "small updates must fit");
+static_assert(GOSSIP_SMALL_BYTES_MAX == WIRE_BATCH_RECORDS_BYTES_MAX, "small updates must fit");
 
 static void send_batch(struct core *core, uint64_t node, const struct wire_batch *batch)
 {

@@ -12,7 +12,6 @@
 #ifndef SHOAL_STORE_CONTAINERS_INDEX_H
 #define SHOAL_STORE_CONTAINERS_INDEX_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

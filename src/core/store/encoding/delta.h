@@ -8,8 +8,6 @@
 #ifndef SHOAL_STORE_ENCODING_DELTA_H
 #define SHOAL_STORE_ENCODING_DELTA_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 
 /* Only this many bytes of a reference are searched for matches. */

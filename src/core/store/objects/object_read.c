@@ -178,7 +178,7 @@ enum wire_deletion_mark store_last_mark(const struct store *store, const char *k
     return WIRE_DELETION_MARK_NONE;
 }
 
-_Static_assert(UIDS_MAX == STORE_LIVE_UIDS_MAX, "the public and private limits must match");
+static_assert(UIDS_MAX == STORE_LIVE_UIDS_MAX, "the public and private limits must match");
 
 size_t store_live_objects(const struct store *store, const char *key,
                           const struct store_object *ret_objects[static STORE_LIVE_UIDS_MAX])

@@ -22,7 +22,7 @@
 /* A check reads at least this much, and thus all of a small repository. */
 #define SAMPLE_BYTES_MIN ((uint64_t)16 << 20)
 
-_Static_assert(MODEL_BACKUP_POSITIONS_COUNT == REPOSITORY_POSITIONS_COUNT, "positions must agree");
+static_assert(MODEL_BACKUP_POSITIONS_COUNT == REPOSITORY_POSITIONS_COUNT, "positions must agree");
 
 static void note_message(char field[static MODEL_BACKUP_MESSAGE_BYTES_MAX],
                          const struct error *error)

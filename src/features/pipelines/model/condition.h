@@ -2,8 +2,6 @@
 #ifndef SHOAL_PIPELINES_MODEL_CONDITION_H
 #define SHOAL_PIPELINES_MODEL_CONDITION_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 #include "base/error.h"
 

@@ -5,7 +5,6 @@
 #define SHOAL_PIPELINES_MODEL_PIPELINE_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/error.h"

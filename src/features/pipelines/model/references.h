@@ -3,7 +3,6 @@
 #define SHOAL_PIPELINES_MODEL_REFERENCES_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 #include "base/buf.h"
 #include "model/encoding/yaml_reader.h"

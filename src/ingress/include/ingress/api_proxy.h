@@ -7,8 +7,6 @@
 #ifndef SHOAL_INGRESS_API_PROXY_H
 #define SHOAL_INGRESS_API_PROXY_H
 
-#include <stdbool.h>
-
 #define API_PROXY_ROLE "api-proxy"
 
 /* The descriptors that the process starts with. A missing listener is /dev/null. */

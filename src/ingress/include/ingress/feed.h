@@ -5,7 +5,6 @@
 #ifndef SHOAL_INGRESS_FEED_H
 #define SHOAL_INGRESS_FEED_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

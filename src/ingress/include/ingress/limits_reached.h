@@ -3,8 +3,6 @@
 #ifndef SHOAL_INGRESS_LIMITS_REACHED_H
 #define SHOAL_INGRESS_LIMITS_REACHED_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 
 enum ingress_limit {

@@ -5,8 +5,6 @@
 #ifndef SHOAL_INGRESS_PROCESS_H
 #define SHOAL_INGRESS_PROCESS_H
 
-#include <stdbool.h>
-
 /* Returns true if this process was started as the ingress proxy. Call it first in main(). */
 bool ingress_wanted(int argc, char **argv);
 /* Runs the process and returns its exit status. */

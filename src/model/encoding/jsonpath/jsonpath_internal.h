@@ -2,7 +2,6 @@
 #ifndef SHOAL_MODEL_ENCODING_JSONPATH_INTERNAL_H
 #define SHOAL_MODEL_ENCODING_JSONPATH_INTERNAL_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -3,7 +3,6 @@
 #define SHOAL_MODEL_ENCODING_YAML_SCALAR_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Converts an unquoted, untagged scalar to null, a boolean (true/yes/on/y), an integer (base 2, 8,

@@ -4,8 +4,6 @@
 #ifndef SHOAL_MODEL_ENCODING_YAML_SEGMENTS_H
 #define SHOAL_MODEL_ENCODING_YAML_SEGMENTS_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 #include "model/encoding/yaml_reader.h"
 

@@ -9,7 +9,6 @@
 #define SHOAL_MODEL_CEL_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

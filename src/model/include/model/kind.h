@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

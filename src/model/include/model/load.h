@@ -4,7 +4,6 @@
 #define SHOAL_MODEL_LOAD_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

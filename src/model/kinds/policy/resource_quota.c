@@ -11,7 +11,7 @@
 void model_check_scoped_resource_selector_requirement(struct model_checker *checker, json_t *object,
                                                       const struct model_path *path)
 {
-    const char *operator= field_text(object, "operator");
+    const char *operator = field_text(object, "operator");
     bool valued = STRING_IS_ONE_OF(operator, "In", "NotIn");
     if (valued && !string_equal(field_text(object, "scopeName"), "PriorityClass"))
         model_check_report(checker, MODEL_PATH_KEY(path, "operator"), MODEL_REASON_INVALID,

@@ -109,7 +109,7 @@ static void add_tolerations(struct derivation *decoder, struct model_workload *w
     for (size_t i = 0; i < ARRAY_LENGTH(automatic); i++) {
         added[i] = (struct kube_toleration){.key = automatic[i].key,
                                             .value = "",
-                                            .operator= KUBE_TOLERATION_OPERATOR_EXISTS,
+                                            .operator = KUBE_TOLERATION_OPERATOR_EXISTS,
                                             .effect = automatic[i].effect};
         if (workload->host_network || !automatic[i].host_network)
             all[count++] = &added[i];

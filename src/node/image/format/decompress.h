@@ -5,7 +5,6 @@
 #define SHOAL_IMAGE_FORMAT_DECOMPRESS_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

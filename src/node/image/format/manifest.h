@@ -3,7 +3,6 @@
 #ifndef SHOAL_IMAGE_FORMAT_MANIFEST_H
 #define SHOAL_IMAGE_FORMAT_MANIFEST_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -3,8 +3,6 @@
 #ifndef SHOAL_IMAGE_FORMAT_PLATFORM_H
 #define SHOAL_IMAGE_FORMAT_PLATFORM_H
 
-#include <stdbool.h>
-
 #include "src/node/image/format/manifest.h"
 
 /* Returns true if the platform matches or is unspecified. */

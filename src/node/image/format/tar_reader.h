@@ -3,7 +3,6 @@
 #ifndef SHOAL_IMAGE_FORMAT_TAR_READER_H
 #define SHOAL_IMAGE_FORMAT_TAR_READER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -5,7 +5,6 @@
 #ifndef SHOAL_IMAGE_LAYER_H
 #define SHOAL_IMAGE_LAYER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

@@ -6,7 +6,6 @@
 
 #include <archive_entry.h>
 #include <limits.h>
-#include <stdbool.h>
 #include <sys/stat.h>
 #include <time.h>
 

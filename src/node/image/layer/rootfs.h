@@ -4,7 +4,6 @@
 #define SHOAL_IMAGE_LAYER_ROOTFS_H
 
 #include <limits.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/stat.h>
 

@@ -4,7 +4,6 @@
 #ifndef SHOAL_IMAGE_STORE_INDEX_H
 #define SHOAL_IMAGE_STORE_INDEX_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -22,7 +22,7 @@ static const struct device_rule common[] = {
     {false, 136, DEVICE_ANY, ALL}, /* pts */
 };
 #define COMMON_COUNT ARRAY_LENGTH(common)
-_Static_assert(COMMON_COUNT + RUNTIME_DEVICES_MAX <= DEVICE_RULES_MAX, "rules of a container");
+static_assert(COMMON_COUNT + RUNTIME_DEVICES_MAX <= DEVICE_RULES_MAX, "rules of a container");
 
 size_t device_rules_of(const struct runtime_container *container, struct device_rule *ret_rules)
 {

@@ -3,7 +3,6 @@
 #ifndef SHOAL_RUNTIME_CGROUP_DEVICE_RULES_H
 #define SHOAL_RUNTIME_CGROUP_DEVICE_RULES_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -4,8 +4,6 @@
 #ifndef SHOAL_RUNTIME_CGROUP_FREEZER_H
 #define SHOAL_RUNTIME_CGROUP_FREEZER_H
 
-#include <stdbool.h>
-
 /* Does not wait for the processes to stop. Returns -1 with errno on failure. */
 int freezer_set(const char *path, bool frozen);
 /* Returns true once all processes have stopped. */

@@ -9,7 +9,6 @@
 #ifndef SHOAL_RUNTIME_CGROUP_GROUPS_H
 #define SHOAL_RUNTIME_CGROUP_GROUPS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/error.h"

@@ -2,7 +2,6 @@
 #include "src/node/runtime/cgroup/limits.h"
 
 #include <stdarg.h>
-#include <stdbool.h>
 #include <stdio.h>
 
 #include "base/assert.h"

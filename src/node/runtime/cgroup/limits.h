@@ -2,7 +2,6 @@
 #ifndef SHOAL_RUNTIME_CGROUP_LIMITS_H
 #define SHOAL_RUNTIME_CGROUP_LIMITS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

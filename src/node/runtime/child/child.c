@@ -23,7 +23,7 @@
 #include "src/node/runtime/child/user_namespace.h"
 #include "tar/writer.h"
 
-static _Noreturn void exit_with_failure(int error_fd, const struct step_failure *failure)
+[[noreturn]] static void exit_with_failure(int error_fd, const struct step_failure *failure)
 {
     ssize_t ignored = write(error_fd, failure, sizeof(*failure));
     (void)ignored;

@@ -25,13 +25,14 @@ struct child_fds {
 /* Like CHILD_READY, but the same write adds the process's user in RUNTIME_USER_BYTES_MAX bytes. */
 #define CHILD_READY_AS '*'
 
-_Noreturn void child_pod(const struct launch_pod *launch, const struct child_fds *fds);
-_Noreturn void child_container(const struct launch_container *launch, const struct child_fds *fds);
+[[noreturn]] void child_pod(const struct launch_pod *launch, const struct child_fds *fds);
+[[noreturn]] void child_container(const struct launch_container *launch,
+                                  const struct child_fds *fds);
 /* Runs a command in a running container, waits for it and exits with its status. This process stays
  * outside the container's PID namespace. Inside, other processes could read its host root, memory
  * and descriptors through /proc (CVE-2016-9962). The command is forked from a helper that holds no
  * host state (child/pause.c). */
-_Noreturn void child_exec(const struct launch_exec *launch, const struct child_fds *fds);
+[[noreturn]] void child_exec(const struct launch_exec *launch, const struct child_fds *fds);
 
 /* Converts an execve() failure reported by pause.c into a message. */
 void program_explain(struct step_failure *failure);

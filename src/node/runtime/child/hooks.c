@@ -64,8 +64,8 @@ static void execute_on_host(const struct hook_caller *caller, const struct runti
     step_fail(failure, STEP_HOOK, errno, "cannot execute it");
 }
 
-static _Noreturn void become_hook(const struct hook_caller *caller, const struct runtime_hook *hook,
-                                  int state_fd, int output_fd)
+[[noreturn]] static void become_hook(const struct hook_caller *caller,
+                                     const struct runtime_hook *hook, int state_fd, int output_fd)
 {
     struct step_failure failure;
     if (setsid() < 0 || dup2(state_fd, STDIN_FILENO) < 0 || dup2(output_fd, STDOUT_FILENO) < 0 ||

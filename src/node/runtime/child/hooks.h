@@ -25,8 +25,8 @@ int hooks_run(const struct hook_caller *caller, enum runtime_hook_stage stage,
 bool hooks_need_runner(const struct runtime_container *container);
 /* The hook runner. `fds->hooks_fd` is connected to the container's first process, `pid`, and
  * `fds->target_pidfd` refers to it. Holds a lock on the bundle until the last hook has ended. */
-_Noreturn void child_hook_runner(const struct launch_container *launch, pid_t pid,
-                                 const struct child_fds *fds);
+[[noreturn]] void child_hook_runner(const struct launch_container *launch, pid_t pid,
+                                    const struct child_fds *fds);
 /* These are called by the container's first process, and do nothing if `hooks_fd` is -1. The first
  * waits for the runner's prestart and createRuntime hooks. The second must precede execve(). */
 int hooks_report_created(int hooks_fd, struct step_failure *failure);

@@ -2,8 +2,6 @@
 #ifndef SHOAL_RUNTIME_CHILD_MOUNT_TREE_H
 #define SHOAL_RUNTIME_CHILD_MOUNT_TREE_H
 
-#include <stdbool.h>
-
 enum tree_flag {
     TREE_READ_ONLY = 1,
     TREE_NO_DEVICES = 2,

@@ -113,7 +113,7 @@ __asm__(".globl _start\n_start:\n mov x0,sp\n bl pause_main\n");
 __attribute__((noreturn, used)) void pause_main(const long *stack);
 
 /* Exits, or traps if the seccomp filter forbids exiting. */
-static _Noreturn void exit_process(long code)
+[[noreturn]] static void exit_process(long code)
 {
     call4(CALL_EXIT, code, 0, 0, 0);
     __builtin_trap();
@@ -138,7 +138,7 @@ static void reap(long main_pid)
 }
 
 /* Handles signals forever. `main_pid` is 0 in the pause process. */
-static _Noreturn void serve(long main_pid)
+[[noreturn]] static void serve(long main_pid)
 {
     unsigned long all = SIGNAL_SET_ALL;
     for (;;) {
@@ -162,7 +162,7 @@ static long number_of(const char *digit)
 
 /* Writes a `struct step_failure`, without the unused end of its text, and exits. The reader fills
  * the rest with zeros. */
-static _Noreturn void fail(long error_fd, uint32_t step, int errnum, const char *text)
+[[noreturn]] static void fail(long error_fd, uint32_t step, int errnum, const char *text)
 {
     struct {
         uint32_t step;
@@ -232,8 +232,8 @@ static int explain(const char *path, int errnum)
 }
 
 /* Tries each path like execvp(3) and reports the most informative error. */
-static _Noreturn void execute(long error_fd, long count, char *const *paths, char *const *arguments,
-                              char *const *environment)
+[[noreturn]] static void execute(long error_fd, long count, char *const *paths,
+                                 char *const *arguments, char *const *environment)
 {
     int best = NO_ENTRY;
     for (long i = 0; i < count && best != BAD_LIBRARY && best != BAD_MESSAGE; i++) {
@@ -245,7 +245,7 @@ static _Noreturn void execute(long error_fd, long count, char *const *paths, cha
     fail(error_fd, STEP_PROGRAM, best, arguments[0]);
 }
 
-static _Noreturn void start(char *const *argv, char *const *environment, int with_child)
+[[noreturn]] static void start(char *const *argv, char *const *environment, int with_child)
 {
     long error_fd = number_of(argv[1]);
     long filter_fd = number_of(argv[2]);

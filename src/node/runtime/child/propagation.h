@@ -4,8 +4,6 @@
 #ifndef SHOAL_RUNTIME_CHILD_PROPAGATION_H
 #define SHOAL_RUNTIME_CHILD_PROPAGATION_H
 
-#include <stdbool.h>
-
 /* Returns true if the mount that contains `fd` is shared. */
 bool propagation_is_on(int fd);
 

@@ -4,7 +4,6 @@
 #ifndef SHOAL_RUNTIME_CHILD_SENT_MARK_H
 #define SHOAL_RUNTIME_CHILD_SENT_MARK_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

@@ -64,7 +64,7 @@ int setup_streams(int channel_fd, const struct launch_streams *streams,
                   struct step_failure *failure);
 
 /* child/copy.c: exits with 0, or prints an error to stderr and exits with 1. */
-_Noreturn void child_copy(const struct launch_exec *launch);
+[[noreturn]] void child_copy(const struct launch_exec *launch);
 /* child/copy_update.c: applies the archive on stdin (tar/update.h). Returns an exit code, or -1. */
 int child_update_files(struct error *error);
 

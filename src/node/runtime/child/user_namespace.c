@@ -19,7 +19,7 @@
 
 /* Runs in a child that keeps the new namespace alive until the parent has opened it. Writes its
  * host PID to `out_fd`. */
-static _Noreturn void hold(int out_fd)
+[[noreturn]] static void hold(int out_fd)
 {
     char number[16];
     ssize_t length = readlink("/proc/self", number, sizeof(number));

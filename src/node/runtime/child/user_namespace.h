@@ -3,7 +3,6 @@
 #ifndef SHOAL_RUNTIME_CHILD_USER_NAMESPACE_H
 #define SHOAL_RUNTIME_CHILD_USER_NAMESPACE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Creates a user namespace and returns its descriptor. Its `count` IDs map to the host

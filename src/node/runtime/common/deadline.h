@@ -3,7 +3,6 @@
 #ifndef SHOAL_RUNTIME_COMMON_DEADLINE_H
 #define SHOAL_RUNTIME_COMMON_DEADLINE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <bsd/sys/tree.h>

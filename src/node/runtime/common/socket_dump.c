@@ -23,7 +23,7 @@ struct dump_visitor {
 static int dump_sockets(struct dump_visitor *visitor, int fd, uint8_t family, uint32_t states,
                         struct error *error)
 {
-    _Alignas(struct nlmsghdr) uint8_t part[DIAG_PART_BYTES];
+    alignas(struct nlmsghdr) uint8_t part[DIAG_PART_BYTES];
     const struct {
         struct nlmsghdr header;
         struct inet_diag_req_v2 body;

@@ -3,7 +3,6 @@
 #ifndef SHOAL_RUNTIME_COMMON_WORKER_H
 #define SHOAL_RUNTIME_COMMON_WORKER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "pool/pool.h"

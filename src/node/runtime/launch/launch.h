@@ -4,7 +4,6 @@
 #ifndef SHOAL_RUNTIME_LAUNCH_H
 #define SHOAL_RUNTIME_LAUNCH_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

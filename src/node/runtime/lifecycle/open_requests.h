@@ -3,8 +3,6 @@
 #ifndef SHOAL_RUNTIME_LIFECYCLE_OPEN_REQUESTS_H
 #define SHOAL_RUNTIME_LIFECYCLE_OPEN_REQUESTS_H
 
-#include <stdbool.h>
-
 #define OPEN_REQUESTS_POLL_MS 1000
 
 struct managed_pod;

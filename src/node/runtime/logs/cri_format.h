@@ -4,7 +4,6 @@
 #ifndef SHOAL_RUNTIME_LOGS_CRI_FORMAT_H
 #define SHOAL_RUNTIME_LOGS_CRI_FORMAT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

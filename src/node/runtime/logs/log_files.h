@@ -2,7 +2,6 @@
 #ifndef SHOAL_RUNTIME_LOGS_LOG_FILES_H
 #define SHOAL_RUNTIME_LOGS_LOG_FILES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

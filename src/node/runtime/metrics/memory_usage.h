@@ -3,7 +3,6 @@
 #ifndef SHOAL_RUNTIME_METRICS_MEMORY_USAGE_H
 #define SHOAL_RUNTIME_METRICS_MEMORY_USAGE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Returns a cgroup's usage without caches, or 0 if it does not exist. */

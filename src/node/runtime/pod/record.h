@@ -4,7 +4,6 @@
 #ifndef SHOAL_RUNTIME_POD_RECORD_H
 #define SHOAL_RUNTIME_POD_RECORD_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/address.h"

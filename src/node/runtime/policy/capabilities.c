@@ -1,6 +1,5 @@
 #include "src/node/runtime/policy/capabilities.h"
 
-#include <stdbool.h>
 #include <string.h>
 #include <strings.h>
 

@@ -3,7 +3,6 @@
 #ifndef SHOAL_RUNTIME_POLICY_CONNECTION_USE_H
 #define SHOAL_RUNTIME_POLICY_CONNECTION_USE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The ingress proxy sends a keepalive probe every second while it has a request open to a

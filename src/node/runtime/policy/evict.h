@@ -3,7 +3,6 @@
 #ifndef SHOAL_RUNTIME_POLICY_EVICT_H
 #define SHOAL_RUNTIME_POLICY_EVICT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

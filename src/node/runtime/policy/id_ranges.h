@@ -2,7 +2,6 @@
 #ifndef SHOAL_RUNTIME_POLICY_ID_RANGES_H
 #define SHOAL_RUNTIME_POLICY_ID_RANGES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Host IDs for user namespaces. They are unused by systemd (see its UIDS-GIDS document) and fit in

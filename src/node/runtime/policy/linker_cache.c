@@ -28,7 +28,7 @@
 #endif
 
 struct cache_header {
-    char magic[sizeof(CACHE_MAGIC) - 1];
+    [[gnu::nonstring]] char magic[sizeof(CACHE_MAGIC) - 1];
     uint32_t count, strings_bytes;
     uint32_t unused[5];
 };

@@ -1,6 +1,5 @@
 #include "src/node/runtime/policy/passwd.h"
 
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 

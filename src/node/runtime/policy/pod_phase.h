@@ -2,7 +2,6 @@
 #ifndef SHOAL_RUNTIME_POLICY_POD_PHASE_H
 #define SHOAL_RUNTIME_POLICY_POD_PHASE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "runtime/pod.h"

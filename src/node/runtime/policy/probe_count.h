@@ -3,7 +3,6 @@
 #ifndef SHOAL_RUNTIME_POLICY_PROBE_COUNT_H
 #define SHOAL_RUNTIME_POLICY_PROBE_COUNT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum probe_verdict { PROBE_UNKNOWN = 0, PROBE_PASSED, PROBE_FAILED };

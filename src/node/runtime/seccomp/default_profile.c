@@ -126,7 +126,7 @@ static uint32_t newest_known_call(void)
  *   of the argument. libseccomp compares all 64, so setting an upper bit would bypass its check.
  * - The 32-bit socketcall(2) passes the family in memory, which a filter cannot read, so it may not
  *   create sockets. Those programs have had socket(2) since Linux 4.3. */
-#define LOAD(field)              BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, field))
+#define LOAD(field) BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, field))
 #define IF(test, value, yes, no) BPF_JUMP(BPF_JMP | (test) | BPF_K, value, yes, no)
 #define REJECT(errnum)           BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | (errnum))
 

@@ -121,7 +121,7 @@ static bool set_sockets(struct ingress_proxy *ingress_proxy,
 
 /* Executes the proxy in the child, with its sockets at descriptors 3 and up. /dev/null replaces
  * missing sockets. */
-static _Noreturn void exec_proxy(const struct ingress_proxy *ingress_proxy)
+[[noreturn]] static void exec_proxy(const struct ingress_proxy *ingress_proxy)
 {
     static char name[] = "shoal", role[] = "edge";
     static char *const argv[] = {name, role, NULL}, *const environment[] = {NULL};

@@ -4,7 +4,6 @@
 #ifndef SHOAL_RUNTIME_SHIM_PROTOCOL_H
 #define SHOAL_RUNTIME_SHIM_PROTOCOL_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

@@ -7,7 +7,6 @@
 #ifndef SHOAL_RUNTIME_SHIM_INTERNAL_H
 #define SHOAL_RUNTIME_SHIM_INTERNAL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

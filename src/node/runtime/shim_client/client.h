@@ -2,7 +2,6 @@
 #ifndef SHOAL_RUNTIME_SHIM_CLIENT_H
 #define SHOAL_RUNTIME_SHIM_CLIENT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <bsd/sys/queue.h>

@@ -3,7 +3,6 @@
 #ifndef SHOAL_RUNTIME_SHIM_CLIENT_CONNECT_H
 #define SHOAL_RUNTIME_SHIM_CLIENT_CONNECT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

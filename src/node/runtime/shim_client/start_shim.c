@@ -138,8 +138,8 @@ static void starter_close(struct starter *starter)
 }
 
 /* Executes the shim. Runs after vfork(), so it shares the agent's memory. */
-__attribute__((noinline)) static _Noreturn void become_shim(const struct starter *starter,
-                                                            char *const argv[])
+[[noreturn, gnu::noinline]] static void become_shim(const struct starter *starter,
+                                                    char *const argv[])
 {
     static char *const environment[] = {NULL};
     bool moved = true;

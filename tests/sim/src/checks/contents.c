@@ -137,7 +137,7 @@ void contents_check_replacement(struct sim *sim, const struct sim_node *node, st
     if (!decode_live_object(before, &old) || !decode_live_object(after, &new) ||
         memcmp(old.uid, new.uid, sizeof(old.uid)) != 0 || old.precedence != new.precedence)
         return;
-    const bool is_child = new.parent.hlc == old.version.hlc &&new.parent.node == old.version.node;
+    const bool is_child = new.parent.hlc == old.version.hlc && new.parent.node == old.version.node;
     if (has_older_content(&new, &old))
         problem = "has returned to an older content";
     else if (is_child && bytes_equal(old.body, new.body) && has_older_content(&old, &new))

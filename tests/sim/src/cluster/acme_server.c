@@ -17,7 +17,7 @@
 
 /* ---- Keys and certificates */
 
-static _Thread_local unsigned keys_count;
+static thread_local unsigned keys_count;
 
 static void generate_key(struct buf *key)
 {

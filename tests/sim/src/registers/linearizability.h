@@ -5,7 +5,6 @@
 #ifndef SHOAL_SIM_REGISTERS_LINEARIZABILITY_H
 #define SHOAL_SIM_REGISTERS_LINEARIZABILITY_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -5,7 +5,6 @@
 #ifndef SHOAL_SIM_REGISTERS_TRIAL_H
 #define SHOAL_SIM_REGISTERS_TRIAL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct trial_options {

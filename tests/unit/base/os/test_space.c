@@ -9,7 +9,7 @@ static struct statvfs reported;
 
 int __wrap_statvfs(const char *path, struct statvfs *ret_info);
 /* The name of the function with 64-bit file offsets. */
-__typeof__(__wrap_statvfs) __wrap_statvfs64 __attribute__((alias("__wrap_statvfs")));
+typeof(__wrap_statvfs) __wrap_statvfs64 __attribute__((alias("__wrap_statvfs")));
 
 int __wrap_statvfs(const char *path, struct statvfs *ret_info)
 {

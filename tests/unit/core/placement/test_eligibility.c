@@ -44,15 +44,9 @@ static struct wire_device_count devices[] = {{.name = BYTES("example.com/fpga"),
                  .extended_count = sizeof((const struct model_resource[]){__VA_ARGS__}) /          \
                                    sizeof(struct model_resource)}
 #define EXISTS(k)                                                                                  \
-    &(const struct kube_toleration)                                                                \
-    {                                                                                              \
-        .key = (k), .value = "", .operator= KUBE_TOLERATION_OPERATOR_EXISTS                        \
-    }
-#define EQUAL(k, v)                                                                                \
-    &(const struct kube_toleration)                                                                \
-    {                                                                                              \
-        .key = (k), .value = (v)                                                                   \
-    }
+    &(const struct kube_toleration){                                                               \
+        .key = (k), .value = "", .operator = KUBE_TOLERATION_OPERATOR_EXISTS}
+#define EQUAL(k, v) &(const struct kube_toleration){.key = (k), .value = (v)}
 
 struct node {
     const char *name;
@@ -166,7 +160,7 @@ static const struct {
      {.node_name = "",
       TOLERATIONS(&(const struct kube_toleration){.key = "dedicated",
                                                   .value = "",
-                                                  .operator= KUBE_TOLERATION_OPERATOR_EXISTS,
+                                                  .operator = KUBE_TOLERATION_OPERATOR_EXISTS,
                                                   .effect = KUBE_TAINT_EFFECT_NO_EXECUTE})},
      {"n1", false, hard, 1},
      PLACE_TAINT,
@@ -175,7 +169,7 @@ static const struct {
      {.node_name = "",
       TOLERATIONS(&(const struct kube_toleration){.key = "dedicated",
                                                   .value = "",
-                                                  .operator= KUBE_TOLERATION_OPERATOR_EXISTS,
+                                                  .operator = KUBE_TOLERATION_OPERATOR_EXISTS,
                                                   .effect = KUBE_TAINT_EFFECT_NO_EXECUTE})},
      {"n1", false, executing, 1},
      PLACE_ELIGIBLE,
@@ -270,19 +264,19 @@ static const struct {
 } requirements[] = {
 #define VALUES(...)                                                                                \
     (const char *const[]){__VA_ARGS__}, sizeof((const char *const[]){__VA_ARGS__}) / sizeof(char *)
-    {{.key = "disk", .operator= KUBE_OPERATOR_IN, .values = {VALUES("hdd", "ssd")}}, true},
-    {{.key = "disk", .operator= KUBE_OPERATOR_IN, .values = {VALUES("hdd")}}, false},
-    {{.key = "none", .operator= KUBE_OPERATOR_IN, .values = {VALUES("")}}, false},
-    {{.key = "disk", .operator= KUBE_OPERATOR_NOT_IN, .values = {VALUES("ssd")}}, false},
-    {{.key = "none", .operator= KUBE_OPERATOR_NOT_IN, .values = {VALUES("ssd")}}, true},
-    {{.key = "empty", .operator= KUBE_OPERATOR_EXISTS, .values = {NULL, 0}}, true},
-    {{.key = "none", .operator= KUBE_OPERATOR_EXISTS, .values = {NULL, 0}}, false},
-    {{.key = "none", .operator= KUBE_OPERATOR_DOES_NOT_EXIST, .values = {NULL, 0}}, true},
-    {{.key = "cores", .operator= KUBE_OPERATOR_GT, .values = {VALUES("7")}}, true},
-    {{.key = "cores", .operator= KUBE_OPERATOR_GT, .values = {VALUES("8")}}, false},
-    {{.key = "cores", .operator= KUBE_OPERATOR_LT, .values = {VALUES("10")}}, true},
-    {{.key = "disk", .operator= KUBE_OPERATOR_LT, .values = {VALUES("10")}}, false},
-    {{.key = "none", .operator= KUBE_OPERATOR_LT, .values = {VALUES("10")}}, false},
+    {{.key = "disk", .operator = KUBE_OPERATOR_IN, .values = {VALUES("hdd", "ssd")}}, true},
+    {{.key = "disk", .operator = KUBE_OPERATOR_IN, .values = {VALUES("hdd")}}, false},
+    {{.key = "none", .operator = KUBE_OPERATOR_IN, .values = {VALUES("")}}, false},
+    {{.key = "disk", .operator = KUBE_OPERATOR_NOT_IN, .values = {VALUES("ssd")}}, false},
+    {{.key = "none", .operator = KUBE_OPERATOR_NOT_IN, .values = {VALUES("ssd")}}, true},
+    {{.key = "empty", .operator = KUBE_OPERATOR_EXISTS, .values = {NULL, 0}}, true},
+    {{.key = "none", .operator = KUBE_OPERATOR_EXISTS, .values = {NULL, 0}}, false},
+    {{.key = "none", .operator = KUBE_OPERATOR_DOES_NOT_EXIST, .values = {NULL, 0}}, true},
+    {{.key = "cores", .operator = KUBE_OPERATOR_GT, .values = {VALUES("7")}}, true},
+    {{.key = "cores", .operator = KUBE_OPERATOR_GT, .values = {VALUES("8")}}, false},
+    {{.key = "cores", .operator = KUBE_OPERATOR_LT, .values = {VALUES("10")}}, true},
+    {{.key = "disk", .operator = KUBE_OPERATOR_LT, .values = {VALUES("10")}}, false},
+    {{.key = "none", .operator = KUBE_OPERATOR_LT, .values = {VALUES("10")}}, false},
 };
 
 /* A node must match all requirements of at least one term. */
@@ -290,7 +284,7 @@ START_TEST(affinity_matches_labels)
 {
     struct wire_member member = member_of(&(const struct node){.name = "n1"});
     const struct kube_node_selector_requirement zone = {
-        .key = "zone", .operator= KUBE_OPERATOR_IN, .values = {VALUES("a")}};
+        .key = "zone", .operator = KUBE_OPERATOR_IN, .values = {VALUES("a")}};
     const struct kube_node_selector_requirement *both[] = {&zone, &requirements[_i].requirement};
     const struct kube_node_selector_term term = {.match_expressions = {both, 2}};
     const struct kube_node_selector_term *terms[] = {&kube_node_selector_term_unset, &term};

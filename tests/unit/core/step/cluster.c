@@ -224,7 +224,7 @@ static void restore(const struct peer *peer)
 void cluster_start(struct cluster *cluster, size_t index)
 {
     static const char names[] = "p0p1p2p3p4p5p6p7p8p9papbpcpdpepfpgphpipj";
-    _Static_assert(sizeof(names) > 2 * PEERS_MAX, "every peer needs a name");
+    static_assert(sizeof(names) > 2 * PEERS_MAX, "every peer needs a name");
     struct peer *peer = &cluster->peers[index];
     struct core_config *config = MEM_NEW(struct core_config);
     struct address address = address_of(index);

@@ -96,13 +96,13 @@ START_TEST(claims_outlive_replicas_and_their_statefulset)
     uid_of(CLAIM("db-0"), first);
     put_set(1, 1, "");
     expect_claims("db-0 db-1 ");
-    delete (2, SET);
+    delete(2, SET);
     expect_claims("db-0 db-1 ");
     put_set(2, 3, "");
     expect_claims("db-0 db-1 db-2 ");
     uid_of(CLAIM("db-0"), later);
     ck_assert_mem_eq(first, later, sizeof(first));
-    delete (0, CLAIM("db-0")); /* The replica gets a new, empty claim. */
+    delete(0, CLAIM("db-0")); /* The replica gets a new, empty claim. */
     expect_claims("db-0 db-1 db-2 ");
     uid_of(CLAIM("db-0"), later);
     ck_assert_mem_ne(first, later, sizeof(first));
@@ -115,13 +115,13 @@ START_TEST(when_deleted_policy_deletes_claims)
     expect_claims("db-0 db-1 ");
     put_set(1, 1, "\"whenDeleted\":\"Delete\"");
     expect_claims("db-0 db-1 ");
-    delete (2, SET);
+    delete(2, SET);
     expect_claims("");
     put_set(0, 1, "\"whenDeleted\":\"Delete\"");
     expect_claims("db-0 ");
     put_set(0, 1, "\"whenDeleted\":\"Retain\""); /* The policy changes back. */
     expect_claims("db-0 ");
-    delete (0, SET);
+    delete(0, SET);
     expect_claims("db-0 ");
 }
 END_TEST
@@ -133,7 +133,7 @@ START_TEST(when_scaled_policy_deletes_claims)
     expect_claims("db-0 db-1 db-2 db-7 ");
     put_set(2, 1, "\"whenScaled\":\"Delete\"");
     expect_claims("db-0 db-7 "); /* The StatefulSet did not create that claim. */
-    delete (1, SET);
+    delete(1, SET);
     expect_claims("db-0 db-7 ");
 }
 END_TEST
@@ -275,7 +275,7 @@ END_TEST
 START_TEST(claims_of_an_earlier_set_are_kept)
 {
     scale(0, 3, "Delete");
-    delete (0, SET);
+    delete(0, SET);
     cluster_run(&c, 10000);
     scale(0, 1, "Delete");
     expect_claims("db-0 db-1 db-2 ");
@@ -291,7 +291,7 @@ START_TEST(a_restored_claim_is_kept)
     put_json(0, CLAIM("db-1"), backup);
     put_json(0, CLAIM("db-9"), claim("data-db-9"));
     cluster_run(&c, 1000);
-    delete (0, CLAIM("db-9")); /* Makes the controller run without a new generation. */
+    delete(0, CLAIM("db-9")); /* Makes the controller run without a new generation. */
     expect_claims("db-0 db-1 ");
 }
 END_TEST
@@ -334,7 +334,7 @@ START_TEST(a_set_deletes_only_the_claims_of_pods_that_it_adopted)
                        "name", "db-2", "spec", pod_spec()));
     cluster_run(&c, 10000);
     scale((size_t)_i, 1, "Delete");
-    delete (0, "pods/default/db-2");
+    delete(0, "pods/default/db-2");
     expect_claims("db-0 db-2 ");
 }
 END_TEST
@@ -365,7 +365,7 @@ START_TEST(a_node_that_missed_the_retention_deletes_nothing)
     cluster_run(&c, 10000);
     put_set(other, 2, "\"whenScaled\":\"Delete\"");
     cluster_run(&c, 10000);
-    delete (other, CLAIM("db-1")); /* It has no pod, so the set marks it only if it creates it. */
+    delete(other, CLAIM("db-1")); /* It has no pod, so the set marks it only if it creates it. */
     cluster_run(&c, 10000);
     ck_assert(cluster_has(&c, other, CLAIM("db-1")));
     put_set(other, 1, "\"whenScaled\":\"Delete\"");
@@ -420,7 +420,7 @@ END_TEST
 START_TEST(a_retained_claim_survives_a_mistaken_start_ordinal)
 {
     scale(0, 2, "Retain");
-    delete (0, SET);
+    delete(0, SET);
     cluster_run(&c, 10000);
     scale_stuck(0, 2, "whenScaled");
     scale_stuck(5, 1, "whenScaled");
@@ -433,7 +433,7 @@ START_TEST(a_retained_claim_survives_a_set_that_never_used_it)
     scale(0, 2, "Retain");
     scale(0, 1, "Retain");
     scale_stuck(0, 3, "whenDeleted");
-    delete (0, SET);
+    delete(0, SET);
     expect_claims("db-1 ");
 }
 END_TEST
@@ -444,7 +444,7 @@ START_TEST(retain_also_protects_the_claims_of_removed_replicas)
     scale_stuck(0, 2, "whenDeleted");
     scale_stuck(0, 1, "whenDeleted");
     scale(0, 1, "Retain");
-    delete (0, SET);
+    delete(0, SET);
     expect_claims("db-0 db-1 ");
 }
 END_TEST
@@ -478,7 +478,7 @@ START_TEST(the_claim_of_a_pod_outside_the_set_is_kept)
                        "name", "db-1", "spec", pod_spec()));
     cluster_run(&c, 10000);
     scale(0, 1, "Delete");
-    delete (0, "pods/default/db-1");
+    delete(0, "pods/default/db-1");
     expect_claims("db-0 db-1 ");
 }
 END_TEST

@@ -74,7 +74,7 @@ START_TEST(a_namespace_is_emptied_even_if_the_deleting_peer_fails)
 {
     fill(0);
     ck_assert_uint_eq(contents(2), MANY);
-    delete (0, NAMESPACE);
+    delete(0, NAMESPACE);
     cluster_run(&c, 2); /* Let its datagrams leave. */
     cluster_kill(&c, 0);
     cluster_run(&c, 8000);
@@ -89,7 +89,7 @@ START_TEST(concurrently_created_objects_are_deleted_too)
     cluster_cut(&c, 2, 0, true);
     cluster_cut(&c, 2, 1, true);
     put(2, "configmaps/lab/late", "{\"data\":{\"a\":\"b\"}}");
-    delete (0, NAMESPACE);
+    delete(0, NAMESPACE);
     cluster_run(&c, 1000);
     ck_assert_uint_eq(contents(2), 1);
     cluster_cut(&c, 2, 0, false);
@@ -103,7 +103,7 @@ END_TEST
 START_TEST(a_recreated_namespace_keeps_new_objects)
 {
     fill(0);
-    delete (0, NAMESPACE);
+    delete(0, NAMESPACE);
     cluster_run(&c, 2000);
     put(1, NAMESPACE, NAMESPACE_BODY);
     put(1, "configmaps/lab/new", "{\"data\":{\"a\":\"b\"}}");
@@ -123,7 +123,7 @@ START_TEST(a_recreated_namespace_keeps_new_objects_after_clocks_were_ahead)
     for (size_t i = 0; i < 3; i++)
         c.peers[i].wall_ahead_ms = 0;
     cluster_run(&c, 3000);
-    delete (0, NAMESPACE);
+    delete(0, NAMESPACE);
     cluster_run(&c, 2000);
     put(1, NAMESPACE, NAMESPACE_BODY);
     put(1, "configmaps/lab/new", "{\"data\":{\"a\":\"b\"}}");
@@ -171,7 +171,7 @@ START_TEST(a_minority_collects_nothing_that_its_own_apply_condemns)
     put(0, key, "{}");
     struct store_object owner = existing_object(c.peers[0].core, "configmaps/default/owner");
     model_uid_format(owner.uid, uid);
-    delete (0, "configmaps/default/owner");
+    delete(0, "configmaps/default/owner");
     cluster_run(&c, 1000);
     cluster_cut(&c, 1, 0, true);
     cluster_cut(&c, 1, 2, true);
@@ -197,7 +197,7 @@ START_TEST(dependents_are_deleted_with_their_owner)
 {
     put_owner_and_child();
     expect_child(true);
-    delete (2, "configmaps/default/owner");
+    delete(2, "configmaps/default/owner");
     expect_child(false);
     /* A different owner with the same name. */
     put(0, "configmaps/default/owner", "{\"data\":{\"a\":\"b\"}}");
@@ -270,7 +270,7 @@ START_TEST(a_namespace_waits_for_the_finalizers_of_its_objects)
 {
     fill(0);
     put(0, "configmaps/lab/kept", "{\"metadata\":{\"finalizers\":[\"a.example/b\"]}}");
-    delete (0, NAMESPACE);
+    delete(0, NAMESPACE);
     cluster_run(&c, 15000);
     ck_assert_uint_eq(contents(2), 1);
     ck_assert(cluster_has(&c, 2, NAMESPACE));
@@ -294,7 +294,7 @@ START_TEST(a_namespace_waits_for_a_stopping_pod_until_its_node_dies)
         "\"name\":\"c\",\"image\":\"i\"}]}}}}");
     cluster_run(&c, 5000);
     ck_assert_uint_eq(c.peers[host].pods_count, 1);
-    delete (other, NAMESPACE);
+    delete(other, NAMESPACE);
     cluster_run(&c, 5000);
     for (size_t i = 0; i < 3; i++) {
         struct event event = {.kind = EVENT_POD_STATUS,
@@ -316,7 +316,7 @@ START_TEST(a_node_that_finishes_a_deletion_late_spares_the_recreated_namespace)
     static const char kept[] = "configmaps/lab/kept", pvc[] = "persistentvolumeclaims/lab/new";
     put(0, NAMESPACE, NAMESPACE_BODY);
     put(0, kept, "{\"metadata\":{\"finalizers\":[\"a.example/b\"]}}");
-    delete (0, NAMESPACE);
+    delete(0, NAMESPACE);
     cluster_run(&c, 5000);
     isolate(2, true);
     put(0, kept, "{\"metadata\":{}}");
@@ -365,7 +365,7 @@ START_TEST(a_client_that_finalizes_late_spares_the_recreated_namespace)
     static const char kept[] = "configmaps/lab/kept", pvc[] = "persistentvolumeclaims/lab/new";
     put(0, NAMESPACE, finalized[_i % 2].before);
     put(0, kept, _i < 2 ? "{}" : "{\"metadata\":{\"finalizers\":[\"a.example/b\"]}}");
-    delete (0, NAMESPACE);
+    delete(0, NAMESPACE);
     cluster_run(&c, 5000);
     isolate(2, true);
     if (_i >= 2)
@@ -391,7 +391,7 @@ START_TEST(a_finalizer_that_is_removed_late_spares_the_recreated_object)
     static const char pvc[] = "persistentvolumeclaims/default/data";
     static const char body[] = "{\"metadata\":{\"name\":\"data\",\"namespace\":\"default\"}}";
     put(0, pvc, "{\"metadata\":{\"finalizers\":[\"a.example/b\"]}}");
-    delete (0, pvc);
+    delete(0, pvc);
     cluster_run(&c, 5000);
     isolate(2, true);
     put(0, pvc, body);
@@ -444,7 +444,7 @@ START_TEST(a_deletion_that_took_days_reaches_every_peer_and_dependent)
     put(0, key, "{\"metadata\":{\"finalizers\":[\"a.example/b\"]}}");
     struct store_object owner = existing_object(c.peers[0].core, key);
     put_child("configmaps/default/child", model_uid_format(owner.uid, uid));
-    delete (0, key);
+    delete(0, key);
     cluster_run(&c, 5000);
     for (size_t i = 0; i < 3; i++)
         c.peers[i].wall_ahead_ms = INT64_C(3) * 86400 * 1000;
@@ -505,9 +505,9 @@ START_TEST(a_node_that_empties_a_namespace_late_spares_recreated_objects)
     put(0, PVC, _i == 0 ? RELEASED : HELD(FIRST));
     cluster_agree(&c, 10000);
     isolate(2, true);
-    delete (2, NAMESPACE);
+    delete(2, NAMESPACE);
     struct core *suspended = suspend(2);
-    delete (0, NAMESPACE);
+    delete(0, NAMESPACE);
     cluster_run(&c, 30000);
     if (_i == 1)
         put(0, PVC, RELEASED);
@@ -553,11 +553,11 @@ START_TEST(a_node_that_collects_late_spares_a_recreated_dependent)
     cluster_agree(&c, 10000);
     isolate(2, true);
     if (_i == 0)
-        delete (2, key);
+        delete(2, key);
     else
         delete_in_foreground(2, key);
     struct core *suspended = suspend(2);
-    delete (0, key);
+    delete(0, key);
     cluster_run(&c, 30000);
     for (int i = 0; i < MANY; i++) {
         ck_assert(!cluster_has(&c, 0, children[i]));
@@ -577,7 +577,7 @@ START_TEST(a_late_update_that_leaves_a_finalizer_spares_the_recreated_object)
     const char *key = (const char *[]){NAMESPACE, PVC, CONFIG}[_i];
     put(0, NAMESPACE, NAMESPACE_BODY);
     put(0, key, HELD(FIRST "," SECOND));
-    delete (0, key);
+    delete(0, key);
     cluster_run(&c, 5000);
     isolate(2, true);
     put(0, key, FINALIZED("", ""));
@@ -603,7 +603,7 @@ START_TEST(a_tombstone_that_is_proposed_again_spares_the_recreated_namespace)
     static const char body[] = FINALIZED("", "");
     const size_t late = (size_t)_i, other = (late + 1) % 3;
     put(0, NAMESPACE, HELD(FIRST));
-    delete (0, NAMESPACE);
+    delete(0, NAMESPACE);
     cluster_run(&c, 35000);
     isolate(late, true);
     cluster_step(&c, late,
@@ -645,7 +645,7 @@ START_TEST(foreground_deletion_spares_a_dependent_with_an_unknown_owner)
                 uid, _i == 1 ? "Pod" : "ConfigMap", model_uid_format(owner.uid, other_uid));
     put(0, "configmaps/default/child", body);
     if (_i == 2)
-        delete (2, other);
+        delete(2, other);
     delete_in_foreground(0, key);
     cluster_run(&c, 30000);
     ck_assert(!cluster_has(&c, 0, key));
@@ -660,7 +660,7 @@ START_TEST(a_mark_is_restored_after_a_later_concurrent_edit)
     put(0, NAMESPACE, NAMESPACE_BODY);
     put(0, PVC, HELD(FIRST));
     isolate(2, true);
-    delete (0, PVC);
+    delete(0, PVC);
     cluster_run(&c, 1000);
     put(2, PVC, HELD(SECOND));
     put(2, PVC, HELD(FIRST "," SECOND));
@@ -683,7 +683,7 @@ static void heal(size_t peer)
 /* Deletes the object through peer 0, and creates it and the PVC again. */
 static void recreate(const char *key)
 {
-    delete (0, key);
+    delete(0, key);
     cluster_run(&c, 15000);
     ck_assert(!cluster_has(&c, 0, key));
     put(0, NAMESPACE, NAMESPACE_BODY);
@@ -701,7 +701,7 @@ START_TEST(a_deletion_through_a_stale_node_spares_the_recreated_object)
     isolate(2, true);
     recreate(key);
     put(2, key, "{\"metadata\":{\"labels\":{\"a\":\"b\"}}}");
-    delete (2, key);
+    delete(2, key);
     cluster_run(&c, 30000);
     ck_assert(!cluster_has(&c, 2, key));
     heal(2);
@@ -733,7 +733,7 @@ START_TEST(objects_that_arrive_before_their_namespace_are_kept)
     put(0, NAMESPACE, NAMESPACE_BODY);
     isolate(2, true);
     if (_i == 0)
-        delete (2, NAMESPACE);
+        delete(2, NAMESPACE);
     cluster_run(&c, 15000);
     c.step_begins = do_nothing;
     c.step_ended = note_contents;
@@ -741,7 +741,7 @@ START_TEST(objects_that_arrive_before_their_namespace_are_kept)
     c.step_begins = NULL;
     c.step_ended = NULL;
     if (_i == 1)
-        delete (2, NAMESPACE);
+        delete(2, NAMESPACE);
     cluster_step(&c, 2,
                  &(struct event){.kind = EVENT_DATAGRAM,
                                  .node = c.peers[0].node,
@@ -815,7 +815,7 @@ START_TEST(the_revisions_of_a_discarded_duplicate_are_collected)
     put_manifest(2, key, manifest);
     cluster_run(&c, 15000);
     heal(2);
-    delete (1, key);
+    delete(1, key);
     cluster_run(&c, 15000);
     for (size_t i = 0; i < 3; i++)
         CORE_OBJECTS_FOREACH (object, c.peers[i].core, "replicasets.apps/")
@@ -835,7 +835,7 @@ START_TEST(a_deletion_covers_the_concurrent_creations_that_its_writer_knows)
     put(2, CONFIG, RELEASED);
     if (knows_both)
         heal(2);
-    delete (2, NAMESPACE);
+    delete(2, NAMESPACE);
     cluster_run(&c, 15000);
     heal(2);
     for (size_t i = 0; i < 3; i++) {
@@ -854,7 +854,7 @@ START_TEST(a_discarded_duplicate_releases_no_volume)
     struct store_object lost = existing_object(c.peers[0].core, key);
     put(2, key, RELEASED);
     heal(2);
-    delete (1, key);
+    delete(1, key);
     cluster_run(&c, 1000);
     for (size_t i = 0; i < 3; i++)
         ck_assert(!cluster_has(&c, i, key) && !core_is_deleted(c.peers[i].core, key, lost.uid));
@@ -885,7 +885,7 @@ START_TEST(a_stale_statefulset_does_not_share_its_pvc_with_the_recreated_one)
     cluster_run(&c, 30000);
     struct store_object kept = existing_object(c.peers[0].core, pvc);
     ck_assert(cluster_has(&c, 2, pvc));
-    delete (2, NAMESPACE);
+    delete(2, NAMESPACE);
     cluster_run(&c, 30000);
     heal(2);
     expect_everywhere(key);
@@ -902,7 +902,7 @@ START_TEST(a_lease_ends_with_its_namespace_and_not_with_an_earlier_one)
     put(0, NAMESPACE, NAMESPACE_BODY);
     put(0, CONFIG, HELD(FIRST));
     isolate(2, true);
-    delete (0, NAMESPACE);
+    delete(0, NAMESPACE);
     cluster_run(&c, 15000);
     wall_ms_t while_terminating_wall_ms = cluster_now(&c, 0).wall_ms;
     cluster_run(&c, 1000);
@@ -912,7 +912,7 @@ START_TEST(a_lease_ends_with_its_namespace_and_not_with_an_earlier_one)
     wall_ms_t recreated_wall_ms = cluster_now(&c, 0).wall_ms;
     ck_assert(core_outlived_namespace(c.peers[0].core, name, while_terminating_wall_ms));
     put(2, CONFIG, RELEASED);
-    delete (2, NAMESPACE);
+    delete(2, NAMESPACE);
     cluster_run(&c, 15000);
     heal(2);
     ck_assert(!core_outlived_namespace(c.peers[0].core, name, recreated_wall_ms));
@@ -962,7 +962,7 @@ START_TEST(a_status_written_during_the_deletion_of_its_object_is_deleted)
     put_subject(0, key);
     cluster_agree(&c, 10000);
     isolate(2, true);
-    delete (0, SUBJECT);
+    delete(0, SUBJECT);
     cluster_run(&c, 1000);
     put(2, key, STATUS("late"));
     isolate(2, false);
@@ -1020,7 +1020,7 @@ static void expect_on_all_peers(const char *key, bool exists)
 
 static void delete_definition(size_t peer, const char *key)
 {
-    delete (peer, key);
+    delete(peer, key);
     cluster_run(&c, 10000);
     ck_assert(!cluster_has(&c, peer, key));
 }
@@ -1061,7 +1061,7 @@ START_TEST(an_object_outlives_an_earlier_deletion_of_its_definition)
     cut_off_last_peer(true);
     if (_i == RECREATED_WITH_CLOCK_AHEAD)
         c.peers[0].wall_ahead_ms = c.peers[1].wall_ahead_ms = 15000;
-    delete (0, WIDGETS);
+    delete(0, WIDGETS);
     cluster_run(&c, 10000);
     if (_i <= RECREATED_WITH_CLOCK_AHEAD)
         put(0, WIDGETS, DEFINITION_BODY);
@@ -1091,7 +1091,7 @@ START_TEST(an_object_without_a_definition_does_not_hold_its_namespace)
     put_widget(2, WIDGET("new"), WIDGETS, "\"finalizers\":[\"example.com/hold\"]");
     reconnect_last_peer();
     expect_on_all_peers(WIDGET("new"), true);
-    delete (0, NAMESPACE);
+    delete(0, NAMESPACE);
     cluster_run(&c, 15000);
     expect_on_all_peers(WIDGET("new"), false);
     expect_on_all_peers(NAMESPACE, false);

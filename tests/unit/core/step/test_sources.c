@@ -11,7 +11,7 @@
 
 #define PEERS       4
 #define DESCRIPTION "{\"url\":\"hf://a/b\"}"
-#define NAMESPACE   "{\"apiVersion\":\"v1\",\"kind\":\"Namespace\",\"metadata\":{\"name\":\"shop\"}}"
+#define NAMESPACE "{\"apiVersion\":\"v1\",\"kind\":\"Namespace\",\"metadata\":{\"name\":\"shop\"}}"
 
 static struct cluster c;
 

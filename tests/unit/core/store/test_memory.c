@@ -82,8 +82,8 @@ static void put_pod(struct store *store, struct prng *prng, const uint8_t *workl
                                               .ready = true,
                                               .started_wall_ms = WALL_0 + i * 17,
                                               .image_id = text(image)};
-    uint8_t ip[16] = {
-        [10] = 0xff, [11] = 0xff, [12] = 10, [13] = 42, [14] = (uint8_t)node, [15] = (uint8_t)i};
+    uint8_t ip[16] = {[10] = 0xff, [11] = 0xff,          [12] = 10,
+                      [13] = 42,   [14] = (uint8_t)node, [15] = (uint8_t)i};
     struct wire_assignment assignment =
         make_assignment(0x9000000000000000 + (uint64_t)node * 0x10001, 1748736000 + node, i + 1, 0,
                         0, (uint32_t)(i / WORKLOADS_COUNT));

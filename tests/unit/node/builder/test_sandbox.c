@@ -66,7 +66,7 @@ static void climb(void)
     (void)!chroot(".");
 }
 
-static _Noreturn void run_builder(int out_fd)
+[[noreturn]] static void run_builder(int out_fd)
 {
     struct error error = ERROR_INIT, why_root = ERROR_INIT;
     json_t *setup = json_pack("{s:s+, s:s+, s:s}", "scratch", directory, "/scratch", "images",

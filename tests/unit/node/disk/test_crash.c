@@ -26,7 +26,7 @@ static void fill_batch(struct disk_batch *batch, uint32_t number)
 }
 
 /* Commits forever, and writes each committed batch number to `ack_fd`. */
-static _Noreturn void commit_forever(int ack_fd)
+[[noreturn]] static void commit_forever(int ack_fd)
 {
     struct disk *disk = fixture_try_open(0);
     struct disk_batch *batch = disk_batch_new();

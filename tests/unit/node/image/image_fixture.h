@@ -3,7 +3,6 @@
 #define SHOAL_TESTS_IMAGE_FIXTURE_H
 
 #include <check.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>

@@ -407,7 +407,7 @@ static void interrupt_if(bool is_slow)
     collect(busy_store);
 }
 
-__typeof__(worker_start) __real_worker_start, __wrap_worker_start;
+typeof(worker_start) __real_worker_start, __wrap_worker_start;
 int __wrap_worker_start(const struct worker_options *options, struct worker_process *ret_process,
                         struct error *error)
 {
@@ -415,7 +415,7 @@ int __wrap_worker_start(const struct worker_options *options, struct worker_proc
     return __real_worker_start(options, ret_process, error);
 }
 
-__typeof__(dirtree_remove) __real_dirtree_remove, __wrap_dirtree_remove;
+typeof(dirtree_remove) __real_dirtree_remove, __wrap_dirtree_remove;
 int __wrap_dirtree_remove(int dir_fd, const char *name)
 {
     interrupt_if(string_has_prefix(name, "dead"));

@@ -1027,7 +1027,7 @@ END_TEST
 static struct fixture *serving; /* If set, its frontends must work after each transaction. */
 static size_t commit_bytes_max, failed_commits_count;
 
-__typeof__(nft_commit) __real_nft_commit, __wrap_nft_commit;
+typeof(nft_commit) __real_nft_commit, __wrap_nft_commit;
 int __wrap_nft_commit(struct nft *nft, struct nl_sock *socket, struct error *error)
 {
     if (nft->messages.size_bytes > commit_bytes_max)

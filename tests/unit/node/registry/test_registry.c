@@ -338,8 +338,8 @@ START_TEST(a_busy_registry_gets_a_backoff)
 END_TEST
 
 /* A store in which the manifest of every tag is "cached". */
-__typeof__(image_store_has) __wrap_image_store_has;
-__typeof__(image_store_blob) __wrap_image_store_blob;
+typeof(image_store_has) __wrap_image_store_has;
+typeof(image_store_blob) __wrap_image_store_blob;
 
 bool __wrap_image_store_has(struct image_store *store, const struct image_reference *reference,
                             struct image_known *ret_known)

@@ -4,7 +4,6 @@
 #define SHOAL_TESTS_RUNTIME_BPF_H
 
 #include <check.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

@@ -5,7 +5,6 @@
 #ifndef SHOAL_TESTS_RUNTIME_RIG_H
 #define SHOAL_TESTS_RUNTIME_RIG_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

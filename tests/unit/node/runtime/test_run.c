@@ -507,7 +507,7 @@ static bool has_hour(struct rig *of, void *user)
 /* How often the event loop and other threads have read a file of sysfs or cgroupfs. */
 static _Atomic size_t loop_reads_count, worker_reads_count;
 
-__typeof__(file_read_string) __real_file_read_string, __wrap_file_read_string;
+typeof(file_read_string) __real_file_read_string, __wrap_file_read_string;
 ssize_t __wrap_file_read_string(int dir_fd, const char *path, char *text, size_t size_bytes)
 {
     if (string_has_prefix(path, "/sys/"))

@@ -86,7 +86,7 @@ static void forge_icmp(int raw, const struct address *node, const void *quoted, 
                 .len = htons((uint16_t)(8 + quoted_bytes))},
     };
     memcpy(packet.data, quoted, quoted_bytes);
-    size_t size_bytes = offsetof(__typeof__(packet), data) + quoted_bytes;
+    size_t size_bytes = offsetof(typeof(packet), data) + quoted_bytes;
     packet.icmp.checksum = checksum(&packet, size_bytes);
     struct sockaddr_in to = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     ck_assert_int_eq(sendto(raw, &packet, size_bytes, 0, (struct sockaddr *)&to, sizeof(to)),

@@ -3,7 +3,6 @@
 #ifndef SHOAL_BASE_JSON_LIST_H
 #define SHOAL_BASE_JSON_LIST_H
 
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -20,9 +20,9 @@
 #define POD_TEXT_NODES_DIED "nodes died in a row"
 
 /* Why a node cannot run a pod. These follow POD_TEXT_NO_NODE. */
-#define POD_TEXT_SHORTAGE     "not enough " /* Begins every reason that reports a lack of capacity. */
-#define POD_TEXT_CORDONED     "the node is cordoned"
-#define POD_TEXT_TAINTED      "the node has a taint"
+#define POD_TEXT_SHORTAGE "not enough " /* Begins every reason that reports a lack of capacity. */
+#define POD_TEXT_CORDONED "the node is cordoned"
+#define POD_TEXT_TAINTED  "the node has a taint"
 #define POD_TEXT_UNREGISTERED "is not registered"
 #define POD_TEXT_NO_YIELD     "yields only to a higher priority"
 

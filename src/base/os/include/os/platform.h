@@ -5,8 +5,6 @@
 #ifndef SHOAL_OS_PLATFORM_H
 #define SHOAL_OS_PLATFORM_H
 
-#include <stdbool.h>
-
 /* Add this to the type of a socket to make it nonblocking. It equals SOCK_NONBLOCK on Linux. */
 #define SOCKET_NONBLOCK 04000
 

@@ -3,7 +3,6 @@
 #ifndef SHOAL_OS_SPACE_H
 #define SHOAL_OS_SPACE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct space {

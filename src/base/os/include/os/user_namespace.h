@@ -2,7 +2,6 @@
 #ifndef SHOAL_OS_USER_NAMESPACE_H
 #define SHOAL_OS_USER_NAMESPACE_H
 
-#include <stdbool.h>
 #include <sys/stat.h>
 
 /* Returns true outside the host's user namespace, as in the builder. Root cannot create devices or

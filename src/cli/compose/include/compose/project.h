@@ -9,7 +9,6 @@
 #define SHOAL_COMPOSE_PROJECT_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

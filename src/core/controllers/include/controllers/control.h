@@ -4,7 +4,6 @@
 #ifndef SHOAL_CONTROLLERS_CONTROL_H
 #define SHOAL_CONTROLLERS_CONTROL_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

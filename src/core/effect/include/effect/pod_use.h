@@ -2,7 +2,6 @@
 #ifndef SHOAL_EFFECT_POD_USE_H
 #define SHOAL_EFFECT_POD_USE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define POD_USE_INTERVAL_MS 250

@@ -4,7 +4,6 @@
 #ifndef SHOAL_EFFECT_REPLICA_TASK_H
 #define SHOAL_EFFECT_REPLICA_TASK_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -8,7 +8,6 @@
 #ifndef SHOAL_EFFECT_VOLUME_REQUEST_H
 #define SHOAL_EFFECT_VOLUME_REQUEST_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum volume_verb {

@@ -7,7 +7,6 @@
 #ifndef SHOAL_GOSSIP_BATCHES_H
 #define SHOAL_GOSSIP_BATCHES_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

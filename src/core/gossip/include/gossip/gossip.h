@@ -15,7 +15,6 @@
 #ifndef SHOAL_GOSSIP_H
 #define SHOAL_GOSSIP_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -11,7 +11,6 @@
 #ifndef SHOAL_MEMBERSHIP_MEMBER_H
 #define SHOAL_MEMBERSHIP_MEMBER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

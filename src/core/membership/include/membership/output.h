@@ -4,7 +4,6 @@
 #ifndef SHOAL_MEMBERSHIP_OUTPUT_H
 #define SHOAL_MEMBERSHIP_OUTPUT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,8 +2,6 @@
 #ifndef SHOAL_MEMBERSHIP_STATUS_H
 #define SHOAL_MEMBERSHIP_STATUS_H
 
-#include <stdbool.h>
-
 enum member_status {
     MEMBER_UNKNOWN, /* Known from disk or from peers, but has not responded to this node yet. */
     MEMBER_ALIVE,

@@ -5,7 +5,6 @@
 #ifndef SHOAL_PLACEMENT_ALLOCATOR_H
 #define SHOAL_PLACEMENT_ALLOCATOR_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

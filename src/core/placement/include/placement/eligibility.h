@@ -2,7 +2,6 @@
 #ifndef SHOAL_PLACEMENT_ELIGIBILITY_H
 #define SHOAL_PLACEMENT_ELIGIBILITY_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "model/decode/workload.h"

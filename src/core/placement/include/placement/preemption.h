@@ -2,7 +2,6 @@
 #ifndef SHOAL_PLACEMENT_PREEMPTION_H
 #define SHOAL_PLACEMENT_PREEMPTION_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -4,7 +4,6 @@
 #ifndef SHOAL_PLACEMENT_QUOTA_H
 #define SHOAL_PLACEMENT_QUOTA_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* A sum of amounts. Each can have 63 bits. */

@@ -4,7 +4,6 @@
 #ifndef SHOAL_PLACEMENT_TOPOLOGY_H
 #define SHOAL_PLACEMENT_TOPOLOGY_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -11,7 +11,6 @@
 #ifndef SHOAL_REGISTER_H
 #define SHOAL_REGISTER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

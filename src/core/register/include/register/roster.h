@@ -6,7 +6,6 @@
 #ifndef SHOAL_REGISTER_ROSTER_H
 #define SHOAL_REGISTER_ROSTER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

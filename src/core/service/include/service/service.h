@@ -9,7 +9,6 @@
 #ifndef SHOAL_SERVICE_H
 #define SHOAL_SERVICE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -6,7 +6,6 @@
 #ifndef SHOAL_STORE_HLC_H
 #define SHOAL_STORE_HLC_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/time.h"

@@ -30,7 +30,7 @@
 
 #define STORE_LOOP(item, type, next, ...)                                                          \
     for (type item##_walk = {__VA_ARGS__}; !item##_walk.position.has_begun;)                       \
-        for (__typeof__(next(NULL)) item; (item = next(&item##_walk)) != NULL;)
+        for (typeof(next(NULL)) item; (item = next(&item##_walk)) != NULL;)
 
 struct store_position {
     bool has_begun;

@@ -5,7 +5,6 @@
 #ifndef SHOAL_STORE_REVISION_H
 #define SHOAL_STORE_REVISION_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Returns the revision of an object whose assignments last changed at `changed_hlc`. */

@@ -9,7 +9,6 @@
 #ifndef SHOAL_STORE_H
 #define SHOAL_STORE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -4,7 +4,6 @@
 #define SHOAL_BUILDS_AGENT_BUILDER_BUILD_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdio.h>
 

@@ -3,7 +3,6 @@
 #ifndef SHOAL_DNS_MESSAGE_H
 #define SHOAL_DNS_MESSAGE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

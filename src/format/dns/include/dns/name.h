@@ -5,7 +5,6 @@
 #ifndef SHOAL_DNS_NAME_H
 #define SHOAL_DNS_NAME_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

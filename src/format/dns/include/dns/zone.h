@@ -6,7 +6,6 @@
 #ifndef SHOAL_DNS_ZONE_H
 #define SHOAL_DNS_ZONE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

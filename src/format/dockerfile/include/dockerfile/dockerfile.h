@@ -6,7 +6,6 @@
 #ifndef SHOAL_DOCKERFILE_H
 #define SHOAL_DOCKERFILE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/arena.h"

@@ -2,7 +2,6 @@
 #ifndef SHOAL_DOCKERFILE_IGNORE_H
 #define SHOAL_DOCKERFILE_IGNORE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/arena.h"

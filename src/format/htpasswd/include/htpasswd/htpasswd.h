@@ -3,8 +3,6 @@
 #ifndef SHOAL_HTPASSWD_H
 #define SHOAL_HTPASSWD_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 #include "base/error.h"
 

@@ -10,7 +10,6 @@
 #ifndef SHOAL_HTTP1_HEAD_H
 #define SHOAL_HTTP1_HEAD_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,8 +2,6 @@
 #ifndef SHOAL_HTTP1_NAMES_H
 #define SHOAL_HTTP1_NAMES_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 
 enum http1_method {

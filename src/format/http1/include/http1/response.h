@@ -3,7 +3,6 @@
 #ifndef SHOAL_HTTP1_RESPONSE_H
 #define SHOAL_HTTP1_RESPONSE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/buf.h"

@@ -3,7 +3,6 @@
 #ifndef SHOAL_HTTP1_URL_H
 #define SHOAL_HTTP1_URL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/error.h"

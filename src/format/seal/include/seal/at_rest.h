@@ -4,7 +4,6 @@
 #ifndef SHOAL_SEAL_AT_REST_H
 #define SHOAL_SEAL_AT_REST_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

@@ -3,7 +3,6 @@
 #ifndef SHOAL_SEAL_CLUSTER_H
 #define SHOAL_SEAL_CLUSTER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

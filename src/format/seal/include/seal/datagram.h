@@ -5,7 +5,6 @@
 #ifndef SHOAL_SEAL_DATAGRAM_H
 #define SHOAL_SEAL_DATAGRAM_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,7 +2,6 @@
 #ifndef SHOAL_SEAL_DIGEST_H
 #define SHOAL_SEAL_DIGEST_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

@@ -5,7 +5,6 @@
 #ifndef SHOAL_SEAL_HANDSHAKE_H
 #define SHOAL_SEAL_HANDSHAKE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

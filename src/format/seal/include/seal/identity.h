@@ -3,7 +3,6 @@
 #ifndef SHOAL_SEAL_IDENTITY_H
 #define SHOAL_SEAL_IDENTITY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

@@ -4,7 +4,6 @@
 #ifndef SHOAL_SEAL_PAIRS_H
 #define SHOAL_SEAL_PAIRS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -3,7 +3,6 @@
 #ifndef SHOAL_SEAL_SIGNER_H
 #define SHOAL_SEAL_SIGNER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

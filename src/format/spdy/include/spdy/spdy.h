@@ -4,7 +4,6 @@
 #ifndef SHOAL_SPDY_H
 #define SHOAL_SPDY_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -4,7 +4,6 @@
 #define SHOAL_TAR_MEMBERS_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 
 #include "base/error.h"
 #include "tar/writer.h"

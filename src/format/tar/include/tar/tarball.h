@@ -5,8 +5,6 @@
 #ifndef SHOAL_TAR_TARBALL_H
 #define SHOAL_TAR_TARBALL_H
 
-#include <stdbool.h>
-
 #include "base/error.h"
 
 #define TARBALL_DEPTH_MAX 128 /* Maximum directory nesting. */

@@ -3,7 +3,6 @@
 #ifndef SHOAL_WEBSOCKET_H
 #define SHOAL_WEBSOCKET_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

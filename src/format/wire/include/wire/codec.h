@@ -3,7 +3,6 @@
 #ifndef SHOAL_WIRE_CODEC_H
 #define SHOAL_WIRE_CODEC_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

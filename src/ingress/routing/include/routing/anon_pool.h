@@ -11,7 +11,6 @@
 #ifndef SHOAL_ROUTING_ANON_POOL_H
 #define SHOAL_ROUTING_ANON_POOL_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -8,7 +8,6 @@
 #ifndef SHOAL_ROUTING_BALANCE_H
 #define SHOAL_ROUTING_BALANCE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -13,7 +13,6 @@
 #ifndef SHOAL_ROUTING_BUDGET_H
 #define SHOAL_ROUTING_BUDGET_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -3,7 +3,6 @@
 #ifndef SHOAL_ROUTING_SLOTS_H
 #define SHOAL_ROUTING_SLOTS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

@@ -4,8 +4,6 @@
 #ifndef SHOAL_MODEL_ADMISSION_GRANTS_H
 #define SHOAL_MODEL_ADMISSION_GRANTS_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 
 #define MODEL_GRANT_GROUP "security.shoal.dev"

@@ -5,7 +5,6 @@
 #define SHOAL_MODEL_ADMISSION_QUOTA_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "model/kind.h"

@@ -3,7 +3,6 @@
 #define SHOAL_MODEL_ADMISSION_RUNTIME_CLASS_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 #include "base/error.h"
 

@@ -4,7 +4,6 @@
 #define SHOAL_MODEL_DECODE_ADDRESS_POOL_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 #include "base/buf.h"
 #include "base/error.h"

@@ -4,7 +4,6 @@
 #ifndef SHOAL_MODEL_DECODE_INGRESS_H
 #define SHOAL_MODEL_DECODE_INGRESS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

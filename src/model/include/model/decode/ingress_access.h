@@ -2,7 +2,6 @@
 #ifndef SHOAL_MODEL_DECODE_INGRESS_ACCESS_H
 #define SHOAL_MODEL_DECODE_INGRESS_ACCESS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -3,7 +3,6 @@
 #ifndef SHOAL_MODEL_DECODE_SERVICE_H
 #define SHOAL_MODEL_DECODE_SERVICE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

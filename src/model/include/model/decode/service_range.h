@@ -3,7 +3,6 @@
 #ifndef SHOAL_MODEL_DECODE_SERVICE_RANGE_H
 #define SHOAL_MODEL_DECODE_SERVICE_RANGE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/error.h"

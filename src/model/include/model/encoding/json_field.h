@@ -3,7 +3,6 @@
 #define SHOAL_MODEL_ENCODING_JSON_FIELD_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Returns the borrowed value at a path such as "status.shoal.state", or NULL. */

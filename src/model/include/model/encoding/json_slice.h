@@ -8,7 +8,6 @@
 #define SHOAL_MODEL_ENCODING_JSON_SLICE_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 #include "base/buf.h"
 

@@ -8,7 +8,6 @@
 #define SHOAL_MODEL_ENCODING_PROTOBUF_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 #include "base/buf.h"
 #include "base/error.h"

@@ -6,7 +6,6 @@
 #ifndef SHOAL_MODEL_ENCODING_PROTOBUF_TABLES_H
 #define SHOAL_MODEL_ENCODING_PROTOBUF_TABLES_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,7 +2,6 @@
 #ifndef SHOAL_MODEL_ENCODING_PROTOBUF_WIRE_H
 #define SHOAL_MODEL_ENCODING_PROTOBUF_WIRE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

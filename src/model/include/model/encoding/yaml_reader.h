@@ -9,7 +9,6 @@
 #define SHOAL_MODEL_ENCODING_YAML_READER_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

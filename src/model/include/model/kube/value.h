@@ -55,16 +55,16 @@ struct kube_int_or_string {
 
 /* Declares `item`, and runs the body for each item of a list or each entry of a map. */
 #define KUBE_FOREACH(item, list)                                                                   \
-    for (__typeof__(((void)0, list)) item##_rest = (list); item##_rest.count > 0;                  \
+    for (typeof(((void)0, list)) item##_rest = (list); item##_rest.count > 0;                      \
          item##_rest.count = 0)                                                                    \
-        for (__typeof__(((void)0, *item##_rest.items)) item;                                       \
+        for (typeof(((void)0, *item##_rest.items)) item;                                           \
              item##_rest.count-- > 0 && (item = *item##_rest.items++, true);)
 
 /* Returns the first item in a list of messages whose string `member` is `text`, or NULL. */
 #define KUBE_FIND(list, member, text)                                                              \
-    ((__typeof__(&**(list).items))kube_find(                                                       \
-        (list).items, (list).count, offsetof(__typeof__(**(list).items), member),                  \
-        _Generic((*(list).items)->member, const char *: text)))
+    ((typeof(&**(list).items))kube_find((list).items, (list).count,                                \
+                                        offsetof(typeof(**(list).items), member),                  \
+                                        _Generic((*(list).items)->member, const char *: text)))
 
 /* Return the value for `key`. If it is missing, they return NULL and "" respectively. O(log n). */
 const char *model_pairs_get(const struct model_pairs *pairs, const char *key);
@@ -105,7 +105,7 @@ int kube_check(const void *value, struct error *error);
 void kube_free(const void *value);
 
 /* Copies a message and everything in it into an arena, for a holder that outlives the original. */
-#define KUBE_COPY(arena, value) ((__typeof__(&*(value)))kube_copy(arena, value))
+#define KUBE_COPY(arena, value) ((typeof(&*(value)))kube_copy(arena, value))
 
 /* ---- The functions behind the macros */
 

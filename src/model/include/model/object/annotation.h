@@ -3,7 +3,6 @@
 #define SHOAL_MODEL_OBJECT_ANNOTATION_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 /* Takes ownership of `value`. Does nothing if the metadata or the annotations are not maps, which
  * validation reports. */

@@ -2,7 +2,6 @@
 #ifndef SHOAL_MODEL_OBJECT_AUTHORS_H
 #define SHOAL_MODEL_OBJECT_AUTHORS_H
 
-#include <stdbool.h>
 #include <string.h>
 
 #include "model/kind.h"

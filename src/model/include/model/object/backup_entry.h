@@ -14,7 +14,6 @@
 #define SHOAL_MODEL_OBJECT_BACKUP_ENTRY_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 #include "base/buf.h"
 #include "base/time.h"

@@ -4,8 +4,6 @@
 #ifndef SHOAL_MODEL_OBJECT_GENERATION_H
 #define SHOAL_MODEL_OBJECT_GENERATION_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 
 /* Returns true if the update starts a new generation, or if either object fails to parse. O(size).

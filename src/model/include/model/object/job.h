@@ -3,7 +3,6 @@
 #define SHOAL_MODEL_OBJECT_JOB_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "model/kube/kubernetes.h"

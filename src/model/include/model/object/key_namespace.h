@@ -2,7 +2,6 @@
 #ifndef SHOAL_MODEL_OBJECT_KEY_NAMESPACE_H
 #define SHOAL_MODEL_OBJECT_KEY_NAMESPACE_H
 
-#include <stdbool.h>
 #include <string.h>
 
 /* Returns true if two keys have the same kind and namespace, or if both are "". */

@@ -4,7 +4,6 @@
 #define SHOAL_MODEL_OBJECT_NAMESPACE_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 #include "base/buf.h"
 

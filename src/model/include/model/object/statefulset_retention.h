@@ -2,8 +2,6 @@
 #ifndef SHOAL_MODEL_OBJECT_STATEFULSET_RETENTION_H
 #define SHOAL_MODEL_OBJECT_STATEFULSET_RETENTION_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 
 /* Returns true if the object is a StatefulSet that has volumeClaimTemplates, and whose policy

@@ -3,7 +3,6 @@
 #ifndef SHOAL_MODEL_OBJECT_VOLUME_COPY_H
 #define SHOAL_MODEL_OBJECT_VOLUME_COPY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The position of a copy that could not be examined. It may be the newest. */

@@ -6,7 +6,6 @@
 #define SHOAL_MODEL_PATCH_MANAGED_FIELDS_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 #include "model/load.h"
 #include "model/schema/schema.h"

@@ -3,8 +3,6 @@
 #ifndef SHOAL_MODEL_POD_SCHEDULING_H
 #define SHOAL_MODEL_POD_SCHEDULING_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 
 #define MODEL_SCHEDULER_DEFAULT "default-scheduler"

@@ -3,8 +3,6 @@
 #ifndef SHOAL_MODEL_POD_SEED_VOLUMES_H
 #define SHOAL_MODEL_POD_SEED_VOLUMES_H
 
-#include <stdbool.h>
-
 #define MODEL_ANNOTATION_SEED_VOLUMES "shoal.dev/seed-volumes"
 
 /* A pod annotation with a JSON object. Each key is a path at which the first container mounts a

@@ -3,7 +3,6 @@
 #define SHOAL_MODEL_POD_STATUS_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

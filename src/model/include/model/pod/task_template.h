@@ -3,8 +3,6 @@
 #ifndef SHOAL_MODEL_POD_TASK_TEMPLATE_H
 #define SHOAL_MODEL_POD_TASK_TEMPLATE_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 
 enum model_task_field {

@@ -5,7 +5,6 @@
 #define SHOAL_MODEL_SCHEMA_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -4,7 +4,6 @@
 #define SHOAL_MODEL_TABLE_COLUMN_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 #include "base/buf.h"
 #include "base/time.h"

@@ -6,7 +6,6 @@
 #ifndef SHOAL_MODEL_UNITS_CRON_H
 #define SHOAL_MODEL_UNITS_CRON_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/error.h"

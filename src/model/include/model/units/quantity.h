@@ -4,7 +4,6 @@
 #ifndef SHOAL_MODEL_UNITS_QUANTITY_H
 #define SHOAL_MODEL_UNITS_QUANTITY_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

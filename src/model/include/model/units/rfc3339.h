@@ -2,7 +2,6 @@
 #ifndef SHOAL_MODEL_UNITS_RFC3339_H
 #define SHOAL_MODEL_UNITS_RFC3339_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Parses an RFC 3339 time in the years 1 to 9999. With `micro`, it must have six fractional digits.

@@ -2,7 +2,6 @@
 #ifndef SHOAL_MODEL_UNITS_TIMESTAMP_H
 #define SHOAL_MODEL_UNITS_TIMESTAMP_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/error.h"

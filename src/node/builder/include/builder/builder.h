@@ -29,7 +29,6 @@
 #define SHOAL_BUILDER_BUILDER_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include "base/error.h"

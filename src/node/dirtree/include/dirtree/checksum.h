@@ -3,7 +3,6 @@
 #define SHOAL_DIRTREE_CHECKSUM_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* A faithful copy has the same sums. They are stored, so changing them makes trees look damaged. */

@@ -11,8 +11,6 @@
 #ifndef SHOAL_DIRTREE_DELTA_H
 #define SHOAL_DIRTREE_DELTA_H
 
-#include <stdbool.h>
-
 #include "base/time.h"
 #include "dirtree/stream.h"
 #include "os/space.h"

@@ -6,7 +6,6 @@
 #define SHOAL_DIRTREE_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -7,7 +7,6 @@
 #define SHOAL_DIRTREE_MIRROR_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/error.h"

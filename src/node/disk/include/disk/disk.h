@@ -6,7 +6,6 @@
 #ifndef SHOAL_DISK_H
 #define SHOAL_DISK_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

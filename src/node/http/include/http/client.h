@@ -11,7 +11,6 @@
 #define SHOAL_HTTP_CLIENT_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

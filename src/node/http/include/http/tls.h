@@ -2,8 +2,6 @@
 #ifndef SHOAL_HTTP_TLS_H
 #define SHOAL_HTTP_TLS_H
 
-#include <stdbool.h>
-
 #include "base/error.h"
 
 struct http_tls;

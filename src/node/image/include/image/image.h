@@ -2,7 +2,6 @@
 #ifndef SHOAL_IMAGE_H
 #define SHOAL_IMAGE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -3,7 +3,6 @@
 #ifndef SHOAL_IMAGE_PACK_H
 #define SHOAL_IMAGE_PACK_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

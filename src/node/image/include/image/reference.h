@@ -4,8 +4,6 @@
 #ifndef SHOAL_IMAGE_REFERENCE_H
 #define SHOAL_IMAGE_REFERENCE_H
 
-#include <stdbool.h>
-
 #include "base/error.h"
 
 /* distribution/reference: a name has at most 255 bytes, a tag 128. */

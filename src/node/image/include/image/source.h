@@ -4,7 +4,6 @@
 #define SHOAL_IMAGE_SOURCE_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

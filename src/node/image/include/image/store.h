@@ -23,7 +23,6 @@
 #define SHOAL_IMAGE_STORE_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

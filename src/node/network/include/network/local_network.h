@@ -4,7 +4,6 @@
 #ifndef SHOAL_NETWORK_LOCAL_NETWORK_H
 #define SHOAL_NETWORK_LOCAL_NETWORK_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,7 +2,6 @@
 #ifndef SHOAL_NETWORK_PATH_PROBE_H
 #define SHOAL_NETWORK_PATH_PROBE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/bytes.h"

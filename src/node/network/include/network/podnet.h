@@ -11,7 +11,6 @@
 #ifndef SHOAL_NETWORK_PODNET_H
 #define SHOAL_NETWORK_PODNET_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

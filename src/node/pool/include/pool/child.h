@@ -4,7 +4,6 @@
 #define SHOAL_POOL_CHILD_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <uv.h>
 
 struct pool_child;

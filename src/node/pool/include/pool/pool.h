@@ -7,7 +7,6 @@
 #ifndef SHOAL_POOL_POOL_H
 #define SHOAL_POOL_POOL_H
 
-#include <stdbool.h>
 #include <uv.h>
 
 enum pool_queue {

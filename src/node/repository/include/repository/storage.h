@@ -15,7 +15,6 @@
 #define SHOAL_REPOSITORY_STORAGE_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -4,7 +4,6 @@
 #ifndef SHOAL_RUNTIME_EXEC_H
 #define SHOAL_RUNTIME_EXEC_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,7 +2,6 @@
 #ifndef SHOAL_RUNTIME_HEALTH_H
 #define SHOAL_RUNTIME_HEALTH_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct runtime;

@@ -3,7 +3,6 @@
 #ifndef SHOAL_RUNTIME_LISTENING_H
 #define SHOAL_RUNTIME_LISTENING_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

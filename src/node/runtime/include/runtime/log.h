@@ -4,7 +4,6 @@
 #ifndef SHOAL_RUNTIME_LOG_H
 #define SHOAL_RUNTIME_LOG_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

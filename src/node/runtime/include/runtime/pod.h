@@ -4,7 +4,6 @@
 #ifndef SHOAL_RUNTIME_POD_H
 #define SHOAL_RUNTIME_POD_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>
@@ -23,18 +22,18 @@
 #define RUNTIME_EPHEMERAL_MAX     8   /* Maximum ephemeral containers per pod. */
 /* The runtime's limits exceed the user-facing ones, to fit the volume, mount and variables that
  * give each pod API access. */
-#define RUNTIME_VOLUMES_MAX       (POD_VOLUMES_MAX + 1)
-#define RUNTIME_MOUNTS_MAX        (POD_MOUNTS_MAX + 1)
-#define RUNTIME_PORTS_MAX         (POD_CONTAINERS_MAX * POD_PORTS_MAX) /* Maximum host ports. */
-#define RUNTIME_ENV_MAX           (POD_ENV_MAX + POD_IMAGE_STRINGS_MAX + 3 + RUNTIME_SERVICE_LINKS_MAX)
-#define RUNTIME_ARGUMENTS_MAX     (2 * POD_ARGUMENTS_MAX + POD_IMAGE_STRINGS_MAX)
-#define RUNTIME_LAYERS_MAX        128
-#define RUNTIME_GROUPS_MAX        (POD_GROUPS_MAX + 1) /* One extra for fsGroup. */
-#define RUNTIME_CAPS_MAX          POD_CAPS_MAX
-#define RUNTIME_HEADERS_MAX       POD_HEADERS_MAX
-#define RUNTIME_DEVICES_MAX       64 /* Limits both the device files and the allocated device names. */
-#define RUNTIME_FILES_MAX         256 /* Maximum host files per container. */
-#define RUNTIME_HOOKS_MAX         128
+#define RUNTIME_VOLUMES_MAX   (POD_VOLUMES_MAX + 1)
+#define RUNTIME_MOUNTS_MAX    (POD_MOUNTS_MAX + 1)
+#define RUNTIME_PORTS_MAX     (POD_CONTAINERS_MAX * POD_PORTS_MAX) /* Maximum host ports. */
+#define RUNTIME_ENV_MAX       (POD_ENV_MAX + POD_IMAGE_STRINGS_MAX + 3 + RUNTIME_SERVICE_LINKS_MAX)
+#define RUNTIME_ARGUMENTS_MAX (2 * POD_ARGUMENTS_MAX + POD_IMAGE_STRINGS_MAX)
+#define RUNTIME_LAYERS_MAX    128
+#define RUNTIME_GROUPS_MAX    (POD_GROUPS_MAX + 1) /* One extra for fsGroup. */
+#define RUNTIME_CAPS_MAX      POD_CAPS_MAX
+#define RUNTIME_HEADERS_MAX   POD_HEADERS_MAX
+#define RUNTIME_DEVICES_MAX   64  /* Limits both the device files and the allocated device names. */
+#define RUNTIME_FILES_MAX     256 /* Maximum host files per container. */
+#define RUNTIME_HOOKS_MAX     128
 #define RUNTIME_HOOK_STRINGS_MAX  256 /* Limits both the arguments and the variables of a hook. */
 #define RUNTIME_PAGE_SIZES_MAX    8   /* Of huge pages. ARM64 has four. */
 #define RUNTIME_RLIMITS_MAX       16

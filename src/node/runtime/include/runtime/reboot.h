@@ -2,8 +2,6 @@
 #ifndef SHOAL_RUNTIME_REBOOT_H
 #define SHOAL_RUNTIME_REBOOT_H
 
-#include <stdbool.h>
-
 struct runtime;
 
 /* Returns true if no shim had run since the host booted when the runtime was opened. */

@@ -3,7 +3,6 @@
 #ifndef SHOAL_RUNTIME_ROOT_H
 #define SHOAL_RUNTIME_ROOT_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 #define FD_PATH_BYTES_MAX 32

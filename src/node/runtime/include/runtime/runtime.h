@@ -9,7 +9,6 @@
 #ifndef SHOAL_RUNTIME_H
 #define SHOAL_RUNTIME_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

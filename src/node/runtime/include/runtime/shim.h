@@ -4,8 +4,6 @@
 #ifndef SHOAL_RUNTIME_SHIM_H
 #define SHOAL_RUNTIME_SHIM_H
 
-#include <stdbool.h>
-
 /* Returns true if this process was started as the shim. Call first in main(), before starting
  * threads, initializing libraries or printing. */
 bool shim_wanted(int argc, char **argv);

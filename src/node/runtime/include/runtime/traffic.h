@@ -2,7 +2,6 @@
 #ifndef SHOAL_RUNTIME_TRAFFIC_H
 #define SHOAL_RUNTIME_TRAFFIC_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct runtime;

@@ -13,8 +13,8 @@ enum tcp_read tcp_response_read(struct tcp_response *response, struct bytes *ret
 
 /* Calls `parse` for one query after the other, until the agent stops the worker. `setup` is
  * aligned, and `result` is zeroed. `parse` must read at least once. */
-_Noreturn void tcp_parser_serve(struct worker_task *task,
-                                void (*parse)(struct bytes setup, struct tcp_response *response,
-                                              void *result));
+[[noreturn]] void tcp_parser_serve(struct worker_task *task,
+                                   void (*parse)(struct bytes setup, struct tcp_response *response,
+                                                 void *result));
 
 #endif

@@ -4,7 +4,6 @@
 #ifndef SHOAL_TLS_AUTHORITY_H
 #define SHOAL_TLS_AUTHORITY_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,7 +2,6 @@
 #ifndef SHOAL_TLS_CERTIFICATE_H
 #define SHOAL_TLS_CERTIFICATE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -3,8 +3,6 @@
 #ifndef SHOAL_TLS_SESSION_H
 #define SHOAL_TLS_SESSION_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 
 struct tls_session;

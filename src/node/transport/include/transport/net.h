@@ -5,7 +5,6 @@
 #ifndef SHOAL_TRANSPORT_NET_H
 #define SHOAL_TRANSPORT_NET_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <uv.h>

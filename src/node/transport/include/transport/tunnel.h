@@ -7,7 +7,6 @@
 #ifndef SHOAL_TRANSPORT_TUNNEL_H
 #define SHOAL_TRANSPORT_TUNNEL_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

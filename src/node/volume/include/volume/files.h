@@ -5,7 +5,6 @@
 
 #include <jansson.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 
 #include "base/error.h"
 

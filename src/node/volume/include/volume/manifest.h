@@ -3,7 +3,6 @@
 #ifndef SHOAL_VOLUME_MANIFEST_H
 #define SHOAL_VOLUME_MANIFEST_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

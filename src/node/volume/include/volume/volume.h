@@ -20,7 +20,6 @@
 #define SHOAL_VOLUME_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

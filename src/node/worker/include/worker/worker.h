@@ -8,7 +8,6 @@
 #define SHOAL_WORKER_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 
