@@ -30,11 +30,11 @@ YAML
     compose_run one up
     expect_equal "up" 'once worker' "$(compose_run one ps --format '{{.Service}}' | sort | xargs)"
 
-    before=$(compose_pod once)
+    before=$(compose_run one ps -q once)
     sed -i 's/until .* done;/echo broken;/' "$MACHINES_DIR/shared/one/compose.yaml"
     expect_fail 1 compose_run one up
     expect_match "a broken version" 'exited with code 3, and is not restarted.*broken' "$output"
-    expect_soon_equal 10 "the earlier version" "$before" compose_pod once
+    expect_soon_equal 10 "the earlier version" "$before" compose_run one ps -q once
 }
 
 case_a_job_stops_before_its_service_becomes_a_deployment() {

@@ -270,7 +270,7 @@ START_TEST(orphaned_pods_keep_their_claims_under_other_templates)
     delete_as(STATEFULSET, true);
     put(STATEFULSET, APPS("StatefulSet", THREE CLAIMS("2Mi"), "a:1"));
     EXPECT_PODS(3, 3);
-    ck_assert_mem_eq(get(claim).uid, uid, sizeof(uid));
+    ck_assert(memcmp(get(claim).uid, uid, sizeof(uid)) == 0);
     ck_assert(model_is_owned_by(get(claim).body, get(STATEFULSET).uid));
     ck_assert_int_eq(status_of(STATEFULSET, "updatedReplicas"), 3);
 }

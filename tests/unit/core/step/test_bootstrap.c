@@ -64,7 +64,7 @@ START_TEST(new_nodes_wait_for_a_synchronized_peer)
         ck_assert_int_eq(write_at(i, KEY), ERROR_NONE);
         ck_assert_uint_eq(problems_of(i), i == 2);
     }
-    ck_assert_str_ne(core_problem(c.peers[2].core, "LinkDegraded").message, "");
+    ck_assert_int_ne(core_problem(c.peers[2].core, "LinkDegraded").message[0], '\0');
 }
 END_TEST
 

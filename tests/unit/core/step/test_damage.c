@@ -94,7 +94,7 @@ START_TEST(a_node_that_has_lost_the_roster_has_no_majority)
     }
     ck_assert_int_eq(write_object(0), ERROR_NONE);
     ck_assert_int_eq(call(0, CORE_REGISTER_WRITE, "counter", "x"), ERROR_NONE);
-    ck_assert_str_eq(core_problem(c.peers[0].core, "VotesLost").message, "");
+    ck_assert_int_eq(core_problem(c.peers[0].core, "VotesLost").message[0], '\0');
 }
 END_TEST
 
@@ -116,7 +116,7 @@ START_TEST(one_takeover_replaces_a_damaged_voter_and_one_that_is_gone)
     for (size_t peer = 0; peer < 2; peer++)
         ck_assert_int_eq(call(peer, CORE_REGISTER_WRITE, "counter", "x"), ERROR_NONE);
     ck_assert_int_eq(write_object(0), ERROR_NONE);
-    ck_assert_str_eq(core_problem(c.peers[0].core, "VotesLost").message, "");
+    ck_assert_int_eq(core_problem(c.peers[0].core, "VotesLost").message[0], '\0');
 }
 END_TEST
 

@@ -167,7 +167,8 @@ START_TEST(a_pod_that_had_gates_does_not_run_again)
     write_body(key, buf_text(&body));
     ck_assert(model_pod_mirror_read(stored_pod().body, &mirror) && mirror.node != 0);
     expect_gone_after_reboots(mirror.pod_uid);
-    ck_assert_mem_ne(stored_pod().uid, mirror.pod_uid, sizeof(mirror.pod_uid)); /* It has gates. */
+    /* It has gates. */
+    ck_assert(memcmp(stored_pod().uid, mirror.pod_uid, sizeof(mirror.pod_uid)) != 0);
 }
 END_TEST
 

@@ -185,7 +185,7 @@ START_TEST(a_mirror_starts_nothing_and_its_deletion_replaces_the_pod)
     settle();
     store_mirror();
     settle();
-    ck_assert_mem_eq(get(chosen.key).uid, chosen.as_owner.uid, 16);
+    ck_assert(memcmp(get(chosen.key).uid, chosen.as_owner.uid, 16) == 0);
     EXPECT_PODS(3, 3);
     delete_as(chosen.key, false, false);
     settle();
