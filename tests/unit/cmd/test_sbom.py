@@ -44,7 +44,8 @@ class Sbom(unittest.TestCase):
         files = {Path(archive or start_file).resolve() for archive, start_file in names}
         packages = owners(files)
         self.assertGreater(len(files), 20)
-        self.assertEqual(files, packages.keys())
+        unowned = {file.name for file in files - packages.keys()}  # The compiler need not be Debian's.
+        self.assertLessEqual(unowned, {"libgcc.a", "libgcc_eh.a"} if "libgcc" in versions_in_sbom(BINARY) else set())
         self.assertLessEqual({package.split()[0] for package in packages.values()}, versions_in_sbom(BINARY).keys())
 
     def test_it_has_every_library_of_the_dashboard(self):
