@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "csi/csi.h"
 #include "device/plugins.h"
+#include "network/ports.h"
 #include "runtime/purge.h"
 #include "src/agent/network/pod_network.h"
 #include "src/agent/pods/secret_dir.h"
@@ -29,6 +30,8 @@ int agent_clean_host(const char *data_dir, const char *run_dir, const char *cgro
     device_plugins_purge(DEVICE_PLUGINS_DIR);
     secret_dir_remove(run_dir);
     TEXT_FORMAT(path, "%s/shoal.sock", run_dir);
+    (void)unlink(path);
+    TEXT_FORMAT(path, "%s/" PODNET_PUBLISHED_PORTS_FILE, run_dir);
     (void)unlink(path);
     (void)rmdir(run_dir); /* Fails if the directory holds unrelated files. */
     return 0;
