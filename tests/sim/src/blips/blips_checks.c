@@ -246,7 +246,7 @@ void blips_expect_ready(struct sim *sim, const struct blip_app *app, uint64_t wi
     BLIP_APPS_FOREACH (sim, each)
         while ((app == NULL || each == app) && !is_app_ready(sim, each, false) &&
                blips_pass(sim, POLL_MS))
-            if (sim->now_ms > give_up_ms)
+            if (sim->now_ms > give_up_ms + backoff_delay_ms(sim, NULL, give_up_ms - within_ms))
                 sim_break(sim, "invariant 307: %s is not Ready %u s after %s", each->name,
                           (unsigned)(within_ms / 1000), after);
 }

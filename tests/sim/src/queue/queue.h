@@ -45,6 +45,7 @@ struct sim_queue {
     uint32_t idle_s[QUEUE_NODES_MAX]; /* How long each node has had idle units without a reason. */
     uint64_t changed_ms;              /* When a pod was last assigned, started, stopped or ended. */
     uint64_t progress_ms;             /* When a pod up to `last_work` last started. */
+    uint64_t regrouped_ms;            /* When a gang that has run last took a slot again, or 0. */
     json_t *assigned;                 /* Its keys are the UIDs of the pods that had a node. */
     /* When each agent last had an effect, and when it last had a reason to feel cut off. */
     uint64_t active_ms[QUEUE_NODES_MAX], isolated_ms[QUEUE_NODES_MAX];

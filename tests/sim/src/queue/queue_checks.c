@@ -236,6 +236,8 @@ static void note_assignment(struct sim *sim, const struct sim_node *node,
         (workload->rank_nodes[pod->slot.ordinal] >> node->index & 1) == 0 &&
         !needs_victims(sim, node, workload))
         check_order(sim, node, workload);
+    if (workload->rank_nodes[pod->slot.ordinal] != 0)
+        queue->regrouped_ms = sim->now_ms;
     workload->assigned_slots |= 1u << pod->slot.ordinal;
     queue->idle_s[node->index] = 0;
 }

@@ -16,6 +16,8 @@
 /* A Job may wait for the pods of its namespace to end, then for the reservations of the others,
  * and then for its own. */
 #define STARVED_MS (5 * RUN_MS_MAX)
+/* A gang that has lost a rank keeps the places of the others (proto/placement.md 17). */
+#define GANG_KEEPS_MS 120000
 /* A Job that has lost a pod may also back off, or wait for that pod's node. */
 #define STUCK_MS (STARVED_MS + SIM_BACK_OFF_MS_MAX)
 /* All work ends in this time, even if it runs one pod after the other. */
@@ -247,7 +249,9 @@ static void outlast_fillers(struct sim *sim)
                           "invariant 264: %s waits, and only later fillers have started for %u s",
                           job->key, (unsigned)(stalled_ms / 1000));
         }
-        waits_since_ms = waits ? waits_since_ms : sim->now_ms;
+        const bool gang_keeps =
+            sim->queue->regrouped_ms != 0 && sim->now_ms < sim->queue->regrouped_ms + GANG_KEEPS_MS;
+        waits_since_ms = waits && !gang_keeps ? waits_since_ms : sim->now_ms;
         if (waits && !sim->result->broken)
             submit_fillers(sim, view, priority, largest_tenant(sim, view));
     }
