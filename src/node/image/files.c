@@ -19,11 +19,16 @@ int files_open_beneath(int dir_fd, const char *path, int flags, mode_t mode)
         .mode = (flags & O_CREAT) != 0 ? mode : 0,
         .resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS | RESOLVE_NO_MAGICLINKS | RESOLVE_NO_XDEV,
     };
+    /* The event loop reads here too, and must not wait for the journal to record an access time. */
+    if ((flags & O_PATH) == 0)
+        how.flags |= O_NOATIME;
     /* Retry on EAGAIN, which means that a rename raced with path resolution (openat2(2)). */
     long fd = -1;
     for (int attempt = 0; attempt < 64; attempt++) {
         fd = syscall(SYS_openat2, dir_fd, path, &how, sizeof(how));
-        if (fd >= 0 || (errno != EAGAIN && errno != EINTR))
+        if (fd < 0 && errno == EPERM && (how.flags & O_NOATIME) != 0) /* It has another owner. */
+            how.flags &= ~(uint64_t)O_NOATIME;
+        else if (fd >= 0 || (errno != EAGAIN && errno != EINTR))
             break;
     }
     return (int)fd;

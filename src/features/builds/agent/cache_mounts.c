@@ -13,6 +13,7 @@
 #include "builder/builder.h"
 #include "dirtree/dirtree.h"
 #include "model/kube/kubernetes.h"
+#include "os/file.h"
 #include "os/space.h"
 #include "runtime/runtime.h"
 #include "src/agent/agent_internal.h"
@@ -86,9 +87,12 @@ void cache_mounts_expire(struct agent *agent)
 {
     char path[PATH_MAX];
     TEXT_FORMAT(path, "%s/build/cache", agent->options->data_dir);
-    DIR *directory = opendir(path);
-    if (directory == NULL)
+    const int fd = open(path, O_RDONLY | O_DIRECTORY | O_NOATIME | O_CLOEXEC); /* See os/file.c. */
+    DIR *directory = fd < 0 ? NULL : fdopendir(fd);
+    if (directory == NULL) {
+        fd_close(fd);
         return;
+    }
     for (const struct dirent *entry = NULL; (entry = readdir(directory)) != NULL;)
         if (entry->d_name[0] != '.' && !is_wanted(agent, dirfd(directory), entry->d_name))
             (void)runtime_discard(agent->runtime, dirfd(directory), entry->d_name);

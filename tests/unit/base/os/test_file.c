@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/text.h"
@@ -79,6 +80,21 @@ START_TEST(a_write_error_survives_the_close)
 }
 END_TEST
 
+START_TEST(a_read_leaves_the_access_time_alone)
+{
+    char text[8];
+    struct stat status;
+    buf_auto_t out = BUF_INIT;
+    create_file(1);
+    ck_assert_int_eq(
+        utimensat(AT_FDCWD, path, (struct timespec[]){{.tv_sec = 1}, {.tv_sec = 2}}, 0), 0);
+    ck_assert_int_eq(file_read(AT_FDCWD, path, 0, LIMIT_BYTES, &out, &ERROR_INIT), 0);
+    ck_assert_int_eq(file_read_string(AT_FDCWD, path, text, sizeof(text)), 1);
+    ck_assert_int_eq(stat(path, &status), 0);
+    ck_assert_int_eq(status.st_atim.tv_sec, 1);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("base/os/file");
@@ -88,6 +104,7 @@ int main(void)
     tcase_add_test(tests, only_a_missing_file_is_optional);
     tcase_add_test(tests, a_string_is_always_terminated);
     tcase_add_test(tests, a_write_error_survives_the_close);
+    tcase_add_test(tests, a_read_leaves_the_access_time_alone);
     suite_add_tcase(suite, tests);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
