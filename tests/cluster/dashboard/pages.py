@@ -51,11 +51,11 @@ def shows_what_the_cli_shows(browser):
 
 def filters_by_namespace(browser):
     visit(browser, "", "storefront")
-    Select(browser.find_element("tag name", "select")).select_by_value("default")
+    Select(browser.find_element("tag name", "select")).select_by_visible_text("default")
     await_text(browser, " in default")
     await_loaded(browser)
     check("site" in text(browser) and "storefront" not in text(browser), "the filter shows another namespace")
-    Select(browser.find_element("tag name", "select")).select_by_value("")
+    Select(browser.find_element("tag name", "select")).select_by_visible_text("All namespaces")
 
 
 def finds_a_project_and_its_objects(browser):

@@ -169,7 +169,7 @@ def main():
         log_in_as_root(browser)
         visit(browser, "services", "kube-dns")
         check(not texts(browser, ".status.bad"), "a healthy cluster has a red Service")
-        Select(browser.find_element("tag name", "select")).select_by_value(NAMESPACE)
+        Select(browser.find_element("tag name", "select")).select_by_visible_text(NAMESPACE)
         shows_the_logs_of_a_replaced_pod(browser, repairs_a_crash_loop(browser))
         for step in (repairs_an_oom_kill, repairs_a_bad_image, repairs_an_unschedulable_pod, repairs_a_node_selector_by_editing_a_node,
                      detects_a_conflict, edits_a_secret_as_text, a_starting_pod_is_not_red):

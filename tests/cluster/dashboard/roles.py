@@ -102,7 +102,7 @@ def bindings_decide_the_namespaces(browser):
     log_in(browser, re.search(r'"token": ?"(.*?)"', reply)[1])
     visit(browser, "workload/Deployment/default/site", "Revisions")
     check(texts(browser, ".filter option") == ["default", "shop"] and not texts(browser, "main button"), "the bindings are not reflected")
-    Select(browser.find_element("tag name", "select")).select_by_value("shop")
+    Select(browser.find_element("tag name", "select")).select_by_visible_text("shop")
     visit(browser, "workload/Deployment/shop/storefront", "Restart")
     status = browser.execute_async_script(FETCH, "GET", SHOP + "/services/storefront/proxy/", None)
     check(status == 401, f"a session has reached a pod's content: {status}")
