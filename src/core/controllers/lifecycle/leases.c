@@ -37,11 +37,9 @@
 /* A lease grows with its pod's age in steps, because each one is a write on the voters' disks. */
 #define GROWTH_MS 30000
 
-uint32_t lease_length_ms(const struct reconcile_context *ctx, const struct control_pod *pod)
+static uint32_t length_of(const struct reconcile_context *ctx, const struct control_pod *pod,
+                          const struct wire_assignment *assignment)
 {
-    const struct wire_assignment *assignment = pod_assignment(ctx, pod);
-    if (assignment == NULL)
-        return LEASE_MS_MIN;
     const wall_ms_t now_wall_ms = ctx->view->now.wall_ms;
     const uint64_t age_ms = now_wall_ms - min_u64(assignment->created_wall_ms, now_wall_ms);
     const uint64_t wait_ms = silence_wait_ms((struct silence_cost){
@@ -50,6 +48,12 @@ uint32_t lease_length_ms(const struct reconcile_context *ctx, const struct contr
             pod_toleration_s(pod->workload, assignment->template_hash, assignment->mutation),
         .age_ms = age_ms - age_ms % GROWTH_MS});
     return (uint32_t)min_u64(max_u64(wait_ms, LEASE_MS_MIN), LEASE_MS_MAX);
+}
+
+uint32_t lease_length_ms(const struct reconcile_context *ctx, const struct control_pod *pod)
+{
+    const struct wire_assignment *assignment = pod_assignment(ctx, pod);
+    return assignment != NULL ? length_of(ctx, pod, assignment) : LEASE_MS_MIN;
 }
 
 static boot_ms_t until_of(const struct control_pod *pod)
@@ -108,7 +112,7 @@ void lease_adopt(const struct reconcile_context *ctx, struct control_pod *pod,
     if (pod->lease != NULL || !was_leased(ctx, pod->workload, assignment))
         return;
     leases_new(ctx, pod->workload, pod, assignment);
-    pod->lease->until_boot_ms = ctx->view->now.boot_ms + lease_length_ms(ctx, pod);
+    pod->lease->until_boot_ms = ctx->view->now.boot_ms + length_of(ctx, pod, assignment);
     pod->lease->is_assumed = true;
     if (pod->run_lease != NULL) {
         pod->run_lease->until_boot_ms = pod->lease->until_boot_ms;
