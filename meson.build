@@ -15,7 +15,7 @@ assert(is_linux or client_only, 'The agent runs only on Linux: pass -Dclient_onl
 # The cross compilers for ARM64 and macOS are a few releases behind. See docs/development/dependencies.md.
 compiler_versions = meson.is_cross_build() ? {'gcc': '15', 'clang': '20'} : {'gcc': '16', 'clang': '22'}
 assert(cc.version().version_compare('>=' + compiler_versions.get(cc.get_id(), '0')),
-  'Shoal needs GCC @0@ or clang @1@, but the compiler is @2@ @3@: set CC, or run scripts/deps'.format(
+  'Shoal needs GCC @0@ or clang @1@, but the compiler is @2@ @3@: set CC. scripts/deps can install one'.format(
     compiler_versions['gcc'], compiler_versions['clang'], cc.get_id(), cc.version()))
 
 add_project_arguments(cc.get_supported_arguments([

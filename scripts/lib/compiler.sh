@@ -15,4 +15,5 @@ compiler_install() {
             install -D /dev/stdin "$SHOAL_COMPILER_DIR/$name"
     done
     ln -sf -- "$prefix/bin/$cpu-conda-linux-gnu-gcov" "$SHOAL_COMPILER_DIR/gcov"
+    say "The scripts now use it. To run Meson yourself, set CC=$SHOAL_COMPILER_DIR/cc"
 }

@@ -62,7 +62,8 @@ _cross_file() {
     cat <<MESON
 [binaries]
 # Without these, the compiler prefers the C library of its own toolchain, which gets no security updates.
-c = ['$tools-gcc', '--sysroot=$root', '-B$root/usr/lib/$cpu-linux-gnu', '-idirafter', '$root/usr/include/$cpu-linux-gnu']
+c = ['$tools-gcc', '--sysroot=$root', '-B$root/usr/lib/$cpu-linux-gnu', '-B$root/lib/$cpu-linux-gnu',
+     '-idirafter', '$root/usr/include/$cpu-linux-gnu']
 ar = '$tools-ar'
 strip = '$tools-strip'
 pkgconfig = 'pkg-config'
