@@ -59,6 +59,8 @@ _cross_file() {
     root=$(_cross_root "$1")
     tools=$SHOAL_CACHE/gcc-$1/bin/$cpu-conda-linux-gnu
     packages_conda "$SHOAL_CACHE/gcc-$1" "gcc_impl_linux-${cpu/x86_64/64}>=15" >&2
+    # conda-forge's specs add a run-time search path to every link, and a static PIE that has one crashes before main().
+    rm -f -- "$SHOAL_CACHE/gcc-$1"/lib/gcc/*/*/specs
     cat <<MESON
 [binaries]
 # Without these, the compiler prefers the C library of its own toolchain, which gets no security updates.
