@@ -7,6 +7,7 @@
 
 #include "base/array.h"
 #include "base/hash.h"
+#include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
@@ -25,6 +26,9 @@ struct sim_phases {
     uint32_t ticks_count;
     json_t *seen;   /* The last phase of each UID. */
     json_t *exempt; /* The UIDs of pods whose nodes have lost writes. */
+    /* The node's index for each UID whose phase has changed since that node last had all its
+     * writes on disk. Such a pod may have no container left when the agent is killed. */
+    json_t *unsaved;
 };
 
 /* Returns -1 for a phase that no pod may have. */
@@ -73,7 +77,28 @@ static void see(struct sim *sim, const char *how, const json_t *pod)
     if (json_object_get(phases->exempt, uid) == NULL && !may_follow(sim, known, pod))
         sim_break(sim, "invariant 182: %s from m%u shows pod %s as \"%s\" after \"%s\"", how,
                   phases->informer.node->index, field_text(pod, "metadata.name"), phase, known);
+    const char *name = field_text(pod, "spec.nodeName");
+    if (!string_equal(phase, known) && name[0] != '\0')
+        json_object_set_new(phases->unsaved, uid, json_integer(strtol(name + 1, NULL, 10)));
     json_object_set_new(phases->seen, uid, json_string(phase));
+}
+
+static bool has_unsaved_writes(const struct sim_node *node)
+{
+    return node->persisted_sequence < node->requested_sequence;
+}
+
+static void forget_saved(struct sim *sim)
+{
+    const char *uid = NULL;
+    json_t *index = NULL;
+    void *next = NULL;
+    json_object_foreach_safe(sim->phases->unsaved, next, uid, index)
+    {
+        const json_int_t at = json_integer_value(index);
+        if (at >= sim->options.nodes || !has_unsaved_writes(&sim->nodes[at]))
+            json_object_del(sim->phases->unsaved, uid);
+    }
 }
 
 static void see_event(struct informer *informer, const struct informer_event *event)
@@ -119,6 +144,7 @@ void phases_tick(struct sim *sim)
     {
         see(sim, "a list", pod);
     }
+    forget_saved(sim);
     schedule_tick(sim);
 }
 
@@ -138,9 +164,12 @@ void phases_agent_killed(struct sim *sim, struct sim_node *node)
         informer_reset(&phases->informer);
         json_object_clear(phases->seen);
     }
-    for (struct sim_pod *pod = sim_pods_first(node);
-         pod != NULL && node->persisted_sequence < node->requested_sequence;
-         pod = sim_pods_next(pod)) {
+    if (!has_unsaved_writes(node))
+        return;
+    JSON_OBJECT_FOREACH (uid, index, phases->unsaved)
+        if (json_integer_value(index) == node->index)
+            json_object_set_new(phases->exempt, uid, json_true());
+    for (struct sim_pod *pod = sim_pods_first(node); pod != NULL; pod = sim_pods_next(pod)) {
         exempt(phases, pod->uid);
         exempt(phases, pod->slot.workload_uid);
     }
@@ -154,6 +183,7 @@ void phases_start(struct sim *sim)
     prng_seed(&phases->prng, hash64_pair(sim->options.seed, 182));
     phases->seen = json_object();
     phases->exempt = json_object();
+    phases->unsaved = json_object();
     phases->informer =
         (struct informer){.sim = sim,
                           .prng = &phases->prng,
@@ -173,6 +203,7 @@ void phases_stop(struct sim *sim)
     informer_reset(&phases->informer);
     json_decref(phases->seen);
     json_decref(phases->exempt);
+    json_decref(phases->unsaved);
     mem_free(phases);
     sim->phases = NULL;
 }
