@@ -6,8 +6,8 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "tests/sim/src/causes/backoff.h"
+#include "tests/sim/src/checks/eligibility.h"
 #include "tests/sim/src/checks/successors.h"
-#include "tests/sim/src/sim_internal.h"
 
 /* The time to detect a death and to replace its pods, apart from a backoff. */
 #define REPLACE_MS_MAX 20000
@@ -163,13 +163,23 @@ static void expect_return(struct sim *sim, const struct placements *before, uint
     mem_free(after.items);
 }
 
+/* Placement avoids a node that was often absent during the faults, for up to two minutes
+ * (docs/adr/0306). The checks that follow make no exception for a node that is avoided longer. */
+static bool await_end_of_flapping(struct sim *sim)
+{
+    for (uint32_t i = 0; i < sim->options.nodes; i++)
+        if (sim->nodes[i].core != NULL && sim_node_record(&sim->nodes[i])->flapping)
+            return sim_run_until(sim, sim->now_ms + 120000);
+    return true;
+}
+
 void check_one_death(struct sim *sim)
 {
     uint32_t victim = (uint32_t)prng_below(&sim->prng, sim->options.nodes);
     uint64_t dead = sim->nodes[victim].node_id;
     struct placements before = {.items = NULL};
     struct placements healed = {.items = NULL};
-    if (sim->options.nodes < 3)
+    if (sim->options.nodes < 3 || !await_end_of_flapping(sim))
         return;
     /* Wait for rebalancing onto nodes that returned during the faults. */
     if (!sim_run_until(sim, sim->now_ms + 40000) || !sim_await_quiet(sim, "before a node dies"))
