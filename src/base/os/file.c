@@ -5,24 +5,14 @@
 #include <string.h>
 #include <unistd.h>
 
-/* An update of the access time is a write. On a busy disk, it waits seconds for the journal, which
- * the event loop cannot afford. Only the file's owner and root may leave it out. */
-static int open_for_reading(int dir_fd, const char *path, int flags)
-{
-#ifdef O_NOATIME
-    const int fd = openat(dir_fd, path, O_RDONLY | O_CLOEXEC | O_NOATIME | flags);
-    if (fd >= 0 || errno != EPERM)
-        return fd;
-#endif
-    return openat(dir_fd, path, O_RDONLY | O_CLOEXEC | flags);
-}
+#include "os/platform.h"
 
 int file_read(int dir_fd, const char *path, int flags, size_t limit_bytes, struct buf *out,
               struct error *error)
 {
     uint8_t chunk[16384];
     ssize_t count = sizeof(chunk);
-    int fd = open_for_reading(dir_fd, path, flags);
+    int fd = file_open_for_reading(dir_fd, path, flags);
     while (fd >= 0 && count == sizeof(chunk) && out->size_bytes <= limit_bytes && !out->overflowed)
         if ((count = fd_read_full(fd, chunk, sizeof(chunk))) > 0)
             buf_append(out, chunk, (size_t)count);
@@ -43,7 +33,7 @@ int file_read_optional(const char *path, size_t limit_bytes, struct buf *out, st
 
 ssize_t file_read_string(int dir_fd, const char *path, char *ret_string, size_t size_bytes)
 {
-    fd_auto_t fd = open_for_reading(dir_fd, path, O_NONBLOCK);
+    fd_auto_t fd = file_open_for_reading(dir_fd, path, O_NONBLOCK);
     ssize_t count = fd < 0 ? -1 : read(fd, ret_string, size_bytes - 1);
     ret_string[count > 0 ? count : 0] = '\0';
     return count;

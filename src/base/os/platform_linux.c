@@ -1,6 +1,7 @@
 /* Implements os/platform.h for Linux. Clients on other systems use platform_posix.c. */
 #include "os/platform.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -30,6 +31,14 @@ void socket_keep_alive(int fd, int idle_s, int interval_s, int probes_count)
 int pipe_open(int ret_fds[static 2])
 {
     return pipe2(ret_fds, O_CLOEXEC);
+}
+
+int file_open_for_reading(int dir_fd, const char *path, int flags)
+{
+    const int fd = openat(dir_fd, path, O_RDONLY | O_CLOEXEC | O_NOATIME | flags);
+    if (fd >= 0 || errno != EPERM) /* Only the file's owner and root may use O_NOATIME. */
+        return fd;
+    return openat(dir_fd, path, O_RDONLY | O_CLOEXEC | flags);
 }
 
 int file_open_temporary(const char *directory)

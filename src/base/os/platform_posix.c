@@ -49,6 +49,11 @@ int pipe_open(int ret_fds[static 2])
     return 0;
 }
 
+int file_open_for_reading(int dir_fd, const char *path, int flags)
+{
+    return openat(dir_fd, path, O_RDONLY | O_CLOEXEC | flags);
+}
+
 int file_open_temporary(const char *directory)
 {
     char path[PATH_MAX];

@@ -87,7 +87,8 @@ void cache_mounts_expire(struct agent *agent)
 {
     char path[PATH_MAX];
     TEXT_FORMAT(path, "%s/build/cache", agent->options->data_dir);
-    const int fd = open(path, O_RDONLY | O_DIRECTORY | O_NOATIME | O_CLOEXEC); /* See os/file.c. */
+    const int fd =
+        open(path, O_RDONLY | O_DIRECTORY | O_NOATIME | O_CLOEXEC); /* See os/platform.h. */
     DIR *directory = fd < 0 ? NULL : fdopendir(fd);
     if (directory == NULL) {
         fd_close(fd);

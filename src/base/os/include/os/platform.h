@@ -16,6 +16,9 @@ void socket_keep_alive(int fd, int idle_s, int interval_s, int probes_count);
 /* Like pipe(2). */
 int pipe_open(int ret_fds[static 2]);
 
+/* Like openat(2) with O_RDONLY, but leaves the access time alone if the system can. Updating it is
+ * a write, which on a busy disk waits seconds for the journal and would stall an event loop. */
+int file_open_for_reading(int dir_fd, const char *path, int flags);
 /* Creates a file without a name in `directory`, for reading and writing. */
 int file_open_temporary(const char *directory);
 /* Like file_open_temporary(), but in memory if the system can, and otherwise in $TMPDIR. */
