@@ -89,16 +89,3 @@ ssize_t fd_read_full(int fd, void *ret_data, size_t size_bytes)
     }
     return (ssize_t)done_bytes;
 }
-
-void fd_close(int fd)
-{
-    int errnum = errno;
-    if (fd >= 0)
-        close(fd);
-    errno = errnum;
-}
-
-void fd_close_at(const int *fd)
-{
-    fd_close(*fd);
-}
