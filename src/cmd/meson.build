@@ -34,6 +34,7 @@ cmd_lib = static_library('cmd', files(
     'installation.c',
     'local/cluster.c',
     'local/commands.c',
+    'local/datagram_relay.c',
     'local/forwarder.c',
     'local/loopback.c',
     'local/node.c',

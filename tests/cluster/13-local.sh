@@ -201,19 +201,24 @@ x-server: &server {image: 'shoal.example/busybox:1', command: httpd -f -p 80 -h 
 services:
   web: {<<: *server, ports: ['800:80', '8080:80', '7002:80']}
   db: {<<: *server, ports: ['127.0.0.1:7001:80']}
+  echo: {<<: *server, command: 'socat UDP-RECVFROM:7,fork PIPE', ports: ['800:7/udp'],
+    volumes: ['/usr:/usr:ro', '/usr/lib:/lib:ro', '${LOADER}:/lib64:ro']}
 YAML
+    echo "LOADER=$(realpath -qe /usr/lib64 || echo /usr/lib)" >"${file%/*}/.env"
     output=$(_alice shoal up -n default -f "$file")
+    expect_match "the URL for UDP" 'udp://localhost:800' "$output"
     expect_match "the URLs" 'http://localhost:800.*http://10.213.0.1.:7002' "$output"
     expect_match "the notes" '8080 of localhost no longer leads to Ingresses.*7002 of localhost is in use' "$output"
     _name_at() { _alice curl -sS -m 3 "http://localhost:$1/hostname"; }
     expect_equal "the ports" 'web web db' "$(for port in 800 8080 7001; do _name_at $port; done | xargs)"
     expect_match "the machine's own program" alice "$(_alice curl -sS -m 3 http://localhost:7002/passwd)"
+    expect_soon_equal 10 "a UDP port" ping _alice sh -c 'echo ping | socat -t 1 - UDP:127.0.0.1:800'
     ! machine_exec m2 curl -s -m 1 http://m1:800/ || fail "a neighbor reaches the port"
     _sudo_local power-off node-1
     expect_equal "without a node" 'web web web web' "$(for _ in 1 2 3 4; do _name_at 800; done | xargs)"
     _sudo_local up
     _alice shoal down -n default -f "$file"
-    expect_soon_equal 10 "the ports after down" "" machine_exec m1 ss -Hltn '( sport = 800 or sport = 7001 )'
+    expect_soon_equal 10 "the ports after down" "" machine_exec m1 ss -Hltun '( sport = 800 or sport = 7001 )'
     _sudo_local down --yes
     expect_equal "processes" "" "$(shoal_processes m1)"
 }

@@ -192,25 +192,26 @@ static json_t *read_local_ports(const json_t *nodes)
 bool reach_is_on_localhost(const json_t *nodes, const struct compose_endpoint *endpoint,
                            struct buf *tips)
 {
-    char key[8];
-    if (endpoint->host != NULL || endpoint->udp || local_ingress_port(nodes, false) == 0)
+    char key[16];
+    if (endpoint->host != NULL || local_ingress_port(nodes, false) == 0)
         return false;
     json_auto_t *ports = read_local_ports(nodes);
-    TEXT_FORMAT(key, "%u", endpoint->port);
+    TEXT_FORMAT(key, MODEL_LOCAL_PORT_KEY_FORMAT, endpoint->port, endpoint->udp ? "udp" : "tcp");
     const json_t *is_open = json_object_get(ports, key);
     if (!json_is_false(is_open))
         return is_open != NULL;
     const bool is_https = endpoint->port == local_ingress_port(nodes, true);
-    if (!is_https && endpoint->port != local_ingress_port(nodes, false)) {
-        buf_printf(tips, "Port %s of localhost is in use by another program.\n", key);
+    if (endpoint->udp || (!is_https && endpoint->port != local_ingress_port(nodes, false))) {
+        buf_printf(tips, "%s %u of localhost is in use by another program.\n",
+                   endpoint->udp ? "UDP port" : "Port", endpoint->port);
         return false;
     }
     /* The forwarder prefers a published port to Ingresses, but cannot reach a node's 127.0.0.1. */
     buf_printf(
         tips,
-        "Port %s of localhost %s Ingresses. To move those, run: sudo shoal local up --%s-port "
+        "Port %u of localhost %s Ingresses. To move those, run: sudo shoal local up --%s-port "
         "PORT\n",
-        key, endpoint->address == NULL ? "no longer leads to" : "belongs to",
+        endpoint->port, endpoint->address == NULL ? "no longer leads to" : "belongs to",
         is_https ? "https" : "http");
     return endpoint->address == NULL;
 }

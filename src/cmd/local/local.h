@@ -101,6 +101,12 @@ void local_relay(int client_fd, int server_fd, int cancel_fd);
 /* Returns a connected socket, or -1. `interface` is the zone of a link-local address, or "". */
 int local_connect(struct address address, const char *interface, int type);
 
+/* ---- datagram_relay.c */
+#define LOCAL_FLOWS_MAX 256 /* The clients of one UDP port whose responses are relayed. */
+
+/* Relays between the clients of a UDP socket and `server`, until `cancel_fd` becomes readable. */
+void local_relay_datagrams(int listener_fd, struct address server, int cancel_fd);
+
 /* ---- loopback.c */
 /* Finds the ports of the proxies in the environment, and of the registries in the file, that are on
  * the host's localhost. `hosts_path` is the file that may give localhost other names. */
@@ -114,11 +120,14 @@ void local_loopback_start(int listener_fd, int host_netns_fd);
 /* ---- publisher.c */
 #define LOCAL_PUBLISHED_MAX 512 /* Each takes one of 1,024 descriptors. */
 
+struct local_published_port {
+    uint32_t ip; /* The address in the node that leads to the port. */
+    uint16_t port;
+    bool is_udp;
+};
+
 struct local_published {
-    struct {
-        uint32_t ip; /* The address in the node that leads to the port. */
-        uint16_t port;
-    } items[LOCAL_PUBLISHED_MAX];
+    struct local_published_port items[LOCAL_PUBLISHED_MAX];
     size_t count;
 };
 

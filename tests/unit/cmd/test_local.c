@@ -1,11 +1,14 @@
 /* Tests the parts of `shoal local` that need no root. tests/cluster/13-local.sh runs a cluster. */
 #include <check.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "os/file.h"
+#include "os/sockaddr.h"
 #include "src/cmd/local/local.h"
 
 static bool routes_ten(const struct address *subnet, uint8_t prefix_bits)
@@ -121,13 +124,72 @@ START_TEST(a_published_port_is_reached_at_the_node_unless_it_is_only_on_loopback
     const struct podnet_local_ports relayed = {.items = {5000}, .count = 1};
     /* 2130706433 is 127.0.0.1, and 99 is a floating address. */
     local_published_parse(
-        "2130706433 80\n0 80\n0 81\n2130706433 81\n2130706433 82\n99 83\n0 5000\nx", 7, &relayed,
-        &ports);
-    ck_assert_uint_eq(ports.count, 3);
-    for (size_t i = 0; i < ports.count; i++) {
+        "6 2130706433 80\n6 0 80\n6 0 81\n6 2130706433 81\n6 2130706433 82\n6 99 83\n6 0 5000\n"
+        "132 0 84\n17 0 80\n17 0 5000\nx",
+        7, &relayed, &ports);
+    ck_assert_uint_eq(ports.count, 5);
+    ck_assert(ports.items[3].is_udp && ports.items[3].port == 80);
+    ck_assert(ports.items[4].is_udp && ports.items[4].port == 5000);
+    for (size_t i = 0; i < 3; i++) {
+        ck_assert(!ports.items[i].is_udp);
         ck_assert_uint_eq(ports.items[i].port, 80 + i);
         ck_assert_uint_eq(ports.items[i].ip, i < 2 ? 7 : 2130706433);
     }
+}
+END_TEST
+
+/* Returns a UDP socket on a free port of localhost. */
+static int bind_udp(struct address *ret_address)
+{
+    union sockaddr_any own;
+    const struct address any = local_address(INADDR_LOOPBACK, 0);
+    const int fd = sockaddr_socket(&any, SOCK_DGRAM, &own);
+    ck_assert_int_eq(bind(fd, &own.sa, sizeof(own)), 0);
+    ck_assert_int_eq(getsockname(fd, &own.sa, &(socklen_t){sizeof(own)}), 0);
+    *ret_address = sockaddr_to_address(&own.sa);
+    return fd;
+}
+
+/* Returns the port from which the server has received the client's datagram. */
+static uint16_t echo_through_relay(int client_fd, int server_fd, int value)
+{
+    union sockaddr_any peer;
+    socklen_t peer_bytes = sizeof(peer);
+    int echoed = -1;
+    ck_assert_int_eq(send(client_fd, &value, sizeof(value), 0), sizeof(value));
+    ck_assert_int_eq(recvfrom(server_fd, &echoed, sizeof(echoed), 0, &peer.sa, &peer_bytes),
+                     sizeof(echoed));
+    ck_assert_int_eq(sendto(server_fd, &echoed, sizeof(echoed), 0, &peer.sa, peer_bytes),
+                     sizeof(echoed));
+    ck_assert_int_eq(poll(&(struct pollfd){.fd = client_fd, .events = POLLIN}, 1, 20000), 1);
+    ck_assert_int_eq(recv(client_fd, &echoed, sizeof(echoed), 0), sizeof(echoed));
+    ck_assert_int_eq(echoed, value);
+    return sockaddr_to_address(&peer.sa).port;
+}
+
+START_TEST(an_active_udp_client_keeps_its_flow_among_many_others)
+{
+    struct address front, back;
+    int cancel[2], status = -1;
+    const int listener_fd = bind_udp(&front), server_fd = bind_udp(&back);
+    ck_assert_int_eq(pipe(cancel), 0);
+    const pid_t child = fork();
+    if (child == 0) {
+        close(cancel[1]);
+        local_relay_datagrams(listener_fd, back, cancel[0]);
+        _exit(0);
+    }
+    const int steady_fd = local_connect(front, "", SOCK_DGRAM);
+    const uint16_t steady_port = echo_through_relay(steady_fd, server_fd, 0);
+    for (int i = 1; i <= 2 * LOCAL_FLOWS_MAX; i++) {
+        fd_auto_t brief_fd = local_connect(front, "", SOCK_DGRAM);
+        ck_assert_uint_ne(echo_through_relay(brief_fd, server_fd, i), steady_port);
+        if (i % 100 == 0)
+            ck_assert_uint_eq(echo_through_relay(steady_fd, server_fd, -i), steady_port);
+    }
+    close(cancel[1]);
+    ck_assert_int_eq(waitpid(child, &status, 0), child);
+    ck_assert_int_eq(status, 0);
 }
 END_TEST
 
@@ -141,6 +203,7 @@ int main(void)
     tcase_add_test(tcase, a_node_keeps_the_search_list_but_not_the_servers);
     tcase_add_test(tcase, only_configured_ports_of_localhost_are_relayed);
     tcase_add_test(tcase, a_published_port_is_reached_at_the_node_unless_it_is_only_on_loopback);
+    tcase_add_test(tcase, an_active_udp_client_keeps_its_flow_among_many_others);
     tcase_add_test(tcase, the_kubeconfig_is_the_first_of_the_list);
     tcase_add_test(tcase, a_large_response_follows_a_half_close);
     suite_add_tcase(suite, tcase);

@@ -210,9 +210,8 @@ void port_table_list_published(const struct port_table *table, struct buf *text)
 {
     for (size_t i = 0; i < table->count; i++) {
         const struct port_owner *owner = &table->owners[i];
-        if (owner->is_active && owner->protocol == IPPROTO_TCP &&
-            (owner->kind == PORT_SERVICE || owner->kind == PORT_POD))
-            buf_printf(text, "%u %u\n", owner->ip, owner->port);
+        if (owner->is_active && (owner->kind == PORT_SERVICE || owner->kind == PORT_POD))
+            buf_printf(text, "%u %u %u\n", owner->protocol, owner->ip, owner->port);
     }
 }
 

@@ -14,8 +14,8 @@ struct podnet_declared {
     uint8_t ports[65536 / 8];
 };
 
-/* In the agent's run directory. It has a line "IP PORT" for each TCP port that the node forwards to
- * a pod or a Service. The IP is a decimal number, and 0 for all addresses. */
+/* In the agent's run directory. It has a line "PROTOCOL IP PORT" for each port that the node
+ * forwards to a pod or a Service. All are decimal numbers, and the IP is 0 for all addresses. */
 #define PODNET_PUBLISHED_PORTS_FILE "published-ports"
 
 struct podnet_ports_review {
