@@ -44,6 +44,10 @@ case_the_server_outlives_its_temporary_nodes() {
     discard_cluster
 }
 
+_not_checked() {
+    machine_exec m1 curl -s --unix-socket /run/shoal/shoal.sock 'http://shoal/shoal/v1/heard?node=m3' | jq -c .notChecked
+}
+
 case_only_a_true_confirmation_ends_the_lease_of_a_node() {
     _absent_cluster
     machine_exec m1 shoal cordon m1
@@ -52,6 +56,7 @@ case_only_a_true_confirmation_ends_the_lease_of_a_node() {
     expect_soon_equal 30 "the pod's node" m3 _absent_node_of db-0
     machine_exec m1 shoal uncordon m2
     expect_fail 1 machine_exec m1 shoal node remove m3 --node-is-off
+    expect_soon_equal 10 "the nodes that were not queried" '[]' _not_checked
     # Now m3 receives nothing, and only m2 hears it.
     machine_unheard m1 m3
     machine_unheard m2 m3

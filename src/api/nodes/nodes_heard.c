@@ -50,13 +50,29 @@ static bool has_silent_member(const struct core *core, const json_t *ids)
     return false;
 }
 
+/* Returns a new list of the live nodes that are too slow or too old to have responded. */
+static json_t *list_unanswered(const struct core *core, const json_t *responses)
+{
+    json_t *names = json_array();
+    CORE_MEMBERS_FOREACH (member, core) {
+        const struct bytes name = member->record->name;
+        json_auto_t *text = json_stringn((const char *)name.data, name.size_bytes);
+        if (!member->self && member->status == CORE_MEMBER_ALIVE &&
+            field_find(responses, "node", json_text(text)) == NULL)
+            json_array_append(names, text);
+    }
+    return names;
+}
+
 static void respond_heard(void *responses, struct api_request *request)
 {
     json_t *names = json_array();
     JSON_ARRAY_FOREACH (response, responses)
         if (has_silent_member(request->api->host.core, field_at(response, "heard")))
             json_array_append(names, field_at(response, "node"));
-    respond_json(request, 200, json_pack("{s:o}", "heardBy", names));
+    respond_json(request, 200,
+                 json_pack("{s:o, s:o}", "heardBy", names, "notChecked",
+                           list_unanswered(request->api->host.core, responses)));
 }
 
 void nodes_heard_handle(struct api_request *request)

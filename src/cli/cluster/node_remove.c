@@ -2,6 +2,7 @@
  * confirmation, it takes over the vote, removes the nodes and fails over their volumes. */
 #include <string.h>
 
+#include "base/json/list.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
@@ -233,7 +234,18 @@ static int confirm_removal(const struct removal *removal, struct error *error)
                        "--node-is-off once the node is powered off", error);
 }
 
-/* An older agent cannot tell, and a user who may not ask cannot act on the confirmation either. */
+static void warn_not_checked(const struct removal *removal, const char *name, const json_t *peers)
+{
+    buf_auto_t names = BUF_INIT;
+    json_list_join(peers, NULL, ", ", &names);
+    if (names.size_bytes > 0)
+        fprintf(removal->cli->io.err,
+                "Warning: it is unknown whether %s still receives packets from %s.\n",
+                buf_text(&names), name);
+}
+
+/* A peer that is slow to respond is queried again. An older agent cannot tell at all, which must
+ * not prevent a takeover. A user who may not ask cannot act on the confirmation either. */
 static int require_silence(const struct removal *removal, const char *name, const char *node,
                            struct error *error)
 {
@@ -249,9 +261,13 @@ static int require_silence(const struct removal *removal, const char *name, cons
             return -1;
         }
         const json_t *hearer = json_array_get(field_at(response, "heardBy"), 0);
-        if (hearer == NULL)
+        const json_t *not_checked = field_at(response, "notChecked");
+        const bool is_last = client_now_ms(removal->client) >= until_ms;
+        if (hearer == NULL && (is_last || json_array_size(not_checked) == 0)) {
+            warn_not_checked(removal, name, not_checked);
             return 0;
-        if (client_now_ms(removal->client) >= until_ms)
+        }
+        if (is_last)
             return error_set(error, ERROR_CONFLICT,
                              "node %s is not off, because %s still receives packets from it. "
                              "Nothing was changed. Power it off, and try again",

@@ -446,6 +446,7 @@ START_TEST(one_answer_takes_over_removes_and_fails_over)
     static const struct fake_exchange script[] = {
         TAKEOVER("m2"),
         FAILS_OVER("false"),
+        RESPONSE("GET /shoal/v1/heard?node=2", "{\"heardBy\":[],\"notChecked\":[\"m3\"]}"),
         HEARD("2", "\"m3\""), /* It has only just lost power. */
         HEARD("2", ""),
         RESET("m2"),
