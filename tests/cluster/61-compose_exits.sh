@@ -114,6 +114,13 @@ YAML
         expect_equal "what runs after it" "" "$(compose_editor ps -q)"
         sed -i 's/PAUSE:-0/PAUSE:-8/' "$dir/compose.yaml"
     done
+
+    sed -i 's/sleep ${PAUSE:-8}/echo started; sleep 1000/; s/profiles: .test./init: true/' "$dir/compose.yaml"
+    compose_editor up --exit-code-from tests >"$dir.log" 2>&1 &
+    expect_soon 60 "the attached command" grep -q '| started\|] started' "$dir.log"
+    compose_editor down
+    expect_soon 30 "its end after down" test ! -d "/proc/$!"
+    ! wait $! || fail "up reports a success for a service that was removed"
 }
 
 case_the_settings_of_exec_need_the_right_to_create_pods() {

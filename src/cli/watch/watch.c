@@ -29,9 +29,10 @@ struct watch {
     struct watch_rules rules;
     struct forwarder **forwarders; /* For each of `up.services`, or NULL. */
     struct log_merge *logs;
-    json_t *pods;    /* Those of the selected services, as of the last poll. */
-    json_t *stale;   /* The services whose revision lacks the files in their volumes, as keys. */
-    json_t *printed; /* The failures since the last quiet round, as keys. */
+    json_t *pods;      /* Those of the selected services, as of the last poll. */
+    json_t *workloads; /* The project's, from just before that poll. NULL unless they were read. */
+    json_t *stale;     /* The services whose revision lacks the files in their volumes, as keys. */
+    json_t *printed;   /* The failures since the last quiet round, as keys. */
     bool has_failed, is_interrupted;
     uv_signal_t signals[ARRAY_LENGTH(watch_signals)];
 };
@@ -108,11 +109,15 @@ static void follow_log(struct watch *watch, const json_t *pod)
 static void poll_pods(struct watch *watch)
 {
     struct error error = ERROR_INIT;
-    json_auto_t *pods = NULL;
-    if (project_list_pods(watch->project, &pods, &error) < 0) {
+    json_auto_t *pods = NULL, *workloads = NULL;
+    if ((!watch->options->follows_files &&
+         project_list_workloads(watch->project, &workloads, &error) < 0) ||
+        project_list_pods(watch->project, &pods, &error) < 0) {
         report_failure(watch, &error);
         return;
     }
+    json_decref(watch->workloads);
+    watch->workloads = json_incref(workloads);
     json_array_clear(watch->pods);
     for (size_t i = 0; i < watch->up->services_count; i++) {
         const char *workload = project_name(watch->up->services[i].compose->workload);
@@ -129,38 +134,56 @@ static void poll_pods(struct watch *watch)
             follow_log(watch, pod);
 }
 
-/* A service that has no pod may be asleep, or wait for its schedule. */
+/* Returns true if the service has no pod and will get none, as after `shoal down` in another
+ * terminal. Other services without a pod may be asleep, or wait for their schedule. */
+static bool has_vanished(const struct watch *watch, const struct up_service *service)
+{
+    const json_t *workload = project_find(watch->workloads, service->compose->workload);
+    return watch->workloads != NULL &&
+           context_choose_pod(watch->project, watch->pods,
+                              project_name(service->compose->workload)) == NULL &&
+           (workload == NULL || stopping_is_idle(workload) || stopping_has_exits(workload));
+}
+
 static bool has_finished(const struct watch *watch)
 {
     for (size_t i = 0; i < watch->up->services_count; i++) {
         const json_t *pod = context_choose_pod(
             watch->project, watch->pods, project_name(watch->up->services[i].compose->workload));
-        if (watch->up->services[i].stage != UP_SKIPPED && !stopping_is_idle(pod))
+        if (watch->up->services[i].stage != UP_SKIPPED && !stopping_is_idle(pod) &&
+            !has_vanished(watch, &watch->up->services[i]))
             return false;
     }
     return !log_merge_is_live(watch->logs);
 }
 
-/* Returns a finished pod that this run has started for the service with `gives_exit_code`, or NULL.
- */
-static const json_t *find_awaited_exit(const struct watch *watch)
+/* Returns the exit code of the pod that this run has started for the service with
+ * `gives_exit_code`, or -1 while there is none. */
+static int find_awaited_exit(struct watch *watch)
 {
     for (size_t i = 0; i < watch->up->services_count; i++) {
         const struct up_service *service = &watch->up->services[i];
+        if (service->gives_exit_code && has_vanished(watch, service)) {
+            struct error error = ERROR_INIT;
+            error_set(&error, ERROR_NOT_FOUND,
+                      "the exit code of service %s is unknown, because its pod was deleted",
+                      service->compose->name);
+            return cli_fail(watch->project->cli, &error);
+        }
         JSON_ARRAY_FOREACH (pod, watch->pods)
             if (service->gives_exit_code && stopping_is_idle(pod) &&
                 project_is_service_pod(watch->project, pod,
                                        project_name(service->compose->workload)) &&
                 json_object_get(service->old_pods, field_text(pod, "metadata.uid")) == NULL)
-                return pod;
+                return project_exit_code(pod);
     }
-    return NULL;
+    return -1;
 }
 
 /* The logs end with their containers, and are printed up to there. */
-static void finish_with_exit_code(struct watch *watch, const json_t *pod)
+static void finish_with_exit_code(struct watch *watch, int exit_code)
 {
-    *watch->options->ret_exit_code = project_exit_code(pod);
+    *watch->options->ret_exit_code = exit_code;
     release_signals(watch);
     const bool has_stopped = watch->options->stop(watch->up) == CLI_OK;
     while (has_stopped && log_merge_is_live(watch->logs))
@@ -262,10 +285,10 @@ static void run_rounds(struct watch *watch)
             run_round(watch, polls);
         else
             uv_run(client_loop(client), UV_RUN_ONCE);
-        const json_t *exited = find_awaited_exit(watch);
-        if (exited != NULL)
-            finish_with_exit_code(watch, exited);
-        if (exited != NULL || (!watch->options->follows_files && has_finished(watch)))
+        const int exit_code = find_awaited_exit(watch);
+        if (exit_code >= 0)
+            finish_with_exit_code(watch, exit_code);
+        if (exit_code >= 0 || (!watch->options->follows_files && has_finished(watch)))
             return;
     }
 }
@@ -325,6 +348,7 @@ bool watch_project(const struct up *up, const struct watch_options *options)
         begin_following(&watch);
     run_rounds(&watch);
     log_merge_free(watch.logs);
+    json_decref(watch.workloads);
     if (options->follows_files)
         end_following(&watch);
     for (size_t i = 0; i < ARRAY_LENGTH(watch_signals); i++)

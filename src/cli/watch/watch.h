@@ -19,7 +19,7 @@ struct watch_options {
 };
 
 /* Runs until a signal arrives, and returns true. Without `follows_files`, returns false once all
- * pods have finished, or `stop` has been called. */
+ * pods have finished or were removed, or `stop` has been called. */
 bool watch_project(const struct up *up, const struct watch_options *options);
 
 #endif
