@@ -132,9 +132,6 @@ case_up_and_down_leave_other_projects_alone() {
     compose_write one <<<'{services: {db: {SLEEPER, volumes: ["data:/data"]}}, volumes: {data: {}}}'
     compose_write two <<<'{services: {app: {SLEEPER}, db: {SLEEPER}}}'
     compose_run one up
-    expect_fail 1 compose_run two up -n default
-    expect_match "the error" 'nothing was changed: deployment.apps/db|nothing was changed: service/db' "$output"
-    expect_match "the owner" 'belongs to project one' "$output"
     expect_fail 1 compose_run two down --volumes
     expect_match "the other project" 'has nothing of project two' "$output"
     claim=$(machine_exec m1 shoal get pvc -o 'jsonpath={.items[0].metadata.name}')

@@ -6,11 +6,11 @@ case_projects_with_the_same_names_do_not_collide() {
     local project
     given_disposable_cluster
     for project in one two three; do
-        compose_write $project <<<"services: {my_db: {image: 'shoal.example/busybox:1', init: true,
-            command: [sh, -c, 'echo $project | tee /name; sleep 1000']}}"
+        compose_write $project <<<"services: {my_db: {image: 'shoal.example/busybox:1', init: true, volumes: ['data:/data'],
+            command: [sh, -c, 'echo $project | tee /name /data/$project; sleep 1000']}}"$'\nvolumes: {data: {}}'
     done
     compose_run one up
-    expect_match "the new namespace" 'namespace/two created' "$(compose_run two up)"
+    expect_match "the names" 'two-data created.*two-my-db created' "$(compose_run two up)"
     machine_exec m1 shoal create namespace shop
     compose_run three up -n shop
     for project in one two three; do
@@ -18,21 +18,25 @@ case_projects_with_the_same_names_do_not_collide() {
         expect_equal "a command" $project "$(compose_run $project exec my_db cat /name)"
         expect_equal "a pod by its name" $project "$(compose_run $project exec "$(compose_run $project ps -q)" cat /name)"
     done
-    expect_equal "a workload outside its directory" two "$(machine_exec m1 shoal exec -n two my-db cat /name </dev/null)"
-    expect_match "a one-off command" 'search two\.' "$(compose_run two run my_db cat /etc/resolv.conf)"
+    expect_equal "a workload outside its directory" two "$(machine_exec m1 shoal exec two-my-db cat /name </dev/null)"
+    expect_equal "a one-off command" two "$(compose_run two run my_db ls /data)"
     compose_run two cp compose.yaml my_db:/copy
     expect_match "the copy" 'echo two' "$(compose_run two exec my_db cat /copy)"
     expect_fail 1 compose_run two port-forward missing 80
-    # Another checkout finds the namespace that was created, even if the other project is gone.
+    compose_run two stop my_db
+    expect_match "the other project" 'my_db +Running' "$(compose_run one ps)"
+    compose_run two start
+    # Another checkout finds the objects, even if the other project is gone.
     cp -r "$MACHINES_DIR/shared/"{two,checkout}
-    compose_run one down
-    expect_match "another checkout" 'my-db unchanged' "$(compose_run checkout up -p two)"
-    compose_run three down
+    compose_run one down --volumes
+    expect_match "another checkout" 'two-my-db unchanged' "$(compose_run checkout up -p two)"
+    compose_run three down --volumes
     expect_fail 1 compose_run three down
     expect_match "the message" 'namespace shop has nothing of project three' "$output"
     expect_fail 1 compose_run three ps
     expect_fail 1 compose_run three logs
     expect_match "the other project" 'my_db +Running' "$(compose_run two ps)"
+    expect_match "the volume" 'two-data deleted' "$(compose_run two down --volumes)"
 }
 
 case_services_stop_and_start_again() {

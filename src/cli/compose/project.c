@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "compose/groups.h"
+#include "compose/naming.h"
 #include "src/cli/compose/convert/convert.h"
 #include "src/cli/compose/load/load.h"
 
@@ -189,6 +190,7 @@ json_t *compose_project_split_command(struct compose_project *project, const cha
 
 int compose_project_convert(struct compose_project *project)
 {
+    project->source->loaded_size_bytes = project->source->size_bytes;
     convert_project(project, NULL);
     return project->source->errors_count == 0 ? 0 : -1;
 }
@@ -206,11 +208,18 @@ int compose_project_add_image_volumes(struct compose_project *project, const jso
         push(images,
              json_incref(json_object_get(container_in(project->services[i].workload), "image")));
     clear_services(project);
+    project->source->size_bytes = project->source->loaded_size_bytes;
     convert_project(project, volumes);
     for (size_t i = 0; i < project->services_count; i++)
         put(container_in(project->services[i].workload), "image",
             json_incref(json_array_get(images, i)));
     return project->source->errors_count == 0 ? 0 : -1;
+}
+
+int compose_project_name_objects(struct compose_project *project, json_t *objects)
+{
+    project->source->namespace_objects = source_keep(project->source, json_incref(objects));
+    return compose_project_add_image_volumes(project, NULL);
 }
 
 bool compose_project_has_bind_claims(const struct compose_project *project)

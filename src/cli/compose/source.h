@@ -30,7 +30,8 @@ struct compose_source {
     /* The document that is being read. Without one, messages search all files for their field. */
     const struct source_file *file;
     const struct model_document *document;
-    size_t size_bytes; /* The total that `source_charge` has counted. */
+    size_t size_bytes;        /* The total that `source_charge` has counted. */
+    size_t loaded_size_bytes; /* That total before the first conversion. */
     size_t errors_count;
     bool is_optional;        /* It is no error if the search finds no Compose file. */
     json_t *errors;          /* The set of printed errors. */
@@ -43,7 +44,8 @@ struct compose_source {
     json_t *kept;            /* Values that `struct compose_project` points into. */
     /* By name, the services without an active profile. One of `kept`. */
     json_t *inactive_services;
-    json_t *existing_claims; /* The set of the project's PVCs, if it matters. One of `kept`. */
+    json_t *namespace_objects; /* From compose_project_name_objects(). One of `kept`. */
+    json_t *existing_claims;   /* The set of the project's PVCs, if it matters. One of `kept`. */
 };
 
 struct compose_source *source_new(const struct compose_options *options);

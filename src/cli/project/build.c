@@ -30,7 +30,8 @@ static int run_project_build(struct cli *cli, const struct cli_arguments *argume
     if (up.project.compose == NULL || compose_project_convert(up.project.compose) < 0)
         code = CLI_FAILURE;
     else if (up_select(&up, cli_operands_count(arguments), &error) < 0 ||
-             home_connect(&up.project, arguments, &error) < 0 || up_build_selected(&up, &error) < 0)
+             home_connect(&up.project, arguments, &error) < 0 || up_name_objects(&up, &error) < 0 ||
+             up_build_selected(&up, &error) < 0)
         code = cli_fail(cli, &error);
     up_fini(&up);
     return code;

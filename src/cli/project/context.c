@@ -73,7 +73,7 @@ static int enter_project(struct project *project, struct cli_arguments *argument
 
 /* ---- Names */
 
-/* Returns the name of a service's workload, or NULL if the project has no such service. */
+/* Returns the base name of a service's workload, or NULL if the project has no such service. */
 static const char *workload_name_of(const struct project *project, const char *typed)
 {
     json_auto_t *name =
@@ -81,8 +81,8 @@ static const char *workload_name_of(const struct project *project, const char *t
     return name != NULL ? cli_keep(project->cli, "%s", json_text(name)) : NULL;
 }
 
-/* Returns true for a name such as "deployment/web" or "web-1" if the project has a service "web".
- */
+/* Returns true for a name such as "deployment/web", "web-1" or "PROJECT-web-1" if the project has a
+ * service "web". */
 static bool is_derived_name(const struct project *project, const char *typed)
 {
     const char *slash = strchr(typed, '/');
@@ -92,6 +92,11 @@ static bool is_derived_name(const struct project *project, const char *typed)
         *end = '\0';
         if (compose_project_has_workload(project->compose, name))
             return true;
+        JSON_OBJECT_FOREACH (service, model, field_at(project->compose->model, "services")) {
+            json_auto_t *qualified = compose_qualified_workload_name(project->compose, service);
+            if (string_equal(json_text(qualified), name))
+                return true;
+        }
     }
     return false;
 }
@@ -130,7 +135,7 @@ static int select_operand(const struct project *project, const json_t *workloads
     struct project other = *project;
     json_auto_t *object = NULL;
     JSON_ARRAY_FOREACH (workload, workloads)
-        if (name != NULL && string_equal(project_name(workload), name))
+        if (name != NULL && string_equal(compose_base_name(workload), name))
             return json_array_append(objects, workload);
     if (!is_derived_name(project, typed))
         other.namespace_name = other_namespace;
@@ -163,7 +168,7 @@ int context_select(const struct project *project, const struct cli_arguments *ar
                          "this directory has no Compose file; name a pod or a workload");
     JSON_OBJECT_FOREACH (service, model, json_object_get(project->compose->model, "services"))
         JSON_ARRAY_FOREACH (workload, workloads)
-            if (string_equal(project_name(workload), workload_name_of(project, service)))
+            if (string_equal(compose_base_name(workload), workload_name_of(project, service)))
                 json_array_append(*ret_objects, workload);
     return json_array_size(*ret_objects) > 0 ? 0 : home_fail_absent(project, error);
 }
@@ -306,6 +311,30 @@ static json_t *name_workloads(const struct project *project, const struct cli_ar
     return json_incref(names);
 }
 
+/* Appends the values of the label "app" of the services with these base names, with commas. The
+ * logs of a service that is not deployed can be under either of its names. */
+static int list_apps(const struct project *project, const json_t *bases, struct buf *list,
+                     struct error *error)
+{
+    json_auto_t *workloads = NULL, *apps = json_array();
+    if (project_list_workloads(project, &workloads, error) < 0)
+        return -1;
+    JSON_ARRAY_FOREACH (base, bases) {
+        const size_t count = json_array_size(apps);
+        JSON_ARRAY_FOREACH (workload, workloads)
+            if (string_equal(compose_base_name(workload), json_text(base)))
+                json_array_append_new(apps, json_string(project_name(workload)));
+        if (json_array_size(apps) > count)
+            continue;
+        json_auto_t *qualified = compose_qualified_workload_name(project->compose, json_text(base));
+        json_array_append(apps, base);
+        if (!compose_project_has_workload(project->compose, json_text(qualified)))
+            json_array_append(apps, qualified);
+    }
+    json_list_join(apps, NULL, ",", list);
+    return 0;
+}
+
 /* Returns 1 if one of the `workloads` has a pod, or 0 if a pod has the name of the only one. */
 static int check_has_pods(const struct project *project, const json_t *workloads,
                           struct error *error)
@@ -344,7 +373,8 @@ int context_resolve_logs(struct cli *cli, struct cli_arguments *arguments, struc
     const int result = has_range ? 1 : check_has_pods(&project, workloads, error);
     if (result <= 0)
         return result;
-    json_list_join(workloads, NULL, ",", &list);
+    if (list_apps(&project, workloads, &list, error) < 0)
+        return -1;
     arguments_imply(arguments, "selector",
                     cli_keep(cli, COMPOSE_LABEL_PROJECT "=%s,app in (%s),!%s",
                              project.compose->label, buf_text(&list), MODEL_LABEL_COMPOSE_ONE_OFF));

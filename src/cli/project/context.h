@@ -16,7 +16,7 @@ int context_open(struct project *project, const struct cli_arguments *arguments,
  * Outside a project, an operand names a pod or a workload. Fails unless each one exists. */
 int context_select(const struct project *project, const struct cli_arguments *arguments,
                    json_t **ret_objects, struct error *error);
-/* Returns the pod of a service that is best to connect to, or NULL. */
+/* Returns the pod that is best to connect to of the service with this base name, or NULL. */
 const json_t *context_choose_pod(const struct project *project, const json_t *pods,
                                  const char *workload);
 

@@ -85,7 +85,7 @@ static int find_users(const struct project *project, const json_t *objects, json
 static bool is_of_active_service(const struct project *project, const json_t *claim)
 {
     const char *mark = project_annotation(claim, COMPOSE_ANNOTATION_IMAGE_VOLUME);
-    return project_find(project->compose->objects, claim) != NULL ||
+    return project_find_counterpart(project->compose->objects, claim) != NULL ||
            json_object_getn(field_at(project->compose->model, "services"), mark,
                             strcspn(mark, ":")) != NULL;
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/hash.h"
 #include "base/json/dump.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
@@ -126,6 +127,30 @@ static json_t *new_revision(const struct project *project, long number, const ch
                      "snapshot", snapshot);
 }
 
+static bool is_taken_by_another(const struct project *project, const json_t *revision)
+{
+    json_auto_t *live = NULL;
+    return resource_get(project->client, project_kind(revision), project->namespace_name,
+                        project_name(revision), &live, &ERROR_INIT) == 0 &&
+           !string_equal(project_label(live, COMPOSE_LABEL_PROJECT), project->compose->label);
+}
+
+/* The projects "a_b" and "a-b" want the same names. The second name depends only on the label, so
+ * that two runs of one project still cannot record the same number. */
+static int create_revision(const struct project *project, json_t *revision, struct error *error)
+{
+    const char *label = project->compose->label;
+    if (project_write(project, "POST", revision, "application/json", revision, error) == 0)
+        return 0;
+    if (error->code != ERROR_EXISTS || !is_taken_by_another(project, revision))
+        return -1;
+    *error = ERROR_INIT;
+    json_object_set_new(
+        field_at(revision, "metadata"), "name",
+        json_sprintf("%s-%08x", project_name(revision), (unsigned)hash64(label, strlen(label), 0)));
+    return project_write(project, "POST", revision, "application/json", revision, error);
+}
+
 int project_history_add(const struct project *project, json_t *revisions, const json_t *snapshot,
                         const char *cause, struct error *error)
 {
@@ -139,7 +164,7 @@ int project_history_add(const struct project *project, json_t *revisions, const 
                !string_equal(text, snapshot_text(newest_of(revisions)))) {
         long number = project_history_number(newest_of(revisions)) + 1;
         json_t *revision = new_revision(project, number, text, cause);
-        result = project_write(project, "POST", revision, "application/json", revision, error);
+        result = create_revision(project, revision, error);
         if (result < 0)
             error_prefix(error, "cannot record revision %ld", number);
         json_array_append_new(revisions, revision);

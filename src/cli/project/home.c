@@ -1,7 +1,5 @@
 #include "src/cli/project/home.h"
 
-#include <ctype.h>
-
 #include "base/json/dump.h"
 #include "base/json/list.h"
 #include "base/json_foreach.h"
@@ -12,8 +10,8 @@
 
 /* With the project's label, the key of a record. Its value is a JSON list of directories. */
 #define HOME_KEY_PREFIX "projects.compose.shoal.dev/"
-#define ANY_DIRECTORY   "*"
-#define DIRECTORIES_MAX 16 /* The oldest is dropped, because CI may use a new one for each run. */
+#define ANY_DIRECTORY   "*" /* In a namespace that 0.4.0 created for a project. */
+#define DIRECTORIES_MAX 16  /* The oldest is dropped, because CI may use a new one for each run. */
 
 static json_t *home_key(const struct project *project)
 {
@@ -71,8 +69,7 @@ int home_connect(struct project *project, const struct cli_arguments *arguments,
     if (list_namespaces(project, &namespaces, error) < 0)
         return -1;
     json_auto_t *homes = find_homes(project, namespaces);
-    project->may_move = json_array_size(homes) == 0;
-    if (project->may_move || json_list_has(homes, MODEL_NAMESPACE_DEFAULT))
+    if (json_array_size(homes) == 0 || json_list_has(homes, MODEL_NAMESPACE_DEFAULT))
         return 0;
     json_list_join(homes, NULL, ", ", &names);
     if (json_array_size(homes) > 1)
@@ -128,25 +125,6 @@ void home_remember(const struct project *project, const struct cli_arguments *ar
         error_prefix(&error, "later commands need --namespace, because it cannot be recorded");
         output_warning(project->cli, error.message);
     }
-}
-
-bool home_move(struct project *project)
-{
-    if (!project->may_move || project->is_dry_run || has_objects_in_default(project))
-        return false;
-    MEM_AUTO char *name = mem_strdup(project->compose->label);
-    for (char *c = name; *c != '\0'; c++)
-        *c = isalnum((unsigned char)*c) ? *c : '-';
-    json_auto_t *any = json_pack("[s]", ANY_DIRECTORY);
-    json_auto_t *object = namespace_with_record(project, name, any);
-    /* This fails if the namespace exists, in which case it may be a tenant's. */
-    if (project_write(project, "POST", object, "application/json", object, &ERROR_INIT) < 0)
-        return false;
-    project->namespace_name = cli_keep(project->cli, "%s", name);
-    project->may_move = false;
-    project_print(project, object,
-                  "created, because another project in namespace default has the same names");
-    return true;
 }
 
 int home_fail_absent(const struct project *project, struct error *error)

@@ -2,7 +2,7 @@
  *
  * 1. --namespace
  * 2. the namespace of the kubeconfig's context, unless that is "default"
- * 3. the namespace that was created for the project, or to which this directory has deployed it
+ * 3. the namespace to which this directory has deployed it, or that 0.4.0 created for it
  * 4. "default"
  *
  * The record for the third is an annotation of the Namespace, which only a cluster administrator
@@ -18,9 +18,6 @@ int home_connect(struct project *project, const struct cli_arguments *arguments,
                  struct error *error);
 /* Records the namespace that --namespace has chosen for a deployment, if the user may. */
 void home_remember(const struct project *project, const struct cli_arguments *arguments);
-/* Gives a project that has nothing in the cluster yet a new namespace, and reports that. Returns
- * false if its namespace was chosen, or the new one cannot be created. */
-bool home_move(struct project *project);
 /* Sets `error` to the message for a project that is not in its namespace, and returns -1. */
 int home_fail_absent(const struct project *project, struct error *error);
 

@@ -13,7 +13,7 @@
 static bool is_in_files(const struct project *project, const json_t *object)
 {
     return compose_is_workload(project_kind(object)) &&
-           compose_project_has_workload(project->compose, project_name(object));
+           compose_project_has_workload(project->compose, compose_base_name(object));
 }
 
 static bool is_overridden(const struct cli_arguments *arguments)

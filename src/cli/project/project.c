@@ -78,10 +78,20 @@ json_t *project_find(const json_t *objects, const json_t *object)
     return NULL;
 }
 
+json_t *project_find_counterpart(const json_t *objects, const json_t *object)
+{
+    JSON_ARRAY_FOREACH (other, objects) {
+        if (string_equal(compose_base_name(other), compose_base_name(object)) &&
+            project_kind(other) == project_kind(object))
+            return other;
+    }
+    return NULL;
+}
+
 bool project_is_same_service(const json_t *a, const json_t *b)
 {
     return compose_is_workload(project_kind(a)) && compose_is_workload(project_kind(b)) &&
-           string_equal(project_name(a), project_name(b));
+           string_equal(compose_base_name(a), compose_base_name(b));
 }
 
 bool project_pod_has_finished(const json_t *pod)
@@ -156,6 +166,22 @@ static void add_unowned(json_t *objects, const struct model_kind_info *kind, con
     }
 }
 
+/* A project that is known only by its label, as in a rollback, has no model. */
+static int check_project_name(const struct project *project, const json_t *items,
+                              struct error *error)
+{
+    JSON_ARRAY_FOREACH (item, items) {
+        const char *name = project_annotation(item, COMPOSE_ANNOTATION_PROJECT_NAME);
+        if (name[0] != '\0' && project->compose->model != NULL &&
+            !string_equal(name, project->compose->name))
+            return error_set(error, ERROR_CONFLICT,
+                             "namespace %s has the project %.100s, whose label %s would be that of "
+                             "this project too; choose another name with --project-name",
+                             project->namespace_name, name, project->compose->label);
+    }
+    return 0;
+}
+
 int project_list_kind(const struct project *project, const struct model_kind_info *kind,
                       json_t *objects, struct error *error)
 {
@@ -167,7 +193,7 @@ int project_list_kind(const struct project *project, const struct model_kind_inf
     int result = resource_select(project->client, kind, project->namespace_name, buf_text(&query),
                                  &items, error);
     add_unowned(objects, kind, items);
-    return result;
+    return result < 0 ? -1 : check_project_name(project, items, error);
 }
 
 static bool is_config_kind(const struct model_kind_info *kind)
@@ -206,11 +232,26 @@ int project_list(const struct project *project, json_t **ret_objects, struct err
     return list_kinds(project, NULL, ret_objects, error);
 }
 
+/* The names of ConfigMaps and Secrets have random suffixes (up_names.c), and do not collide. */
+int project_list_namespace(const struct project *project, json_t **ret_objects, struct error *error)
+{
+    *ret_objects = json_array();
+    for (size_t i = 0; i < ARRAY_LENGTH(kinds); i++) {
+        const struct model_kind_info *kind = model_kind_info(kinds[i]);
+        json_auto_t *items = NULL;
+        if (!is_config_kind(kind) &&
+            resource_list(project->client, kind, project->namespace_name, &items, error) < 0)
+            return -1;
+        json_array_extend(*ret_objects, items);
+    }
+    return 0;
+}
+
 bool project_is_service_pod(const struct project *project, const json_t *pod, const char *workload)
 {
     return field_at(pod, "metadata.ownerReferences") != NULL &&
            string_equal(project_label(pod, COMPOSE_LABEL_PROJECT), project->compose->label) &&
-           string_equal(project_label(pod, "app"), workload);
+           string_equal(compose_base_name(pod), workload);
 }
 
 int project_list_pods(const struct project *project, json_t **ret_pods, struct error *error)
@@ -279,7 +320,7 @@ static bool is_pod_of(const struct project *project, const json_t *pod, const js
         return json_equal(field_at(pod, "metadata.uid"), field_at(workload, "metadata.uid"));
     if (!project_kind(workload)->has_indirect_pods)
         return model_pod_belongs_to(pod, field_text(workload, "metadata.uid"));
-    return project_is_service_pod(project, pod, project_name(workload));
+    return project_is_service_pod(project, pod, compose_base_name(workload));
 }
 
 /* Finds a pod of one of the `workloads`. If that is NULL, finds any terminating pod of the project

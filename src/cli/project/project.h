@@ -3,6 +3,7 @@
 #ifndef SHOAL_CLI_PROJECT_H
 #define SHOAL_CLI_PROJECT_H
 
+#include "compose/naming.h"
 #include "compose/project.h"
 #include "src/cli/client/resource.h"
 
@@ -13,7 +14,6 @@ struct project {
     struct client *client;
     struct compose_project *compose;
     const char *namespace_name;
-    bool may_move; /* Nobody has chosen that namespace. */
     bool is_dry_run;
     bool writes_as_editor; /* Writes have at most the rights of an editor of the namespace. */
     const char *timeout;   /* As the user wrote it. */
@@ -31,7 +31,9 @@ const char *project_label(const json_t *object, const char *key);      /* "" if 
 const char *project_annotation(const json_t *object, const char *key); /* Likewise. */
 /* Returns the element of `objects` with the kind and name of `object`, or NULL. */
 json_t *project_find(const json_t *objects, const json_t *object);
-/* Returns true for two workloads with the same name, which may differ in kind. */
+/* Likewise, but compares base names. All must be objects or manifests of one project. */
+json_t *project_find_counterpart(const json_t *objects, const json_t *object);
+/* Returns true for two workloads with the same base name, which may differ in kind. */
 bool project_is_same_service(const json_t *a, const json_t *b);
 bool project_pod_has_finished(const json_t *pod);
 /* Likewise, but false if the pod was evicted, or given up with its node. */
@@ -62,13 +64,17 @@ int project_list_kind(const struct project *project, const struct model_kind_inf
 int project_list_configs(const struct project *project, json_t **ret_configs, struct error *error);
 /* Gets a new array of the project's objects in the cluster, workloads first. */
 int project_list(const struct project *project, json_t **ret_objects, struct error *error);
+/* Gets a new array of all objects of the namespace whose names a project could need. */
+int project_list_namespace(const struct project *project, json_t **ret_objects,
+                           struct error *error);
 /* Gets a new array of the project's workloads. */
 int project_list_workloads(const struct project *project, json_t **ret_workloads,
                            struct error *error);
 /* Gets a new array of the namespace's pods. */
 int project_list_pods(const struct project *project, json_t **ret_pods, struct error *error);
 
-/* Returns true if the pod is one of the project's workload of this name, and not a one-off pod. */
+/* Returns true if the pod is one of the project's workload with this base name, and not a one-off
+ * pod. */
 bool project_is_service_pod(const struct project *project, const json_t *pod, const char *workload);
 
 /* Sends `body` to the object's path, or for a POST to its collection. Does nothing in a dry run. */

@@ -53,12 +53,14 @@ static const char *service_of_workload(const struct project *project, const json
         project->compose != NULL ? field_at(project->compose->model, "services") : NULL;
     JSON_OBJECT_FOREACH (service, model, services) {
         json_auto_t *name = compose_project_workload_name(project->compose, service);
-        if (string_equal(json_text(name), project_name(workload))) {
+        if (string_equal(json_text(name), compose_base_name(workload))) {
             *ret_model = model;
             return service;
         }
     }
-    return project_label(workload, "app");
+    return project_label(workload, COMPOSE_LABEL_PROJECT)[0] != '\0'
+               ? compose_base_name(workload)
+               : project_label(workload, "app");
 }
 
 /* `object` is the workload of the pod, or the pod itself. */
@@ -112,7 +114,7 @@ static void add_object_rows(struct ps *ps, const json_t *object, const json_t *p
     const bool is_service = ps->project->compose != NULL && project_kind(object)->has_indirect_pods;
     size_t count = 0;
     JSON_ARRAY_FOREACH (pod, pods) {
-        if (is_service ? !project_is_service_pod(ps->project, pod, project_name(object))
+        if (is_service ? !project_is_service_pod(ps->project, pod, compose_base_name(object))
                        : !model_pod_belongs_to(pod, field_text(object, "metadata.uid")))
             continue;
         add_pod_row(ps, object, pod);

@@ -69,7 +69,7 @@ static int fail_finished(const json_t *object, struct error *error)
             project_kind(object)->singular, project_name(object), project_name(object));
     return error_set(error, ERROR_UNSUPPORTED,
                      "service %s runs to completion; to repeat it, use `shoal run %s`",
-                     project_name(object), project_name(object));
+                     compose_base_name(object), compose_base_name(object));
 }
 
 /* Skips what runs to completion, unless the user has named it or there is nothing else. */

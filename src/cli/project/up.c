@@ -14,6 +14,7 @@
 #include "src/cli/watch/watch.h"
 
 #define EXIT_CODE_INTERRUPTED 130 /* As a shell reports SIGINT. */
+#define NAMING_ATTEMPTS_MAX   10  /* Each lost race shows this run more of the other project. */
 
 static const struct cli_option options[] = {
     CONVERT_PROJECT_OPTIONS,
@@ -93,7 +94,7 @@ static int select_exit(struct up *up, struct error *error)
 static void drop_listed(json_t *objects, const json_t *manifests)
 {
     for (size_t i = json_array_size(objects); i-- > 0;)
-        if (project_find(manifests, json_array_get(objects, i)) != NULL)
+        if (project_find_counterpart(manifests, json_array_get(objects, i)) != NULL)
             json_array_remove(objects, i);
 }
 
@@ -121,13 +122,16 @@ static void drop_inactive(const struct up *up, json_t *orphans)
     free(notes);
 }
 
-/* Returns true if a selected service is about to get a workload of another kind in its place. */
+/* Returns true if a selected service is about to get a workload of another kind or name in its
+ * place. */
 static bool is_superseded_workload(const struct up *up, const json_t *object)
 {
     for (size_t i = 0; i < up->services_count; i++)
         if (up->services[i].stage != UP_SKIPPED &&
             project_is_same_service(object, up->services[i].compose->workload))
-            return project_kind(object) != project_kind(up->services[i].compose->workload);
+            return project_kind(object) != project_kind(up->services[i].compose->workload) ||
+                   !string_equal(project_name(object),
+                                 project_name(up->services[i].compose->workload));
     return false;
 }
 
@@ -161,21 +165,11 @@ int up_init(struct up *up, struct cli *cli)
     return project_init(&up->project, cli, arguments);
 }
 
-/* A project that collides with another one gets its own namespace, if it can. */
-static int validate_or_move(struct up *up, struct error *error)
-{
-    if (up_validate(up, error) == 0)
-        return 0;
-    if (!up->collides || !home_move(&up->project))
-        return -1;
-    *error = ERROR_INIT;
-    return up_validate(up, error);
-}
-
 int up_prepare(struct up *up, struct error *error)
 {
-    bool has_failed = up_keep_claims(up, error) < 0 || up_name_configs(up, error) < 0 ||
-                      validate_or_move(up, error) < 0 || up_check_external_volumes(up, error) < 0 ||
+    bool has_failed = up_name_objects(up, error) < 0 || up_keep_claims(up, error) < 0 ||
+                      up_name_configs(up, error) < 0 || up_validate(up, error) < 0 ||
+                      up_check_external_volumes(up, error) < 0 ||
                       origin_check(&up->project, up->arguments, error) < 0 ||
                       up_pull(up, error) < 0 || up_build(up, error) < 0 ||
                       up_add_image_volumes(up, error) < 0 || up_upload(up, error) < 0 ||
@@ -196,6 +190,24 @@ static int deploy(struct up *up, struct error *error)
     return has_failed ? -1 : 0;
 }
 
+/* The `up` of another project may take a name between the choice and its use. This run then
+ * continues as one does after an interruption: what it has created keeps its name. */
+static int deploy_until_named(struct up *up, struct error *error)
+{
+    for (int attempt = 1; deploy(up, error) < 0; attempt++) {
+        if (!up->has_lost_name || attempt == NAMING_ATTEMPTS_MAX)
+            return -1;
+        output_warning(up->project.cli, "another deployment has taken a name; choosing again");
+        *error = ERROR_INIT;
+        up->has_lost_name = false;
+        up_remove_services(up);
+        if (up_select(up, cli_operands_count(up->arguments), error) < 0 ||
+            select_exit(up, error) < 0)
+            return -1;
+    }
+    return 0;
+}
+
 /* Returns an exit code. Call up_fini() in any case. */
 static int load_and_deploy(struct up *up, struct cli *cli)
 {
@@ -210,7 +222,7 @@ static int load_and_deploy(struct up *up, struct cli *cli)
     if (up->project.compose == NULL || compose_project_convert(up->project.compose) < 0)
         return CLI_FAILURE;
     if (up_select(up, cli_operands_count(arguments), &error) < 0 || select_exit(up, &error) < 0 ||
-        home_connect(&up->project, arguments, &error) < 0 || deploy(up, &error) < 0)
+        home_connect(&up->project, arguments, &error) < 0 || deploy_until_named(up, &error) < 0)
         return cli_fail(cli, &error);
     return CLI_OK;
 }

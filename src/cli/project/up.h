@@ -57,14 +57,15 @@ struct up {
     struct project project;
     const struct cli_arguments *arguments;
     bool is_rollback;
-    bool reverts;   /* Undoes its changes if it fails. */
-    bool waits;     /* Also for the services that nothing depends on, and for the URLs. */
-    bool recreates; /* Replaces the pods even if nothing has changed. */
-    bool collides;  /* Validation has found an object of another project. */
+    bool reverts;       /* Undoes its changes if it fails. */
+    bool waits;         /* Also for the services that nothing depends on, and for the URLs. */
+    bool recreates;     /* Replaces the pods even if nothing has changed. */
+    bool has_lost_name; /* Someone else has taken a name since this run chose it. */
     struct up_service *services; /* In the order of `compose_project.services`. */
     size_t services_count;
     uint64_t published_ms; /* When this run last changed a published port or a route, or 0. */
     json_t *warnings;      /* Those already printed, as keys. */
+    json_t *new_objects; /* An array of the manifests whose objects did not exist when validated. */
     json_t *nodes; /* The Nodes, if a service mounts a path of one and the user may list them. */
 };
 
@@ -95,6 +96,7 @@ int up_override_model(const struct up *up, struct error *error);
 
 /* up_deploy.c: creates the services from `project.compose`, which up_fini() frees. */
 void up_add_services(struct up *up, enum up_stage stage);
+void up_remove_services(struct up *up); /* Undoes that. */
 void up_fini(struct up *up);
 /* Returns a new array of the `objects` that are not in `manifests`. ConfigMaps and Secrets are
  * never orphans, because earlier revisions need them. */
@@ -111,7 +113,10 @@ int up_deploy(struct up *up, const json_t *objects, const json_t *orphans, const
  * service was ready. Prints its errors. Returns true if everything but Jobs is as it was. */
 bool up_revert(const struct up *up, const json_t *before, const json_t *orphans);
 
-/* up_configs.c: renames the ConfigMaps and Secrets of the selected services after their versions,
+/* up_names.c: gives the objects names that are free in the namespace, or that they have there.
+ * Replaces all manifests. */
+int up_name_objects(struct up *up, struct error *error);
+/* Renames the ConfigMaps and Secrets of the selected services after their versions,
  * and drops the others from the project. */
 int up_name_configs(struct up *up, struct error *error);
 /* Fails if a ConfigMap, Secret or PVC that the selected services use does not exist. */
@@ -187,6 +192,9 @@ void up_explain(const struct up *up, const struct up_service *service);
  * What a bind mount becomes depends on the local files, so it can change although the Compose file
  * has not. `live` may be NULL. */
 int up_check_storage(const json_t *live, const json_t *manifest, struct error *error);
+/* Fails if a restored revision mounts a PVC of another project that the project does not mount now.
+ * `objects` is from project_list(). */
+int up_check_claim_owners(const struct up *up, const json_t *objects, struct error *error);
 /* Keeps each directory of the project in its PVC or hostPath. That may replace all manifests. */
 int up_keep_claims(struct up *up, struct error *error);
 /* Uploads what the selected services mount, and puts the digests in their final manifests. */

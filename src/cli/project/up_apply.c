@@ -73,6 +73,40 @@ static int apply(const struct up *up, json_t *manifest, bool is_dry_run,
     return result;
 }
 
+static int check_owner(struct up *up, const json_t *live, struct error *error)
+{
+    const char *owner = project_label(live, COMPOSE_LABEL_PROJECT);
+    if (string_equal(owner, up->project.compose->label))
+        return 0;
+    up->has_lost_name = true;
+    return error_set(error, ERROR_EXISTS,
+                     "its name now belongs to %s%s in namespace %s; `shoal up` chooses another one",
+                     owner[0] != '\0' ? "project " : "an object of no project", owner,
+                     up->project.namespace_name);
+}
+
+/* Applies a manifest, but never to an object that someone else has created since the validation. An
+ * apply ignores its resourceVersion if it creates the object, and otherwise fails with this one. */
+static int apply_own(struct up *up, json_t *manifest, struct applied *ret_applied,
+                     struct error *error)
+{
+    const struct project *project = &up->project;
+    if (project->is_dry_run || project_find(up->new_objects, manifest) == NULL)
+        return apply(up, manifest, project->is_dry_run, ret_applied, error);
+    json_auto_t *creation = json_deep_copy(manifest), *live = NULL;
+    json_object_set_new(field_at(creation, "metadata"), "resourceVersion", json_string("1"));
+    const int result = apply(up, creation, false, ret_applied, error);
+    if (result == 0 || error->code != ERROR_CONFLICT)
+        return result;
+    *error = ERROR_INIT;
+    if (resource_get(project->client, project_kind(manifest), project->namespace_name,
+                     project_name(manifest), &live, error) < 0) {
+        up->has_lost_name = error->code == ERROR_NOT_FOUND; /* This node has not received it yet. */
+        return -1;
+    }
+    return check_owner(up, live, error) < 0 ? -1 : apply(up, manifest, false, ret_applied, error);
+}
+
 struct up_service *up_service_of(const struct up *up, const json_t *manifest)
 {
     const char *app = project_label(manifest, "app");
@@ -91,19 +125,6 @@ bool up_is_selected(const struct up *up, const json_t *manifest)
 }
 
 /* ---- Validation */
-
-static int check_owner(const struct project *project, const json_t *live, struct error *error)
-{
-    const char *owner = project_label(live, COMPOSE_LABEL_PROJECT);
-    if (string_equal(owner, project->compose->label))
-        return 0;
-    return error_set(error, ERROR_EXISTS,
-                     "it exists in namespace %s and belongs to %s%s; rename it in the Compose "
-                     "file, or choose another namespace with --namespace%s",
-                     project->namespace_name, owner[0] != '\0' ? "project " : "no project", owner,
-                     owner[0] != '\0' ? "; if the project was renamed, set `name` to the old one"
-                                      : "");
-}
 
 /* A Job is replaced instead of updated, so it is validated as a new object. */
 static int try_manifest(const struct up *up, json_t *manifest, const json_t *live,
@@ -137,8 +158,9 @@ static int validate(struct up *up, json_t *manifest, struct error *error)
         error->code != ERROR_NOT_FOUND)
         return -1;
     *error = ERROR_INIT;
-    int result = live != NULL ? check_owner(project, live, error) : 0;
-    up->collides = result < 0 && project_label(live, COMPOSE_LABEL_PROJECT)[0] != '\0';
+    int result = live != NULL ? check_owner(up, live, error) : 0;
+    if (live == NULL)
+        json_array_append(up->new_objects, manifest);
     if (result == 0 && field_text(live, "metadata.deletionTimestamp")[0] != '\0')
         result = error_set(error, ERROR_CONFLICT,
                            "it is being deleted; run `shoal up` again once it is gone");
@@ -164,6 +186,7 @@ static int validate(struct up *up, json_t *manifest, struct error *error)
 int up_validate(struct up *up, struct error *error)
 {
     const json_t *manifests = up->project.compose->objects;
+    json_array_clear(up->new_objects);
     for (size_t i = 0; i < up->services_count; i++)
         json_array_clear(up->services[i].routes);
     JSON_ARRAY_FOREACH (manifest, manifests) {
@@ -178,7 +201,7 @@ int up_validate(struct up *up, struct error *error)
 static int apply_and_print(struct up *up, json_t *manifest, struct error *error)
 {
     struct applied applied;
-    if (apply(up, manifest, up->project.is_dry_run, &applied, error) < 0)
+    if (apply_own(up, manifest, &applied, error) < 0)
         return prefix_title(manifest, error);
     /* Of an immutable object, only the annotation from up_reserve_configs() changes. */
     if (field_true(manifest, "immutable") ? string_equal(applied.result, "created")
@@ -308,14 +331,14 @@ static int restart(const struct project *project, struct applied *applied, struc
 }
 
 /* An apply merges two templates, so it must not join an editor's fields with privileges. */
-static int apply_rollout(const struct up *up, const struct up_service *service,
+static int apply_rollout(struct up *up, const struct up_service *service,
                          struct applied *ret_applied, struct error *error)
 {
     json_t *workload = service->compose->workload;
     if (up->is_rollback && up_needs_administrator(service->live) &&
         !up_needs_administrator(workload) && up_replace_template(&up->project, workload, error) < 0)
         return -1;
-    return apply(up, workload, up->project.is_dry_run, ret_applied, error);
+    return apply_own(up, workload, ret_applied, error);
 }
 
 int up_apply_service(struct up *up, struct up_service *service, bool restarts, struct error *error)
@@ -334,7 +357,7 @@ int up_apply_service(struct up *up, struct up_service *service, bool restarts, s
     if (result == 0 && !project_kind(manifest)->runs_to_completion)
         result = apply_rollout(up, service, &applied, error);
     else if (result == 0 && !(runs_again && project->is_dry_run))
-        result = apply(up, manifest, project->is_dry_run, &applied, error);
+        result = apply_own(up, manifest, &applied, error);
     service->is_replaced =
         !json_equal(compose_pod_template(service->live), compose_pod_template(applied.object));
     if (service->is_replaced && string_equal(applied.result, "unchanged"))

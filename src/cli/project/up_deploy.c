@@ -16,6 +16,7 @@ void up_add_services(struct up *up, enum up_stage stage)
     up->services_count = up->project.compose->services_count;
     up->services = MEM_NEW_ARRAY(struct up_service, up->services_count + 1);
     up->warnings = json_object();
+    up->new_objects = json_array();
     for (size_t i = 0; i < up->services_count; i++) {
         struct compose_service *service = &up->project.compose->services[i];
         up->services[i] = (struct up_service){
@@ -28,7 +29,7 @@ void up_add_services(struct up *up, enum up_stage stage)
     }
 }
 
-void up_fini(struct up *up)
+void up_remove_services(struct up *up)
 {
     for (size_t i = 0; i < up->services_count; i++) {
         json_decref(up->services[i].live);
@@ -40,6 +41,15 @@ void up_fini(struct up *up)
     }
     mem_free(up->services);
     json_decref(up->warnings);
+    json_decref(up->new_objects);
+    up->services = NULL;
+    up->services_count = 0;
+    up->warnings = up->new_objects = NULL;
+}
+
+void up_fini(struct up *up)
+{
+    up_remove_services(up);
     json_decref(up->nodes);
     compose_project_free(up->project.compose);
 }
@@ -99,9 +109,9 @@ static bool is_in_the_way(const struct up *up, const json_t *orphan)
             is_needed |=
                 json_object_get(wanted, key) != NULL && json_object_get(shared, key) == NULL;
         is_needed |= project_is_same_service(orphan, up->services[i].compose->workload);
-        is_needed |=
-            project_is_policy_kind(project_kind(orphan)) &&
-            string_equal(project_name(orphan), project_name(up->services[i].compose->workload));
+        is_needed |= project_is_policy_kind(project_kind(orphan)) &&
+                     string_equal(compose_base_name(orphan),
+                                  compose_base_name(up->services[i].compose->workload));
     }
     return is_needed;
 }
@@ -252,6 +262,8 @@ int up_deploy(struct up *up, const json_t *objects, const json_t *orphans, const
     result = up_reserve_configs(up, newest_number(revisions), error);
     if (result == 0)
         result = up_replace_objects(up, objects, orphans, error);
+    if (result < 0 && up->has_lost_name && !up->is_rollback)
+        return -1;
     if (result < 0)
         handle_failure(up, revisions, newest_number(revisions) > last_number, objects, orphans);
     else

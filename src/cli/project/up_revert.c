@@ -129,7 +129,7 @@ static void plan_object(struct reversal *reversal, const json_t *before, const j
     if (is_changed || compose_is_workload(project_kind(old)))
         json_object_set_new(
             reversal->snapshot, key,
-            json_pack("{s:s, s:O}", "service", project_name(old), "object", manifest));
+            json_pack("{s:s, s:O}", "service", compose_base_name(old), "object", manifest));
 }
 
 static void plan(struct reversal *reversal, const json_t *before, const json_t *orphans)

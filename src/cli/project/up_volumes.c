@@ -89,6 +89,42 @@ int up_check_storage(const json_t *live, const json_t *manifest, struct error *e
     return 0;
 }
 
+/* Returns a new set of the PVCs that the workloads among the `objects` mount. */
+static json_t *claims_of(const json_t *objects)
+{
+    json_t *names = json_object();
+    JSON_ARRAY_FOREACH (object, objects)
+        JSON_ARRAY_FOREACH (volume, field_at(compose_pod_template(object), "spec.volumes"))
+            if (field_at(volume, "persistentVolumeClaim") != NULL)
+                json_object_set_new(names, field_text(volume, "persistentVolumeClaim.claimName"),
+                                    json_true());
+    return names;
+}
+
+/* A revision has only the names of its PVCs. One may have been deleted since, and its name taken.
+ */
+int up_check_claim_owners(const struct up *up, const json_t *objects, struct error *error)
+{
+    const struct project *project = &up->project;
+    json_auto_t *wanted = claims_of(project->compose->objects), *mounted = claims_of(objects);
+    JSON_OBJECT_FOREACH (name, unused, wanted) {
+        json_auto_t *claim = NULL;
+        if (json_object_get(mounted, name) != NULL)
+            continue;
+        if (resource_get(project->client, &model_kind_persistentvolumeclaim,
+                         project->namespace_name, name, &claim, error) < 0)
+            return -1;
+        const char *owner = project_label(claim, COMPOSE_LABEL_PROJECT);
+        if (owner[0] != '\0' && !string_equal(owner, project->compose->label))
+            return error_set(
+                error, ERROR_CONFLICT,
+                "nothing was changed: the revision mounts the PVC %s, which belongs to "
+                "project %s; run `shoal up` with the earlier files instead",
+                name, owner);
+    }
+    return 0;
+}
+
 int up_keep_claims(struct up *up, struct error *error)
 {
     json_auto_t *claims = json_array(), *names = json_object(), *objects = NULL;
@@ -104,7 +140,7 @@ int up_keep_claims(struct up *up, struct error *error)
                 json_object_set_new(names, field_text(volume, "hostPath.path"), json_true());
     JSON_ARRAY_FOREACH (claim, claims)
         if (project_annotation(claim, COMPOSE_ANNOTATION_BIND)[0] != '\0')
-            json_object_set_new(names, project_name(claim), json_true());
+            json_object_set_new(names, compose_base_name(claim), json_true());
     return compose_project_keep_claims(up->project.compose, names) == 0
                ? 0
                : error_set(error, ERROR_INVALID,

@@ -239,7 +239,7 @@ json_t *watch_container_id(const json_t *pod)
 static bool is_destination(const struct project *project, const struct watch_rule *rule,
                            const json_t *pod)
 {
-    return project_is_service_pod(project, pod, project_name(rule->service->workload)) &&
+    return project_is_service_pod(project, pod, compose_base_name(rule->service->workload)) &&
            field_at(pod, "metadata.deletionTimestamp") == NULL;
 }
 

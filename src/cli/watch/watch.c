@@ -120,7 +120,7 @@ static void poll_pods(struct watch *watch)
     watch->workloads = json_incref(workloads);
     json_array_clear(watch->pods);
     for (size_t i = 0; i < watch->up->services_count; i++) {
-        const char *workload = project_name(watch->up->services[i].compose->workload);
+        const char *workload = compose_base_name(watch->up->services[i].compose->workload);
         const json_t *chosen = context_choose_pod(watch->project, pods, workload);
         if (watch->forwarders[i] != NULL && chosen != NULL)
             forwarder_set_pod(watch->forwarders[i], project_name(chosen));
@@ -148,8 +148,9 @@ static bool has_vanished(const struct watch *watch, const struct up_service *ser
 static bool has_finished(const struct watch *watch)
 {
     for (size_t i = 0; i < watch->up->services_count; i++) {
-        const json_t *pod = context_choose_pod(
-            watch->project, watch->pods, project_name(watch->up->services[i].compose->workload));
+        const json_t *pod =
+            context_choose_pod(watch->project, watch->pods,
+                               compose_base_name(watch->up->services[i].compose->workload));
         if (watch->up->services[i].stage != UP_SKIPPED && !stopping_is_idle(pod) &&
             !has_vanished(watch, &watch->up->services[i]))
             return false;
@@ -173,7 +174,7 @@ static int find_awaited_exit(struct watch *watch)
         JSON_ARRAY_FOREACH (pod, watch->pods)
             if (service->gives_exit_code && stopping_is_idle(pod) &&
                 project_is_service_pod(watch->project, pod,
-                                       project_name(service->compose->workload)) &&
+                                       compose_base_name(service->compose->workload)) &&
                 json_object_get(service->old_pods, field_text(pod, "metadata.uid")) == NULL)
                 return project_exit_code(pod);
     }

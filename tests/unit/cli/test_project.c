@@ -14,6 +14,9 @@
 /* The lists of all kinds before ConfigMaps. */
 #define NO_WORKLOADS NOTHING, NOTHING, NOTHING, NOTHING, NOTHING, NOTHING, NOTHING, NOTHING
 #define NO_ONE_OFFS  NOTHING
+/* The lists of the names that are taken in the namespace. */
+#define NO_NAMES    NO_WORKLOADS, NOTHING
+#define NAMES_COUNT 9
 /* The lists of pods and of the workloads that may mount a PVC. */
 #define NO_USERS NOTHING, NOTHING, NOTHING, NOTHING, NOTHING
 
@@ -25,35 +28,70 @@ static const char *project_file(void)
 }
 
 #define NO_OBJECTS NO_WORKLOADS, NOTHING, NOTHING, NOTHING
-#define FOREIGN_VOLUME                                                                             \
-    {.request = "GET " CORE "persistentvolumeclaims/data",                                         \
-     .status = 200,                                                                                \
-     .body = "{" METADATA "\"data\",\"labels\":{\"shoal.dev/compose-project\":\"blog\"}}}"}
+#define OWNED(name, project)                                                                       \
+    "{" METADATA "\"" name "\",\"labels\":{\"shoal.dev/compose-project\":\"" project "\"}}"
 
-/* The user may not create a namespace, or someone else has one of that name. */
-START_TEST(up_refuses_the_volume_of_another_project)
+START_TEST(up_chooses_again_if_another_project_has_taken_a_name)
 {
-    const struct fake_exchange script[] = {
-        FOREIGN_VOLUME,
-        NO_OBJECTS,
-        {.request = "POST /api/v1/namespaces", .status = _i == 0 ? 403 : 409}};
+    static const struct fake_exchange script[] = {
+        NO_NAMES,
+        {.request = "GET " CORE "persistentvolumeclaims/data",
+         .status = 200,
+         .body = OWNED("data", "blog") "}"},
+        NO_WORKLOADS,
+        {.status = 200, .body = "{\"items\":[" OWNED("data", "blog") "}]}"},
+        {.request = "GET " CORE "persistentvolumeclaims/shop-data", .status = 403}};
     struct fake_run run = FAKE_RUN(script, "up", "-f", project_file());
-    ck_assert_int_eq(run.code, 1);
-    EXPECT_HAS(run.err, "nothing was changed: persistentvolumeclaim/data");
-    EXPECT_HAS(run.err, "belongs to project blog");
+    EXPECT_HAS(run.err, "another deployment has taken a name");
     fake_run_fini(&run);
 }
 END_TEST
 
-START_TEST(up_never_moves_a_project_that_has_objects)
+START_TEST(up_warns_before_it_passes_over_a_volume_of_no_project)
 {
-    static const struct fake_exchange script[] = {FOREIGN_VOLUME,
-                                                  {.status = 200, .body = "{\"items\":[{}]}"},
-                                                  NO_WORKLOADS,
-                                                  NOTHING,
-                                                  NOTHING};
+    static const struct fake_exchange script[] = {
+        NO_WORKLOADS,
+        {.status = 200, .body = "{\"items\":[{" METADATA "\"data\"}}]}"},
+        {.status = 403}};
     struct fake_run run = FAKE_RUN(script, "up", "-f", project_file());
-    EXPECT_HAS(run.err, "belongs to project blog");
+    EXPECT_HAS(run.err, "gets the new, empty PVC shop-data");
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(up_refuses_the_route_of_another_project)
+{
+    static const struct fake_exchange script[] = {
+        NOTHING,
+        NOTHING,
+        NOTHING,
+        NOTHING,
+        {.status = 200,
+         .body = "{\"items\":[" OWNED("a-example",
+                                      "blog") ",\"spec\":{\"rules\":[{\"host\":\"a.example\","
+                                              "\"http\":{\"paths\":[{\"path\":\"/\"}]}}]}}]}"},
+        NOTHING,
+        NOTHING,
+        NOTHING,
+        NOTHING};
+    struct fake_run run =
+        FAKE_RUN(script, "up", "-f",
+                 fake_file("compose.yaml", "{name: shop, services: {web: {image: i, x-shoal: "
+                                           "{ingress: {host: a.example, port: 80}}}}}"));
+    EXPECT_HAS(run.err, "of project blog already has the route a.example/");
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(down_leaves_a_project_with_the_same_label_alone)
+{
+    static const struct fake_exchange script[] = {
+        {.status = 200,
+         .body = "{\"items\":[{" METADATA
+                 "\"db\",\"annotations\":{\"compose.shoal.dev/project-name\":\"shop-0\"}}}]}"}};
+    struct fake_run run = FAKE_RUN(script, "down", "-f", project_file(), "-p", "shop_");
+    ck_assert_int_eq(run.code, 1);
+    EXPECT_HAS(run.err, "has the project shop-0");
     fake_run_fini(&run);
 }
 END_TEST
@@ -101,6 +139,7 @@ START_TEST(up_refuses_to_switch_the_storage_of_a_service)
                 "\"volumes\":[{\"name\":\"v\",\"hostPath\":{\"path\":\"/srv\"}}]}}}}",
                 _i == 0 ? "/data" : "/data/db");
     const struct fake_exchange script[] = {
+        NO_NAMES,
         {.status = 404},
         {.status = 200, .body = "{}"}, /* The PVC. */
         {.status = 404},
@@ -120,6 +159,7 @@ END_TEST
 START_TEST(up_keeps_a_directory_in_its_volume)
 {
     static const struct fake_exchange script[] = {
+        NO_NAMES,
         {.status = 200,
          .body = "{\"items\":[{" METADATA "\"shop-dir-state-db\","
                  "\"annotations\":{\"shoal.dev/compose-bind\":\"true\"}}}]}"},
@@ -212,8 +252,8 @@ END_TEST
 
 START_TEST(up_asks_before_it_replaces_a_container_that_has_data)
 {
-    static const struct fake_exchange script[] = {ACCEPTED, RUNNING_DB, IMAGE("\"/data\":{}"),
-                                                  ACCEPTED, ACCEPTED,   RUNNING_DB};
+    static const struct fake_exchange script[] = {
+        NO_NAMES, ACCEPTED, RUNNING_DB, IMAGE("\"/data\":{}"), ACCEPTED, ACCEPTED, RUNNING_DB};
     struct fake_run run =
         FAKE_RUN(script, "up", "-f",
                  fake_file("compose.yaml", "{name: shop, services: {db: {image: 'db:1'}}}"));
@@ -227,7 +267,10 @@ END_TEST
 START_TEST(up_needs_its_external_volumes)
 {
     static const struct fake_exchange script[] = {
-        ACCEPTED, ACCEPTED, {.request = "GET " CORE "persistentvolumeclaims/data", .status = 404}};
+        NO_NAMES,
+        ACCEPTED,
+        ACCEPTED,
+        {.request = "GET " CORE "persistentvolumeclaims/data", .status = 404}};
     struct fake_run run = FAKE_RUN(
         script, "up", "-f",
         fake_file("compose.yaml", "{name: shop, services: {db: {image: d, volumes: ['data:/d']}}, "
@@ -271,6 +314,7 @@ START_TEST(up_keeps_a_service_with_its_host_directory)
                 hosts[_i].record);
     TEXT_FORMAT(pods, "{\"items\":[%s]}", hosts[_i].pods);
     const struct fake_exchange script[] = {
+        NO_NAMES,
         ACCEPTED,
         RUNNING_DB,
         IMAGE(""),
@@ -284,7 +328,7 @@ START_TEST(up_keeps_a_service_with_its_host_directory)
         {.request = "PATCH /api/v1/namespaces/default", .contains = "/srv/db", .status = 422},
     };
     struct fake_run run =
-        fake_run_list(script, hosts[_i].is_pinned ? 12 : 10,
+        fake_run_list(script, NAMES_COUNT + (hosts[_i].is_pinned ? 12 : 10),
                       (const char *const[]){"up", "-f", fake_file("compose.yaml", text), NULL});
     ck_assert_int_eq(run.code, 1);
     EXPECT_HAS(hosts[_i].is_pinned ? run.out : run.err, hosts[_i].expected);
@@ -295,6 +339,7 @@ END_TEST
 START_TEST(up_asks_before_a_volume_chooses_the_node_of_a_host_directory)
 {
     static const struct fake_exchange script[] = {
+        NO_NAMES,
         ACCEPTED,
         ACCEPTED,
         ACCEPTED,
@@ -325,6 +370,7 @@ END_TEST
 START_TEST(a_user_who_cannot_record_a_host_directory_names_its_node)
 {
     const struct fake_exchange script[] = {
+        NO_NAMES,
         ACCEPTED,
         RUNNING_DB,
         IMAGE(""),
@@ -342,7 +388,7 @@ START_TEST(a_user_who_cannot_record_a_host_directory_names_its_node)
                 "deploy: {placement: {constraints: [%s]}}}}}",
                 _i == 0 ? "" : "node.hostname == m3");
     struct fake_run run =
-        fake_run_list(script, 12 + (size_t)_i,
+        fake_run_list(script, NAMES_COUNT + 12 + (size_t)_i,
                       (const char *const[]){"up", "-f", fake_file("compose.yaml", text), NULL});
     ck_assert_int_eq(run.code, 1);
     EXPECT_HAS(run.err, _i == 0 ? "constraint `node.hostname == m3`" : "the next step");
@@ -379,11 +425,11 @@ START_TEST(up_pins_an_image_that_has_changed_and_keeps_the_pin)
                 pulls[_i].live_image);
     TEXT_FORMAT(request, "GET /apis/shoal.dev/v1/namespaces/default/imageblobs/manifest?of=%s",
                 pulls[_i].chosen);
-    struct fake_exchange script[9] = {
-        ACCEPTED, {.status = 200, .body = live}, {.status = 200, .body = "{}"}};
+    struct fake_exchange script[NAMES_COUNT + 9] = {
+        NO_NAMES, ACCEPTED, {.status = 200, .body = live}, {.status = 200, .body = "{}"}};
     const struct fake_exchange rest[] = {IMAGE(""), {.status = 403}};
-    const size_t count = 4 + pulls[_i].exchanges_count;
-    memcpy(script + 4, pulls[_i].exchanges, sizeof(pulls[_i].exchanges));
+    const size_t count = NAMES_COUNT + 4 + pulls[_i].exchanges_count;
+    memcpy(script + NAMES_COUNT + 4, pulls[_i].exchanges, sizeof(pulls[_i].exchanges));
     memcpy(script + count, rest, sizeof(rest));
     script[count].request = request;
     const char *file = fake_file("compose.yaml", "{name: shop, services: {db: {image: 'db:1'}}}");
@@ -397,6 +443,7 @@ END_TEST
 START_TEST(run_creates_only_a_pod_that_gets_no_traffic)
 {
     const struct fake_exchange script[] = {
+        NO_NAMES,
         ACCEPTED,
         ACCEPTED,
         IMAGE(""),
@@ -554,6 +601,7 @@ END_TEST
 START_TEST(up_refuses_a_volume_that_is_being_deleted)
 {
     static const struct fake_exchange script[] = {
+        NO_NAMES,
         {.status = 200,
          .body = "{" METADATA "\"data\",\"deletionTimestamp\":\"2026-01-01T00:00:00Z\","
                  "\"labels\":{\"shoal.dev/compose-project\":\"shop\"}}}"},
@@ -568,6 +616,7 @@ END_TEST
 START_TEST(up_never_asks_for_less_than_a_volume_has)
 {
     static const struct fake_exchange script[] = {
+        NO_NAMES,
         {.status = 200,
          .body = "{" METADATA "\"data\",\"labels\":{\"shoal.dev/compose-project\":\"shop\"}},"
                  "\"spec\":{\"resources\":{\"requests\":{\"storage\":\"5Gi\"}}}}"},
@@ -639,7 +688,10 @@ START_TEST(collection_spares_what_a_concurrent_up_has_reserved)
         NOTHING,
         NOTHING,
         {.status = 200, .body = tenant_revisions},
-        {.request = APPLY "&asEditorOf=default", .status = 200, .body = "{}"},
+        {.request = APPLY "&asEditorOf=default",
+         .contains = "\"resourceVersion\":\"1\"",
+         .status = 200,
+         .body = "{}"},
         NOTHING, /* Pods. */
         NOTHING, /* Problems. */
         NOTHING, /* Events about mounts. */
@@ -679,8 +731,10 @@ int main(void)
 {
     Suite *suite = suite_create("cli/project");
     TCase *tests = tcase_create("project");
-    tcase_add_loop_test(tests, up_refuses_the_volume_of_another_project, 0, 2);
-    tcase_add_test(tests, up_never_moves_a_project_that_has_objects);
+    tcase_add_test(tests, up_chooses_again_if_another_project_has_taken_a_name);
+    tcase_add_test(tests, up_warns_before_it_passes_over_a_volume_of_no_project);
+    tcase_add_test(tests, up_refuses_the_route_of_another_project);
+    tcase_add_test(tests, down_leaves_a_project_with_the_same_label_alone);
     tcase_add_loop_test(tests, down_finds_the_namespace_of_its_directory, 0, ARRAY_LENGTH(homes));
     tcase_add_loop_test(tests, up_refuses_to_switch_the_storage_of_a_service, 0, 2);
     tcase_add_test(tests, up_keeps_a_directory_in_its_volume);

@@ -9,6 +9,7 @@
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "compose/naming.h"
 #include "model/load.h"
 #include "model/units/quantity.h"
 #include "src/cli/compose/load/load.h"
@@ -37,22 +38,27 @@ void convert_name(char ret_name[static NAME_BYTES_MAX], const char *format, ...)
                  (uint32_t)hash64(full.data, full.size_bytes, 0));
 }
 
+const char *convert_given_name(const struct conversion *conversion, const json_t *resource,
+                               const char *key)
+{
+    json_auto_t *usual = json_sprintf("%s_%s", conversion->project->name, key);
+    bool is_usual = text_is(resource, "name", json_text(usual)) && !has_key(resource, "external");
+    return is_usual ? NULL : field_text(resource, "name");
+}
+
 json_t *convert_resource(const struct conversion *conversion, const char *section, const char *key,
                          char ret_name[static NAME_BYTES_MAX])
 {
     json_t *resource = json_object_get(json_object_get(conversion->project->model, section), key);
-    json_auto_t *usual = json_sprintf("%s_%s", conversion->project->name, key);
-    /* The namespace takes the place of the prefix that Compose adds. */
-    bool is_usual = text_is(resource, "name", json_text(usual)) && !has_key(resource, "external");
-    convert_name(ret_name, "%s", is_usual ? key : field_text(resource, "name"));
+    const char *given = convert_given_name(conversion, resource, key);
+    convert_name(ret_name, "%s", given != NULL ? given : key);
     return resource;
 }
 
 json_t *convert_selector(const struct conversion *conversion, const char *service_name)
 {
-    char name[NAME_BYTES_MAX];
-    convert_name(name, "%s", service_name);
-    return json_pack("{s:s, s:s}", "app", name, COMPOSE_LABEL_PROJECT, conversion->project->label);
+    return json_pack("{s:s, s:s}", "app", naming_workload(conversion, service_name),
+                     COMPOSE_LABEL_PROJECT, conversion->project->label);
 }
 
 /* Compose labels can be any string. */
@@ -142,10 +148,35 @@ const char *convert_origin(const struct conversion *conversion, const char *kind
     return json_string_value(json_object_get(json_object_get(conversion->origins, kind), name));
 }
 
+/* The projects "shop_", "shop-" and "shop-0" all have the label "shop-0". */
+static bool has_ambiguous_label(const struct compose_project *project)
+{
+    const char *ending = strrchr(project->label, '-');
+    return !string_equal(project->name, project->label) ||
+           (ending != NULL && string_equal(ending, "-0"));
+}
+
+static json_t *metadata_of(const struct conversion *conversion, const struct manifest *manifest)
+{
+    const struct compose_project *project = conversion->project;
+    const char *name = naming_object(conversion, manifest->kind, manifest->name);
+    json_t *metadata = json_pack(
+        "{s:s, s:{s:s, s:s, s:s*, s:s*}}", "name", name, "labels", "app.kubernetes.io/part-of",
+        project->label, COMPOSE_LABEL_PROJECT, project->label, "app",
+        manifest->app != NULL ? naming_workload(conversion, manifest->app) : NULL,
+        COMPOSE_LABEL_BASE_NAME, string_equal(name, manifest->name) ? NULL : manifest->name);
+    if (json_object_size(manifest->annotations) > 0)
+        put(metadata, "annotations", json_incref(manifest->annotations));
+    /* A Job of 0.4.0 would run again if it got another annotation. */
+    if (has_ambiguous_label(project) && !string_equal(manifest->kind, "Job"))
+        put(map_at(metadata, "annotations"), COMPOSE_ANNOTATION_PROJECT_NAME,
+            json_string(project->name));
+    return metadata;
+}
+
 json_t *convert_emit(struct conversion *conversion, const struct manifest *manifest,
                      const struct model_path *path)
 {
-    const char *label = conversion->project->label;
     const char *earlier = convert_origin(conversion, manifest->kind, manifest->name);
     const struct kind *kind = kinds;
     while (!string_equal(kind->name, manifest->kind))
@@ -159,13 +190,8 @@ json_t *convert_emit(struct conversion *conversion, const struct manifest *manif
         return NULL;
     }
     put(map_at(conversion->origins, kind->name), manifest->name, json_string(manifest->origin));
-    json_t *metadata = json_pack("{s:s, s:{s:s, s:s, s:s*}}", "name", manifest->name, "labels",
-                                 "app.kubernetes.io/part-of", label, COMPOSE_LABEL_PROJECT, label,
-                                 "app", manifest->app);
-    if (json_object_size(manifest->annotations) > 0)
-        put(metadata, "annotations", json_incref(manifest->annotations));
     json_t *object = json_pack("{s:s, s:s, s:o}", "apiVersion", kind->api_version, "kind",
-                               kind->name, "metadata", metadata);
+                               kind->name, "metadata", metadata_of(conversion, manifest));
     json_object_update_new(object, manifest->body);
     validate(conversion->source, object, path);
     push(kind->is_data ? conversion->data : conversion->workloads, object);
@@ -226,6 +252,7 @@ void convert_project(struct compose_project *project, const json_t *image_volume
                                     .mounts = json_object(),
                                     .image_volumes = image_volumes};
     project->uploads = source_keep(source, json_object());
+    naming_index(&conversion);
     conversion.binds = binds_index(&conversion);
     if (json_object_size(services) == 0)
         source_error(source, MODEL_PATH_ROOT, "the project has no active services");
@@ -245,6 +272,7 @@ void convert_project(struct compose_project *project, const json_t *image_volume
     /* Keep `order` alive, because it owns the names of the services. */
     (void)source_keep(source, conversion.order);
     json_decref(conversion.workloads);
+    json_decref(conversion.names);
     json_decref(conversion.origins);
     json_decref(conversion.mounts);
     json_decref(conversion.binds);

@@ -19,7 +19,8 @@ struct conversion {
     json_t *order;     /* Maps service names to their index in the project. */
     json_t *data;      /* ConfigMaps, Secrets, PVCs and NetworkPolicies, which come first. */
     json_t *workloads; /* Workloads, Services and Ingresses. */
-    json_t *origins;   /* Maps the kind and then the name of each object to its origin. */
+    json_t *names;     /* Private to naming.c. */
+    json_t *origins;   /* Maps the kind and then the base name of each object to its origin. */
     json_t *mounts;    /* Maps service names to their mounts, for `volumes_from`. */
     json_t *binds;     /* Maps the source of each bind mount to whether a service writes to it. */
     const json_t *image_volumes; /* Maps service names to their images' VOLUMEs; may be NULL. */
@@ -33,7 +34,7 @@ struct service {
     struct compose_source *source;
     struct compose_service *result;
     const json_t *model;
-    char name[NAME_BYTES_MAX]; /* The name of its objects. */
+    char name[NAME_BYTES_MAX]; /* Its base name, which its container has too. */
     enum service_kind kind;
     bool is_scheduled;   /* Its Job is the template of a CronJob. */
     bool writes_data;    /* Writes to a volume that outlives its pod. */
@@ -58,7 +59,11 @@ void convert_fields(struct compose_source *source, struct service *service,
 /* Formats a name as a DNS label: lowercase, with "-" for all other characters. */
 void convert_name(char ret_name[static NAME_BYTES_MAX], const char *format, ...)
     __attribute__((format(printf, 2, 3)));
-/* Returns an entry of a top-level section, and gets the name of its object. */
+/* Returns the `name` of an entry of a top-level section, or NULL if it has the project's usual one.
+ */
+const char *convert_given_name(const struct conversion *conversion, const json_t *resource,
+                               const char *key);
+/* Returns an entry of a top-level section, and gets the base name of its object. */
 json_t *convert_resource(const struct conversion *conversion, const char *section, const char *key,
                          char ret_name[static NAME_BYTES_MAX]);
 /* Returns new labels that select the pods of a service. */
@@ -73,8 +78,9 @@ json_t *convert_quantity(const json_t *size);
 int64_t convert_seconds(const json_t *duration, int64_t otherwise_s);
 
 struct manifest {
-    const char *kind, *name;
-    const char *app; /* The name of the service that it belongs to, or NULL. */
+    const char *kind;
+    const char *name; /* The base name. */
+    const char *app;  /* The base name of the service that it belongs to, or NULL. */
     /* What the object stands for. One origin yields one object, and two must not share a name. */
     const char *origin;
     json_t *annotations; /* Borrowed; may be NULL. */
@@ -84,8 +90,25 @@ struct manifest {
 /* Validates an object and adds it to the project. Returns it, or NULL if it was not added. */
 json_t *convert_emit(struct conversion *conversion, const struct manifest *manifest,
                      const struct model_path *path);
-/* Returns what the object of that kind and name stands for, or NULL if there is none. */
+/* Returns what the object of that kind and base name stands for, or NULL if there is none. */
 const char *convert_origin(const struct conversion *conversion, const char *kind, const char *name);
+
+/* ---- naming.c. Each reference to another object needs one of these names, which last as long as
+ * the conversion. */
+
+/* Sets `conversion->names`, which the caller releases. */
+void naming_index(struct conversion *conversion);
+/* Returns the name of the project's object with this kind and base name. */
+const char *naming_object(const struct conversion *conversion, const char *kind, const char *base);
+/* Returns the name of a service's workload, which is also the label "app" of its pods. */
+const char *naming_workload(const struct conversion *conversion, const char *service_name);
+/* Returns the name of the PVC of the volume `key` if the project only uses it, or NULL if the PVC
+ * is the project's own. May return `base`. */
+const char *naming_foreign_claim(const struct conversion *conversion, const char *key,
+                                 const char *base);
+/* Returns the group of the project's services that share the GPU with this name, as a new string.
+ */
+json_t *naming_gpu_group(const struct conversion *conversion, const char *gpu);
 
 /* ---- service.c */
 

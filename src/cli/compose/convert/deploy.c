@@ -107,7 +107,8 @@ void deploy_share_gpu(struct service *service, const struct model_path *path)
     }
     if (group == NULL)
         return;
-    put(service->pod_annotations, MODEL_ANNOTATION_GPU_GROUP, json_string(group));
+    put(service->pod_annotations, MODEL_ANNOTATION_GPU_GROUP,
+        naming_gpu_group(service->conversion, group));
     service->is_exclusive = true; /* The GPU may not have the memory for an old and a new pod. */
     source_detail(service->source, path, "shares a GPU with the other services that name it");
 }
@@ -160,7 +161,8 @@ void deploy_constraints(struct service *service, json_t *value, const struct mod
 
 static json_t *own_pods(const struct service *service)
 {
-    return json_pack("{s:{s:s}}", "matchLabels", "app", service->name);
+    return json_pack("{s:{s:s}}", "matchLabels", "app",
+                     naming_workload(service->conversion, service->name));
 }
 
 /* Converts a list such as [{spread: node.labels.zone}]. */

@@ -11,6 +11,8 @@
 #include "src/cli/compose/convert/convert.h"
 #include "src/cli/compose/load/load.h"
 
+#define CLAIM "PersistentVolumeClaim"
+
 bool compose_is_workload(const struct model_kind_info *kind)
 {
     return kind->pod_keys != NULL;
@@ -131,15 +133,17 @@ static void find_inactive_mount(const struct conversion *conversion, const json_
     const char *from = field_text(entry, "source");
     char name[NAME_BYTES_MAX];
     if (text_is(entry, "type", "volume") &&
-        convert_resource(conversion, "volumes", from, name) != NULL)
-        push(vertices, json_string(name));
+        convert_resource(conversion, "volumes", from, name) != NULL) {
+        const char *foreign = naming_foreign_claim(conversion, from, name);
+        push(vertices,
+             json_string(foreign != NULL ? foreign : naming_object(conversion, CLAIM, name)));
+    }
     if (!text_is(entry, "type", "bind"))
         return;
     json_auto_t *path = path_simplify(from);
-    JSON_OBJECT_FOREACH (claim, origin,
-                         json_object_get(conversion->origins, "PersistentVolumeClaim"))
+    JSON_OBJECT_FOREACH (claim, origin, json_object_get(conversion->origins, CLAIM))
         if (json_text(origin)[0] == '/' && path_is_within(json_text(path), json_text(origin)))
-            push(vertices, json_string(claim));
+            push(vertices, json_string(naming_object(conversion, CLAIM, claim)));
 }
 
 /* A service with a profile, such as a backup, needs its volumes together whenever it is started. */
@@ -163,6 +167,14 @@ static void join_inactive(const struct conversion *conversion, const json_t *mod
     }
 }
 
+static bool is_emitted(const struct conversion *conversion, const char *claim)
+{
+    JSON_ARRAY_FOREACH (object, conversion->data)
+        if (text_is(object, "kind", CLAIM) && text_is(object, "metadata.name", claim))
+            return true;
+    return false;
+}
+
 /* Returns the value of the annotation. The first PVC is bound before all others, so it is one of
  * the project's own, and belongs to the service that starts first. */
 static json_t *list_claims(const struct conversion *conversion, const json_t *claims)
@@ -170,10 +182,7 @@ static json_t *list_claims(const struct conversion *conversion, const json_t *cl
     json_auto_t *own = json_array(), *external = json_array();
     buf_auto_t text = BUF_INIT;
     JSON_ARRAY_FOREACH (claim, claims)
-        push(convert_origin(conversion, "PersistentVolumeClaim", json_text(claim)) != NULL
-                 ? own
-                 : external,
-             json_incref(claim));
+        push(is_emitted(conversion, json_text(claim)) ? own : external, json_incref(claim));
     json_array_extend(own, external);
     while (json_array_size(own) > MODEL_VOLUME_GROUP_NAMES_MAX)
         json_array_remove(own, json_array_size(own) - 1);
@@ -195,7 +204,7 @@ void groups_annotate(struct conversion *conversion)
     }
     JSON_ARRAY_FOREACH (object, conversion->data) {
         json_t *list = json_object_get(lists, field_text(object, "metadata.name"));
-        if (list != NULL && text_is(object, "kind", "PersistentVolumeClaim"))
+        if (list != NULL && text_is(object, "kind", CLAIM))
             put(map_at(json_object_get(object, "metadata"), "annotations"),
                 MODEL_ANNOTATION_VOLUME_GROUP, json_incref(list));
     }

@@ -4,6 +4,7 @@
 
 #include "base/json_foreach.h"
 #include "base/text.h"
+#include "compose/naming.h"
 #include "model/decode/service.h"
 #include "src/cli/compose/convert/convert.h"
 
@@ -37,7 +38,7 @@ static void list_ports(const json_t *model, json_t *spec)
 static void allow_dots(const struct conversion *conversion, const char *name)
 {
     JSON_ARRAY_FOREACH (object, conversion->workloads) {
-        if (text_is(object, "kind", "Service") && text_is(object, "metadata.name", name))
+        if (text_is(object, "kind", "Service") && string_equal(compose_base_name(object), name))
             put(map_at(map_at(object, "metadata"), "annotations"), MODEL_ANNOTATION_DOTTED_NAME,
                 json_string("true"));
     }
@@ -161,12 +162,10 @@ static json_t *peers_of(const struct conversion *conversion, const json_t *servi
     json_t *own = network_names(conversion, service), *apps = json_array();
     JSON_OBJECT_FOREACH (name, other, conversion->services) {
         bool is_shared = false;
-        char app[NAME_BYTES_MAX];
         JSON_OBJECT_FOREACH (key, item, json_object_get(other, "networks"))
             is_shared = is_shared || has_key(own, field_text(network_of(conversion, key), "name"));
-        convert_name(app, "%s", name);
         if (is_shared)
-            push(apps, json_string(app));
+            push(apps, json_string(naming_workload(conversion, name)));
     }
     json_decref(own);
     return json_pack("[{s:{s:{s:s}, s:[{s:s, s:s, s:o}]}}]", "podSelector", "matchLabels",

@@ -130,9 +130,9 @@ void ports_publish(struct service *service, json_t *value, const struct model_pa
         else
             source_note(service->source, MODEL_PATH_INDEX(path, index),
                         "a port %s is not published; only pods can reach it. For local access, "
-                        "run: shoal port-forward deployment/%s %lld",
+                        "run: shoal port-forward %s %lld",
                         has_key(port, "published") ? "for one address" : "without a fixed number",
-                        service->name, (long long)field_number(port, "target", 0));
+                        service->result->name, (long long)field_number(port, "target", 0));
     }
     if (json_array_size(ports) > 0)
         publish_everywhere(service, ports, path);
@@ -232,7 +232,8 @@ void ports_ingress(struct service *service, json_t *value, const struct model_pa
         json_auto_t *port_name = json_sprintf("http-%lld", (long long)port);
         if (field_find(ports, "name", json_text(port_name)) == NULL)
             push(ports, json_pack("{s:O, s:I}", "name", port_name, "port", (json_int_t)port));
-        emit_ingress(service, route, name, port, MODEL_PATH_INDEX(path, index));
+        emit_ingress(service, route, naming_object(service->conversion, "Service", name), port,
+                     MODEL_PATH_INDEX(path, index));
     }
     const json_t *limit = field_at(service->model, "x-shoal.concurrency");
     json_auto_t *annotations = json_object();

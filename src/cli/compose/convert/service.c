@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "base/status/port_list.h"
 #include "base/text.h"
+#include "compose/naming.h"
 #include "model/object/revision.h"
 #include "model/pod/compose_settings.h"
 #include "src/cli/compose/convert/convert.h"
@@ -206,7 +207,9 @@ static void finish_server(struct service *service, const struct model_path *path
     choose_restarts(service, path);
     if (service->kind == SERVICE_DEPLOYMENT)
         put(service->workload, "replicas", json_integer(replicas_of(service->model)));
-    put(service->workload, "selector", json_pack("{s:{s:s}}", "matchLabels", "app", service->name));
+    put(service->workload, "selector",
+        json_pack("{s:{s:s}}", "matchLabels", "app",
+                  naming_workload(service->conversion, service->name)));
     if (text_is(service->model, "deploy.update_config.failure_action", "rollback"))
         put(service->annotations, MODEL_ANNOTATION_UNDO, json_string("true"));
     /* A new pod could not start beside the old one, and would have to move to another node. */
@@ -267,6 +270,8 @@ static void emit_workload(struct service *service, const struct model_path *path
     struct conversion *conversion = service->conversion;
     json_t *labels = convert_selector(conversion, service->name);
     put(labels, "app.kubernetes.io/part-of", json_string(conversion->project->label));
+    if (!text_is(labels, "app", service->name))
+        put(labels, COMPOSE_LABEL_BASE_NAME, json_string(service->name));
     json_t *metadata = json_pack("{s:o}", "labels", labels);
     if (json_array_size(service->inputs) > 0)
         add_checksum(service);

@@ -225,8 +225,9 @@ static json_t *requests_metric(const struct service *service)
     const long long target = field_number(service->model, "x-shoal.concurrency", REQUESTS_PER_POD);
     return json_pack("{s:s, s:{s:{s:s, s:s, s:s}, s:{s:s}, s:{s:s, s:o}}}", "type", "Object",
                      "object", "describedObject", "apiVersion", "v1", "kind", "Service", "name",
-                     backend, "metric", "name", "concurrent-requests", "target", "type",
-                     "AverageValue", "averageValue", json_sprintf("%lld", target));
+                     naming_object(service->conversion, "Service", backend), "metric", "name",
+                     "concurrent-requests", "target", "type", "AverageValue", "averageValue",
+                     json_sprintf("%lld", target));
 }
 
 void serving_autoscale(struct service *service, const struct model_path *path)
@@ -245,8 +246,9 @@ void serving_autoscale(struct service *service, const struct model_path *path)
         json_object_del(service->workload, "replicas");
     json_t *body =
         json_pack("{s:{s:{s:s, s:s, s:s}, s:I, s:I, s:[o], s:{s:{s:I}}}}", "spec", "scaleTargetRef",
-                  "apiVersion", "apps/v1", "kind", "Deployment", "name", service->name,
-                  "minReplicas", (json_int_t)field_number(settings, "min", 1), "maxReplicas",
+                  "apiVersion", "apps/v1", "kind", "Deployment", "name",
+                  naming_workload(service->conversion, service->name), "minReplicas",
+                  (json_int_t)field_number(settings, "min", 1), "maxReplicas",
                   (json_int_t)field_number(settings, "max", 1), "metrics", requests_metric(service),
                   "behavior", "scaleDown", "stabilizationWindowSeconds",
                   (json_int_t)convert_seconds(json_object_get(settings, "idle"), IDLE_S));

@@ -1,6 +1,7 @@
 /* Converts a service's `volumes`. What a container writes to one must outlive its pod. */
 #include "base/json_foreach.h"
 #include "base/text.h"
+#include "compose/naming.h"
 #include "model/object/volume_policy.h"
 #include "model/pod/seed_volumes.h"
 #include "model/units/quantity.h"
@@ -99,15 +100,17 @@ void volumes_add_storage(struct service *service, struct manifest claim, json_t 
                     &unseeded);
         return;
     }
+    const char *name = claim.name;
     if (claim.origin != NULL) {
         claim.kind = "PersistentVolumeClaim";
+        name = naming_object(service->conversion, claim.kind, claim.name);
         claim.body =
             json_pack("{s:{s:[s], s:{s:{s:o}}}}", "spec", "accessModes", "ReadWriteOnce",
                       "resources", "requests", "storage", claim_size(service->source, size, path));
         (void)convert_emit(service->conversion, &claim, path);
     }
-    volumes_add(service, claim.name, "persistentVolumeClaim",
-                json_pack("{s:s}", "claimName", claim.name), mount);
+    volumes_add(service, claim.name, "persistentVolumeClaim", json_pack("{s:s}", "claimName", name),
+                mount);
 }
 
 /* ---- Tmpfs */
@@ -180,6 +183,28 @@ static void mount_device(struct service *service, const char *name, const json_t
     }
 }
 
+/* Returns the new annotations of the PVC of a named volume. */
+static json_t *annotations_of(const struct service *service, const char *key, const json_t *volume,
+                              const struct model_path *path)
+{
+    const json_t *extension = json_object_get(volume, "x-shoal");
+    const char *given = convert_given_name(service->conversion, volume, key);
+    json_t *annotations = json_object();
+    convert_labels(service->source, json_object_get(volume, "labels"), path, annotations);
+    if (given != NULL)
+        put(annotations, COMPOSE_ANNOTATION_VOLUME_NAME, json_string(given));
+    if (has_key(extension, "replicas"))
+        put(annotations, MODEL_VOLUME_REPLICAS,
+            json_sprintf("%lld", (long long)field_number(extension, "replicas", 0)));
+    put(annotations, MODEL_VOLUME_REPLICATION_INTERVAL,
+        json_incref(json_object_get(extension, "replication_interval")));
+    put(annotations, MODEL_VOLUME_FAILOVER, json_incref(json_object_get(extension, "failover")));
+    if (has_key(extension, "failover_seconds"))
+        put(annotations, MODEL_VOLUME_FAILOVER_SECONDS,
+            json_sprintf("%lld", (long long)field_number(extension, "failover_seconds", 0)));
+    return annotations;
+}
+
 static void mount_named(struct service *service, const char *key, const struct mount *mount)
 {
     const struct model_path *path = SECTION_PATH("volumes", key);
@@ -204,20 +229,13 @@ static void mount_named(struct service *service, const char *key, const struct m
         (has_key(volume, "driver") && !text_is(volume, "driver", "local")))
         source_note(service->source, path,
                     "the driver and its options are ignored: this becomes a new, local volume");
-    json_auto_t *annotations = json_object();
-    convert_labels(service->source, json_object_get(volume, "labels"), path, annotations);
-    if (has_key(extension, "replicas"))
-        put(annotations, MODEL_VOLUME_REPLICAS,
-            json_sprintf("%lld", (long long)field_number(extension, "replicas", 0)));
-    put(annotations, MODEL_VOLUME_REPLICATION_INTERVAL,
-        json_incref(json_object_get(extension, "replication_interval")));
-    put(annotations, MODEL_VOLUME_FAILOVER, json_incref(json_object_get(extension, "failover")));
-    if (has_key(extension, "failover_seconds"))
-        put(annotations, MODEL_VOLUME_FAILOVER_SECONDS,
-            json_sprintf("%lld", (long long)field_number(extension, "failover_seconds", 0)));
+    json_auto_t *annotations = annotations_of(service, key, volume, path);
+    const char *foreign = service->kind != SERVICE_DAEMON_SET
+                              ? naming_foreign_claim(service->conversion, key, name)
+                              : NULL;
     volumes_add_storage(service,
-                        (struct manifest){.name = name,
-                                          .origin = has_key(volume, "external") ? NULL : key,
+                        (struct manifest){.name = foreign != NULL ? foreign : name,
+                                          .origin = foreign != NULL ? NULL : key,
                                           .annotations = annotations},
                         json_object_get(extension, "size"), mount, path);
 }
@@ -244,7 +262,8 @@ static void mount_anonymous(struct service *service, const char *owner, bool is_
             json_sprintf("%s:%s", owner, mount->target));
     convert_name(name, "%s", json_text(origin));
     if (string_equal(owner, service->result->name))
-        push(service->result->anonymous_claims, json_string(name));
+        push(service->result->anonymous_claims,
+             json_string(naming_object(service->conversion, "PersistentVolumeClaim", name)));
     volumes_add_storage(
         service,
         (struct manifest){.name = name, .origin = json_text(origin), .annotations = annotations},

@@ -136,11 +136,11 @@ json_t *compose_project_public_model(const struct compose_project *project);
 /* Prints that as JSON. */
 void compose_project_print_model(const struct compose_project *project, FILE *out);
 
-/* Returns true if a service of any profile would have a workload of this name. */
+/* Returns true if a service of any profile would have a workload of this base name. */
 bool compose_project_has_workload(const struct compose_project *project, const char *name);
 
-/* Returns the name of the workload of a service of any profile as a new string, or NULL. `name` is
- * the service's, or its `container_name`. */
+/* Returns the base name of the workload of a service of any profile as a new string, or NULL.
+ * `name` is the service's, or its `container_name`. */
 json_t *compose_project_workload_name(const struct compose_project *project, const char *name);
 /* Returns the profiles of a service if none of them is active, or else NULL. */
 const json_t *compose_project_profiles_of(const struct compose_project *project, const char *name);

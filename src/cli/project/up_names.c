@@ -1,5 +1,6 @@
-/* Gives each version of a ConfigMap or Secret its own immutable object, so that a pod template
- * always means the same contents (docs/adr/0167). */
+/* Names the objects of a project so that it fits in beside the others (docs/adr/0092). Each version
+ * of a ConfigMap or Secret gets its own immutable object, so that a pod template always means the
+ * same contents (docs/adr/0167). */
 #include <sodium.h>
 #include <string.h>
 
@@ -11,6 +12,7 @@
 #include "compose/groups.h"
 #include "model/encoding/json_field.h"
 #include "src/cli/client/patch.h"
+#include "src/cli/output/output.h"
 #include "src/cli/project/history.h"
 #include "src/cli/project/up.h"
 
@@ -63,7 +65,80 @@ static void each_reference(const struct up *up, reference_visitor *visit, void *
     }
 }
 
-/* ---- Naming */
+/* ---- Names that are taken */
+
+/* Returns the object that has the base name of a manifest for a new object, or NULL. */
+static const json_t *find_namesake(const json_t *objects, const json_t *manifest)
+{
+    if (string_equal(compose_base_name(manifest), project_name(manifest)) ||
+        project_find(objects, manifest) != NULL)
+        return NULL;
+    JSON_ARRAY_FOREACH (object, objects)
+        if (project_kind(object) == project_kind(manifest) &&
+            string_equal(project_name(object), compose_base_name(manifest)))
+            return object;
+    return NULL;
+}
+
+static const json_t *rule_of(const json_t *ingress)
+{
+    return json_array_get(field_at(ingress, "spec.rules"), 0);
+}
+
+static const char *path_of(const json_t *ingress)
+{
+    return field_text(json_array_get(field_at(rule_of(ingress), "http.paths"), 0), "path");
+}
+
+/* Another name would not resolve this conflict. The older Ingress would keep the requests, and a
+ * canary of this project would take a share of them. */
+static int check_route(const json_t *manifest, const json_t *namesake, struct error *error)
+{
+    const char *host = field_text(rule_of(manifest), "host");
+    const char *owner = project_label(namesake, COMPOSE_LABEL_PROJECT);
+    if (host[0] == '\0' || !string_equal(host, field_text(rule_of(namesake), "host")) ||
+        !string_equal(path_of(manifest), path_of(namesake)))
+        return 0;
+    return error_set(error, ERROR_EXISTS,
+                     "nothing was changed: ingress %s of %s%s already has the route %s%s; choose "
+                     "another host or path",
+                     project_name(namesake), owner[0] != '\0' ? "project " : "no project", owner,
+                     host, path_of(manifest));
+}
+
+/* The user may have created or adopted that PVC for this project. */
+static void warn_of_unowned_claim(const struct up *up, const json_t *manifest,
+                                  const json_t *namesake)
+{
+    if (!project_kind(manifest)->owns_volume_data ||
+        project_label(namesake, COMPOSE_LABEL_PROJECT)[0] != '\0')
+        return;
+    json_auto_t *message = json_sprintf(
+        "the PVC %s belongs to no project, so this one gets the new, empty PVC %s; to use the "
+        "existing one, run `shoal down`, and declare the volume `external`",
+        project_name(namesake), project_name(manifest));
+    output_warning(up->project.cli, json_text(message));
+}
+
+int up_name_objects(struct up *up, struct error *error)
+{
+    json_auto_t *objects = NULL;
+    if (project_list_namespace(&up->project, &objects, error) < 0)
+        return -1;
+    if (compose_project_name_objects(up->project.compose, objects) < 0)
+        return error_set(error, ERROR_INVALID, "nothing was changed: the objects cannot be named");
+    JSON_ARRAY_FOREACH (manifest, up->project.compose->objects) {
+        const json_t *namesake = find_namesake(objects, manifest);
+        if (namesake == NULL || !up_is_selected(up, manifest))
+            continue;
+        if (check_route(manifest, namesake, error) < 0)
+            return -1;
+        warn_of_unowned_claim(up, manifest, namesake);
+    }
+    return 0;
+}
+
+/* ---- Versions */
 
 static bool has_same_field(const json_t *a, const json_t *b, const char *key)
 {
