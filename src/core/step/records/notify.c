@@ -73,17 +73,48 @@ static void notify_assignment(struct core *core, const struct wire_assignment *a
                    bytes_of_buf(&encoded));
 }
 
+static bool is_finished(const struct wire_assignment *assignment)
+{
+    return assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
+           assignment->state == WIRE_ASSIGNMENT_STATE_FAILED;
+}
+
+static bool is_stale(const struct core *core, const struct wire_assignment *assignment)
+{
+    return store_assignment_is_stale(core->store, assignment->node, assignment->node_generation);
+}
+
+static bool is_awaited(const struct core *core, const struct wire_assignment *assignment)
+{
+    return store_assignment_is_awaited(core->store, assignment->node, assignment->pod_uid);
+}
+
+/* Readers have been told of a stale pod's end, unless it has finished or is waited for. */
+static bool is_shown(const struct core *core, const struct wire_assignment *assignment)
+{
+    return is_finished(assignment) || !is_stale(core, assignment) || is_awaited(core, assignment);
+}
+
+/* Returns what a new version of an assignment means to readers. It can hide a pod without releasing
+ * it: readers see a finished pod of a node that counts as dead, but not the same pod once that node
+ * reports that it is being removed. */
+static enum effect_change assignment_change(const struct core *core,
+                                            const struct store_change *change)
+{
+    if (change->assignment->state == WIRE_ASSIGNMENT_STATE_RELEASED)
+        return EFFECT_VANISHED;
+    if (change->verdict == STORE_NEW || change->was_hidden)
+        return EFFECT_APPEARED;
+    return is_shown(core, change->assignment) ? EFFECT_CHANGED : EFFECT_VANISHED;
+}
+
 void notify_change(struct core *core, const struct store_change *change)
 {
     uint8_t key[8];
     if (change->type == WIRE_MESSAGE_OBJECT)
         notify_object(core, change);
     else if (change->type == WIRE_MESSAGE_ASSIGNMENT && change->assignment != NULL)
-        notify_assignment(core, change->assignment,
-                          change->assignment->state == WIRE_ASSIGNMENT_STATE_RELEASED
-                              ? EFFECT_VANISHED
-                          : change->verdict == STORE_NEW || change->was_hidden ? EFFECT_APPEARED
-                                                                               : EFFECT_CHANGED);
+        notify_assignment(core, change->assignment, assignment_change(core, change));
     else if (change->type == WIRE_MESSAGE_NODE_STATUS && change->node_status != NULL)
         effects_notify(core->effects, EFFECT_TABLE_ASSIGNMENT, EFFECT_CHANGED,
                        node_key(change->node_status->node, key), (struct bytes){.data = NULL});
@@ -113,30 +144,11 @@ void notify_await_assignment(void *context, uint64_t node, const uint8_t pod_uid
         notify_lost(core, *assignment);
 }
 
-static bool is_finished(const struct wire_assignment *assignment)
-{
-    return assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
-           assignment->state == WIRE_ASSIGNMENT_STATE_FAILED;
-}
-
-static bool is_stale(const struct core *core, const struct wire_assignment *assignment)
-{
-    return store_assignment_is_stale(core->store, assignment->node, assignment->node_generation);
-}
-
-static bool is_awaited(const struct core *core, const struct wire_assignment *assignment)
-{
-    return store_assignment_is_awaited(core->store, assignment->node, assignment->pod_uid);
-}
-
-/* Readers have been told of a stale pod's end, unless it has finished or is waited for. */
 void notify_assignments_of(struct core *core, uint64_t node, uint64_t generation_max)
 {
     control_wake_finished(core->control, core->store, node, core->now.boot_ms);
     STORE_NODE_ASSIGNMENTS_FOREACH (assignment, core->store, node)
-        if (assignment->node_generation <= generation_max &&
-            (is_finished(assignment) || !is_stale(core, assignment) ||
-             is_awaited(core, assignment)))
+        if (assignment->node_generation <= generation_max && is_shown(core, assignment))
             notify_assignment(core, assignment, EFFECT_VANISHED);
 }
 

@@ -233,6 +233,37 @@ START_TEST(a_node_that_returns_without_its_pod_ends_the_pod_for_readers)
 }
 END_TEST
 
+/* Readers see the finished pod although its node is dead. A third node then relays a later record.
+ */
+START_TEST(a_record_that_hides_a_finished_pod_ends_it_for_readers)
+{
+    buf_auto_t payload = BUF_INIT;
+    start(3, false);
+    apply(0, JOB,
+          "{apiVersion: batch/v1, kind: Job, metadata: {name: $}, spec: {template: {spec: {"
+          "restartPolicy: Never, " CONTAINERS "}}}}",
+          "j");
+    const size_t peer = runner();
+    ARRAY_COPY(watched_uid, c.peers[peer].pods[0].uid);
+    report(peer, WIRE_ASSIGNMENT_STATE_SUCCEEDED);
+    c.watched = (peer + 1) % 3;
+    c.step_ended = count_vanished_pods;
+    vanished_count = 0;
+    cluster_kill(&c, peer);
+    cluster_run(&c, 20000);
+    struct wire_assignment stopping = *core_assignment_of_pod(c.peers[c.watched].core, watched_uid);
+    stopping.seq++;
+    stopping.state = WIRE_ASSIGNMENT_STATE_STOPPING;
+    wire_put_assignment(&payload, &stopping);
+    ck_assert_uint_eq(vanished_count, 0);
+    cluster_step(&c, c.watched,
+                 &(struct event){.kind = EVENT_STREAM,
+                                 .node = c.peers[(peer + 2) % 3].node,
+                                 .payload = bytes_of_buf(&payload)});
+    ck_assert_uint_eq(vanished_count, 1);
+}
+END_TEST
+
 /* The node comes back with the same name and address, and a new identity. */
 static void reinstall(size_t peer)
 {
@@ -804,6 +835,7 @@ int main(void)
     tcase_add_loop_test(tcase, an_old_pod_has_its_own_toleration, 0, 2);
     tcase_add_test(tcase, banning_the_node_ends_the_wait);
     tcase_add_test(tcase, a_node_that_returns_without_its_pod_ends_the_pod_for_readers);
+    tcase_add_test(tcase, a_record_that_hides_a_finished_pod_ends_it_for_readers);
     tcase_add_test(tcase, reinstalling_the_node_ends_the_wait);
     tcase_add_test(tcase, a_pod_fails_when_its_node_is_reinstalled);
     tcase_add_test(tcase, earlier_identities_do_not_put_a_cluster_in_the_minority);
