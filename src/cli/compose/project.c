@@ -200,26 +200,33 @@ static json_t *container_in(const json_t *workload)
     return json_array_get(json_object_get(compose_pod_spec(workload), "containers"), 0);
 }
 
+static int convert_again(struct compose_project *project, const json_t *image_volumes)
+{
+    json_t *earlier = project->objects;
+    clear_services(project);
+    project->source->size_bytes = project->source->loaded_size_bytes;
+    convert_project(project, image_volumes);
+    json_decref(earlier);
+    return project->source->errors_count == 0 ? 0 : -1;
+}
+
 int compose_project_add_image_volumes(struct compose_project *project, const json_t *volumes)
 {
-    json_auto_t *images = json_array(), *earlier = project->objects;
-    (void)earlier; /* Released on return. */
+    json_auto_t *images = json_array();
     for (size_t i = 0; i < project->services_count; i++)
         push(images,
              json_incref(json_object_get(container_in(project->services[i].workload), "image")));
-    clear_services(project);
-    project->source->size_bytes = project->source->loaded_size_bytes;
-    convert_project(project, volumes);
+    const int result = convert_again(project, volumes);
     for (size_t i = 0; i < project->services_count; i++)
         put(container_in(project->services[i].workload), "image",
             json_incref(json_array_get(images, i)));
-    return project->source->errors_count == 0 ? 0 : -1;
+    return result;
 }
 
 int compose_project_name_objects(struct compose_project *project, json_t *objects)
 {
     project->source->namespace_objects = source_keep(project->source, json_incref(objects));
-    return compose_project_add_image_volumes(project, NULL);
+    return convert_again(project, NULL);
 }
 
 bool compose_project_has_bind_claims(const struct compose_project *project)

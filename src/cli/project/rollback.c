@@ -85,8 +85,8 @@ static int deploy_revision(struct up *up, const json_t *target, struct error *er
     int result = up_check_references(up, error);
     if (result < 0)
         error_prefix(error, "nothing was changed: revision %ld is incomplete", number);
-    else if (up_validate(up, error) < 0 || project_list(&up->project, &objects, error) < 0 ||
-             up_check_claim_owners(up, objects, error) < 0 ||
+    else if (project_list(&up->project, &objects, error) < 0 ||
+             up_check_claim_owners(up, objects, error) < 0 || up_validate(up, error) < 0 ||
              up_check_image_volumes(up, error) < 0 || up_place(up, error) < 0)
         result = -1;
     if (result == 0) {

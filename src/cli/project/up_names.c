@@ -106,17 +106,20 @@ static int check_route(const json_t *manifest, const json_t *namesake, struct er
                      host, path_of(manifest));
 }
 
-/* The user may have created or adopted that PVC for this project. */
-static void warn_of_unowned_claim(const struct up *up, const json_t *manifest,
-                                  const json_t *namesake)
+/* The user may mean the existing PVC: one that was created or adopted by hand, or that of a project
+ * of 0.4.0, which does not say whether its volume has the same `name`. */
+static void warn_of_new_claim(const struct up *up, const json_t *manifest, const json_t *namesake)
 {
+    const char *owner = project_label(namesake, COMPOSE_LABEL_PROJECT);
     if (!project_kind(manifest)->owns_volume_data ||
-        project_label(namesake, COMPOSE_LABEL_PROJECT)[0] != '\0')
+        (owner[0] != '\0' &&
+         project_annotation(manifest, COMPOSE_ANNOTATION_VOLUME_NAME)[0] == '\0'))
         return;
     json_auto_t *message = json_sprintf(
-        "the PVC %s belongs to no project, so this one gets the new, empty PVC %s; to use the "
-        "existing one, run `shoal down`, and declare the volume `external`",
-        project_name(namesake), project_name(manifest));
+        "the PVC %s belongs to %s%s, so this project gets the new, empty PVC %s; to use the "
+        "existing one, run `shoal down`, delete the new one, and declare the volume `external`",
+        project_name(namesake), owner[0] != '\0' ? "project " : "no project", owner,
+        project_name(manifest));
     output_warning(up->project.cli, json_text(message));
 }
 
@@ -133,7 +136,7 @@ int up_name_objects(struct up *up, struct error *error)
             continue;
         if (check_route(manifest, namesake, error) < 0)
             return -1;
-        warn_of_unowned_claim(up, manifest, namesake);
+        warn_of_new_claim(up, manifest, namesake);
     }
     return 0;
 }

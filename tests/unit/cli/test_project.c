@@ -681,12 +681,9 @@ START_TEST(collection_spares_what_a_concurrent_up_has_reserved)
 {
     static const struct fake_exchange script[] = {
         {.status = 200, .body = tenant_revisions},
+        NO_OBJECTS,
         {.status = 404},
         {.request = APPLY "&dryRun=All&asEditorOf=default", .status = 200, .body = "{}"},
-        NO_WORKLOADS,
-        NOTHING,
-        NOTHING,
-        NOTHING,
         {.status = 200, .body = tenant_revisions},
         {.request = APPLY "&asEditorOf=default",
          .contains = "\"resourceVersion\":\"1\"",

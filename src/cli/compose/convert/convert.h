@@ -109,6 +109,8 @@ const char *naming_foreign_claim(const struct conversion *conversion, const char
 /* Returns the group of the project's services that share the GPU with this name, as a new string.
  */
 json_t *naming_gpu_group(const struct conversion *conversion, const char *gpu);
+/* Returns the name of the image of a service without `image`, as a new string. */
+json_t *naming_image(const struct conversion *conversion, const char *base);
 
 /* ---- service.c */
 

@@ -16,9 +16,11 @@
 #define WORKLOAD  "workload"
 #define CLAIM     "PersistentVolumeClaim"
 #define GPU_GROUP "GPU group"
+#define IMAGE     "image"
 
-#define QUALIFIED_CHARS_MAX 52 /* The limit for a CronJob. */
-#define HASH_CHARS          9  /* "-12345678" */
+#define BUILT_PREFIX        "localhost/" /* A build gives it to an image without a registry. */
+#define QUALIFIED_CHARS_MAX 52           /* The limit for a CronJob. */
+#define HASH_CHARS          9            /* "-12345678" */
 
 static const char *label_of(const json_t *object, const char *key)
 {
@@ -41,6 +43,26 @@ const char *compose_base_name(const json_t *object)
     if (base[0] != '\0')
         return base;
     return field_at(object, "spec.containers") != NULL ? label_of(object, "app") : name_of(object);
+}
+
+/* Returns the repository of a service's image as a new string. As in Docker, the service "c" of the
+ * project "a-b" has the same one as the service "b-c" of "a". */
+static json_t *usual_repository(const char *project_name, const char *base)
+{
+    char prefix[NAME_BYTES_MAX];
+    convert_name(prefix, "%s", project_name);
+    return json_sprintf("%s-%s", prefix, base);
+}
+
+/* Returns the repository of a workload's image as a new string, which is empty for other objects.
+ */
+static json_t *repository_of(const json_t *object)
+{
+    const json_t *containers = field_at(compose_pod_template(object), "spec.containers");
+    const char *image = field_text(json_array_get(containers, 0), "image");
+    if (string_has_prefix(image, BUILT_PREFIX))
+        image += strlen(BUILT_PREFIX);
+    return json_stringn(image, strcspn(image, ":@"));
 }
 
 /* ---- The index of the namespace */
@@ -83,6 +105,11 @@ static void reserve(const struct conversion *conversion, const char *kind, const
  * precedes the workload, and a stopped workload would mount any new PVC of the old name. */
 static void reserve_references(const struct conversion *conversion, const json_t *object)
 {
+    json_auto_t *repository = repository_of(object),
+                *built = usual_repository(label_of(object, COMPOSE_LABEL_PROJECT),
+                                          compose_base_name(object));
+    if (json_equal(repository, built)) /* Otherwise it may run this project's image on purpose. */
+        reserve(conversion, IMAGE, json_text(repository));
     reserve(conversion, WORKLOAD, label_of(object, "app"));
     reserve(conversion, GPU_GROUP,
             annotation_of(compose_pod_template(object), MODEL_ANNOTATION_GPU_GROUP));
@@ -102,6 +129,8 @@ void naming_index(struct conversion *conversion)
             put_oldest(table_of(conversion, kind, "named"),
                        annotation_of(object, COMPOSE_ANNOTATION_VOLUME_NAME), object);
         if (is_own(conversion, object)) {
+            json_auto_t *repository = repository_of(object);
+            put(table_of(conversion, IMAGE, "own"), json_text(repository), json_incref(object));
             put_oldest(table_of(conversion, kind, "own"), compose_base_name(object), object);
             put(table_of(conversion, GPU_GROUP, "own"), group, json_incref(object));
         } else if (owner[0] != '\0' && !string_equal(owner, conversion->project->label)) {
@@ -178,12 +207,28 @@ const char *naming_foreign_claim(const struct conversion *conversion, const char
     return own == NULL && is_unowned ? base : NULL;
 }
 
+/* Chooses between two names of something that is not an object, and that workloads only mention. */
+static const char *choose_mention(const struct conversion *conversion, const char *kind,
+                                  const char *usual, const char *qualified)
+{
+    const json_t *own = table_of(conversion, kind, "own");
+    const bool is_taken =
+        has_key(table_of(conversion, kind, "taken"), usual) && !has_key(own, usual);
+    return is_taken || has_key(own, qualified) ? qualified : usual;
+}
+
 json_t *naming_gpu_group(const struct conversion *conversion, const char *gpu)
 {
-    const json_t *own = table_of(conversion, GPU_GROUP, "own");
     json_auto_t *qualified = json_sprintf("%s/%s", conversion->project->name, gpu);
-    const bool is_taken =
-        has_key(table_of(conversion, GPU_GROUP, "taken"), gpu) && !has_key(own, gpu);
-    return is_taken || has_key(own, json_text(qualified)) ? json_incref(qualified)
-                                                          : json_string(gpu);
+    return json_string(choose_mention(conversion, GPU_GROUP, gpu, json_text(qualified)));
+}
+
+json_t *naming_image(const struct conversion *conversion, const char *base)
+{
+    const char *project = conversion->project->name;
+    json_auto_t *usual = usual_repository(project, base);
+    json_auto_t *qualified = json_sprintf("%s-%08" PRIx32, json_text(usual),
+                                          (uint32_t)hash64(project, strlen(project), 0));
+    return json_sprintf("%s:latest",
+                        choose_mention(conversion, IMAGE, json_text(usual), json_text(qualified)));
 }

@@ -295,9 +295,7 @@ static json_t *image_of(const struct service *service)
 {
     if (has_key(service->model, "image"))
         return json_incref(json_object_get(service->model, "image"));
-    char project[NAME_BYTES_MAX];
-    convert_name(project, "%s", service->conversion->project->name);
-    return json_sprintf("%s-%s:latest", project, service->name);
+    return naming_image(service->conversion, service->name);
 }
 
 void service_convert(struct conversion *conversion, const char *name,

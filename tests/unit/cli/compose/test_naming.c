@@ -80,6 +80,11 @@ static const json_t *up(const char *name, const char *text)
     ck_assert_int_eq(compose_project_convert(project), 0);
     ck_assert_int_eq(compose_project_name_objects(project, listed), 0);
     deployments_count++;
+    if (project->services[0].build != NULL) {
+        json_auto_t *built =
+            json_sprintf("localhost/%s@sha256:1", text_at(project->services[0].build->tags, 0));
+        compose_service_set_image(&project->services[0], json_text(built));
+    }
     JSON_ARRAY_FOREACH (manifest, project->objects)
         if (!text_is(manifest, "kind", "Secret") && !text_is(manifest, "kind", "ConfigMap"))
             store(manifest);
@@ -314,6 +319,27 @@ START_TEST(a_copy_refers_only_to_its_own_objects)
 }
 END_TEST
 
+static const char *image_of(const json_t *workload)
+{
+    return field_text(json_array_get(field_at(compose_pod_spec(workload), "containers"), 0),
+                      "image");
+}
+
+START_TEST(a_build_does_not_replace_the_image_of_another_project)
+{
+    static const char other[] = "{services: {b-c: {build: .}}}";
+    ck_assert_str_eq(image_of(up("a-b", "{services: {c: {build: .}}}")),
+                     "localhost/a-b-c:latest@sha256:1");
+    json_auto_t *image = json_string(image_of(up("a", other)));
+    ck_assert_str_ne(json_text(image), "localhost/a-b-c:latest@sha256:1");
+    down("a-b", true);
+    ck_assert_str_eq(image_of(up("a", other)), json_text(image));
+    up("user", "{services: {web: {image: 'shop-web:latest'}}}");
+    ck_assert_str_eq(image_of(up("shop", "{services: {web: {build: .}}}")),
+                     "localhost/shop-web:latest@sha256:1");
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("cli/compose/naming");
@@ -333,6 +359,7 @@ int main(void)
                         ARRAY_LENGTH(sharings));
     tcase_add_test(tests, an_explicit_name_finds_its_volume_under_any_name);
     tcase_add_test(tests, a_copy_refers_only_to_its_own_objects);
+    tcase_add_test(tests, a_build_does_not_replace_the_image_of_another_project);
     suite_add_tcase(suite, tests);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -22,7 +22,8 @@ json_t *compose_qualified_workload_name(const struct compose_project *project, c
 
 /* Converts the project again, with names that suit a namespace. `objects` is an array of all its
  * workloads, Services, Ingresses, NetworkPolicies, autoscalers and PVCs, each with its "kind".
- * Otherwise like compose_project_add_image_volumes(). */
+ * The services keep their addresses, but all JSON in them is replaced. Returns like
+ * compose_project_convert(). */
 int compose_project_name_objects(struct compose_project *project, json_t *objects);
 
 #endif
