@@ -92,7 +92,10 @@ void phase_release(const struct reconcile_context *ctx, const struct control_wor
     const bool is_standalone = workload->controller->standalone;
     ARRAY_COPY(pod_uid, assignment->pod_uid);
     ARRAY_COPY(uid, is_standalone ? workload->uid : pod_uid);
-    may_have_run = may_have_run || assignment->phase != WIRE_POD_PHASE_PENDING;
+    /* The end of a separate pod tells peers that its first UID has been Running
+     * (`store_pod_phase`), so one that never was stays Pending. */
+    may_have_run = (may_have_run && assignment->separate_uid.size_bytes == 0) ||
+                   assignment->phase != WIRE_POD_PHASE_PENDING;
     const bool is_deleted = mirrors_is_deleted(
         ctx->view->store, model_pod_key(bytes_of_string(workload->key), assignment->pod_name, key),
         uid);

@@ -335,7 +335,9 @@ static enum wire_pod_phase shared_phase_of(const struct store *store, const stru
         else
             wire_peek_skip(&peek);
     }
-    return is_separate && phase != WIRE_POD_PHASE_RUNNING ? WIRE_POD_PHASE_PENDING : phase;
+    /* Clients may have seen a separate pod run under this UID. That outlasts its end, because the
+     * pod that keeps the UID may still be Pending, and the phase must not go back. */
+    return is_separate && phase != WIRE_POD_PHASE_PENDING ? WIRE_POD_PHASE_RUNNING : phase;
 }
 
 struct store_pod_phase store_pod_phase(const struct store *store, const uint8_t pod_uid[static 16])

@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "src/core/store/records/records.h"
 #include "store/loops.h"
+#include "store/pod_phase.h"
 #include "store/pods.h"
 #include "store/revision.h"
 #include "tests/unit/core/store/lib.h"
@@ -51,6 +52,23 @@ static size_t shown(void)
         ++count;
     return count;
 }
+
+START_TEST(a_uid_stays_running_after_its_separate_pod_has_ended)
+{
+    static const uint8_t separate_uid[16] = {7};
+    struct wire_assignment winner = make_assignment(2, 5, 1, 1, 9, 0);
+    struct wire_assignment loser = make_assignment(3, 5, 1, 1, 9, 0);
+    loser.separate_uid = (struct bytes){separate_uid, sizeof(separate_uid)};
+    put_assignment(store, 0, &winner);
+    put_assignment(store, 0, &loser);
+    ck_assert_int_eq(store_pod_phase(store, winner.pod_uid).phase, WIRE_POD_PHASE_PENDING);
+    loser.seq++;
+    loser.state = WIRE_ASSIGNMENT_STATE_RELEASED;
+    loser.phase = WIRE_POD_PHASE_FAILED;
+    put_assignment(store, 0, &loser);
+    ck_assert_int_eq(store_pod_phase(store, winner.pod_uid).phase, WIRE_POD_PHASE_RUNNING);
+}
+END_TEST
 
 struct step {
     uint64_t generation, seq;
@@ -549,6 +567,7 @@ int main(void)
     tcase_set_timeout(tcase, 60);
     tcase_add_checked_fixture(tcase, setup, teardown);
     suite_add_tcase(suite, tcase);
+    tcase_add_test(tcase, a_uid_stays_running_after_its_separate_pod_has_ended);
     tcase_add_loop_test(tcase, the_newest_record_wins, 0, ARRAY_LENGTH(scenarios));
     tcase_add_test(tcase, the_newest_sequence_of_a_generation_is_tracked);
     tcase_add_test(tcase, a_complete_generation_ends_older_assignments);

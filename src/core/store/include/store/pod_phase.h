@@ -20,8 +20,9 @@ struct store_pod_phase {
     uint64_t node; /* The node that has announced it; 0 for Pending. */
 };
 
-/* Returns the latest phase in any assignment with this UID, including stale and released ones. The
- * end of a pod that has become separate does not count. O(nodes). Invalidates no earlier result. */
+/* Returns the latest phase in any assignment with this UID, including stale and released ones. A
+ * pod that has become separate counts at most as Running. O(nodes). Invalidates no earlier result.
+ */
 struct store_pod_phase store_pod_phase(const struct store *store, const uint8_t pod_uid[static 16]);
 
 #endif
