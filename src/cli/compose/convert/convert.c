@@ -1,50 +1,18 @@
 #include "src/cli/compose/convert/convert.h"
 
 #include <ctype.h>
-#include <inttypes.h>
-#include <stdarg.h>
 #include <stdlib.h>
 
-#include "base/hash.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "compose/naming.h"
+#include "model/kind.h"
 #include "model/load.h"
 #include "model/units/quantity.h"
 #include "src/cli/compose/load/load.h"
 
-#define HASH_SUFFIX_BYTES sizeof("-12345678")
-
 /* ---- Names and values */
-
-void convert_name(char ret_name[static NAME_BYTES_MAX], const char *format, ...)
-{
-    buf_auto_t full = BUF_INIT;
-    va_list arguments;
-    va_start(arguments, format);
-    buf_vprintf(&full, format, arguments);
-    va_end(arguments);
-    size_t length = 0;
-    const unsigned char *c = (const unsigned char *)buf_text(&full);
-    for (; *c != '\0' && length < NAME_BYTES_MAX - 1; c++)
-        if (isalnum(*c) || length > 0)
-            ret_name[length++] = isalnum(*c) ? (char)tolower(*c) : '-';
-    while (length > 0 && ret_name[length - 1] == '-')
-        length--;
-    ret_name[length] = '\0';
-    if (*c != '\0') /* Long names stay distinct. */
-        snprintf(ret_name + NAME_BYTES_MAX - HASH_SUFFIX_BYTES, HASH_SUFFIX_BYTES, "-%08" PRIx32,
-                 (uint32_t)hash64(full.data, full.size_bytes, 0));
-}
-
-const char *convert_given_name(const struct conversion *conversion, const json_t *resource,
-                               const char *key)
-{
-    json_auto_t *usual = json_sprintf("%s_%s", conversion->project->name, key);
-    bool is_usual = text_is(resource, "name", json_text(usual)) && !has_key(resource, "external");
-    return is_usual ? NULL : field_text(resource, "name");
-}
 
 json_t *convert_resource(const struct conversion *conversion, const char *section, const char *key,
                          char ret_name[static NAME_BYTES_MAX])
@@ -168,7 +136,7 @@ static json_t *metadata_of(const struct conversion *conversion, const struct man
     if (json_object_size(manifest->annotations) > 0)
         put(metadata, "annotations", json_incref(manifest->annotations));
     /* A Job of 0.4.0 would run again if it got another annotation. */
-    if (has_ambiguous_label(project) && !string_equal(manifest->kind, "Job"))
+    if (has_ambiguous_label(project) && !model_kind_find(manifest->kind)->runs_to_completion)
         put(map_at(metadata, "annotations"), COMPOSE_ANNOTATION_PROJECT_NAME,
             json_string(project->name));
     return metadata;

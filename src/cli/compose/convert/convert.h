@@ -56,13 +56,6 @@ void convert_project(struct compose_project *project, const json_t *image_volume
  * where the fields have no converters. */
 void convert_fields(struct compose_source *source, struct service *service,
                     const struct spec_field *fields, json_t *object, const struct model_path *path);
-/* Formats a name as a DNS label: lowercase, with "-" for all other characters. */
-void convert_name(char ret_name[static NAME_BYTES_MAX], const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
-/* Returns the `name` of an entry of a top-level section, or NULL if it has the project's usual one.
- */
-const char *convert_given_name(const struct conversion *conversion, const json_t *resource,
-                               const char *key);
 /* Returns an entry of a top-level section, and gets the base name of its object. */
 json_t *convert_resource(const struct conversion *conversion, const char *section, const char *key,
                          char ret_name[static NAME_BYTES_MAX]);
@@ -96,6 +89,13 @@ const char *convert_origin(const struct conversion *conversion, const char *kind
 /* ---- naming.c. Each reference to another object needs one of these names, which last as long as
  * the conversion. */
 
+/* Formats a name as a DNS label: lowercase, with "-" for all other characters. */
+void convert_name(char ret_name[static NAME_BYTES_MAX], const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+/* Returns the `name` of an entry of a top-level section, or NULL if it has the project's usual one.
+ */
+const char *convert_given_name(const struct conversion *conversion, const json_t *resource,
+                               const char *key);
 /* Sets `conversion->names`, which the caller releases. */
 void naming_index(struct conversion *conversion);
 /* Returns the name of the project's object with this kind and base name. */

@@ -6,29 +6,11 @@
 
 #include "base/json_foreach.h"
 #include "base/memory.h"
-#include "model/kind.h"
 #include "model/object/volume_group.h"
 #include "src/cli/compose/convert/convert.h"
 #include "src/cli/compose/load/load.h"
 
 #define CLAIM "PersistentVolumeClaim"
-
-bool compose_is_workload(const struct model_kind_info *kind)
-{
-    return kind->pod_keys != NULL;
-}
-
-json_t *compose_pod_template(const json_t *workload)
-{
-    const json_t *job = field_at(workload, "spec.jobTemplate");
-    return field_at(job != NULL ? job : workload, "spec.template");
-}
-
-json_t *compose_pod_spec(const json_t *workload)
-{
-    json_t *pod = json_object_get(compose_pod_template(workload), "spec");
-    return pod != NULL ? pod : json_object_get(workload, "spec");
-}
 
 const char *compose_host_path(const json_t *volume)
 {

@@ -5,11 +5,14 @@
  * only that label. All kinds of workloads therefore share one set of names. */
 #include "compose/naming.h"
 
+#include <ctype.h>
 #include <inttypes.h>
+#include <stdarg.h>
 
 #include "base/hash.h"
 #include "base/json_foreach.h"
 #include "compose/groups.h"
+#include "model/kind.h"
 #include "model/pod/gpu_sharing.h"
 #include "src/cli/compose/convert/convert.h"
 
@@ -20,7 +23,37 @@
 
 #define BUILT_PREFIX        "localhost/" /* A build gives it to an image without a registry. */
 #define QUALIFIED_CHARS_MAX 52           /* The limit for a CronJob. */
-#define HASH_CHARS          9            /* "-12345678" */
+#define HASH_SUFFIX_BYTES   sizeof("-12345678")
+
+/* ---- Base names */
+
+void convert_name(char ret_name[static NAME_BYTES_MAX], const char *format, ...)
+{
+    buf_auto_t full = BUF_INIT;
+    va_list arguments;
+    va_start(arguments, format);
+    buf_vprintf(&full, format, arguments);
+    va_end(arguments);
+    size_t length = 0;
+    const unsigned char *c = (const unsigned char *)buf_text(&full);
+    for (; *c != '\0' && length < NAME_BYTES_MAX - 1; c++)
+        if (isalnum(*c) || length > 0)
+            ret_name[length++] = isalnum(*c) ? (char)tolower(*c) : '-';
+    while (length > 0 && ret_name[length - 1] == '-')
+        length--;
+    ret_name[length] = '\0';
+    if (*c != '\0') /* Long names stay distinct. */
+        snprintf(ret_name + NAME_BYTES_MAX - HASH_SUFFIX_BYTES, HASH_SUFFIX_BYTES, "-%08" PRIx32,
+                 (uint32_t)hash64(full.data, full.size_bytes, 0));
+}
+
+const char *convert_given_name(const struct conversion *conversion, const json_t *resource,
+                               const char *key)
+{
+    json_auto_t *usual = json_sprintf("%s_%s", conversion->project->name, key);
+    bool is_usual = text_is(resource, "name", json_text(usual)) && !has_key(resource, "external");
+    return is_usual ? NULL : field_text(resource, "name");
+}
 
 static const char *label_of(const json_t *object, const char *key)
 {
@@ -75,7 +108,8 @@ static json_t *repository_of(const json_t *object)
  *   "named"   from the explicit names of volumes to their PVCs */
 static json_t *table_of(const struct conversion *conversion, const char *kind, const char *table)
 {
-    const bool is_workload = STRING_IS_ONE_OF(kind, "Deployment", "DaemonSet", "Job", "CronJob");
+    const struct model_kind_info *info = model_kind_find(kind);
+    const bool is_workload = info != NULL && compose_is_workload(info);
     return map_at(map_at(conversion->names, is_workload ? WORKLOAD : kind), table);
 }
 
@@ -151,8 +185,8 @@ static void qualify(const struct compose_project *project, const char *base, siz
         convert_name(ret_name, "%s-%s-%zu", project->name, base, attempt);
     const size_t length = strlen(ret_name);
     if (length > QUALIFIED_CHARS_MAX)
-        snprintf(ret_name + QUALIFIED_CHARS_MAX - HASH_CHARS, HASH_CHARS + 1, "-%08" PRIx32,
-                 (uint32_t)hash64(ret_name, length, 0));
+        snprintf(ret_name + QUALIFIED_CHARS_MAX + 1 - HASH_SUFFIX_BYTES, HASH_SUFFIX_BYTES,
+                 "-%08" PRIx32, (uint32_t)hash64(ret_name, length, 0));
 }
 
 json_t *compose_qualified_workload_name(const struct compose_project *project, const char *base)
