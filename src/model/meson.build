@@ -180,6 +180,7 @@ model_lib = static_library('model', model_protobuf_schema, kube_types, feature_s
     'object/implied.c',
     'object/job.c',
     'object/namespace.c',
+    'object/network_names.c',
     'object/failure_record.c',
     'object/owner.c',
     'object/quarantine.c',

@@ -12,6 +12,7 @@
 #include "dns/update.h"
 
 static struct dns_zone *zone;
+static struct dns_networks *networks;
 static struct dns_domains domains;
 static struct dns_name own_domain;
 
@@ -32,6 +33,13 @@ static void open_zone(void)
     ASSERT(dns_name_parse("c.b.svc.cluster.local", &name) && dns_name_parse("x.y", &target));
     dns_record_put(&records, DNS_TYPE_CNAME, (struct bytes){target.data, target.size_bytes});
     ASSERT(dns_zone_set(zone, &name, (struct bytes){records.data, records.size_bytes}));
+    networks = dns_networks_new();
+    buf_clear(&records);
+    dns_entry_member(&records, (struct dns_origin){"b", "a"}, "m", 0, "n");
+    dns_networks_set(networks, bytes_of_buf(&records), true);
+    buf_clear(&records);
+    dns_entry_name(&records, (struct dns_origin){"b", "a"}, "n", "d");
+    dns_networks_set(networks, bytes_of_buf(&records), true);
     buf_fini(&records);
 }
 
@@ -88,8 +96,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (code != DNS_CODE_OK) {
         dns_reply_error(&query, code, &reply);
         check_reply(&reply, DNS_DATAGRAM_BYTES);
-    } else if (dns_resolve(zone, &domains, &own_domain, bytes_of_string("b"), &query,
-                           query.reply_bytes_max, &reply, &plan)) {
+    } else if (dns_resolve(zone, &domains,
+                           &(struct dns_client){&own_domain, bytes_of_string("b"),
+                                                bytes_of_string(size % 2 ? "m" : ""), networks},
+                           &query, query.reply_bytes_max, &reply, &plan)) {
         check_reply(&reply, query.reply_bytes_max);
     } else {
         follow(&query, &plan, (struct bytes){data + 2 + query_bytes, size - 2 - query_bytes});

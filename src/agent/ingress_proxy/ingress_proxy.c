@@ -35,6 +35,7 @@
 #include "src/agent/ingress_proxy/drain.h"
 #include "src/agent/ingress_proxy/ingress_entries.h"
 #include "src/agent/ingress_proxy/limit_entries.h"
+#include "src/agent/ingress_proxy/network_entries.h"
 #include "src/agent/ingress_proxy/request_rates.h"
 #include "src/agent/ingress_proxy/service_entries.h"
 #include "src/agent/ingress_proxy/table_cache.h"
@@ -413,6 +414,13 @@ static void put_api(struct ingress_proxy *ingress_proxy, struct buf *frames)
 static void put_service_entries(const struct agent *agent, const struct service *service,
                                 struct buf *frames)
 {
+    struct model_key key;
+    const struct store_object *object =
+        model_key_set(&key, MODEL_KIND_SERVICE, service->namespace_name, service->name)
+            ? core_get(agent->core, MODEL_KEY_TEXT(&key))
+            : NULL;
+    /* Before the records, so that those are never visible to other networks. */
+    table_entries_of_networks(service, KUBE_METADATA(object), frames);
     if (agent->serves_http) /* First, so that the proxy never has the pods without their limit. */
         table_entries_of_limit(agent->core, service, frames);
     table_entries_of_service(service, agent->serves_http, frames);

@@ -11,6 +11,9 @@
 #include "dns/message.h"
 #include "model/admission/pod_security.h"
 #include "model/decode/address_pool.h"
+#include "model/kube/shoal.h"
+#include "model/pod/compose_network.h"
+#include "model/pod/compose_settings.h"
 #include "network/dns_port.h"
 #include "seal/digest.h"
 #include "service/floating.h"
@@ -207,19 +210,44 @@ static void put_port(struct frontends *batch, const struct service *service, siz
     }
 }
 
-/* Opens the balancer's ports on 127.0.0.1, if this node has a pod for them. */
+/* Returns true if the Service's project has a service on the host's network, which may run on any
+ * node and expects the project's ports on 127.0.0.1. */
+static bool is_on_every_localhost(const struct agent *agent, const struct service *service)
+{
+    struct model_key key;
+    if (model_pairs_get(&service->spec->selector, MODEL_LABEL_COMPOSE_PROJECT) == NULL ||
+        !model_key_set(&key, MODEL_KIND_SERVICE, service->namespace_name, service->name))
+        return false;
+    const struct kube_object_meta *meta =
+        KUBE_METADATA(core_get(agent->core, MODEL_KEY_TEXT(&key)));
+    return string_equal(model_pairs_text(&meta->annotations, MODEL_ANNOTATION_LOCALHOST), "true");
+}
+
+/* Opens a project's published ports on 127.0.0.1, if this node has a pod for them or if that is
+ * wanted everywhere. A Service that is no balancer stands for the host ports of its pods. */
 static void put_loopback(struct frontends *batch, const struct service *service,
                          struct podnet_owner *owner)
 {
-    for (size_t i = 0; i < service->spec->ports_count; i++) {
+    const struct model_service *spec = service->spec;
+    const bool is_everywhere = is_on_every_localhost(batch->agent, service);
+    if ((!spec->wants_loopback && (!is_everywhere || service->over_budget)) ||
+        !allows_host_ports(batch->agent, service->namespace_name))
+        return;
+    for (size_t i = 0; i < spec->ports_count; i++) {
         struct podnet_frontend frontend = {.ip = INADDR_LOOPBACK,
-                                           .protocol =
-                                               protocol_of(service->spec->ports[i].protocol),
-                                           .port = service->balancer_ports[i]};
-        frontend.is_confined = is_confined(batch, service, i, frontend.port);
+                                           .protocol = protocol_of(spec->ports[i].protocol),
+                                           .port = spec->wants_loopback ? service->balancer_ports[i]
+                                                                        : spec->ports[i].port};
+        frontend.is_confined = spec->wants_loopback
+                                   ? is_confined(batch, service, i, frontend.port)
+                                   : !port_watch_trusts(batch->agent, service->namespace_name);
         put_backends(batch, service, i, SELECT_LOCAL_READY, &frontend);
+        if (frontend.backends_count == 0 && is_everywhere) {
+            put_backends(batch, service, i, SELECT_READY, &frontend);
+            frontend.masqueraded = true;
+        }
         if (frontend.port != 0 && frontend.port != service->node_ports[i] &&
-            frontend.backends_count > 0 && !frontend.masqueraded)
+            frontend.backends_count > 0 && (is_everywhere || !frontend.masqueraded))
             owner->frontends[owner->frontends_count++] = frontend;
     }
 }
@@ -284,8 +312,7 @@ bool frontends_add_service(void *context, const struct service *service)
         put_all_ports(batch, service, owner);
     for (size_t i = 0; i < ports_count; i++)
         put_port(batch, service, i, owner);
-    if (ports_count > 0 && service->spec->wants_loopback &&
-        allows_host_ports(batch->agent, service->namespace_name))
+    if (ports_count > 0)
         put_loopback(batch, service, owner);
     return true;
 }

@@ -98,6 +98,7 @@ static struct podnet_pod pod_of(const struct agent *agent, const struct runtime_
     return (struct podnet_pod){.id = pod->id,
                                .namespace_name = namespace_name,
                                .is_confined = !port_watch_approves_pods(agent, namespace_name),
+                               .has_docker_resolver = pod->has_docker_resolver,
                                .ports = ports,
                                .ports_count = pod->ports_count};
 }

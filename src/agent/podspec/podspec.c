@@ -13,6 +13,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/kind.h"
+#include "model/pod/compose_network.h"
 #include "model/pod/compose_settings.h"
 #include "model/pod/finish_requests.h"
 #include "src/agent/ingress_proxy/service_entries.h"
@@ -170,6 +171,9 @@ static void build_pod(struct podspec *podspec, const struct podspec_place *place
         .tag_bytes = place->tag.size_bytes,
         .host_network = spec->host_network,
         .host_ipc = spec->host_ipc,
+        .offered_network = model_pairs_get(&pod->annotations, MODEL_ANNOTATION_OFFER_NETWORK),
+        .joined_network = model_pairs_get(&pod->annotations, MODEL_ANNOTATION_JOIN_NETWORK),
+        .has_docker_resolver = model_pairs_get(&pod->labels, MODEL_LABEL_COMPOSE_PROJECT) != NULL,
         .users_base = place->users_base,
         .sysctls = sysctls,
         .has_fs_group = security->has_fs_group,

@@ -1,4 +1,4 @@
-/* Serves the kinds that are not in the replicated store (docs/adr/0078-leases-and-events.md). A
+/* Serves the kinds that are not in the replicated store (docs/adr/0078). A
  * backend reads and writes their objects wherever they are kept. A request first brings what it
  * needs into this node's cache, and then runs the ordinary handlers on that cache. */
 #ifndef SHOAL_API_BACKENDS_BACKEND_H

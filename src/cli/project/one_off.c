@@ -7,6 +7,8 @@
 #include "base/text.h"
 #include "compose/groups.h"
 #include "model/encoding/json_field.h"
+#include "model/object/network_names.h"
+#include "model/pod/compose_network.h"
 #include "model/pod/compose_settings.h"
 #include "src/cli/objects/convert.h"
 #include "src/cli/project/up.h"
@@ -89,10 +91,12 @@ static json_t *pod_of(const struct up *up, const struct compose_service *service
     json_object_del(field_at(pod, "metadata.annotations"), MODEL_ANNOTATION_MAY_COMPLETE);
     json_object_del(field_at(pod, "metadata.annotations"), MODEL_ANNOTATION_RESTART_LIMIT);
     json_object_del(field_at(pod, "metadata.annotations"), MODEL_ANNOTATION_AWAIT_PORTS);
+    json_object_del(field_at(pod, "metadata.annotations"), MODEL_ANNOTATION_OFFER_NETWORK);
     json_object_del(spec, "topologySpreadConstraints");
     json_object_del(field_at(spec, "affinity"), "podAntiAffinity");
     /* The service's name must lead to the service, as in `run db psql -h db`. */
-    if (field_at(service_model(up->project.compose, service->name), "hostname") == NULL)
+    if (field_at(service_model(up->project.compose, service->name), "hostname") == NULL &&
+        project_annotation(pod, MODEL_ANNOTATION_JOIN_NETWORK)[0] == '\0')
         json_object_del(spec, "hostname");
     JSON_ARRAY_FOREACH (volume, field_at(spec, "volumes")) {
         if (json_list_has(service->anonymous_claims,
@@ -106,15 +110,18 @@ static json_t *pod_of(const struct up *up, const struct compose_service *service
 
 /* ---- The cluster */
 
-/* Drops the objects that only the service's own pods need. */
+/* Drops the objects that only the service's own pods need. The Services with its names stay,
+ * because they make the pod a member of its networks. */
 static void drop_needless(const struct up *up, const struct up_service *target)
 {
     json_t *manifests = up->project.compose->objects;
     for (size_t i = json_array_size(manifests); i-- > 0;) {
         const json_t *manifest = json_array_get(manifests, i);
         if (project_kind(manifest)->owns_volume_data
-                ? json_list_has(target->compose->anonymous_claims, project_name(manifest))
-                : up_is_route(manifest) && up_service_of(up, manifest) == target)
+                ? json_list_has(target->compose->anonymous_claims, project_name(manifest)) &&
+                      !up_is_declared(up, manifest, target)
+                : up_is_route(manifest) && up_service_of(up, manifest) == target &&
+                      project_annotation(manifest, MODEL_ANNOTATION_NETWORK_NAMES)[0] == '\0')
             json_array_remove(manifests, i);
     }
 }

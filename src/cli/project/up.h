@@ -141,6 +141,8 @@ struct up_service *up_service_of(const struct up *up, const json_t *manifest);
 bool up_is_route(const json_t *manifest);
 /* Returns false if the manifest belongs to a service that is skipped. */
 bool up_is_selected(const struct up *up, const json_t *manifest);
+/* Returns true if the pod of a selected service other than `except` declares the PVC. */
+bool up_is_declared(const struct up *up, const json_t *claim, const struct up_service *except);
 /* Applies the objects that the selected services need, except workloads and `routes`. The
  * NetworkPolicies among the live `objects` keep their rules too, until up_apply_policies(). */
 int up_apply_supporting(struct up *up, const json_t *objects, struct error *error);

@@ -6,7 +6,9 @@
 #include "base/text.h"
 #include "compose/groups.h"
 #include "model/encoding/json_field.h"
+#include "model/object/network_names.h"
 #include "model/pod/seed_volumes.h"
+#include "src/cli/client/patch.h"
 #include "src/cli/objects/apply.h"
 #include "src/cli/output/output.h"
 #include "src/cli/project/stopping.h"
@@ -118,10 +120,23 @@ struct up_service *up_service_of(const struct up *up, const json_t *manifest)
     return NULL;
 }
 
+bool up_is_declared(const struct up *up, const json_t *claim, const struct up_service *except)
+{
+    for (size_t i = 0; i < up->services_count; i++) {
+        const struct up_service *service = &up->services[i];
+        if (service != except && service->stage != UP_SKIPPED &&
+            field_find(field_at(compose_pod_spec(service->compose->workload), "volumes"),
+                       "persistentVolumeClaim.claimName", project_name(claim)) != NULL)
+            return true;
+    }
+    return false;
+}
+
 bool up_is_selected(const struct up *up, const json_t *manifest)
 {
     const struct up_service *service = up_service_of(up, manifest);
-    return service == NULL || service->stage != UP_SKIPPED;
+    return service == NULL || service->stage != UP_SKIPPED ||
+           (project_kind(manifest)->owns_volume_data && up_is_declared(up, manifest, service));
 }
 
 /* ---- Validation */
@@ -265,6 +280,27 @@ static int widen_policy(struct up *up, json_t *manifest, const json_t *live, str
     return result;
 }
 
+/* An existing Service changes only once its service is ready, which may take a new network or name.
+ * Until then, it has those of both versions. */
+static int widen_names(const struct up *up, const json_t *manifest, const json_t *live,
+                       struct error *error)
+{
+    const char *wanted = project_annotation(manifest, MODEL_ANNOTATION_NETWORK_NAMES);
+    const char *present = project_annotation(live, MODEL_ANNOTATION_NETWORK_NAMES);
+    struct model_network_name name;
+    buf_auto_t list = BUF_INIT;
+    buf_append_text(&list, present);
+    while (model_network_names_next(&wanted, &name))
+        model_network_names_add(&list, &name);
+    if (live == NULL || string_equal(buf_text(&list), present))
+        return 0;
+    json_auto_t *patch = json_pack("{s:{s:{s:s}}}", "metadata", "annotations",
+                                   MODEL_ANNOTATION_NETWORK_NAMES, buf_text(&list));
+    return project_write(&up->project, "PATCH", manifest, PATCH_MERGE, patch, error) < 0
+               ? prefix_title(manifest, error)
+               : 0;
+}
+
 int up_apply_policies(struct up *up, struct error *error)
 {
     const json_t *manifests = up->project.compose->objects;
@@ -281,11 +317,13 @@ int up_apply_supporting(struct up *up, const json_t *objects, struct error *erro
     const json_t *manifests = up->project.compose->objects;
     JSON_ARRAY_FOREACH (manifest, manifests) {
         const struct up_service *service = up_service_of(up, manifest);
-        if (compose_is_workload(project_kind(manifest)) || !up_is_selected(up, manifest) ||
-            (service != NULL && project_find(service->routes, manifest) != NULL))
+        if (compose_is_workload(project_kind(manifest)) || !up_is_selected(up, manifest))
             continue;
-        int result = project_is_policy_kind(project_kind(manifest))
-                         ? widen_policy(up, manifest, project_find(objects, manifest), error)
+        const json_t *live = project_find(objects, manifest);
+        int result = service != NULL && project_find(service->routes, manifest) != NULL
+                         ? widen_names(up, manifest, live, error)
+                     : project_is_policy_kind(project_kind(manifest))
+                         ? widen_policy(up, manifest, live, error)
                          : apply_and_print(up, manifest, error);
         if (result < 0)
             return -1;

@@ -2,8 +2,10 @@ dns_inc = include_directories('include')
 dns_lib = static_library('dns', files(
     'cache.c',
     'config.c',
+    'members.c',
     'message.c',
     'name.c',
+    'networks.c',
     'plan.c',
     'reply.c',
     'resolve.c',

@@ -319,33 +319,66 @@ static bool search_zone(const struct dns_zone *zone, const struct dns_domains *d
     return false;
 }
 
-bool dns_resolve(const struct dns_zone *zone, const struct dns_domains *domains,
-                 const struct dns_name *own_domain, struct bytes own_namespace,
-                 const struct dns_query *query, size_t bytes_max, struct buf *out,
-                 struct dns_plan *ret_plan)
+/* Answers with the addresses of a name in the client's networks. */
+static void answer_addresses(const struct dns_query *query, struct bytes addresses,
+                             size_t bytes_max, struct buf *out)
+{
+    struct dns_reply reply;
+    dns_reply_begin(&reply, query, out, bytes_max);
+    (void)add_records(&reply, DNS_ANSWER, &query->name, query->type, addresses);
+    dns_reply_end(&reply, addresses.size_bytes > 0 ? DNS_CODE_OK : DNS_CODE_NO_NAME, true);
+}
+
+/* Resolves a query as for a client without networks, but skips the names that are hidden. */
+static bool resolve_in_zone(const struct dns_zone *zone, const struct dns_domains *domains,
+                            const struct dns_client *client, const struct dns_query *query,
+                            size_t bytes_max, struct buf *out, struct dns_plan *ret_plan)
 {
     struct bytes records = {0};
     struct pod_record pod;
     struct dns_name name;
-    bool exists = find(zone, domains, &query->name, &pod, &records);
+    const bool exists = !dns_name_is_hidden(domains, client, &query->name) &&
+                        find(zone, domains, &query->name, &pod, &records);
     if (records.size_bytes > 0 || dns_name_equal(&query->name, &domains->cluster))
         return answer_locally(zone, domains, query, &query->name, bytes_max, out, ret_plan);
     *ret_plan = (struct dns_plan){.kind = DNS_PLAN_RELAY, .name = query->name, .type = query->type};
     if (!dns_name_is_below(&query->name, &domains->cluster))
         return false;
-    if (find_dashed(zone, domains, &query->name, &name) ||
-        find_dotted(zone, domains, own_namespace, &query->name, &name))
+    if ((find_dashed(zone, domains, &query->name, &name) ||
+         find_dotted(zone, domains, client->namespace_name, &query->name, &name)) &&
+        !dns_name_is_hidden(domains, client, &name))
         return answer_locally(zone, domains, query, &name, bytes_max, out, ret_plan);
     struct dns_search *search = &ret_plan->search;
     ret_plan->kind = DNS_PLAN_SEARCH;
     search->code_if_missing = exists ? DNS_CODE_OK : DNS_CODE_NO_NAME;
-    if (is_attempt(zone, domains, own_domain, query, search)) {
-        if (search->is_shortcut && search_zone(zone, domains, &search->wanted, &name))
+    if (is_attempt(zone, domains, client->own_domain, query, search)) {
+        const bool is_in_zone =
+            search->is_shortcut && search_zone(zone, domains, &search->wanted, &name);
+        /* To a member, that name may mean another Service, so it must query the name itself. */
+        if (is_in_zone && client->member.size_bytes == 0)
             return answer_locally(zone, domains, query, &name, bytes_max, out, ret_plan);
-        if (!dns_name_is_below(&search->wanted, &domains->cluster) &&
+        if (!is_in_zone && !dns_name_is_below(&search->wanted, &domains->cluster) &&
             dns_search_begin(&domains->host, ret_plan))
             return false;
     }
     dns_reply_empty(domains, query, search->code_if_missing, bytes_max, out);
     return true;
+}
+
+bool dns_resolve(const struct dns_zone *zone, const struct dns_domains *domains,
+                 const struct dns_client *client, const struct dns_query *query, size_t bytes_max,
+                 struct buf *out, struct dns_plan *ret_plan)
+{
+    struct dns_name first;
+    buf_auto_t addresses = BUF_INIT;
+    if (!dns_find_network_name(zone, domains, client, &query->name, &first, &addresses))
+        return resolve_in_zone(zone, domains, client, query, bytes_max, out, ret_plan);
+    if (query->type == DNS_TYPE_A || query->type == DNS_TYPE_AAAA) {
+        answer_addresses(query, bytes_of_buf(&addresses), bytes_max, out);
+        return true;
+    }
+    /* A mail server's host name is often a public name, whose other records it needs. */
+    return dns_name_is_below(&query->name, &domains->cluster)
+               ? answer_locally(zone, domains, query, &first, bytes_max, out, ret_plan)
+               : resolve_in_zone(zone, domains, client, query, bytes_max, out, ret_plan);
 }

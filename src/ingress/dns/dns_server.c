@@ -38,8 +38,9 @@ struct tenant {
 struct dns_server {
     uv_loop_t *loop;
     struct dns_zone *zone;
+    struct dns_networks *networks;
     /* The known clients. A name is one label with the address; its records have the `own_domain`
-     * and the namespace. */
+     * (PTR), the namespace (TXT) and the member name (SRV). */
     struct dns_zone *clients;
     struct dns_name default_domain; /* The `own_domain` of the other clients. */
     struct dns_domains domains;
@@ -229,6 +230,19 @@ static const struct dns_name *own_domain_of(const struct dns_server *dns_server,
     return data.size_bytes > 1 ? storage : NULL;
 }
 
+static struct dns_client client_of(const struct dns_server *dns_server,
+                                   const struct dns_requester *requester, struct dns_name *storage)
+{
+    struct dns_client client = {.own_domain = own_domain_of(dns_server, requester, storage),
+                                .networks = dns_server->networks};
+    struct bytes data;
+    if (find_client(dns_server, requester, DNS_TYPE_TXT, &data))
+        client.namespace_name = data;
+    if (find_client(dns_server, requester, DNS_TYPE_SRV, &data))
+        client.member = data;
+    return client;
+}
+
 static void take_query(void *context, const struct dns_requester *requester, struct bytes packet)
 {
     struct dns_server *dns_server = context;
@@ -250,11 +264,8 @@ static void take_query(void *context, const struct dns_requester *requester, str
         send_reply(dns_server, requester);
         return;
     }
-    struct bytes own_namespace;
-    if (!find_client(dns_server, requester, DNS_TYPE_TXT, &own_namespace))
-        own_namespace = bytes_of_string("");
-    if (dns_resolve(dns_server->zone, &dns_server->domains,
-                    own_domain_of(dns_server, requester, &domain), own_namespace, &query, bytes_max,
+    const struct dns_client client = client_of(dns_server, requester, &domain);
+    if (dns_resolve(dns_server->zone, &dns_server->domains, &client, &query, bytes_max,
                     &dns_server->reply, &plan))
         send_reply(dns_server, requester);
     else
@@ -284,6 +295,7 @@ struct dns_server *dns_server_new(uv_loop_t *loop, int udp_fd, int tcp_fd, size_
     struct dns_server *dns_server = MEM_NEW(struct dns_server);
     *dns_server = (struct dns_server){.loop = loop,
                                       .zone = dns_zone_new(seed),
+                                      .networks = dns_networks_new(),
                                       .clients = dns_zone_new(seed),
                                       .seed = seed,
                                       .cache = dns_cache_new(seed),
@@ -335,7 +347,7 @@ void dns_server_set_resolver(struct dns_server *dns_server, struct bytes text)
 }
 
 void dns_server_set_client(struct dns_server *dns_server, const uint8_t ip[static 4],
-                           const char *own_domain, const char *namespace_name)
+                           const char *own_domain, const char *namespace_name, const char *member)
 {
     const struct dns_name key = client_key(ip);
     struct dns_name domain;
@@ -344,12 +356,19 @@ void dns_server_set_client(struct dns_server *dns_server, const uint8_t ip[stati
         dns_record_put(&records, DNS_TYPE_PTR, (struct bytes){domain.data, domain.size_bytes});
     if (namespace_name != NULL)
         dns_record_put(&records, DNS_TYPE_TXT, bytes_of_string(namespace_name));
+    if (member != NULL)
+        dns_record_put(&records, DNS_TYPE_SRV, bytes_of_string(member));
     (void)dns_zone_set(dns_server->clients, &key, bytes_of_buf(&records));
 }
 
 struct dns_zone *dns_server_zone(struct dns_server *dns_server)
 {
     return dns_server->zone;
+}
+
+struct dns_networks *dns_server_networks(struct dns_server *dns_server)
+{
+    return dns_server->networks;
 }
 
 void dns_server_stop(struct dns_server *dns_server)

@@ -4,6 +4,7 @@
 
 #include <uv.h>
 
+#include "dns/networks.h"
 #include "dns/zone.h"
 #include "src/ingress/dns/dns_tcp.h"
 
@@ -22,11 +23,13 @@ void dns_server_set_domain(struct dns_server *dns_server, const char *domain);
 void dns_server_set_resolver(struct dns_server *dns_server, struct bytes text);
 /* Sets the `own_domain` (dns/resolve.h) of the client with this IPv4 address: "" if it has none, or
  * NULL to forget the client. Unknown clients count as pods of the default namespace. The clients
- * with one `namespace_name`, which may be NULL, use one share of the forwarded queries. */
+ * with one `namespace_name`, which may be NULL, use one share of the forwarded queries. `member`
+ * is its member name (dns/networks.h), or NULL. */
 void dns_server_set_client(struct dns_server *dns_server, const uint8_t ip[static 4],
-                           const char *own_domain, const char *namespace_name);
-/* Returns the zone, which the caller fills. */
+                           const char *own_domain, const char *namespace_name, const char *member);
+/* Return the zone and the networks, which the caller fills. */
 struct dns_zone *dns_server_zone(struct dns_server *dns_server);
+struct dns_networks *dns_server_networks(struct dns_server *dns_server);
 /* Stops accepting queries. Pending ones are still answered. */
 void dns_server_stop(struct dns_server *dns_server);
 /* Returns the number of pending queries. */

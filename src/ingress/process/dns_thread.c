@@ -62,7 +62,8 @@ static bool set_client(struct dns_server *server, struct bytes key, struct ingre
         return false;
     const char *own_domain = ingress_has_more(value) ? ingress_take_string(value) : NULL;
     const char *namespace_name = ingress_has_more(value) ? ingress_take_string(value) : NULL;
-    dns_server_set_client(server, key.data, own_domain, namespace_name);
+    const char *member = ingress_has_more(value) ? ingress_take_string(value) : NULL;
+    dns_server_set_client(server, key.data, own_domain, namespace_name, member);
     return !value->bad;
 }
 
@@ -84,6 +85,8 @@ static bool apply_frame(struct dns_thread *thread, const struct ingress_frame *f
         return set_name(thread->server, frame->key, value);
     if (frame->kind == INGRESS_DNS_CLIENT)
         return set_client(thread->server, frame->key, &reader);
+    if (frame->kind == INGRESS_DNS_NETWORK)
+        dns_networks_set(dns_server_networks(thread->server), frame->key, value.size_bytes > 0);
     if (frame->kind == INGRESS_END)
         dns_server_start(thread->server, (struct dns_tcp_handover){pass_peer, thread});
     if (frame->kind == INGRESS_RESOLVER)
@@ -195,7 +198,8 @@ void dns_thread_queue(struct dns_thread *thread, const struct ingress_frame *fra
 {
     const enum ingress_frame_kind kind = frame->kind;
     if (kind == INGRESS_DOMAIN || kind == INGRESS_RESOLVER || kind == INGRESS_NAME ||
-        kind == INGRESS_DNS_CLIENT || kind == INGRESS_PEERS || kind == INGRESS_END)
+        kind == INGRESS_DNS_CLIENT || kind == INGRESS_DNS_NETWORK || kind == INGRESS_PEERS ||
+        kind == INGRESS_END)
         ingress_put_frame(&thread->frames, kind, frame->key, frame->value);
 }
 

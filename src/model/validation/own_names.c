@@ -15,12 +15,14 @@
 #include "model/object/canary.h"
 #include "model/object/concurrency.h"
 #include "model/object/local_ports.h"
+#include "model/object/network_names.h"
 #include "model/object/revision.h"
 #include "model/object/volume.h"
 #include "model/object/volume_attachment.h"
 #include "model/object/volume_group.h"
 #include "model/object/volume_policy.h"
 #include "model/object/workspace.h"
+#include "model/pod/compose_network.h"
 #include "model/pod/compose_settings.h"
 #include "model/pod/finish_requests.h"
 #include "model/pod/gpu_sharing.h"
@@ -490,6 +492,14 @@ const struct model_own_name model_own_names[] = {
     {"shoal.dev/first-name", NULL, "A label of a node that stays when it is renamed.", TEXT},
     {"shoal.dev/renamed-at", NULL,
      "When a node got its name, in Unix milliseconds. It binds no older local volume.", TEXT},
+    {MODEL_ANNOTATION_NETWORK_NAMES, NULL, "The names of a Compose service in its networks.",
+     .fits = model_network_names_are_valid,
+     .expected = "words such as \"private:shop_default=db\", separated by spaces"},
+    {MODEL_ANNOTATION_OFFER_NETWORK, NULL, "Lets other pods join the pod's network namespace.",
+     TEXT},
+    {MODEL_ANNOTATION_JOIN_NETWORK, NULL, "The offered network namespace in which a pod runs.",
+     TEXT},
+    {MODEL_ANNOTATION_LOCALHOST, NULL, "Opens a project's ports on 127.0.0.1 of every node.", FLAG},
     {MODEL_ANNOTATION_ADOPTING, NULL, "Marks a PVC that waits to adopt a volume.", FLAG},
     {MODEL_ANNOTATION_ATTACHED_NODE, NULL, "The node of a VolumeAttachment.", TEXT},
     {MODEL_ANNOTATION_RELEASED, NULL, "The deleted PVC of a PersistentVolume.", TEXT},

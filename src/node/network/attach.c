@@ -20,28 +20,47 @@
 
 #define POD_INTERFACE "eth0"
 
-/* Opens a netlink socket inside the pod's namespace. Aborts if the thread cannot return to its own
- * namespace. */
-static struct nl_sock *open_inside(int netns_fd, struct error *error)
+/* Moves the thread into the pod's namespace. Returns the argument for `leave_pod`, or -1. */
+static int enter_pod(int netns_fd, struct error *error)
 {
-    struct nl_sock *socket = nl_socket_alloc();
     int own_fd = open("/proc/thread-self/ns/net", O_RDONLY | O_CLOEXEC);
-    ASSERT(socket != NULL);
-    if (own_fd < 0 || setns(netns_fd, CLONE_NEWNET) < 0) {
-        error_set_errno(error, errno, "cannot enter the pod's network namespace");
-        fd_close(own_fd);
-        nl_socket_free(socket);
-        return NULL;
-    }
-    int code = nl_connect(socket, NETLINK_ROUTE);
+    if (own_fd >= 0 && setns(netns_fd, CLONE_NEWNET) == 0)
+        return own_fd;
+    error_set_errno(error, errno, "cannot enter the pod's network namespace");
+    fd_close(own_fd);
+    return -1;
+}
+
+/* Aborts if the thread cannot return to its own namespace. */
+static void leave_pod(int own_fd)
+{
     ASSERT(setns(own_fd, CLONE_NEWNET) == 0);
     close(own_fd);
-    if (code < 0) {
-        podnet_nl_error(error, code, "cannot open netlink in the pod");
-        nl_socket_free(socket);
+}
+
+/* Opens a netlink socket inside the pod's namespace. */
+static struct nl_sock *open_inside(int netns_fd, struct error *error)
+{
+    struct nl_sock *socket = NULL;
+    const int own_fd = enter_pod(netns_fd, error);
+    if (own_fd < 0)
         return NULL;
-    }
+    if (podnet_open_socket(NETLINK_ROUTE, &socket, error) < 0)
+        error_prefix(error, "in the pod");
+    leave_pod(own_fd);
     return socket;
+}
+
+static int add_docker_resolver(const struct podnet *podnet, int netns_fd, uint32_t ip,
+                               struct error *error)
+{
+    const int own_fd = enter_pod(netns_fd, error);
+    if (own_fd < 0)
+        return -1;
+    const int result =
+        podnet_add_docker_resolver(POD_INTERFACE, podnet_gateway_ip(podnet), ip, error);
+    leave_pod(own_fd);
+    return result < 0 ? error_prefix(error, "cannot forward 127.0.0.11 to the DNS server") : 0;
 }
 
 /* ---- The veth pair */
@@ -198,7 +217,9 @@ static int attach(struct podnet *podnet, int netns_fd, const struct podnet_pod *
     if (podnet_isolate_pod(podnet, ip, error) == 0 && podnet_publish(podnet, pod, ip, error) == 0 &&
         (!podnet_allows_metadata(podnet, attached->namespace_name) ||
          podnet_write_metadata_clients(podnet, error) == 0) &&
-        podnet_wire(podnet, netns_fd, attached, error) == 0)
+        podnet_wire(podnet, netns_fd, attached, error) == 0 &&
+        (!pod->has_docker_resolver || podnet->unsupported ||
+         add_docker_resolver(podnet, netns_fd, ip, error) == 0))
         return 0;
     forget(podnet, ip);
     return -1;

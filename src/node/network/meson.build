@@ -5,6 +5,7 @@ network_lib = static_library('network', files(
     'attach.c',
     'cidr.c',
     'conntrack.c',
+    'docker_resolver.c',
     'firewall_advice.c',
     'firewall_check.c',
     'floating_addresses.c',

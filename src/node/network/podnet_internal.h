@@ -305,6 +305,9 @@ bool podnet_is_frontend_address(const struct podnet *podnet, uint32_t ip, uint16
 /* `set` has the masqueraded frontends. */
 void podnet_put_loopback_rules(const struct podnet *podnet, struct nft *nft, const char *set);
 void podnet_redirect_dns(struct nft *nft, const char *chain, uint32_t gateway, uint16_t port);
+/* Forwards port 53 of 127.0.0.11 to the gateway. The thread must be in the pod's namespace. */
+int podnet_add_docker_resolver(const char *interface, uint32_t gateway, uint32_t ip,
+                               struct error *error);
 /* The ways to pass packets to the hold queue, in the order in which they are tried. */
 enum queue_rule { QUEUE_RULE_NATIVE, QUEUE_RULE_XTABLES, QUEUE_RULE_NONE };
 /* Replaces the table with one that has no frontends. */

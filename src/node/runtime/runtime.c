@@ -262,7 +262,8 @@ static void reserve_addresses(struct worker_job *worker_job)
         if (pod->spec.host_network || !address_is_set(&pod->record.ip) ||
             managed_pod_is_finished(pod) || runtime->network.adopt == NULL)
             continue;
-        runtime->network.adopt(runtime->network.user, &pod->spec, &pod->record.ip);
+        if (pod->spec.joined_network == NULL)
+            runtime->network.adopt(runtime->network.user, &pod->spec, &pod->record.ip);
         pod->worker_address = pod->record.ip;
     }
 }

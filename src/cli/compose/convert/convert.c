@@ -234,6 +234,7 @@ void convert_project(struct compose_project *project, const json_t *image_volume
         if (source_charge(source, 0))
             service_convert(&conversion, name, &project->services[project->services_count++]);
     }
+    network_modes_place(&conversion);
     groups_annotate(&conversion);
     json_array_extend(conversion.data, conversion.workloads);
     project->objects = conversion.data;

@@ -174,8 +174,20 @@ const char *ports_protocol(const json_t *port);
 /* Emits the Services that give the project's services their names. */
 void networks_add_names(struct conversion *conversion);
 void networks_add_policies(struct conversion *conversion);
+/* Adds the labels by which the NetworkPolicies of other projects admit the service's pods. */
+void networks_label(const struct service *service, json_t *labels);
 /* Returns true if the service has no network that leads outside the project. */
 bool networks_are_internal(const struct conversion *conversion, const json_t *service);
+
+/* ---- network_modes.c */
+
+/* Call it after the service's fields have been converted. */
+void network_modes_convert(struct service *service, const struct model_path *service_path);
+/* Restricts each service whose network is shared to the nodes where the others can run. */
+void network_modes_place(const struct conversion *conversion);
+/* Return true if that service, or any, is on the host's network. */
+bool network_modes_is_host(const struct conversion *conversion, const char *name);
+bool network_modes_have_host(const struct conversion *conversion);
 
 /* ---- groups.c */
 

@@ -1,14 +1,66 @@
-/* Connects the services with each other. Each name of a service is a Service whose cluster IP
- * forwards all ports. Networks become NetworkPolicies. */
+/* Connects the services with each other (docs/adr/0328). A service has a Service whose cluster IP
+ * forwards all ports, and which lists its names in each network. Networks become NetworkPolicies.
+ */
+#include <ctype.h>
+#include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/hash.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "compose/naming.h"
 #include "model/decode/service.h"
+#include "model/object/network_names.h"
 #include "src/cli/compose/convert/convert.h"
+#include "src/cli/compose/load/load.h"
 
-#define LISTED_PORTS_MAX 20 /* Each counts against the namespace's budget, for each name. */
+/* Followed by the ID of a network. Other projects find its members by this label. */
+#define LABEL_NETWORK_PREFIX "network.compose.shoal.dev/"
+#define LISTED_PORTS_MAX     20 /* Each counts against the namespace's budget, for each name. */
+
+/* ---- Networks */
+
+static const json_t *network_of(const struct conversion *conversion, const char *key)
+{
+    return json_object_get(json_object_get(conversion->project->model, "networks"), key);
+}
+
+/* Returns true if the file says that other projects may use the network. */
+static bool is_shared(const struct conversion *conversion, const char *key)
+{
+    json_auto_t *usual = json_sprintf("%s_%s", conversion->project->name, key);
+    const json_t *network = network_of(conversion, key);
+    return has_key(network, "external") || !text_is(network, "name", json_text(usual));
+}
+
+/* Gets the network's name, or a substitute if that cannot be part of a label's key. */
+static void network_id(const struct conversion *conversion, const char *key,
+                       char ret_id[static NAME_BYTES_MAX])
+{
+    const char *name = field_text(network_of(conversion, key), "name");
+    const size_t length = strlen(name);
+    if (length < NAME_BYTES_MAX && strspn(name, MODEL_NETWORK_CHARS) == length &&
+        isalnum((unsigned char)name[0]) && isalnum((unsigned char)name[length - 1]))
+        snprintf(ret_id, NAME_BYTES_MAX, "%s", name);
+    else
+        convert_name(ret_id, "%s-%016" PRIx64, name, hash64(name, length, 0));
+}
+
+/* Returns new labels that select the members of a network. */
+static json_t *member_labels(const struct conversion *conversion, const char *key)
+{
+    char id[NAME_BYTES_MAX];
+    network_id(conversion, key, id);
+    json_auto_t *label = json_sprintf(LABEL_NETWORK_PREFIX "%s", id);
+    return json_pack("{s:s}", json_text(label), "true");
+}
+
+/* The project's own networks need no label, so a change of those replaces no pod. */
+void networks_label(const struct service *service, json_t *labels)
+{
+    JSON_OBJECT_FOREACH (key, item, json_object_get(service->model, "networks"))
+        if (is_shared(service->conversion, key))
+            json_object_update_new(labels, member_labels(service->conversion, key));
+}
 
 /* ---- Names */
 
@@ -34,37 +86,20 @@ static void list_ports(const json_t *model, json_t *spec)
         put(spec, "ports", json_incref(ports));
 }
 
-/* The Service may also have been emitted for another spelling of its name. */
-static void allow_dots(const struct conversion *conversion, const char *name)
-{
-    JSON_ARRAY_FOREACH (object, conversion->workloads) {
-        if (text_is(object, "kind", "Service") && string_equal(compose_base_name(object), name))
-            put(map_at(map_at(object, "metadata"), "annotations"), MODEL_ANNOTATION_DOTTED_NAME,
-                json_string("true"));
-    }
-}
+struct names {
+    struct conversion *conversion;
+    json_t *services; /* Maps the names that have a Service to it. */
+};
 
-/* Gives the service `target` the name `alias`. A name that is `optional` yields to other services.
- */
-static void add_name(struct conversion *conversion, const char *alias, const char *target,
-                     bool is_optional, const struct model_path *path)
+static void emit_service(const struct names *names, const char *name, const char *target,
+                         const struct model_path *path)
 {
+    struct conversion *conversion = names->conversion;
     const json_t *model = json_object_get(conversion->services, target);
-    char name[NAME_BYTES_MAX], app[NAME_BYTES_MAX];
-    if (alias[0] == '\0' || model == NULL || templates_are_in(alias))
-        return;
-    convert_name(name, "%s", alias);
-    convert_name(app, "%s", target);
-    const char *owner = convert_origin(conversion, "Service", name);
-    if (is_optional && owner != NULL && !string_equal(owner, target)) {
-        source_note(conversion->source, path, "the name %s leads to %s", name, owner);
-        return;
-    }
-    /* The cluster's DNS server ignores case, and takes "_" for "-". */
-    if (strlen(name) != strlen(alias))
-        source_note(conversion->source, path, "other services must use the name %s", name);
+    char app[NAME_BYTES_MAX];
     json_t *spec = json_pack("{s:o}", "selector", convert_selector(conversion, target));
-    json_auto_t *annotations = json_object();
+    json_auto_t *annotations = json_pack("{s:s}", MODEL_ANNOTATION_NETWORK_NAMES, "");
+    convert_name(app, "%s", target);
     list_ports(model, spec);
     if (text_is(model, "deploy.endpoint_mode", "dnsrr")) {
         put(spec, "clusterIP", json_string("None"));
@@ -73,58 +108,136 @@ static void add_name(struct conversion *conversion, const char *alias, const cha
     } else {
         put(annotations, MODEL_ANNOTATION_ALL_PORTS, json_string("true"));
     }
-    (void)convert_emit(conversion,
-                       &(struct manifest){.kind = "Service",
-                                          .name = name,
-                                          .app = app,
-                                          .origin = target,
-                                          .annotations = annotations,
-                                          .body = json_pack("{s:o}", "spec", spec)},
-                       path);
-    if (strchr(alias, '.') != NULL)
-        allow_dots(conversion, name);
+    json_object_set(names->services, name,
+                    convert_emit(conversion,
+                                 &(struct manifest){.kind = "Service",
+                                                    .name = name,
+                                                    .app = app,
+                                                    .origin = target,
+                                                    .annotations = annotations,
+                                                    .body = json_pack("{s:o}", "spec", spec)},
+                                 path));
 }
 
-static void add_aliases(struct conversion *conversion, const char *name, const json_t *service,
+/* Returns the annotations of the Service that lists a name of `target`, or NULL. If possible, that
+ * is a Service with this name, by which pods that are not from Compose find it. */
+static json_t *annotations_for(const struct names *names, const char *alias, const char *target,
+                               const struct model_path *path)
+{
+    char name[NAME_BYTES_MAX];
+    convert_name(name, "%s", alias);
+    if (isalpha((unsigned char)name[0]) && !has_key(names->services, name))
+        emit_service(names, name, target, path);
+    const char *owner = convert_origin(names->conversion, "Service", name);
+    const bool is_own = owner != NULL && string_equal(owner, target);
+    if (!is_own)
+        convert_name(name, "%s", target);
+    json_t *annotations = field_at(json_object_get(names->services, name), "metadata.annotations");
+    if (is_own && strchr(alias, '.') != NULL)
+        put(annotations, MODEL_ANNOTATION_DOTTED_NAME, json_string("true"));
+    return annotations;
+}
+
+static void list_name(json_t *annotations, struct model_network_name *entry, const char *name)
+{
+    buf_auto_t list = BUF_INIT;
+    TEXT_COPY(entry->name, name);
+    buf_append_text(&list, json_text(json_object_get(annotations, MODEL_ANNOTATION_NETWORK_NAMES)));
+    model_network_names_add(&list, entry);
+    put(annotations, MODEL_ANNOTATION_NETWORK_NAMES, json_string(buf_text(&list)));
+}
+
+/* Lists a name in the network `only`, or in all of the service's networks if that is NULL. */
+static void list_in_networks(const struct conversion *conversion, json_t *annotations,
+                             const json_t *service, const char *only, const char *name)
+{
+    JSON_OBJECT_FOREACH (key, item, json_object_get(service, "networks")) {
+        struct model_network_name entry = {
+            .kind = is_shared(conversion, key) ? MODEL_NETWORK_SHARED : MODEL_NETWORK_PRIVATE};
+        network_id(conversion, key, entry.network);
+        if (only == NULL || string_equal(key, only))
+            list_name(annotations, &entry, name);
+    }
+}
+
+static bool is_resolvable(const struct names *names, const char *name,
+                          const struct model_path *path)
+{
+    const size_t length = strlen(name);
+    if (length == 0 || templates_are_in(name))
+        return false;
+    if (length <= MODEL_NETWORK_CHARS_MAX && strspn(name, MODEL_NETWORK_CHARS) == length)
+        return true;
+    source_note(names->conversion->source, path,
+                "the name '%.40s' does not resolve; use letters, digits, '.', '_' and '-'", name);
+    return false;
+}
+
+static void add_name(const struct names *names, const char *alias, const char *target,
+                     const char *network, const struct model_path *path)
+{
+    if (is_resolvable(names, alias, path))
+        list_in_networks(names->conversion, annotations_for(names, alias, target, path),
+                         json_object_get(names->conversion->services, target), network, alias);
+}
+
+/* Only the service that has the link sees its name. */
+static void add_link(const struct names *names, const char *name, const char *link,
+                     const struct model_path *path)
+{
+    json_auto_t *parts = split_text(link, ":"), *own = convert_selector(names->conversion, name);
+    const char *target = text_at(parts, 0), *alias = text_at(parts, json_array_size(parts) - 1);
+    struct model_network_name entry = {.kind = MODEL_NETWORK_LINK};
+    TEXT_COPY(entry.network, field_text(own, "app"));
+    if (has_key(names->conversion->services, target) && is_resolvable(names, alias, path))
+        list_name(annotations_for(names, alias, target, path), &entry, alias);
+}
+
+static void add_aliases(const struct names *names, const char *name, const json_t *service,
                         const struct model_path *path)
 {
-    const char *key = NULL;
-    json_t *item = NULL;
-    size_t index = 0;
-    json_object_foreach(json_object_get(service, "networks"), key, item)
-    {
-        const json_t *aliases = json_object_get(item, "aliases");
-        for (size_t i = 0; i < json_array_size(aliases); i++)
-            add_name(conversion, text_at(aliases, i), name, false,
+    const json_t *links = json_object_get(service, "links");
+    JSON_OBJECT_FOREACH (key, item, json_object_get(service, "networks"))
+        JSON_ARRAY_FOREACH (alias, json_object_get(item, "aliases"))
+            add_name(names, json_text(alias), name, key,
                      MODEL_PATH_KEY(MODEL_PATH_KEY(path, "networks"), key));
-    }
-    json_array_foreach(json_object_get(service, "links"), index, item)
-    {
-        json_auto_t *parts = split_text(json_text(item), ":");
-        add_name(conversion, text_at(parts, 1), text_at(parts, 0), false,
-                 MODEL_PATH_INDEX(MODEL_PATH_KEY(path, "links"), index));
-    }
+    for (size_t i = 0; i < json_array_size(links); i++)
+        add_link(names, name, text_at(links, i),
+                 MODEL_PATH_INDEX(MODEL_PATH_KEY(path, "links"), i));
+}
+
+/* Docker's name for the only container of a service tells apart the copies of a project. */
+static void add_container_name(const struct names *names, const char *name, const json_t *service)
+{
+    const struct model_path *path = MODEL_PATH_KEY(SERVICE_PATH(name), "container_name");
+    json_auto_t *usual = json_sprintf("%s-%s-1", names->conversion->project->name, name);
+    if (has_key(service, "container_name"))
+        add_name(names, field_text(service, "container_name"), name, NULL, path);
+    else if (replicas_of(service) == 1 && json_string_length(usual) < NAME_BYTES_MAX)
+        list_in_networks(names->conversion, annotations_for(names, name, name, path), service, NULL,
+                         json_text(usual));
 }
 
 void networks_add_names(struct conversion *conversion)
 {
-    static const char *const optional[] = {"container_name", "hostname", NULL};
+    json_auto_t *services = json_object();
+    const struct names names = {conversion, services};
+    JSON_OBJECT_FOREACH (name, service, conversion->services) {
+        char own[NAME_BYTES_MAX];
+        convert_name(own, "%s", name);
+        emit_service(&names, own, name, SERVICE_PATH(name));
+        add_name(&names, name, name, NULL, SERVICE_PATH(name));
+    }
     JSON_OBJECT_FOREACH (name, service, conversion->services)
-        add_name(conversion, name, name, false, SERVICE_PATH(name));
+        add_aliases(&names, name, service, SERVICE_PATH(name));
     JSON_OBJECT_FOREACH (name, service, conversion->services)
-        add_aliases(conversion, name, service, SERVICE_PATH(name));
-    for (const char *const *key = optional; *key != NULL; key++)
-        JSON_OBJECT_FOREACH (name, service, conversion->services)
-            add_name(conversion, field_text(service, *key), name, true,
-                     MODEL_PATH_KEY(SERVICE_PATH(name), *key));
+        add_container_name(&names, name, service);
+    JSON_OBJECT_FOREACH (name, service, conversion->services)
+        add_name(&names, field_text(service, "hostname"), name, NULL,
+                 MODEL_PATH_KEY(SERVICE_PATH(name), "hostname"));
 }
 
 /* ---- Policies */
-
-static const json_t *network_of(const struct conversion *conversion, const char *key)
-{
-    return json_object_get(json_object_get(conversion->project->model, "networks"), key);
-}
 
 bool networks_are_internal(const struct conversion *conversion, const json_t *service)
 {
@@ -161,16 +274,22 @@ static json_t *peers_of(const struct conversion *conversion, const json_t *servi
 {
     json_t *own = network_names(conversion, service), *apps = json_array();
     JSON_OBJECT_FOREACH (name, other, conversion->services) {
-        bool is_shared = false;
+        bool is_peer = false;
+        json_auto_t *labels = convert_selector(conversion, name);
         JSON_OBJECT_FOREACH (key, item, json_object_get(other, "networks"))
-            is_shared = is_shared || has_key(own, field_text(network_of(conversion, key), "name"));
-        if (is_shared)
-            push(apps, json_string(naming_workload(conversion, name)));
+            is_peer = is_peer || has_key(own, field_text(network_of(conversion, key), "name"));
+        if (is_peer)
+            json_array_append(apps, json_object_get(labels, "app"));
     }
     json_decref(own);
-    return json_pack("[{s:{s:{s:s}, s:[{s:s, s:s, s:o}]}}]", "podSelector", "matchLabels",
-                     COMPOSE_LABEL_PROJECT, conversion->project->label, "matchExpressions", "key",
-                     "app", "operator", "In", "values", apps);
+    json_t *peers = json_pack("[{s:{s:{s:s}, s:[{s:s, s:s, s:o}]}}]", "podSelector", "matchLabels",
+                              COMPOSE_LABEL_PROJECT, conversion->project->label, "matchExpressions",
+                              "key", "app", "operator", "In", "values", apps);
+    /* Another project can join any network, by declaring it external. */
+    JSON_OBJECT_FOREACH (key, item, json_object_get(service, "networks"))
+        push(peers,
+             json_pack("{s:{s:o}}", "podSelector", "matchLabels", member_labels(conversion, key)));
+    return peers;
 }
 
 static void add_ingress_rules(const struct conversion *conversion, const json_t *service,

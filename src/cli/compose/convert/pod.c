@@ -29,8 +29,12 @@ void pod_namespace(struct service *service, json_t *value, const struct model_pa
     const char *field = string_equal(path->key, "ipc")   ? "hostIPC"
                         : string_equal(path->key, "pid") ? "hostPID"
                                                          : "hostNetwork";
+    if (string_equal(field, "hostNetwork") && string_has_prefix(mode, "service:"))
+        return; /* See network_modes.c. */
     if (string_equal(mode, "host"))
         put(service->pod, field, json_true());
+    else if (string_equal(field, "hostNetwork") && strchr(mode, ':') != NULL)
+        source_error(service->source, path, "not supported: use `service:NAME`");
     else if (strchr(mode, ':') != NULL)
         source_error(service->source, path,
                      "not supported: containers that share a namespace must be in one pod; write "

@@ -5,6 +5,7 @@
 
 #include "base/memory.h"
 #include "base/text.h"
+#include "model/pod/compose_network.h"
 #include "src/cli/compose/convert/convert.h"
 
 /* Each port is an item of a Service, and a set of rules on every node. */
@@ -56,7 +57,13 @@ const char *ports_protocol(const json_t *port)
                                               : "SCTP";
 }
 
-static void publish(struct service *service, const json_t *port, json_t *service_ports)
+/* The ports of a service, in the form of a Service's. */
+struct published {
+    json_t *everywhere;
+    json_t *on_host; /* The host ports that are open on 127.0.0.1. */
+};
+
+static void publish(struct service *service, const json_t *port, const struct published *lists)
 {
     /* Of a range, Docker picks any one port. */
     json_int_t published = strtol(field_text(port, "published"), NULL, 10);
@@ -66,7 +73,7 @@ static void publish(struct service *service, const json_t *port, json_t *service
                                   "targetPort", target, "protocol", ports_protocol(port),
                                   "appProtocol", json_object_get(port, "app_protocol"));
     /* A port may be listed for both 0.0.0.0 and ::. */
-    if (json_equal(item, field_find(service_ports, "name", json_text(name))))
+    if (json_equal(item, field_find(lists->everywhere, "name", json_text(name))))
         return;
     const char *address = is_on_loopback(port) ? field_text(port, "host_ip") : NULL;
     if (address != NULL || text_is(port, "mode", "host")) {
@@ -74,13 +81,36 @@ static void publish(struct service *service, const json_t *port, json_t *service
              json_pack("{s:I, s:I, s:s*, s:s}", "containerPort", target, "hostPort", published,
                        "hostIP", address, "protocol", ports_protocol(port)));
         service->is_exclusive = true;
+        if ((address == NULL || string_equal(address, "127.0.0.1")) &&
+            field_find(lists->on_host, "name", json_text(name)) == NULL)
+            push(lists->on_host, json_incref(item));
     } else {
-        push(service_ports, json_incref(item));
+        push(lists->everywhere, json_incref(item));
     }
     add_endpoint(service, (struct compose_endpoint){.address = address,
                                                     .port = (uint16_t)published,
                                                     .container_port = (uint16_t)target,
                                                     .udp = text_is(port, "protocol", "udp")});
+}
+
+/* Returns the new annotations of a Service with published ports, or NULL. A service on the host's
+ * network expects those on 127.0.0.1, and may run on any node. */
+static json_t *localhost_annotations(const struct service *service)
+{
+    return network_modes_have_host(service->conversion)
+               ? json_pack("{s:s}", MODEL_ANNOTATION_LOCALHOST, "true")
+               : NULL;
+}
+
+static void publish_on_localhost(struct service *service, json_t *ports,
+                                 const struct model_path *path)
+{
+    char name[NAME_BYTES_MAX];
+    json_auto_t *annotations = localhost_annotations(service);
+    convert_name(name, "%s-localhost", service->name);
+    if (annotations != NULL)
+        emit_service(service, name, json_pack("{s:s, s:O}", "type", "ClusterIP", "ports", ports),
+                     annotations, path);
 }
 
 /* A node that forwards a connection must replace the client's address, so that replies return
@@ -89,11 +119,12 @@ static void publish_everywhere(struct service *service, json_t *ports,
                                const struct model_path *path)
 {
     char name[NAME_BYTES_MAX];
+    json_auto_t *annotations = localhost_annotations(service);
     convert_name(name, "%s-public", service->name);
     emit_service(service, name,
                  json_pack("{s:s, s:s, s:O}", "type", "LoadBalancer", "trafficDistribution",
                            "PreferSameNode", "ports", ports),
-                 NULL, path);
+                 annotations, path);
     source_note_as(
         service->source, COMPOSE_NOTE_PORTS, path,
         "the service sees a client's address only on the node that runs it, and a node's "
@@ -102,7 +133,7 @@ static void publish_everywhere(struct service *service, json_t *ports,
 
 void ports_publish(struct service *service, json_t *value, const struct model_path *path)
 {
-    if (text_is(service->model, "network_mode", "host")) {
+    if (network_modes_is_host(service->conversion, service->result->name)) {
         source_detail(service->source, path,
                       "ignored: the service listens on its node's addresses");
         return;
@@ -117,16 +148,17 @@ void ports_publish(struct service *service, json_t *value, const struct model_pa
                      PUBLISHED_PORTS_MAX);
         return;
     }
-    json_t *ports = json_array(), *port = NULL;
+    json_auto_t *ports = json_array(), *on_host = json_array();
+    json_t *port = NULL;
     size_t index = 0;
     json_array_foreach(value, index, port)
     {
-        if (is_on_loopback(port))
+        if (is_on_loopback(port) && !network_modes_have_host(service->conversion))
             source_note_as(service->source, COMPOSE_NOTE_PORTS, MODEL_PATH_INDEX(path, index),
                            "the port is open only on the node that runs the service; to serve HTTP "
                            "from every node, use `x-shoal.ingress`");
         if (ports_is_public(port) || is_on_loopback(port))
-            publish(service, port, ports);
+            publish(service, port, &(struct published){ports, on_host});
         else
             source_note(service->source, MODEL_PATH_INDEX(path, index),
                         "a port %s is not published; only pods can reach it. For local access, "
@@ -136,7 +168,8 @@ void ports_publish(struct service *service, json_t *value, const struct model_pa
     }
     if (json_array_size(ports) > 0)
         publish_everywhere(service, ports, path);
-    json_decref(ports);
+    if (json_array_size(on_host) > 0)
+        publish_on_localhost(service, on_host, path);
 }
 
 /* ---- Ingresses */

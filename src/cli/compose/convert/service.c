@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "compose/naming.h"
 #include "model/object/revision.h"
+#include "model/pod/compose_network.h"
 #include "model/pod/compose_settings.h"
 #include "src/cli/compose/convert/convert.h"
 #include "src/cli/compose/load/load.h"
@@ -188,6 +189,9 @@ static void await_endpoints(struct service *service)
     bool is_all_tcp = true;
     if (has_key(check, "disable") || json_array_size(json_object_get(check, "test")) > 0)
         return;
+    /* The ports may be those of services that start only after this one. */
+    if (has_key(service->pod_annotations, MODEL_ANNOTATION_OFFER_NETWORK))
+        return;
     JSON_ARRAY_FOREACH (port, json_object_get(service->model, "ports"))
         is_all_tcp &= text_is(port, "protocol", "tcp");
     for (size_t i = 0; i < service->result->endpoints_count; i++) {
@@ -273,6 +277,7 @@ static void emit_workload(struct service *service, const struct model_path *path
     if (!text_is(labels, "app", service->name))
         put(labels, COMPOSE_LABEL_BASE_NAME, json_string(service->name));
     json_t *metadata = json_pack("{s:o}", "labels", labels);
+    networks_label(service, labels);
     if (json_array_size(service->inputs) > 0)
         add_checksum(service);
     if (json_object_size(service->pod_annotations) > 0)
@@ -327,6 +332,7 @@ void service_convert(struct conversion *conversion, const char *name,
     convert_fields(service.source, &service, spec_find(spec_project, "services")->fields, model,
                    path);
     deploy_share_gpu(&service, path);
+    network_modes_convert(&service, path);
     binds_mount_nested(&service);
     volumes_add_from_image(&service);
     environment_finish(&service, path);

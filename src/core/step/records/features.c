@@ -5,7 +5,9 @@
 #include "base/text.h"
 #include "model/admission/pod_security.h"
 #include "model/encoding/json_search.h"
+#include "model/object/network_names.h"
 #include "model/object/owner.h"
+#include "model/pod/compose_network.h"
 #include "model/pod/compose_settings.h"
 #include "src/core/step/core_internal.h"
 #include "store/quarantine.h"
@@ -15,6 +17,14 @@ static const struct core_feature features[] = {
     {.name = "a limit on restarts, such as `restart: \"no\"`,",
      .schema = 14,
      .text = "\"" MODEL_ANNOTATION_RESTART_LIMIT "\""},
+    {.name = "the same service name in two Compose projects of a namespace",
+     .schema = 14,
+     .kind = &model_kind_service,
+     .text = "\"" MODEL_ANNOTATION_NETWORK_NAMES "\"",
+     .confirms = model_network_names_are_needed},
+    {.name = "`network_mode: service:`",
+     .schema = 14,
+     .text = "\"" MODEL_ANNOTATION_JOIN_NETWORK "\""},
     {.schema = 0},
 };
 

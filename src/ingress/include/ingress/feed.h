@@ -69,8 +69,11 @@ enum ingress_frame_kind {
      * without a NUL. */
     INGRESS_CHALLENGE,
     /* Key: u32 IP of a pod on this node. Value: a string with the pod's `own_domain`
-     * (dns/resolve.h), or "" if it has none, and optionally one with its namespace. */
+     * (dns/resolve.h), or "" if it has none, and optionally one with its namespace and one with its
+     * member name (dns/networks.h). */
     INGRESS_DNS_CLIENT,
+    /* Key: an entry of dns/networks.h. Value: any byte. */
+    INGRESS_DNS_NETWORK,
     /* Key: empty. Value: a `struct cidr` for each range of load balancers that start their
      * connections with a PROXY protocol header. */
     INGRESS_PROXY_PROTOCOL,

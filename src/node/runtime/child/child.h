@@ -13,7 +13,8 @@ struct child_fds {
     int error_fd;
     int stdout_fd; /* -1 for the pause process. */
     int stderr_fd;
-    int target_pidfd; /* The process whose namespaces to join; -1 for the pause process. */
+    /* The process whose namespaces to join. A pause process joins only its network, or gets -1. */
+    int target_pidfd;
     int pause_image_fd;
     int node_net_fd; /* The host network namespace, if remote volumes need it; otherwise -1. */
     int channel_fd;  /* Socket for sending the standard streams; -1 if pipes are provided. */

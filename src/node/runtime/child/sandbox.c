@@ -109,7 +109,11 @@ static int run_pause(const struct launch_pod *launch, const struct child_fds *fd
     }
     if (sethostname(launch->hostname, strlen(launch->hostname)) < 0)
         return step_fail(failure, STEP_HOSTNAME, errno, "%s", launch->hostname);
-    if (!launch->host_network) {
+    if (fds->target_pidfd >= 0) {
+        if (setns(fds->target_pidfd, CLONE_NEWNET) < 0)
+            return step_fail(failure, STEP_NAMESPACES, errno,
+                             "cannot join the other pod's network");
+    } else if (!launch->host_network) {
         if (raise_loopback(failure) < 0)
             return -1;
         relax_network();

@@ -28,7 +28,8 @@ struct launch_pod {
     const char *pod_id;
     const char *hostname;
     bool host_network, host_ipc;
-    uint32_t users_base; /* As in `struct runtime_pod`. */
+    const char *network_pod_id; /* The pod whose network namespace this one joins, or NULL. */
+    uint32_t users_base;        /* As in `struct runtime_pod`. */
     const struct runtime_env *sysctls;
     size_t sysctls_count;
     bool has_fs_group;

@@ -6,6 +6,7 @@
 #include "base/array.h"
 #include "base/text.h"
 #include "src/node/runtime/common/ip.h"
+#include "src/node/runtime/lifecycle/shared_network.h"
 #include "src/node/runtime/policy/requests.h"
 #include "src/node/runtime/volumes/driver.h"
 
@@ -102,6 +103,9 @@ void launch_build_pod(const struct managed_pod *pod, struct arena *arena,
         .shm_dir = path_in_pod(pod, arena, "shm"),
         .empty_dir = path_in_pod(pod, arena, "empty"),
     };
+    const struct managed_pod *provider =
+        spec->joined_network != NULL ? shared_network_find(pod, &ERROR_INIT) : NULL;
+    ret_launch->network_pod_id = provider != NULL ? provider->spec.id : NULL;
     /* These can be larger than a message. */
     ret_launch->pod.containers_count = ret_launch->pod.volumes_count = ret_launch->pod.ports_count =
         0;

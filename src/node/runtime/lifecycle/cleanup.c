@@ -150,7 +150,8 @@ static void run_clear(struct worker_job *worker_job)
     if (job->busy)
         return;
     struct address *address = &job->pod->worker_address;
-    if (address_is_set(address) && runtime->network.release != NULL)
+    if (address_is_set(address) && runtime->network.release != NULL &&
+        job->pod->spec.joined_network == NULL)
         runtime->network.release(runtime->network.user, address);
     *address = (struct address){.port = 0};
     volumes_discard_layers(job->pod);

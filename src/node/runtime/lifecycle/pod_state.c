@@ -9,6 +9,7 @@
 #include "os/clock.h"
 #include "src/node/runtime/codecs.h"
 #include "src/node/runtime/lifecycle/open_requests.h"
+#include "src/node/runtime/lifecycle/shared_network.h"
 #include "src/node/runtime/pod/pod_store.h"
 #include "src/node/runtime/runtime_internal.h"
 #include "src/node/runtime/storage/host_paths.h"
@@ -131,6 +132,11 @@ static void on_volumes_ready(struct managed_pod *pod, const struct error *error)
         sandbox_failed(pod, error);
         return;
     }
+    struct error missing = ERROR_INIT;
+    if (pod->spec.joined_network != NULL && shared_network_find(pod, &missing) == NULL) {
+        sandbox_failed(pod, &missing);
+        return;
+    }
     pod->stage = POD_PAUSE;
     call_start_pod(pod);
 }
@@ -157,11 +163,13 @@ void managed_pod_prepared(struct managed_pod *pod, uint32_t epoch, const struct 
 }
 
 /* Returns true if the network can be attached as soon as the pause process is cloned. With a user
- * namespace it cannot, because the process enters its network namespace later. Without cgroup v2 it
- * cannot either, because the process has not yet joined the cgroup that netns_open() checks. */
+ * namespace or a joined network it cannot, because the process enters its network namespace later.
+ * Without cgroup v2 it cannot either, because the process has not yet joined the cgroup that
+ * netns_open() checks. */
 static bool has_network_at_clone(const struct managed_pod *pod)
 {
-    return pod->runtime->groups.unified[0] != 0 && pod->spec.users_base == 0;
+    return pod->runtime->groups.unified[0] != 0 && pod->spec.users_base == 0 &&
+           pod->spec.joined_network == NULL;
 }
 
 void managed_pod_on_accepted(struct managed_pod *pod, pid_t pause_pid, const struct error *error)
@@ -194,7 +202,7 @@ void managed_pod_on_started(struct managed_pod *pod)
 {
     pod->pause_started = true;
     if (pod->stage == POD_PAUSE && pod->record.detached && !has_network_at_clone(pod))
-        job_attach(pod);
+        (pod->spec.joined_network != NULL ? job_join_network : job_attach)(pod);
     advance(pod);
 }
 
@@ -332,6 +340,10 @@ void managed_pod_check(struct managed_pod *pod)
             managed_pod_clear(pod);
         return;
     }
+    if (shared_network_is_lost(pod)) {
+        managed_pod_evict(pod, "the pod whose network it shared has stopped");
+        return;
+    }
     resize_check(pod);
     if (start_init_containers(pod))
         start_main_containers(pod);
@@ -349,6 +361,7 @@ void managed_pod_clear(struct managed_pod *pod)
     volume_job_cancel(pod);
     deadline_cancel(&pod->runtime->deadlines, &pod->timer);
     managed_pod_mark_dirty(pod);
+    shared_network_withdraw(pod);
     if (pod->runtime->client != NULL)
         call_stop_pod(pod);
     else
@@ -432,9 +445,9 @@ void managed_pod_on_exited(struct managed_pod *pod, const char *why)
 
 void managed_pod_stop_evicted(struct managed_pod *pod)
 {
+    const bool is_urgent = !pod->record.active_deadline && !shared_network_is_lost(pod);
     for (size_t i = 0; i < pod->spec.containers_count; i++) {
-        container_stop(pod->containers[i],
-                       pod->record.active_deadline ? pod->spec.grace_ms : EVICTION_GRACE_MS);
+        container_stop(pod->containers[i], is_urgent ? EVICTION_GRACE_MS : pod->spec.grace_ms);
         if (pod->containers[i]->stage == CONTAINER_DONE)
             pod->record.containers[i].final = true;
     }

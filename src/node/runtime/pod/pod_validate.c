@@ -239,6 +239,19 @@ static int validate_container(const struct runtime_pod *pod, size_t index, struc
     return 0;
 }
 
+static int validate_shared_network(const struct runtime_pod *pod, struct error *error)
+{
+    if ((pod->offered_network != NULL || pod->joined_network != NULL) &&
+        (pod->host_network || pod->users_base != 0))
+        return error_set(
+            error, ERROR_INVALID,
+            "a shared network cannot be combined with hostNetwork or hostUsers: false");
+    if (pod->joined_network != NULL && (pod->offered_network != NULL || pod->ports_count > 0))
+        return error_set(error, ERROR_INVALID,
+                         "a pod that joins a network can neither offer one nor have host ports");
+    return 0;
+}
+
 int runtime_pod_validate(const struct runtime_pod *pod, struct error *error)
 {
     if (!is_hex_id(pod->id))
@@ -260,6 +273,8 @@ int runtime_pod_validate(const struct runtime_pod *pod, struct error *error)
         return error_set(error, ERROR_INVALID,
                          "pod %s: hostUsers: false cannot be combined with host namespaces",
                          pod->name);
+    if (validate_shared_network(pod, error) < 0)
+        return error_prefix(error, "pod %s", pod->name);
     bool has_main = false;
     if (validate_volumes(pod, error) < 0)
         return error_prefix(error, "pod %s", pod->name);

@@ -15,6 +15,7 @@
 static struct dns_zone *zone;
 static struct dns_domains domains;
 static struct dns_name own_domain;
+static struct dns_client client;
 
 static struct dns_name name_of(const char *text)
 {
@@ -76,6 +77,8 @@ static void setup(void)
         .services = name_of("svc.cluster.local"),
         .host = {{name_of("corp.example"), name_of("lab.example")}, 2, .ndots = 1}};
     own_domain = name_of("shop.svc.cluster.local");
+    client =
+        (struct dns_client){&own_domain, bytes_of_string("shop"), .networks = dns_networks_new()};
     set("web.shop.svc.cluster.local", "A 10.96.0.1");
     set("_http._tcp.web.shop.svc.cluster.local", "SRV 80 web.shop.svc.cluster.local");
     set("db.shop.svc.cluster.local", "A 10.1.0.1, A 10.1.0.2");
@@ -100,6 +103,7 @@ static void setup(void)
 static void teardown(void)
 {
     dns_zone_free(zone);
+    dns_networks_free(client.networks);
 }
 
 static void make_query(const char *name, enum dns_type type, bool edns, struct buf *out)
@@ -173,8 +177,7 @@ static void ask(const char *name, enum dns_type type, bool edns, struct buf *tex
     ck_assert_int_eq(
         dns_query_read((struct bytes){packet.data, packet.size_bytes}, &query, &response),
         DNS_CODE_OK);
-    if (dns_resolve(zone, &domains, &own_domain, bytes_of_string("shop"), &query,
-                    query.reply_bytes_max, &reply, &plan))
+    if (dns_resolve(zone, &domains, &client, &query, query.reply_bytes_max, &reply, &plan))
         render(&reply, text);
     else
         render_plan(&plan, text);
@@ -367,8 +370,7 @@ static void begin_plan(const char *name, struct dns_query *ret_query, struct dns
     bool is_query;
     make_query(name, DNS_TYPE_A, false, &packet);
     (void)dns_query_read(bytes_of_buf(&packet), ret_query, &is_query);
-    ck_assert(!dns_resolve(zone, &domains, &own_domain, bytes_of_string("shop"), ret_query, 512,
-                           &reply, ret_plan));
+    ck_assert(!dns_resolve(zone, &domains, &client, ret_query, 512, &reply, ret_plan));
     buf_fini(&packet);
 }
 

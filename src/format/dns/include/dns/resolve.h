@@ -15,6 +15,7 @@
 #define SHOAL_DNS_RESOLVE_H
 
 #include "dns/message.h"
+#include "dns/networks.h"
 #include "dns/zone.h"
 
 /* TTL of names in the zone. As in Kubernetes, it is short because pods change often. */
@@ -34,6 +35,17 @@ struct dns_domains {
     struct dns_name cluster;  /* "cluster.local". Names below it are never forwarded. */
     struct dns_name services; /* "svc.cluster.local" */
     struct dns_search_list host;
+};
+
+/* What is known about the sender of a query. */
+struct dns_client {
+    /* The first domain of its search list, such as "shop.svc.cluster.local". NULL if it has
+     * additional search domains, which a reply to its first attempt would skip. */
+    const struct dns_name *own_domain;
+    struct bytes namespace_name; /* Empty if it is unknown. */
+    /* Its member name in `networks`. If that is empty, it sees the zone and no network. */
+    struct bytes member;
+    struct dns_networks *networks;
 };
 
 enum dns_plan_kind {
@@ -60,13 +72,10 @@ struct dns_plan {
 };
 
 /* Appends the reply to `out` and returns true, or returns false if the caller must follow
- * `ret_plan`. `own_domain` is the first domain of the client's search list, such as
- * "shop.svc.cluster.local". It is NULL if the client has additional search domains, which a reply
- * to its first attempt would skip. `own_namespace` is empty if it is unknown. */
+ * `ret_plan`. */
 bool dns_resolve(const struct dns_zone *zone, const struct dns_domains *domains,
-                 const struct dns_name *own_domain, struct bytes own_namespace,
-                 const struct dns_query *query, size_t bytes_max, struct buf *out,
-                 struct dns_plan *ret_plan);
+                 const struct dns_client *client, const struct dns_query *query, size_t bytes_max,
+                 struct buf *out, struct dns_plan *ret_plan);
 /* Continues with the upstream answer to the plan's query, which is empty if none arrived. Returns
  * true if it appended the reply, or false if the plan has another query. */
 bool dns_resume(const struct dns_domains *domains, const struct dns_query *query,

@@ -101,7 +101,8 @@ struct podnet_port {
 struct podnet_pod {
     const char *id;
     const char *namespace_name;
-    bool is_confined; /* It takes no port from another owner, even an idle one. */
+    bool is_confined;         /* It takes no port from another owner, even an idle one. */
+    bool has_docker_resolver; /* In the pod, 127.0.0.11 leads to the gateway's DNS server. */
     const struct podnet_port *ports;
     size_t ports_count;
 };

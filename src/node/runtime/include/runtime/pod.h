@@ -390,6 +390,12 @@ struct runtime_pod {
     size_t tag_bytes;
     bool host_network;
     bool host_ipc;
+    /* A pod with `joined_network` gets no network of its own. It runs in the network namespace of
+     * the pod whose `offered_network` and `namespace_name` are the same, waits until this node has
+     * one, and is evicted when that one stops. Each may be NULL, and is incompatible with
+     * `host_network` and `users_base`. */
+    const char *offered_network, *joined_network;
+    bool has_docker_resolver; /* 127.0.0.11 leads to the node's DNS server. */
     /* The host ID that ID 0 in the pod's user namespace maps to (runtime_choose_users()), or 0 for
      * no user namespace. Incompatible with host namespaces. */
     uint32_t users_base;
