@@ -83,7 +83,8 @@ YAML
     expect_equal "the other pods" "$before" "$(compose_pod vpn && compose_pod tool)"
     expect_match "the provider's names" '^10\.' "$(_networks_lookup one app client)"
     machine_exec m1 shoal delete pod -l app=vpn
-    expect_soon_equal 60 "after the provider was replaced" one-vpn _networks_get one client vpn
+    expect_soon_equal 20 "after the provider was replaced" one-vpn _networks_get one client vpn
+    expect_equal "how it was stopped" 143 "$(pods m1 '.items[] | select(.metadata.labels.app == "app") | .status.containerStatuses[0].lastState.terminated.exitCode')"
     sed -i 's/^  vpn: {/&environment: [A=1], /' "$MACHINES_DIR/shared/one/compose.yaml"
     compose_run one up
     expect_soon_equal 10 "after an update" one-vpn _networks_get one tool 127.0.0.1

@@ -21,16 +21,16 @@ static const struct example {
     bool is_stopped;
 } examples[] = {
     {"shop", "db", "a", "db", "private:a_default=db private:a_default=My_DB.example.com", false},
-    {"shop", "web", "a", "web", "private:a_default=web shared:edge=web shared:edge=site", false},
+    {"shop", "web", "a", "web", "private:a_default=web shared:front=web shared:front=site", false},
     {"shop", "b-db", "b", "b-db", "private:b_default=db link:b-web=store", true},
-    {"shop", "b-web", "b", "b-web", "private:b_default=web shared:edge=web shared:edge=wiki",
+    {"shop", "b-web", "b", "b-web", "private:b_default=web shared:front=web shared:front=wiki",
      false},
-    {"shop", "proxy", "edge", "proxy", "shared:edge=proxy", false},
+    {"shop", "proxy", "front", "proxy", "shared:front=proxy", false},
     {"shop", "c-web", "c", "c-web", "private:c_default=web", false},
     {"shop", "plain", NULL, "plain", NULL, false},
     {"shop", "cache", "old", "cache", NULL, false},
-    {"other", "spy", "edge", "proxy", "shared:edge=web shared:edge=example.org", false},
-    {"shop", "d-web", "d", "d-web", "shared:edge=site", true},
+    {"other", "spy", "front", "proxy", "shared:front=web shared:front=example.org", false},
+    {"shop", "d-web", "d", "d-web", "shared:front=site", true},
     {"shop", "api", "old", "api", "private:old_default=api", false},
     {"shop", "api-example-com", "a", "db", "private:a_default=api.example.com", false},
 };
@@ -153,17 +153,17 @@ static const struct {
     {"c/c-web", "api_example_com" OWN, "none"},
     {"new/unknown", "db" OWN, "none"},
     /* A shared network has the running services of all projects, but comes after the own ones. */
-    {"edge/proxy", "wiki", "96.4"},
-    {"edge/proxy", "web", "96.4 96.2"},
-    {"edge/proxy", "site", "96.2"},
-    {"edge/proxy", "db" OWN, "none"},
-    {"edge/proxy", "b-web" OWN, "96.4"},
+    {"front/proxy", "wiki", "96.4"},
+    {"front/proxy", "web", "96.4 96.2"},
+    {"front/proxy", "site", "96.2"},
+    {"front/proxy", "db" OWN, "none"},
+    {"front/proxy", "b-web" OWN, "96.4"},
     {"b/b-web", "web", "96.4"},
     {"b/b-web", "store", "96.3"},
     {"b/b-db", "store", "upstream"},
     /* Neither names nor networks cross namespaces. */
-    {"edge/proxy", "example.org", "upstream"},
-    {"edge/proxy", "spy", "upstream"},
+    {"front/proxy", "example.org", "upstream"},
+    {"front/proxy", "spy", "upstream"},
     /* Kubernetes' DNS stays. */
     {"c/c-web", "plain" OWN, "96.7"},
     {"c/c-web", "spy.other.svc.cluster.local", "96.9"},
@@ -177,7 +177,7 @@ static const struct {
     {"old/cache", "wiki" OWN, "96.4"},
     {"old/api", "cache" OWN, "96.8"},
     {"old/api", "cache", "96.8"},
-    {"edge/proxy", "cache" OWN, "96.8"},
+    {"front/proxy", "cache" OWN, "96.8"},
     {"c/c-web", "cache" OWN, "none"},
 };
 

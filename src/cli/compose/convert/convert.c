@@ -23,12 +23,6 @@ json_t *convert_resource(const struct conversion *conversion, const char *sectio
     return resource;
 }
 
-json_t *convert_selector(const struct conversion *conversion, const char *service_name)
-{
-    return json_pack("{s:s, s:s}", "app", naming_workload(conversion, service_name),
-                     COMPOSE_LABEL_PROJECT, conversion->project->label);
-}
-
 /* Compose labels can be any string. */
 static bool is_annotation_key(const char *key)
 {
@@ -234,7 +228,7 @@ void convert_project(struct compose_project *project, const json_t *image_volume
         if (source_charge(source, 0))
             service_convert(&conversion, name, &project->services[project->services_count++]);
     }
-    network_modes_place(&conversion);
+    groups_place_providers(&conversion);
     groups_annotate(&conversion);
     json_array_extend(conversion.data, conversion.workloads);
     project->objects = conversion.data;

@@ -59,8 +59,6 @@ void convert_fields(struct compose_source *source, struct service *service,
 /* Returns an entry of a top-level section, and gets the base name of its object. */
 json_t *convert_resource(const struct conversion *conversion, const char *section, const char *key,
                          char ret_name[static NAME_BYTES_MAX]);
-/* Returns new labels that select the pods of a service. */
-json_t *convert_selector(const struct conversion *conversion, const char *service_name);
 /* Copies the labels that are valid annotations, and reports the others. */
 void convert_labels(struct compose_source *source, json_t *labels, const struct model_path *path,
                     json_t *annotations);
@@ -102,6 +100,8 @@ void naming_index(struct conversion *conversion);
 const char *naming_object(const struct conversion *conversion, const char *kind, const char *base);
 /* Returns the name of a service's workload, which is also the label "app" of its pods. */
 const char *naming_workload(const struct conversion *conversion, const char *service_name);
+/* Returns new labels that select the pods of a service. */
+json_t *convert_selector(const struct conversion *conversion, const char *service_name);
 /* Returns the name of the PVC of the volume `key` if the project only uses it, or NULL if the PVC
  * is the project's own. May return `base`. */
 const char *naming_foreign_claim(const struct conversion *conversion, const char *key,
@@ -183,14 +183,16 @@ bool networks_are_internal(const struct conversion *conversion, const json_t *se
 
 /* Call it after the service's fields have been converted. */
 void network_modes_convert(struct service *service, const struct model_path *service_path);
-/* Restricts each service whose network is shared to the nodes where the others can run. */
-void network_modes_place(const struct conversion *conversion);
+/* Returns the spec of the pod whose network namespace a converted service joins, or NULL. */
+json_t *network_modes_provider_pod(const struct conversion *conversion, const char *name);
 /* Return true if that service, or any, is on the host's network. */
 bool network_modes_is_host(const struct conversion *conversion, const char *name);
 bool network_modes_have_host(const struct conversion *conversion);
 
 /* ---- groups.c */
 
+/* Restricts each service whose network is shared to the nodes where the others can run. */
+void groups_place_providers(const struct conversion *conversion);
 /* Makes the PVCs that services mount together name each other. */
 void groups_annotate(struct conversion *conversion);
 

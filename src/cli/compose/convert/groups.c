@@ -106,6 +106,52 @@ json_t *compose_project_groups(const struct compose_project *project, const json
     return components_of(forest);
 }
 
+/* ---- Services that share a network namespace (network_modes.c) */
+
+/* Declares a client's storage in the provider's pod, which does not mount it. */
+static void declare_storage(json_t *pod, const json_t *volume)
+{
+    const char *claim = field_text(volume, "persistentVolumeClaim.claimName");
+    const char *path = compose_host_path(volume);
+    json_t *volumes = json_object_get(pod, "volumes");
+    json_auto_t *name = json_sprintf("shoal-placement-%zu", json_array_size(volumes));
+    if (claim[0] != '\0' && field_find(volumes, "persistentVolumeClaim.claimName", claim) == NULL)
+        push(list_at(pod, "volumes"),
+             json_pack("{s:O, s:{s:s, s:b}}", "name", name, "persistentVolumeClaim", "claimName",
+                       claim, "readOnly", true));
+    if (path != NULL && field_find(volumes, "hostPath.path", path) == NULL)
+        push(list_at(pod, "volumes"), json_pack("{s:O, s:O}", "name", name, "hostPath",
+                                                json_object_get(volume, "hostPath")));
+}
+
+static void add_constraints(json_t *pod, const json_t *client)
+{
+    static const char required[] = "requiredDuringSchedulingIgnoredDuringExecution";
+    const json_t *terms = json_object_get(
+        json_object_get(field_at(client, "affinity.nodeAffinity"), required), "nodeSelectorTerms");
+    JSON_OBJECT_FOREACH (key, value, json_object_get(client, "nodeSelector"))
+        (void)put_default(map_at(pod, "nodeSelector"), key, json_incref(value));
+    JSON_ARRAY_FOREACH (item, json_object_get(json_array_get(terms, 0), "matchExpressions")) {
+        json_t *own = put_default(map_at(map_at(map_at(pod, "affinity"), "nodeAffinity"), required),
+                                  "nodeSelectorTerms", json_pack("[{}]"));
+        push(list_at(json_array_get(own, 0), "matchExpressions"), json_incref(item));
+    }
+}
+
+void groups_place_providers(const struct conversion *conversion)
+{
+    for (size_t i = 0; i < conversion->project->services_count; i++) {
+        const struct compose_service *service = &conversion->project->services[i];
+        const json_t *client = compose_pod_spec(service->workload);
+        json_t *provider = network_modes_provider_pod(conversion, service->name);
+        if (provider == NULL)
+            continue;
+        JSON_ARRAY_FOREACH (volume, json_object_get(client, "volumes"))
+            declare_storage(provider, volume);
+        add_constraints(provider, client);
+    }
+}
+
 /* ---- The annotations of the PVCs */
 
 /* Appends the vertices that an entry of the `volumes` of an inactive service stands for. */

@@ -219,6 +219,12 @@ const char *naming_workload(const struct conversion *conversion, const char *ser
     return naming_object(conversion, WORKLOAD, base);
 }
 
+json_t *convert_selector(const struct conversion *conversion, const char *service_name)
+{
+    return json_pack("{s:s, s:s}", "app", naming_workload(conversion, service_name),
+                     COMPOSE_LABEL_PROJECT, conversion->project->label);
+}
+
 const char *naming_foreign_claim(const struct conversion *conversion, const char *key,
                                  const char *base)
 {

@@ -6,7 +6,6 @@
 #include "model/pod/compose_network.h"
 #include "model/pod/compose_settings.h"
 #include "src/cli/compose/convert/convert.h"
-#include "src/cli/compose/load/load.h"
 
 #define SERVICE_PREFIX "service:"
 
@@ -79,7 +78,8 @@ static void check_client(const struct service *service, const char *provider,
     }
     if (service->kind == SERVICE_DAEMON_SET)
         source_error(service->source, path, "a global service cannot share another's network");
-    if (workload != NULL && (!text_is(workload, "kind", "Deployment") || replicas_of(model) > 1 ||
+    if (workload != NULL && (!text_is(workload, "kind", "Deployment") ||
+                             field_number(workload, "spec.replicas", 1) > 1 ||
                              field_at(model, "x-shoal.autoscale") != NULL))
         source_error(service->source, path,
                      "%s must be a service that keeps running, with one replica", provider);
@@ -134,47 +134,10 @@ void network_modes_convert(struct service *service, const struct model_path *ser
     }
 }
 
-/* ---- Placement */
-
-/* Declares a client's storage in the provider's pod, which does not mount it. */
-static void declare_storage(json_t *pod, const json_t *volume)
+json_t *network_modes_provider_pod(const struct conversion *conversion, const char *name)
 {
-    const char *claim = field_text(volume, "persistentVolumeClaim.claimName");
-    const char *path = compose_host_path(volume);
-    json_t *volumes = json_object_get(pod, "volumes");
-    json_auto_t *name = json_sprintf("shoal-placement-%zu", json_array_size(volumes));
-    if (claim[0] != '\0' && field_find(volumes, "persistentVolumeClaim.claimName", claim) == NULL)
-        push(list_at(pod, "volumes"),
-             json_pack("{s:O, s:{s:s, s:b}}", "name", name, "persistentVolumeClaim", "claimName",
-                       claim, "readOnly", true));
-    if (path != NULL && field_find(volumes, "hostPath.path", path) == NULL)
-        push(list_at(pod, "volumes"), json_pack("{s:O, s:O}", "name", name, "hostPath",
-                                                json_object_get(volume, "hostPath")));
-}
-
-static void add_constraints(json_t *pod, const json_t *client)
-{
-    static const char required[] = "requiredDuringSchedulingIgnoredDuringExecution";
-    const json_t *terms = json_object_get(
-        json_object_get(field_at(client, "affinity.nodeAffinity"), required), "nodeSelectorTerms");
-    JSON_OBJECT_FOREACH (key, value, json_object_get(client, "nodeSelector"))
-        (void)put_default(map_at(pod, "nodeSelector"), key, json_incref(value));
-    JSON_ARRAY_FOREACH (item, json_object_get(json_array_get(terms, 0), "matchExpressions")) {
-        json_t *own = put_default(map_at(map_at(map_at(pod, "affinity"), "nodeAffinity"), required),
-                                  "nodeSelectorTerms", json_pack("[{}]"));
-        push(list_at(json_array_get(own, 0), "matchExpressions"), json_incref(item));
-    }
-}
-
-void network_modes_place(const struct conversion *conversion)
-{
-    JSON_OBJECT_FOREACH (name, index, conversion->order) {
-        const json_t *client = compose_pod_spec(workload_of(conversion, name));
-        json_t *provider = compose_pod_spec(workload_of(conversion, provider_of(conversion, name)));
-        if (client == provider || provider == NULL || has_key(provider, "hostNetwork"))
-            continue;
-        JSON_ARRAY_FOREACH (volume, json_object_get(client, "volumes"))
-            declare_storage(provider, volume);
-        add_constraints(provider, client);
-    }
+    const char *provider = provider_of(conversion, name);
+    return string_equal(provider, name) || network_modes_is_host(conversion, name)
+               ? NULL
+               : compose_pod_spec(workload_of(conversion, provider));
 }

@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "base/utf8.h"
+#include "src/node/runtime/lifecycle/shared_network.h"
 #include "src/node/runtime/policy/pod_phase.h"
 #include "src/node/runtime/runtime_internal.h"
 #include "src/node/runtime/storage/host_paths.h"
@@ -246,6 +247,9 @@ static bool runs_again(const struct managed_container *container)
         return false;
     if (spec->sidecar)
         return !managed_pod_main_finished(pod);
+    /* The runtime has stopped it, so its exit code says nothing. */
+    if (shared_network_is_lost(pod))
+        return pod->spec.restart_policy != RUNTIME_RESTART_NEVER;
     const struct container_record *record = container_record(container);
     const bool has_restarts_left =
         pod->spec.restarts_max == 0 || record->restart_count < pod->spec.restarts_max;
@@ -275,7 +279,10 @@ void container_finished(struct managed_container *container, uint32_t epoch, boo
         record->backoff_ms = backoff.next_ms;
     }
     record->final = !again;
-    if (again && delay_ms == 0 && pod->stage == POD_UP) {
+    if (again && shared_network_is_lost(pod)) {
+        container->stage = CONTAINER_WAIT; /* It starts in the next sandbox. */
+        job_save_record(pod, container);
+    } else if (again && delay_ms == 0 && pod->stage == POD_UP) {
         container_start(
             container); /* Also writes the record and replaces the shim's old instance. */
     } else if (again) {

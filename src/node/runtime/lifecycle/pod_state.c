@@ -202,7 +202,7 @@ void managed_pod_on_started(struct managed_pod *pod)
 {
     pod->pause_started = true;
     if (pod->stage == POD_PAUSE && pod->record.detached && !has_network_at_clone(pod))
-        (pod->spec.joined_network != NULL ? job_join_network : job_attach)(pod);
+        job_attach(pod);
     advance(pod);
 }
 
@@ -328,6 +328,21 @@ bool managed_pod_is_terminating(const struct managed_pod *pod)
     return pod->record.stopping || pod->record.evicted[0] != 0;
 }
 
+/* Stops the containers gracefully, and then replaces the sandbox. The new one waits for a provider.
+ * Failing the pod instead would keep its replacement off this node for a minute. */
+static void leave_lost_network(struct managed_pod *pod)
+{
+    bool is_busy = false;
+    for (size_t i = 0; i < pod->spec.containers_count; i++) {
+        struct managed_container *container = pod->containers[i];
+        if (container->stage == CONTAINER_RUN)
+            container_stop(container, pod->spec.grace_ms);
+        is_busy |= container->stage == CONTAINER_RUN || container->stage == CONTAINER_FINISH;
+    }
+    if (!is_busy)
+        managed_pod_lost(pod, "the pod whose network it shared has stopped");
+}
+
 void managed_pod_check(struct managed_pod *pod)
 {
     managed_pod_mark_dirty(pod);
@@ -341,7 +356,7 @@ void managed_pod_check(struct managed_pod *pod)
         return;
     }
     if (shared_network_is_lost(pod)) {
-        managed_pod_evict(pod, "the pod whose network it shared has stopped");
+        leave_lost_network(pod);
         return;
     }
     resize_check(pod);
@@ -416,6 +431,8 @@ static void on_timer(void *user)
     struct managed_pod *pod = user;
     if (pod->stage == POD_CLEAR)
         job_clear_pod(pod, pod->record.stopping);
+    else if (pod->stage == POD_UP) /* See shared_network_withdraw(). */
+        managed_pod_check(pod);
     /* After the kill deadline, do not restart the pod until the deadline is extended. */
     else if (pod->stage == POD_RETRY && managed_pod_is_expired(pod))
         deadline_set(&pod->runtime->deadlines, &pod->timer, EXPIRED_RETRY_MS);
@@ -445,9 +462,9 @@ void managed_pod_on_exited(struct managed_pod *pod, const char *why)
 
 void managed_pod_stop_evicted(struct managed_pod *pod)
 {
-    const bool is_urgent = !pod->record.active_deadline && !shared_network_is_lost(pod);
     for (size_t i = 0; i < pod->spec.containers_count; i++) {
-        container_stop(pod->containers[i], is_urgent ? EVICTION_GRACE_MS : pod->spec.grace_ms);
+        container_stop(pod->containers[i],
+                       pod->record.active_deadline ? pod->spec.grace_ms : EVICTION_GRACE_MS);
         if (pod->containers[i]->stage == CONTAINER_DONE)
             pod->record.containers[i].final = true;
     }

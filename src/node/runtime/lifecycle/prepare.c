@@ -17,6 +17,7 @@
 #include "src/node/runtime/launch/confinement.h"
 #include "src/node/runtime/launch/host_devices.h"
 #include "src/node/runtime/launch/launch_build.h"
+#include "src/node/runtime/lifecycle/shared_network.h"
 #include "src/node/runtime/logs/log_history.h"
 #include "src/node/runtime/logs/log_layout.h"
 #include "src/node/runtime/pod/pod_store.h"
@@ -147,6 +148,7 @@ struct attach_job {
     uint32_t epoch;
     pid_t pause_pid;
     struct address address; /* The preferred IP on input, the assigned IP on output. */
+    struct network_sandbox own, provider; /* Only if the pod joins a network. */
     struct error error;
     bool failed;
 };
@@ -174,6 +176,37 @@ static void run_attach(struct worker_job *worker_job)
     job->failed = volumes_write_etc(job->pod, &job->address, &job->error) < 0;
 }
 
+static void run_join(struct worker_job *worker_job)
+{
+    struct attach_job *job = WORKER_JOB_OWNER(worker_job, struct attach_job);
+    job->failed = job->failed || shared_network_prepare(&job->own, &job->provider, &job->error) < 0;
+    if (job->failed)
+        return;
+    job->pod->worker_address = job->address;
+    job->failed = volumes_write_etc(job->pod, &job->address, &job->error) < 0 ||
+                  shared_network_link_files(&job->own, &job->provider, &job->error) < 0;
+}
+
+static void describe_sandbox(const struct managed_pod *pod, struct network_sandbox *ret_sandbox)
+{
+    TEXT_COPY(ret_sandbox->pod_id, pod->spec.id);
+    ret_sandbox->pause_pid = pod->pause_pid;
+    managed_pod_path(pod, ret_sandbox->etc_dir, "etc");
+}
+
+/* Makes the job use the provider's interface and address. */
+static void prepare_join(struct attach_job *job)
+{
+    const struct managed_pod *provider = shared_network_find(job->pod, &job->error);
+    job->job.run = run_join;
+    job->failed = provider == NULL;
+    if (provider == NULL)
+        return;
+    job->address = provider->record.ip;
+    describe_sandbox(job->pod, &job->own);
+    describe_sandbox(provider, &job->provider);
+}
+
 static void done_attach(struct worker_job *worker_job, bool closing)
 {
     struct attach_job *job = WORKER_JOB_OWNER(worker_job, struct attach_job);
@@ -190,6 +223,8 @@ void job_attach(struct managed_pod *pod)
                                .epoch = pod->epoch,
                                .pause_pid = pod->pause_pid,
                                .address = pod->record.ip};
+    if (pod->spec.joined_network != NULL)
+        prepare_join(job);
     worker_post(&pod->runtime->worker, &job->job);
 }
 

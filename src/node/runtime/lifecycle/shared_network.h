@@ -10,9 +10,23 @@
 const struct managed_pod *shared_network_find(const struct managed_pod *pod, struct error *error);
 /* Returns true if the running pod has joined a network whose provider is gone. O(pods). */
 bool shared_network_is_lost(const struct managed_pod *pod);
-/* Checks the pods that may have joined this one, whose sandbox is being removed. O(pods). */
+/* Takes the address from the pods that have joined this one, whose sandbox is being removed, and
+ * sets their timers so that they notice. O(pods). */
 void shared_network_withdraw(const struct managed_pod *provider);
-/* Takes the place of job_attach(). */
-void job_join_network(struct managed_pod *pod);
+
+/* One pod's sandbox, for a worker job. A provider may be freed while the job runs. */
+struct network_sandbox {
+    char pod_id[RUNTIME_POD_ID_CHARS + 1];
+    pid_t pause_pid;
+    char etc_dir[RUNTIME_PATH_BYTES_MAX];
+};
+
+/* Fails unless the shim has put both in one network namespace. Removes the links that an earlier
+ * sandbox had, so that writing the pod's /etc files cannot change the provider's. */
+int shared_network_prepare(const struct network_sandbox *own,
+                           const struct network_sandbox *provider, struct error *error);
+/* Replaces the pod's hosts and resolv.conf with links to the provider's. */
+int shared_network_link_files(const struct network_sandbox *own,
+                              const struct network_sandbox *provider, struct error *error);
 
 #endif

@@ -243,8 +243,9 @@ struct spawn_fds {
 struct launch_pod;
 struct launch_container;
 struct launch_exec;
-int spawn_pod(struct shim *shim, const struct launch_pod *launch, struct process *process,
-              struct spawn_fds *ret_fds, struct step_failure *failure);
+/* The pod joins the network namespace of `network_pidfd`, unless that is -1. */
+int spawn_pod(struct shim *shim, const struct launch_pod *launch, int network_pidfd,
+              struct process *process, struct spawn_fds *ret_fds, struct step_failure *failure);
 /* Spawns a container. It joins the PID namespace of `target_pidfd`, unless that is -1. */
 int spawn_container(struct shim *shim, const struct launch_container *launch,
                     const struct process *pause, int target_pidfd, struct process *process,

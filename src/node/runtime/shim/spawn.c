@@ -143,14 +143,10 @@ static struct child_fds fds_for_child(const struct shim *shim, const struct pipe
                               .hooks_fd = pipes->hooks[1]};
 }
 
-int spawn_pod(struct shim *shim, const struct launch_pod *launch, struct process *process,
-              struct spawn_fds *ret_fds, struct step_failure *failure)
+int spawn_pod(struct shim *shim, const struct launch_pod *launch, int network_pidfd,
+              struct process *process, struct spawn_fds *ret_fds, struct step_failure *failure)
 {
     struct pipes pipes;
-    const struct pod *provider =
-        launch->network_pod_id != NULL ? shim_find_pod(shim, launch->network_pod_id) : NULL;
-    if (launch->network_pod_id != NULL && (provider == NULL || provider->process.pid == 0))
-        return step_fail(failure, STEP_NAMESPACES, ESRCH, "the pod whose network is shared");
     if (open_pipes(&pipes, OUTPUT_NONE, failure) < 0)
         return -1;
     uint64_t flags = NAMESPACES_OF_POD | (launch->host_network ? 0 : CLONE_NEWNET);
@@ -163,8 +159,7 @@ int spawn_pod(struct shim *shim, const struct launch_pod *launch, struct process
         has_remote && !launch->host_network ? open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC) : -1;
     pid_t pid = clone_process(&launch->cgroups, flags, process, failure);
     if (pid == 0) {
-        struct child_fds fds =
-            fds_for_child(shim, &pipes, provider != NULL ? provider->process.pidfd : -1);
+        struct child_fds fds = fds_for_child(shim, &pipes, network_pidfd);
         fds.node_net_fd = node_net_fd;
         child_pod(launch, &fds);
     }

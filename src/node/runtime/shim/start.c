@@ -148,12 +148,18 @@ void shim_start_pod(struct shim *shim, uint64_t call_id, struct bytes body, stru
         reply_error(shim, call_id, ERROR_LIMIT, "too many pods on this node");
         return;
     }
+    const struct pod *provider = shim_find_pod(shim, launch.network_pod_id);
+    if (launch.network_pod_id != NULL && (provider == NULL || provider->process.pid == 0)) {
+        reply_error(shim, call_id, ERROR_NOT_FOUND, "the pod whose network is shared has stopped");
+        return;
+    }
     struct pod *pod = MEM_NEW(struct pod);
     process_init(&pod->process, PROCESS_POD);
     LIST_INIT(&pod->instances);
     pod->until_ms = UINT64_MAX;
     strcpy(pod->id, launch.pod_id);
-    if (spawn_pod(shim, &launch, &pod->process, &fds, &failure) < 0) {
+    if (spawn_pod(shim, &launch, provider != NULL ? provider->process.pidfd : -1, &pod->process,
+                  &fds, &failure) < 0) {
         reply_failure(shim, call_id, ERROR_IO, &failure);
         mem_free(pod);
         return;

@@ -392,7 +392,7 @@ struct runtime_pod {
     bool host_ipc;
     /* A pod with `joined_network` gets no network of its own. It runs in the network namespace of
      * the pod whose `offered_network` and `namespace_name` are the same, waits until this node has
-     * one, and is evicted when that one stops. Each may be NULL, and is incompatible with
+     * one, and restarts when that one stops. Each may be NULL, and is incompatible with
      * `host_network` and `users_base`. */
     const char *offered_network, *joined_network;
     bool has_docker_resolver; /* 127.0.0.11 leads to the node's DNS server. */
