@@ -7,6 +7,9 @@
 #include <string.h>
 #include <sys/resource.h>
 
+#include "base/json/dump.h"
+#include "base/json_text.h"
+#include "base/memory.h"
 #include "base/minmax.h"
 #include "base/status/pod_texts.h"
 #include "base/text.h"
@@ -16,6 +19,8 @@
 #include "model/pod/ulimits.h"
 #include "src/agent/podspec/config_files.h"
 #include "volume/volume.h"
+
+#define RESTARTED_ANNOTATION "kubectl.kubernetes.io/restartedAt"
 
 #define TEMPLATES_BYTES_MAX ((size_t)1 << 20) /* For all values of a pod that have templates. */
 
@@ -63,8 +68,44 @@ static const char *files_dir_of(struct podspec *podspec, const char *name)
     return NULL;
 }
 
-/* The node writes as root, so the target must be a PVC that the pod could mount as writable, and
- * not a static PersistentVolume, whose files belong to the host or to a server. */
+/* Returns a new reference to a mount's entry in an annotation, or NULL. */
+static json_t *entry_for_mount(const struct podspec *podspec, const char *key, const char *target)
+{
+    json_auto_t *entries = json_loads(model_pairs_text(&podspec->spec.annotations, key), 0, NULL);
+    return json_incref(json_object_get(entries, target));
+}
+
+/* A request to overwrite outlives its purpose in the template, where later files must not get it.
+ */
+static const char *overwrite_of(struct podspec *podspec, const char *target, const char *source)
+{
+    json_auto_t *request = entry_for_mount(podspec, MODEL_ANNOTATION_OVERWRITE_FILES, target);
+    const struct model_volume *files = model_pod_volume(&podspec->spec, source);
+    const char *name = files == NULL                       ? NULL
+                       : files->kind == MODEL_VOLUME_IMAGE ? files->image
+                       : files->items_count > 0            ? files->items[0].value.object
+                                                           : NULL;
+    if (request == NULL ||
+        !string_equal(json_text(json_object_get(request, "source")), string_or_empty(name)))
+        return NULL;
+    MEM_AUTO char *text = json_dump_text(request, JSON_COMPACT);
+    return podspec_strdup(podspec, text);
+}
+
+static struct runtime_file_options copy_options(struct podspec *podspec, const char *target,
+                                                const char *source, const json_t *type)
+{
+    const bool is_one_off =
+        model_pairs_get(&podspec->spec.labels, MODEL_LABEL_COMPOSE_ONE_OFF) != NULL;
+    return (struct runtime_file_options){
+        .is_single = string_equal(json_text(type), "file"),
+        .is_one_off = is_one_off,
+        .stamp = model_pairs_get(&podspec->spec.annotations, RESTARTED_ANNOTATION),
+        .overwrite = overwrite_of(podspec, target, source)};
+}
+
+/* The node writes as root, so the target must be an emptyDir, or a PVC that the pod could mount as
+ * writable, and not a static PersistentVolume, whose files belong to the host or to a server. */
 static int request_copies(struct podspec *podspec, const char *data_dir,
                           struct runtime_container *container, struct error *error)
 {
@@ -80,12 +121,19 @@ static int request_copies(struct podspec *podspec, const char *data_dir,
         const char *source =
             json_string_value(json_object_get(sources, container->mounts[i].target));
         mounts[i] = container->mounts[i];
-        if (source == NULL || volume->read_only || volume->kind != MODEL_VOLUME_CLAIM)
+        if (source == NULL || volume->read_only)
+            continue;
+        json_auto_t *type =
+            entry_for_mount(podspec, MODEL_ANNOTATION_COPY_TARGETS, mounts[i].target);
+        const bool is_temporary = volume->kind == MODEL_VOLUME_EMPTY_DIR && type != NULL;
+        if (!is_temporary && volume->kind != MODEL_VOLUME_CLAIM)
             continue;
         const struct runtime_volume *target = &podspec->pod.volumes[volume - podspec->spec.volumes];
-        if (target->persistent && volume_is_data_path(data_dir, target->host_path)) {
+        if (is_temporary ||
+            (target->persistent && volume_is_data_path(data_dir, target->host_path))) {
             mounts[i].files_dir = files_dir_of(podspec, source);
             mounts[i].gets_files = mounts[i].files_dir != NULL || source[0] == '\0';
+            mounts[i].copy = copy_options(podspec, mounts[i].target, source, type);
         } else if (source[0] != '\0') {
             return error_set(
                 error, ERROR_INVALID,

@@ -10,8 +10,10 @@
 
 #include "api/host/volumes.h"
 #include "base/text.h"
+#include "model/encoding/json_search.h"
 #include "model/object/volume.h"
 #include "model/object/workspace.h"
+#include "model/pod/seed_volumes.h"
 #include "shoal/core.h"
 #include "src/api/auth/authorize.h"
 #include "src/api/lookup/lookup.h"
@@ -63,6 +65,8 @@ static void send_volume_files(struct api_request *request, struct api_volume_fil
     wanted.is_archive = format != NULL;
     wanted.is_recursive = request_flag(request, "recursive");
     wanted.selection = selection;
+    wanted.is_bind_mount = model_json_contains(core_get(host->core, wanted.pvc)->body,
+                                               "\"" MODEL_ANNOTATION_COMPOSE_BIND "\"", 1);
     (void)host->volumes->open_files(host->context, &wanted, outflow_on_more, request, &handle,
                                     &error);
     if (error.code == ERROR_LIMIT) { /* Clients retry after this response. */

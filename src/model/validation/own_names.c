@@ -262,6 +262,29 @@ static bool is_copied_files(const char *text)
     return json_is_object(sources);
 }
 
+static bool is_copy_targets(const char *text)
+{
+    json_auto_t *targets = json_loads(text, 0, NULL);
+    JSON_OBJECT_FOREACH (path, type, targets)
+        if (!STRING_IS_ONE_OF(json_text(type), "file", "directory"))
+            return false;
+    return json_is_object(targets);
+}
+
+static bool is_overwrite_request(const char *text)
+{
+    json_auto_t *requests = json_loads(text, 0, NULL);
+    JSON_OBJECT_FOREACH (path, request, requests) {
+        if (json_unpack(request, "{s:s, s:s, s:[]}", "id", &(const char *){NULL}, "source",
+                        &(const char *){NULL}, "paths") < 0)
+            return false;
+        JSON_ARRAY_FOREACH (item, json_object_get(request, "paths"))
+            if (!json_is_string(item))
+                return false;
+    }
+    return json_is_object(requests);
+}
+
 static bool is_snapshot_id(const char *text)
 {
     return strlen(text) == MODEL_SNAPSHOT_ID_CHARS &&
@@ -358,6 +381,13 @@ const struct model_own_name model_own_names[] = {
      "Copies the files of a ConfigMap, Secret or image into a mounted PVC.",
      .fits = is_copied_files,
      .expected = "JSON that maps mount paths to volumes, such as {\"/conf\": \"files\"}"},
+    {MODEL_ANNOTATION_COPY_TARGETS, &pods,
+     "Lets such a copy go to a single file, or to an emptyDir.", .fits = is_copy_targets,
+     .expected = "JSON that maps mount paths to \"file\" or \"directory\""},
+    {MODEL_ANNOTATION_OVERWRITE_FILES, &pods,
+     "Lets such a copy replace the service's files once. `shoal restart --overwrite` sets it.",
+     .fits = is_overwrite_request,
+     .expected = "JSON that maps mount paths to an id, a source and paths"},
     {MODEL_HOOK_PRE, &pods, "Runs before each snapshot of the pod's volumes.", COMMAND},
     {MODEL_HOOK_POST, &pods, "Runs after each snapshot of the pod's volumes.", COMMAND},
     {MODEL_HOOK_CONTAINER, &pods, "The container of both commands. The default is the first.",
@@ -475,10 +505,11 @@ const struct model_own_name model_own_names[] = {
     {MODEL_LABEL_RUN_JOB, NULL, "Marks the Job of `shoal run`.", LABEL},
     {MODEL_ANNOTATION_RUN_COMMAND, NULL, "The command of a run, quoted for a shell.", TEXT},
     {MODEL_ANNOTATION_RUN_USER, NULL, "The login name of whoever started a run.", TEXT},
-    {PREFIX "compose-bind", NULL, "Marks a PVC that replaces a bind mount.", FLAG},
+    {MODEL_ANNOTATION_COMPOSE_BIND, NULL, "Marks a PVC that replaces a bind mount.", FLAG},
     {PREFIX "compose-result", NULL, "The result of a Compose project's revision.", TEXT},
     {PREFIX "compose-used-by", NULL, "The last revision that used a ConfigMap or Secret.", NUMBER},
     {"compose.shoal.dev/directory", NULL, "Identifies the directory of a Compose project.", TEXT},
+    {"compose.shoal.dev/local-paths", NULL, "The local paths that a Compose service mounts.", TEXT},
     {"compose.shoal.dev/stopped", NULL, "Marks a stopped workload, and has its replica count.",
      NUMBER},
     {"compose.shoal.dev/image-volume", NULL, "The service and path of a PVC for an image's VOLUME.",

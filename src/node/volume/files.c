@@ -16,6 +16,7 @@
 #include "base/text.h"
 #include "os/file.h"
 #include "os/platform.h"
+#include "os/service_files.h"
 #include "tar/members.h"
 #include "tar/tarball.h"
 
@@ -31,7 +32,9 @@ struct files_output {
     struct buf text;           /* The part of a list that is not written yet. */
     size_t listed_count, listed_bytes;
     bool is_incomplete;
-    char path[PATH_MAX]; /* The current entry's name in the output. */
+    int volume_fd, record_fd; /* The latter is -1 until a file is recorded. */
+    const char *base;         /* Precedes `path` in the volume. */
+    char path[PATH_MAX];      /* The current entry's name in the output. */
 };
 
 static const char *last_component(const char *path)
@@ -85,9 +88,10 @@ static int list_located(struct files_output *output, const struct stat *status)
                        : S_ISLNK(status->st_mode) ? "link"
                                                   : "other";
     const bool has_time = status->st_mtime > 0 && status->st_mtime < INT64_MAX / 1000;
-    json_auto_t *item = json_pack("{s:s, s:s, s:I, s:I}", "path", output->path, "type", type,
-                                  "sizeBytes", (json_int_t)(type[0] == 'd' ? 0 : status->st_size),
-                                  "modifiedMs", has_time ? (json_int_t)status->st_mtime * 1000 : 0);
+    json_auto_t *item = json_pack(
+        "{s:s, s:s, s:I, s:I}", "path", output->path, "type", type, "sizeBytes",
+        (json_int_t)(type[0] == 'd' ? 0 : status->st_size), "modifiedMs",
+        has_time ? (json_int_t)status->st_mtime * 1000 + status->st_mtim.tv_nsec / 1000000 : 0);
     output->is_incomplete |= item == NULL;
     if (item == NULL)
         return 0;
@@ -95,6 +99,20 @@ static int list_located(struct files_output *output, const struct stat *status)
     buf_printf(&output->text, "%s%s", output->listed_count++ > 0 ? "," : "", text);
     output->listed_bytes += strlen(text);
     return output->text.size_bytes >= LISTING_FLUSH_BYTES ? flush_listing(output) : 0;
+}
+
+/* A full volume must still give up its files, so a failure is ignored. */
+static void record_leaving(struct files_output *output, const struct stat *status)
+{
+    buf_auto_t path = BUF_INIT;
+    buf_printf(&path, "%s%s", output->base,
+               output->path + (string_has_prefix(output->path, "./") ? 2 : 0));
+    if (!output->request->records || S_ISDIR(status->st_mode) ||
+        string_has_prefix(buf_text(&path), SERVICE_FILES_STATE "/"))
+        return;
+    if (output->record_fd < 0)
+        output->record_fd = service_files_create(output->volume_fd, status->st_uid, status->st_gid);
+    service_files_add(output->record_fd, buf_text(&path));
 }
 
 /* Omits an entry that has the checksum `unless`, and those that tar has no use for. */
@@ -125,6 +143,7 @@ static int pack_located(struct files_output *output, int path_fd, const struct s
     }
     if (string_equal(checksum, unless))
         return 0;
+    record_leaving(output, status);
     if (tar_writer_begin(output->writer, &member, output->error) < 0)
         return -1;
     return fd >= 0 ? tar_writer_copy(output->writer, fd, output->error) : 0;
@@ -191,7 +210,8 @@ static int output_children(struct files_output *output, int path_fd, size_t dept
             result = errno != 0 ? fail_entry(output) : 0;
             break;
         }
-        if (!STRING_IS_ONE_OF(entry->d_name, ".", ".."))
+        if (!STRING_IS_ONE_OF(entry->d_name, ".", "..") &&
+            !(output->request->records && string_equal(entry->d_name, SERVICE_FILES_STATE)))
             result = output_child(output, directory, entry->d_name, depth);
     }
     closedir(directory);
@@ -229,10 +249,15 @@ static int write_files_archive(struct files_output *output, int volume_fd, int p
 {
     const char *name = last_component(output->request->path);
     TEXT_COPY(output->path, name[0] != '\0' ? name : ".");
+    const bool is_selection = output->request->format == VOLUME_FILES_SELECTION;
+    MEM_AUTO char *base = mem_strndup(output->request->path,
+                                      is_selection ? 0 : (size_t)(name - output->request->path));
+    output->base = base;
     output->writer = tar_writer_new(tar_sink_fd, &output->out_fd);
-    int result = output->request->format == VOLUME_FILES_SELECTION
-                     ? pack_selection(output, volume_fd)
-                     : output_located(output, path_fd, 0);
+    int result =
+        is_selection ? pack_selection(output, volume_fd) : output_located(output, path_fd, 0);
+    (void)fsync(output->record_fd);
+    fd_close(output->record_fd);
     if (result == 0)
         result = tar_writer_finish(output->writer, output->error);
     tar_writer_free(output->writer);
@@ -267,8 +292,12 @@ int volume_files_check(int volume_fd, const struct volume_files_request *request
 int volume_files_write(int volume_fd, const struct volume_files_request *request, int out_fd,
                        const atomic_bool *cancelled, struct error *error)
 {
-    struct files_output output = {
-        .request = request, .out_fd = out_fd, .cancelled = cancelled, .error = error};
+    struct files_output output = {.request = request,
+                                  .out_fd = out_fd,
+                                  .cancelled = cancelled,
+                                  .error = error,
+                                  .volume_fd = volume_fd,
+                                  .record_fd = -1};
     fd_auto_t fd = locate_in_volume(volume_fd, request->path);
     const int result = fd < 0                   ? fail_entry(&output)
                        : wants_listing(request) ? write_listing(&output, fd)

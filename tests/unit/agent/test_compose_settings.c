@@ -231,6 +231,7 @@ static const struct {
     {"host", "\"persistentVolumeClaim\":{\"claimName\":\"c\"}", false, false, NULL},
     {"files", "\"persistentVolumeClaim\":{\"claimName\":\"c\",\"readOnly\":true}", false, false,
      NULL},
+    {"files", "\"emptyDir\":{}", false, false, NULL},
     {"files", "\"hostPath\":{\"path\":\"/etc\"}", false, false, NULL},
     {"files", "\"persistentVolumeClaim\":{\"claimName\":\"c\"}", false, true, "\"/srv\""},
     {"", "\"persistentVolumeClaim\":{\"claimName\":\"c\"}", false, false, "\"/srv\""},

@@ -92,6 +92,7 @@ int volume_files_open(void *context, const struct api_volume_files *wanted,
                                                 : wanted->is_recursive    ? VOLUME_FILES_LIST_TREE
                                                                           : VOLUME_FILES_LIST,
                                       .path = read->path,
+                                      .records = wanted->is_bind_mount,
                                       .selection = json_deep_copy(wanted->selection)};
     read->volume_fd = open_volume_root(agent, wanted->pvc, error);
     if (read->volume_fd < 0 || volume_files_check(read->volume_fd, &read->request, error) < 0) {

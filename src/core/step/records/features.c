@@ -9,6 +9,7 @@
 #include "model/object/owner.h"
 #include "model/pod/compose_network.h"
 #include "model/pod/compose_settings.h"
+#include "model/pod/seed_volumes.h"
 #include "src/core/step/core_internal.h"
 #include "store/quarantine.h"
 #include "store/schemas.h"
@@ -25,6 +26,12 @@ static const struct core_feature features[] = {
     {.name = "`network_mode: service:`",
      .schema = 14,
      .text = "\"" MODEL_ANNOTATION_JOIN_NETWORK "\""},
+    {.name = "a bind mount of a writable or private file, or of a global service,",
+     .schema = 14,
+     .text = "\"" MODEL_ANNOTATION_COPY_TARGETS "\""},
+    {.name = "`shoal restart --overwrite`",
+     .schema = 14,
+     .text = "\"" MODEL_ANNOTATION_OVERWRITE_FILES "\""},
     {.schema = 0},
 };
 

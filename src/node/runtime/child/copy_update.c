@@ -4,12 +4,14 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/text.h"
 #include "os/file.h"
+#include "os/service_files.h"
 #include "src/node/runtime/child/sent_mark.h"
 #include "src/node/runtime/child/setup.h"
 #include "tar/members.h"
@@ -35,12 +37,37 @@ static void report_errno(struct copy_update *update)
                                            : strerror(errno));
 }
 
-/* A file system without extended attributes cannot tell. */
+/* The kernel grants a read lease only if no process has the file open for writing. */
+static bool is_open_for_writing(const char *path)
+{
+    fd_auto_t fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    return fcntl(fd, F_SETSIG, SIGURG) == 0 && fcntl(fd, F_SETLEASE, F_RDLCK) < 0 &&
+           errno == EAGAIN;
+}
+
+/* A fetch creates local files, which --watch sees as new. The container knows the record only if it
+ * mounts the volume's root. */
+static bool was_fetched(const char *path)
+{
+    char directory[PATH_MAX];
+    TEXT_COPY(directory, path);
+    for (char *slash; (slash = strrchr(directory, '/')) != NULL;) {
+        *slash = '\0';
+        fd_auto_t fd = open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
+        fd_auto_t record_fd = service_files_open(fd);
+        if (record_fd >= 0)
+            return service_files_has(record_fd, path + (slash - directory) + 1);
+    }
+    return false;
+}
+
 static bool is_foreign_file(const char *path)
 {
     struct stat status;
-    return lstat(path, &status) == 0 && S_ISREG(status.st_mode) &&
-           lgetxattr(path, SENT_MARK_NAME, NULL, 0) < 0 && errno != ENOTSUP;
+    if (lstat(path, &status) < 0 || S_ISLNK(status.st_mode))
+        return was_fetched(path);
+    return S_ISREG(status.st_mode) &&
+           (sent_mark_of(path, &status) == SENT_NEVER || is_open_for_writing(path));
 }
 
 /* Errors show when the entry itself is created. */
@@ -104,8 +131,8 @@ static int begin_member(void *user, const struct tar_member *member, int *ret_fd
         update->path[--end] = '\0';
     if ((member->mode & TAR_UPDATE_ONLY_OWN) && is_foreign_file(update->path)) {
         if (!deletes)
-            report_skipped(update, "the service has created a file of that name; to send "
-                                   "yours, delete that one and save again");
+            report_skipped(update, "the service has written that file; for a bind mount, `shoal "
+                                   "restart --overwrite` replaces it");
     } else if (deletes) {
         delete_entry(update);
     } else if (create_entry(update, member) < 0) {
@@ -116,19 +143,16 @@ static int begin_member(void *user, const struct tar_member *member, int *ret_fd
     return 0;
 }
 
-/* As in the files that `shoal up` copies, only the execute bit is the project's. */
 static int end_member(void *user, const struct tar_member *member, struct error *error)
 {
     struct copy_update *update = user;
-    char mark[SENT_MARK_BYTES_MAX];
     struct stat status;
     fd_auto_t fd = update->fd;
     update->fd = -1;
     if (fd < 0)
         return 0;
-    if (fstat(fd, &status) == 0)
-        (void)fsetxattr(fd, SENT_MARK_NAME, mark, sent_mark_format(&status, mark), 0);
-    const int result = fchmod(fd, member->mode & S_IXUSR ? 0755 : 0644);
+    sent_mark_set(fd, SENT_BY_WATCH);
+    const int result = fchmod(fd, member->mode & 0777);
     if (lstat(update->path, &status) == 0) /* An entrypoint may have given it to another user. */
         (void)!fchown(fd, status.st_uid, status.st_gid);
     if (result < 0 || replace_entry(update) < 0) {

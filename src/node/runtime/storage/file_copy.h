@@ -1,15 +1,11 @@
 /* Keeps a directory of a volume up to date with a set of files, as though a user edited them in
- * place (docs/adr/0224). Only what has changed in the set is written or deleted, and
- * never what a container has written or opened for writing (docs/adr/0280). */
+ * place (docs/adr/0092). Only what has changed in the set is written or deleted, and
+ * never what a container has written or opened for writing. */
 #ifndef SHOAL_RUNTIME_STORAGE_FILE_COPY_H
 #define SHOAL_RUNTIME_STORAGE_FILE_COPY_H
 
 #include "base/buf.h"
 #include "src/node/runtime/storage/seed.h"
-
-/* A directory in the volume's root. It has the index of the copied files, and the new versions
- * of those that were skipped because a container has written them. */
-#define FILE_COPY_STATE_NAME ".shoal-files"
 
 struct file_copy {
     const char *files_dir;       /* "" if there are no files. */
@@ -18,13 +14,14 @@ struct file_copy {
     struct seed seed;            /* The volume, and the /etc of the image. */
     /* Only the name and the user are set. That user owns the new files. */
     struct runtime_container container;
+    struct runtime_file_options options;
     bool is_writer;   /* The container's mount is writable. */
     struct buf *kept; /* Gets the first paths that were not updated, separated by commas. */
 };
 
-/* Does nothing if the last call for this container name and path had the same files. Blocks. Calls
- * for one volume must not overlap, but containers may write to it meanwhile. After a failure or a
- * crash, the next call completes the work. */
+/* Does nothing if the last call for this container name and path had the same files and stamp.
+ * Blocks. Calls for one volume must not overlap, but containers may write to it meanwhile. After a
+ * failure or a crash, the next call completes the work. */
 int file_copy_run(const struct file_copy *copy, struct error *error);
 
 #endif

@@ -14,7 +14,6 @@
 #include "pool/child.h"
 #include "src/node/runtime/cgroup/groups_internal.h"
 #include "src/node/runtime/codecs.h"
-#include "src/node/runtime/storage/file_copy.h"
 #include "src/node/runtime/storage/volume_process.h"
 
 /* A container's limit is chosen for its program, which may need less than a list of its files. */
@@ -92,7 +91,7 @@ static void on_volumes_filled(void *context, int errnum)
         error_set_errno(&result.error, errnum, "cannot prepare the volumes");
     if (result.kept[0] != '\0') {
         TEXT_FORMAT(pod->warning,
-                    KEPT_FILES_PREFIX " (new versions are in " FILE_COPY_STATE_NAME "/skipped): %s",
+                    KEPT_FILES_PREFIX " (to replace one, use `shoal restart --overwrite`): %s",
                     result.kept);
         utf8_repair(pod->warning);
     }

@@ -44,13 +44,11 @@ static bool mount_gets_files(const struct runtime_mount *mount, const struct run
 
 static bool volume_needs_work(const struct runtime_pod *pod, const struct runtime_volume *volume)
 {
-    if (!volume->persistent)
-        return volume->is_seeded;
     for (size_t i = 0; i < pod->containers_count; i++)
         for (size_t j = 0; j < pod->containers[i].mounts_count; j++)
             if (mount_gets_files(&pod->containers[i].mounts[j], volume))
                 return true;
-    return volume->is_seeded || volume_gets_group(pod, volume);
+    return volume->is_seeded || (volume->persistent && volume_gets_group(pod, volume));
 }
 
 bool volume_process_is_needed(const struct runtime_pod *pod)
@@ -113,6 +111,7 @@ static int copy_files_for(struct volume_process *process, const struct runtime_c
                                                      .user = string_or_empty(container->user),
                                                      .run_as_uid = container->run_as_uid,
                                                      .run_as_gid = container->run_as_gid},
+                                       .options = mount->copy,
                                        .is_writer = !mount->read_only,
                                        .kept = &process->kept};
         if (file_copy_run(&copy, error) < 0)

@@ -15,6 +15,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "os/file.h"
+#include "os/service_files.h"
 #include "runtime/root.h"
 #include "src/node/runtime/common/fs.h"
 #include "tests/unit/node/runtime/rig.h"
@@ -556,16 +557,44 @@ END_TEST
 
 /* ---- Copied files */
 
-/* Writes one version of the files: "PATH=TEXT" items, separated by spaces. Returns its directory.
- */
-static const char *files_of(const char *items)
+/* Handles an item such as "@single=1", which is a setting of the step. */
+static void apply_setting(const char *name, const char *text, struct runtime_file_options *options)
+{
+    static char request[128];
+    options->is_single |= string_equal(name, "@single");
+    options->is_one_off |= string_equal(name, "@one-off");
+    if (string_equal(name, "@restart"))
+        options->stamp = "1";
+    if (string_equal(name, "@overwrite")) {
+        TEXT_FORMAT(request, "{\"id\":\"1\",\"paths\":[\"%s\"]}", text + (text[0] == '.'));
+        options->overwrite = request;
+    }
+    if (string_equal(name, "@fetched")) {
+        fd_auto_t volume_fd = open(volume_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        fd_auto_t record_fd = service_files_create(volume_fd, 0, 0);
+        service_files_add(record_fd, text);
+    }
+}
+
+/* Writes one version of the files: "PATH=TEXT" items, separated by spaces. The text "/" makes an
+ * empty directory, and "key:600" a file with that mode. Returns the version's directory. */
+static const char *files_of(const char *items, struct runtime_file_options *options)
 {
     static char directory[256];
     static unsigned count;
-    char path[64], text[64];
+    char path[64], text[64], whole[400];
     TEXT_FORMAT(directory, "%s/files-%u", rig.dir, ++count);
-    for (int length; sscanf(items, " %63[^=]=%63s%n", path, text, &length) == 2; items += length)
-        write_file(directory, path, text, 0644);
+    for (int length; sscanf(items, " %63[^=]=%63s%n", path, text, &length) == 2; items += length) {
+        char *mode = text;
+        (void)strsep(&mode, ":");
+        TEXT_FORMAT(whole, "%s/%s", directory, path);
+        if (path[0] == '@')
+            apply_setting(path, text, options);
+        else if (string_equal(text, "/"))
+            ck_assert_int_eq(fs_create_dirs(whole, 0755), 0);
+        else
+            write_file(directory, path, text, mode != NULL ? (mode_t)strtol(mode, NULL, 8) : 0644);
+    }
     return access(directory, F_OK) == 0 ? directory : NULL;
 }
 
@@ -574,24 +603,77 @@ struct copy_step {
     const char *script; /* Runs in the mounted directory, and must succeed. NULL: the copy fails. */
 };
 
-#define IS(path, text)      "test \"$(cat " path ")\" = " text " && "
-#define SKIPPED(path, text) IS(".shoal-files/skipped/" path, text)
-#define DEEP                "d=d; while test ${#d} -lt 511; do d=$d/d; done; "
+#define IS(path, text)   "test \"$(cat " path ")\" = " text " && "
+#define ABSENT(path)     "test ! -e " path " && "
+#define MODE(path, mode) "test $(stat -c %a " path ") = " mode " && "
+#define DEEP             "d=d; while test ${#d} -lt 511; do d=$d/d; done; "
 
 static const struct copy_step copy_histories[][4] = {
     /* Only changes of the files arrive. */
     {{"a", "", NULL, "kept=1 edited=1 eaten=1 d/gone=1 new=1",
       "sed -i s/1/mine/ kept && rm eaten && echo data >own && "},
      {"a", "", NULL, "kept=1 edited=2 eaten=1 d=2 new/x=2",
-      IS("kept", "mine") IS("edited", "2") IS("own", "data") IS("d", "2")
-          IS("new/x", "2") "test ! -e eaten -a ! -e .shoal-files/skipped && "},
+      IS("kept", "mine") IS("edited", "2") IS("own", "data") IS("d", "2") IS("new/x", "2")
+          ABSENT("eaten")},
      {"a", "", NULL, "", IS("kept", "mine") IS("own", "data") "rm kept && test $(ls) = own && "}},
     /* What a container has written is never replaced. */
     {{"a", "", NULL, "f=1", "echo mine >f && echo also >g && : >empty && "},
      {"a", "", NULL, "f=2 g=2 empty=2",
-      IS("f", "mine") IS("g", "also") IS("empty", "2") SKIPPED("f", "2")
-          SKIPPED("g", "2") "mv .shoal-files/skipped/g g && : >empty && "},
-     {"a", "", NULL, "f=1 g=3 empty=3", IS("f", "mine") IS("g", "3") "test ! -s empty && "}},
+      IS("f", "mine") IS("g", "also") IS("empty", "2") ": >empty && "},
+     {"a", "", NULL, "f=1 g=3 empty=3 @overwrite=g",
+      IS("f", "mine") IS("g", "3") IS(".shoal-files/replaced-1", "also") "test ! -s empty && "}},
+    /* Nor is it after a fetch, whether the local copy then changes or goes. */
+    {{"a", "", NULL, "f=1", "echo mine | tee f g && "},
+     {"a", "", NULL, "f=1", "printf mine | tee f g && "},
+     {"a", "", NULL, "f=mine g=mine", ""},
+     {"a", "", NULL, "f=2", IS("f", "mine") IS("g", "mine")}},
+    /* What the service has deleted since a fetch does not return, although new files arrive. */
+    {{"a", "", NULL, "f=1", "echo 2 >db && : >db-wal && "},
+     {"a", "", NULL, "f=1 db=1 db-wal=1 log1=1 new=1 @fetched=log1 @fetched=db-wal",
+      IS("db", "2") IS("new", "1") ABSENT("log1") "test ! -s db-wal && "},
+     {"a", "", NULL, "f=1", ""},
+     {"a", "", NULL, "f=1 log1=1 @overwrite=log1", IS("log1", "1")}},
+    /* An older copy that came in another way adds nothing to the service's data. */
+    {{"a", "", NULL, "f=1 data/.keep=1", "mkdir data/wal && echo 2 | tee app.db data/control && "},
+     {"a", "", NULL,
+      "f=2 new=1 app.db=1 app.db-wal=1 data/.keep=1 data/control=1 data/wal/1=1 data/t/1=1 "
+      "data/e=/",
+      IS("f", "2") IS("new", "1") ABSENT("app.db-wal") ABSENT("data/wal/1") ABSENT("data/t")
+          ABSENT("data/e")}},
+    /* A database that was sent is the service's, even the files that it has not written. */
+    {{"a", "", NULL, "f=1 pg/PG_VERSION=1 pg/base/a=2 pg/base/b=2 pg/e=/", "test -d pg/e && "},
+     {"a", "", NULL, "f=2 pg/PG_VERSION=1 pg/base/a=1 pg/base/c=1",
+      IS("f", "2") IS("pg/base/a", "2") IS("pg/base/b", "2")
+          ABSENT("pg/base/c") "test -d pg/e && "},
+     {"a", "", NULL, "f=2 pg/PG_VERSION=1 pg/base/a=1 @overwrite=pg",
+      IS("pg/base/a", "1") ABSENT("pg/base/b") IS(".shoal-files/replaced-1/base/b", "2")}},
+    /* Its first copy is completed after a crash. */
+    {{"a", "", NULL, "PG_VERSION=1 killed=1 z=1", NULL},
+     {"a", "", NULL, "PG_VERSION=1 z=1", IS("z", "1")}},
+    /* A request to overwrite is carried out once. */
+    {{"a", "", NULL, "f=1", "echo mine | tee f g && "},
+     {"a", "", NULL, "f=2 @overwrite=.", IS("f", "2") ABSENT("g") "echo again >f && "},
+     {"a", "", NULL, "f=3 @overwrite=.", IS("f", "again")}},
+    /* An index of 0.4.0 counts a skipped file among the copied ones. */
+    {{"a", "", NULL, "f=1",
+      "sed -i 's/\"versions\"/\"kept\":{\"f\":null},&/' .shoal-files/index && "},
+     {"a", "", NULL, "f=2", IS("f", "1")}},
+    /* Modes and empty directories follow the source. */
+    {{"a", "", NULL, "key=1:600 d/f=1 e=/ gone=/",
+      MODE("key", "600") "test -d e && echo 2 >key && "},
+     {"a", "", NULL, "key=1:640 d=/ e=/",
+      MODE("key", "640") IS("key", "2") ABSENT("gone") ABSENT("d/f") "test -d d -a -d e && "}},
+    /* A one-off pod always copies, and its service's next pod does not undo that. A restart does.
+     */
+    {{"a", "", NULL, "f=1", ""},
+     {"a", "", NULL, "f=2 @one-off=1", IS("f", "2")},
+     {"a", "", NULL, "f=1", IS("f", "2")},
+     {"a", "", NULL, "f=1 @restart=1", IS("f", "1")}},
+    /* A single file leaves the rest of its volume alone. */
+    {{"a", "", NULL, "d/f=1 d/g=1", ""},
+     {"b", "", "d/f", "file=2 @single=1", IS("/work", "2") "echo mine >/work && "},
+     {"b", "", "d/f", "file=3 @single=1", IS("/work", "mine")},
+     {"a", "", NULL, "d/f=1 d/g=1", IS("d/f", "mine") IS("d/g", "1")}},
     {{"a", "", NULL, "f=1", "chmod 777 f && "}, {"a", "", NULL, "f=2", IS("f", "2")}},
     /* Neither an old pod nor a new service undoes anything, but a rollback does. */
     {{"a", "", NULL, "f=1", ""},
@@ -622,18 +704,18 @@ static const struct copy_step copy_histories[][4] = {
       ": >1 && { echo '{\"versions\":{},\"files\":{'; i=0; while test $i -lt 100000; do "
       "i=$((i+1)); "
       "echo \"\\\"$i\\\":1,\"; done; echo '\"f\":1}}'; } >.shoal-files/index && "},
-     {"a", "", NULL, "f=2", SKIPPED("f", "2") "test -e 1 && "}},
+     {"a", "", NULL, "f=2", IS("f", "1") "test -e 1 && "}},
     /* Nor does a path that is deeper than any copy. */
     {{"a", "", NULL, "f=1",
       DEEP "mkdir -p $d && : >$d/g && echo '{\"versions\":{},\"files\":{\"'$d'/g\":1}}' "
            ">.shoal-files/index && "},
-     {"a", "", NULL, "f=2", DEEP SKIPPED("f", "2") "test -e $d/g && "}},
+     {"a", "", NULL, "f=2", DEEP IS("f", "1") "test -e $d/g && "}},
     /* Links and a forged index lead nowhere outside the volume. */
     {{"a", "", NULL, "d/f=1 g=1",
       "rm -r d g && mkdir outside && ln -s ../outside d && ln -s ../outside/victim g && echo "
-      "'{\"versions\":{},\"files\":{\"../../outside/victim\":1,\"..\":1,\"\":1}}' "
+      "'{\"versions\":{},\"files\":{\"../../outside/victim\":1,\"..\":1,\"\":1,\"d/f\":1}}' "
       ">.shoal-files/index && "},
-     {"a", "", NULL, "d/victim=2 g=2", IS("outside/victim", "2") SKIPPED("g", "2")}},
+     {"a", "", NULL, "d/victim=2 g=2", IS("outside/victim", "2") "test -L g && "}},
 };
 
 static bool has_failed_copy(struct rig *the_rig, void *number)
@@ -647,16 +729,14 @@ static void start_copy_step(unsigned number, const struct copy_step *step)
     struct rig_spec spec;
     char script[1024];
     const char *const image[] = {top, rig.layers[0]};
-    const struct runtime_mount mount = {.volume = "data",
-                                        .target = "/work",
-                                        .sub_path = step->sub_path,
-                                        .gets_files = true,
-                                        .files_dir = files_of(step->files)};
+    struct runtime_mount mount = {
+        .volume = "data", .target = "/work", .sub_path = step->sub_path, .gets_files = true};
+    mount.files_dir = files_of(step->files, &mount.copy);
     const struct runtime_volume volume = {.name = "data",
                                           .kind = RUNTIME_VOLUME_HOST_PATH,
                                           .host_path = volume_dir,
                                           .persistent = true};
-    TEXT_FORMAT(script, "cd /work && %strue", step->script != NULL ? step->script : "");
+    TEXT_FORMAT(script, "cd /work; %strue", step->script != NULL ? step->script : "");
     rig_script(&rig, &spec, number, script);
     spec.pod.volumes = &volume;
     spec.pod.volumes_count = 1;

@@ -6,6 +6,7 @@
 
 #include "base/array.h"
 #include "model/encoding/json_field.h"
+#include "os/service_files.h"
 #include "tar/members.h"
 #include "volume/files.h"
 
@@ -92,6 +93,23 @@ START_TEST(a_list_says_if_it_is_incomplete)
 }
 END_TEST
 
+START_TEST(the_volume_of_a_bind_mount_records_what_leaves_it)
+{
+    json_auto_t *selection = json_pack("{s:s}", "d/b", "");
+    const struct volume_files_request requests[] = {
+        {.format = VOLUME_FILES_SELECTION, .path = "", .selection = selection, .records = true},
+        {.format = VOLUME_FILES_TAR, .path = "d/b", .records = true},
+        {.format = VOLUME_FILES_TAR, .path = "d", .records = true},
+        {.format = VOLUME_FILES_TAR, .path = "", .records = true},
+        {.format = VOLUME_FILES_TAR, .path = ""}};
+    ck_assert_int_eq(respond(requests[_i]) | respond(requests[_i]), 0);
+    SHELL("! grep -q shoal-files out");
+    const int record_fd = service_files_open(volume_fd);
+    ck_assert(service_files_has(record_fd, "d/b") == requests[_i].records);
+    ck_assert(service_files_has(record_fd, "a") == (_i == 3));
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("node/volume/files");
@@ -102,6 +120,7 @@ int main(void)
     tcase_add_test(tcase, an_archive_has_links_but_not_their_targets);
     tcase_add_test(tcase, a_selection_omits_what_is_unchanged);
     tcase_add_loop_test(tcase, a_list_says_if_it_is_incomplete, 0, 3);
+    tcase_add_loop_test(tcase, the_volume_of_a_bind_mount_records_what_leaves_it, 0, 5);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

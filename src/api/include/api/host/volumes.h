@@ -32,6 +32,7 @@ struct api_volume_files {
     const char *pvc, *namespace_name;
     const char *path;
     bool is_recursive, is_archive;
+    bool is_bind_mount;      /* The PVC stands for a path of a Compose project. */
     const json_t *selection; /* May be NULL. */
 };
 

@@ -201,6 +201,16 @@ enum runtime_recursion {
     RUNTIME_RECURSION_REQUIRED,    /* As above, but the container fails if that is impossible. */
 };
 
+/* How files are copied into a mount. */
+struct runtime_file_options {
+    bool is_single;    /* The mount is a file, and gets the source's "file". */
+    bool is_one_off;   /* The pod is new each time, and does not stand for its service. */
+    const char *stamp; /* Another one applies the same files again. May be NULL. */
+    /* JSON, or NULL: {"id", "paths"}. These paths below the mount get the source's version, once.
+     */
+    const char *overwrite;
+};
+
 struct runtime_mount {
     const char *volume;   /* Name of one of the pod's volumes. */
     const char *target;   /* Absolute path in the container. */
@@ -209,10 +219,11 @@ struct runtime_mount {
     enum runtime_recursion recursion;
     /* Propagation requires a privileged container and hostUsers. */
     enum runtime_propagation propagation;
-    /* For a persistent volume: before the pod starts, apply the changes that the files in the host
+    /* For a PVC or an emptyDir: before the pod starts, apply the changes that the files in the host
      * directory `files_dir` have had since the last copy. NULL stands for no files. */
     bool gets_files;
     const char *files_dir; /* Or the name of an IMAGE volume. */
+    struct runtime_file_options copy;
 };
 
 /* A device file to add to the default ones in a container's /dev. */

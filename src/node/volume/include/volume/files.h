@@ -26,6 +26,9 @@ struct volume_files_request {
     enum volume_files_format format;
     const char *path;  /* Relative to the volume. "" is its root. */
     json_t *selection; /* Its keys are relative to the volume too. */
+    /* The volume stands for a bind mount. Each file that is sent is recorded (os/service_files.h),
+     * and a tree leaves out the node's own directory. */
+    bool records;
 };
 
 /* Fails with ERROR_NOT_FOUND or ERROR_INVALID unless the request's path can be read. Fast. */
