@@ -348,14 +348,6 @@ YAML
     compose_run big rollback
     compose_run big exec deployment/reader -- grep 1 /m/sub/gone
     compose_run big exec deployment/writer -- sh -ec 'grep 1 /w/sub/gone; tail -c 5 /w/a.gguf | grep mine'
-
-    # A hostPath may have data, so it stays although the directory could now be uploaded.
-    compose_write big <<<"services: {host: {SLEEPER, volumes: ['./models:/m']}}"
-    touch "$dir/models/app.db"
-    compose_run big up --wait=false
-    rm "$dir/models/app.db"
-    compose_run big up --wait=false
-    expect_match "the volume" hostPath "$(compose_run big get deployment host -o 'jsonpath={.spec.template.spec.volumes}')"
 }
 
 # Removing a tag collects its image at once, unless something needs it.

@@ -229,17 +229,9 @@ int compose_project_name_objects(struct compose_project *project, json_t *object
     return convert_again(project, NULL);
 }
 
-bool compose_project_has_bind_claims(const struct compose_project *project)
+int compose_project_keep_storage(struct compose_project *project, json_t *deployed)
 {
-    JSON_ARRAY_FOREACH (object, project->objects)
-        if (has_key(field_at(object, "metadata.annotations"), COMPOSE_ANNOTATION_BIND))
-            return true;
-    return false;
-}
-
-int compose_project_keep_claims(struct compose_project *project, json_t *names)
-{
-    project->source->existing_claims = source_keep(project->source, json_incref(names));
+    project->source->deployed = source_keep(project->source, json_incref(deployed));
     binds_forget_notes(project->source);
     return compose_project_add_image_volumes(project, NULL);
 }

@@ -45,7 +45,7 @@ struct compose_source {
     /* By name, the services without an active profile. One of `kept`. */
     json_t *inactive_services;
     json_t *namespace_objects; /* From compose_project_name_objects(). One of `kept`. */
-    json_t *existing_claims;   /* The set of the project's PVCs, if it matters. One of `kept`. */
+    json_t *deployed;          /* See compose_project_keep_storage(). NULL, or one of `kept`. */
 };
 
 struct compose_source *source_new(const struct compose_options *options);

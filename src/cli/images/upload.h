@@ -13,6 +13,7 @@ struct upload_request {
      * contents are read. Returns 1 to leave it out with all below it, 0 to send it, or -1. */
     int (*filter)(void *user, const char *path, bool is_directory, struct error *error);
     void *user;
+    bool keeps_modes; /* Otherwise everyone may read, and only the execute bit is kept. */
     bool is_dry_run;
 };
 

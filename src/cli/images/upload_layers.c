@@ -137,14 +137,32 @@ void upload_files_fini(struct upload_files *files)
     mem_free(files->entries);
 }
 
+/* Only a private entry needs its owner, which makes the image depend on the computer. */
+static void copy_permissions(const struct upload_files *files, struct tar_member *member)
+{
+    buf_auto_t path = BUF_INIT;
+    struct stat info;
+    buf_append_text(&path, files->request->path);
+    if (files->is_directory)
+        buf_printf(&path, "/%s", member->path);
+    if (!files->request->keeps_modes || stat(buf_text(&path), &info) < 0)
+        return;
+    member->mode = info.st_mode & 0777;
+    member->uid = (info.st_mode & S_IROTH) == 0 ? info.st_uid : 0;
+    member->gid = (info.st_mode & S_IROTH) == 0 ? info.st_gid : 0;
+}
+
 /* A layer that names all of its directories does not depend on those below it. */
-static int pack_parents(struct tar_writer *writer, const char *path, const char *previous,
-                        struct error *error)
+static int pack_parents(const struct upload_files *files, struct tar_writer *writer,
+                        const char *path, const char *previous, struct error *error)
 {
     for (const char *slash = path; (slash = strchr(slash + 1, '/')) != NULL;) {
         MEM_AUTO char *parent = mem_strndup(path, (size_t)(slash - path) + 1);
-        const struct tar_member member = {.type = TAR_DIRECTORY, .path = parent, .mode = 0755};
-        if (!string_has_prefix(previous, parent) && tar_writer_begin(writer, &member, error) < 0)
+        if (string_has_prefix(previous, parent))
+            continue;
+        struct tar_member member = {.type = TAR_DIRECTORY, .path = parent, .mode = 0755};
+        copy_permissions(files, &member);
+        if (tar_writer_begin(writer, &member, error) < 0)
             return -1;
     }
     return 0;
@@ -159,6 +177,8 @@ static int pack_upload_entry(const struct upload_files *files, const struct uplo
     buf_append_text(&path, files->request->path);
     if (files->is_directory)
         buf_printf(&path, "/%s", entry->path);
+    if (S_ISDIR(entry->mode))
+        copy_permissions(files, &member);
     if (S_ISLNK(entry->mode)) {
         member.type = TAR_LINK;
         member.link = target;
@@ -173,6 +193,7 @@ static int pack_upload_entry(const struct upload_files *files, const struct uplo
         return error_set_errno(error, errno, "cannot read the file");
     member.type = TAR_FILE;
     member.mode = (entry->mode & S_IXUSR) ? 0755 : 0644;
+    copy_permissions(files, &member);
     member.size_bytes = entry->size_bytes;
     return tar_writer_begin(writer, &member, error) < 0 ? -1 : tar_writer_copy(writer, fd, error);
 }
@@ -188,7 +209,7 @@ int upload_files_pack(const struct upload_files *files, size_t layer, tar_sink_f
         const struct upload_entry *entry = &files->entries[i];
         if (entry->layer != layer)
             continue;
-        if (pack_parents(writer, entry->path, previous, error) < 0 ||
+        if (pack_parents(files, writer, entry->path, previous, error) < 0 ||
             pack_upload_entry(files, entry, writer, error) < 0)
             result = error_prefix(error, "%s", entry->path);
         previous = entry->path;

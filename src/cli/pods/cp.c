@@ -7,6 +7,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/json_foreach.h"
+#include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
@@ -18,7 +20,9 @@
 #include "src/cli/output/output.h"
 #include "src/cli/pods/cp_source.h"
 #include "src/cli/pods/session.h"
+#include "src/cli/project/binds/local_files.h"
 #include "src/cli/project/context.h"
+#include "src/cli/run/bind_results.h"
 #include "src/cli/run/workspace.h"
 #include "src/cli/volumes/volume_read.h"
 #include "tar/tarball.h"
@@ -26,6 +30,7 @@
 static const struct cli_option options[] = {
     CLI_OPTION_NAMESPACE,
     CLI_OPTION_CONTAINER,
+    {.name = "service", .help = "SOURCE is a Compose service (default: if the project has it)"},
     {.name = NULL},
 };
 
@@ -104,7 +109,15 @@ static int copy_from_volume(struct files *files, struct cp_source *source, int *
                                          buf_text(&source->pvc)};
     if (volume_read_files(&volume, buf_text(&source->path), NULL, unpack, files, error) == 0)
         return 0;
-    if (strstr(error->message, MODEL_VOLUME_NEEDS_POD) == NULL)
+    const bool needs_pod = strstr(error->message, MODEL_VOLUME_NEEDS_POD) != NULL;
+    /* A container also follows links, and needs no right to create pods. */
+    if (source->may_use_pod &&
+        (needs_pod || error->code == ERROR_INVALID || error->code == ERROR_DENIED)) {
+        *error = ERROR_INIT;
+        cp_source_use_pod(source);
+        return copy_with_pod(*files, source, ret_code, error);
+    }
+    if (!needs_pod)
         return -1;
     *error = ERROR_INIT;
     struct own_pod reader = {files->cli, source->client, volume.namespace_name, BUF_INIT};
@@ -159,6 +172,57 @@ static int copy(struct cli *cli, const struct cli_arguments *arguments, struct c
                                       : copy_with_pod(files, source, ret_code, error);
 }
 
+static bool is_same_directory(const char *a, const char *b)
+{
+    struct stat left, right;
+    return stat(a, &left) == 0 && stat(b, &right) == 0 && left.st_dev == right.st_dev &&
+           left.st_ino == right.st_ino;
+}
+
+static int fetch_from_service(struct project *project, const struct cli_arguments *arguments,
+                              const char *service, bool *ret_is_complete, struct error *error)
+{
+    json_auto_t *mounts = NULL;
+    if (context_open(project, arguments, error) < 0)
+        return -1;
+    json_auto_t *name =
+        project->compose != NULL ? compose_project_workload_name(project->compose, service) : NULL;
+    if (name == NULL || !is_same_directory(cli_operand(arguments, 1), project->compose->directory))
+        return error_set(error, ERROR_INVALID,
+                         "the files of a service go to the directory of its project; to copy them "
+                         "elsewhere, specify SERVICE:PATH");
+    if (local_files_find(project, json_text(name), &mounts, error) < 0)
+        return -1;
+    if (json_array_size(mounts) == 0)
+        return error_set(error, ERROR_NOT_FOUND,
+                         "service %s writes to no bind mount of the project, so specify a path",
+                         service);
+    JSON_ARRAY_FOREACH (mount, mounts) {
+        json_auto_t *pvc = NULL;
+        if (resource_get(project->client, &model_kind_persistentvolumeclaim,
+                         project->namespace_name, field_text(mount, "claim"), &pvc, error) < 0)
+            return error_prefix(error, "%s is not deployed", field_text(mount, "source"));
+    }
+    client_catch_signals(project->client);
+    return bind_results_fetch(&(struct bind_results){project->cli, arguments, project->client,
+                                                     project->namespace_name, service, mounts},
+                              ret_is_complete, error);
+}
+
+static int copy_from_service(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    struct project project = {.cli = cli, .namespace_name = resource_namespace(arguments)};
+    const char *typed = cli_operand(arguments, 0);
+    MEM_AUTO char *service = mem_strndup(typed, strlen(typed) - 1);
+    bool is_complete = false;
+    const int result = fetch_from_service(&project, arguments, service, &is_complete, &error);
+    compose_project_free(project.compose);
+    if (result < 0 && error.code != ERROR_NONE)
+        return cli_fail(cli, &error);
+    return result == 0 && is_complete ? CLI_OK : CLI_FAILURE;
+}
+
 /* A path that starts with '/' or '.' is local even if it contains a colon. */
 static bool is_remote(const char *text)
 {
@@ -182,6 +246,8 @@ static int run(struct cli *cli, const struct cli_arguments *arguments)
         return cli_usage_error(cli, arguments, "tar streams are not supported; specify a path");
     if (!out && access(local, R_OK) < 0)
         return error_set_errno(&error, errno, "%s", local), cli_fail(cli, &error);
+    if (out && cli_flag(arguments, "service", false) && strchr(remote, ':')[1] == '\0')
+        return copy_from_service(cli, arguments);
     struct cp_source source = {.container = cli_value(arguments, "container")};
     if (cli_connect(cli, arguments, &source.client, &error) < 0 ||
         cp_source_find(&source, cli, resource_namespace(arguments), remote, out, &error) < 0 ||
@@ -193,7 +259,7 @@ static int run(struct cli *cli, const struct cli_arguments *arguments)
 
 const struct cli_command command_cp = {
     .name = "cp",
-    .synopsis = "SOURCE:PATH PATH | PATH POD:PATH | job/RUN: DIRECTORY",
+    .synopsis = "SOURCE:PATH PATH | PATH POD:PATH | job/RUN: DIRECTORY | SERVICE: .",
     .summary = "Copy files to and from containers, and from volumes",
     .description =
         "SOURCE is [NAMESPACE/]POD, KIND/NAME or pvc/NAME. The image does not need tar, and a "
@@ -206,11 +272,14 @@ const struct cli_command command_cp = {
         "change what Shoal does in an existing directory. To get such a file, name it.\n"
         "For the whole workspace of `shoal run`, fetches its results: they replace no file that "
         "you\n"
-        "have changed or did not send. Any other download replaces local files.",
+        "have changed or did not send. SERVICE: fetches in the same way what a Compose service "
+        "has\n"
+        "written to the project's bind mounts. Any other download replaces local files.",
     .examples = "shoal cp site web-0:/srv              # creates /srv/site if /srv exists\n"
                 "shoal cp shop/db-0:/tmp/dump.sql . -c main\n"
                 "shoal cp pvc/data:/reports/. reports  # the contents of a directory\n"
-                "shoal cp job/train: .                 # the results of a run",
+                "shoal cp job/train: .                 # the results of a run\n"
+                "shoal cp web: .                       # what a service has written",
     .options = options,
     .operands = CLI_OPERANDS_FILES,
     .remote = true,

@@ -7,10 +7,12 @@
 #include "base/memory.h"
 #include "base/status/error_texts.h"
 #include "base/text.h"
+#include "compose/project.h"
 #include "dockerfile/ignore.h"
 #include "model/encoding/json_field.h"
 #include "model/object/workspace.h"
 #include "model/pod/build_pod.h"
+#include "model/pod/seed_volumes.h"
 #include "src/cli/client/resource.h"
 #include "src/cli/pods/pod_select.h"
 #include "src/cli/run/workspace.h"
@@ -92,14 +94,52 @@ static void note_run(struct cp_source *source, json_t *job)
     source->wants_results = source->given_path[0] == '\0' || string_equal(path, root);
 }
 
+static bool has_mount_below(const struct cp_source *source, const json_t *spec)
+{
+    const json_t *container = container_in(source, field_at(spec, "containers"));
+    MEM_AUTO char *path = path_from_root("", source->given_path);
+    JSON_ARRAY_FOREACH (mount, field_at(container, "volumeMounts")) {
+        MEM_AUTO char *target = path_from_root("", field_text(mount, "mountPath"));
+        if (string_has_prefix(target, path) && target[strlen(path)] == '/')
+            return true;
+    }
+    return false;
+}
+
+/* A node records the files that leave the volume of a bind mount, so that no `shoal up` sends them
+ * back. It can do so only if it reads them itself. */
+static void prefer_bind_volume(struct cp_source *source, const json_t *pod)
+{
+    const json_t *spec = field_at(pod, "spec");
+    const json_t *project =
+        json_object_get(field_at(pod, "metadata.labels"), COMPOSE_LABEL_PROJECT);
+    if (project == NULL || source->given_path[0] != '/' || has_mount_below(source, spec) ||
+        !map_to_volume(source, spec))
+        return;
+    json_auto_t *pvc =
+        get_quietly(source, &model_kind_persistentvolumeclaim, buf_text(&source->pvc));
+    source->may_use_pod = true;
+    if (json_object_get(field_at(pvc, "metadata.annotations"), MODEL_ANNOTATION_COMPOSE_BIND) ==
+        NULL)
+        cp_source_use_pod(source);
+}
+
+void cp_source_use_pod(struct cp_source *source)
+{
+    buf_clear(&source->pvc);
+    replace_text(&source->path, source->given_path);
+}
+
 /* A pod that cannot be read is left to the session, which needs another permission. */
 static int find_in_pod(struct cp_source *source, const json_t *pod, struct error *error)
 {
     const json_t *status = container_in(source, field_at(pod, "status.containerStatuses"));
     const bool is_unknown =
         pod == NULL || container_in(source, field_at(pod, "spec.containers")) == NULL;
-    if (is_unknown || field_at(status, "state.running") != NULL ||
-        map_to_volume(source, field_at(pod, "spec")))
+    const bool is_running = field_at(status, "state.running") != NULL;
+    if (is_running)
+        prefer_bind_volume(source, pod);
+    if (is_unknown || is_running || map_to_volume(source, field_at(pod, "spec")))
         return 0;
     return error_set(error, ERROR_CONFLICT, "pod %s is not running, and %.200s is not in a PVC",
                      buf_text(&source->pod), source->given_path);

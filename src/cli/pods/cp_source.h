@@ -15,12 +15,15 @@ struct cp_source {
     const char *given_path; /* Points into the operand. */
     json_t *job;            /* The run that the source belongs to, or NULL. */
     bool wants_results;     /* The path is the whole workspace of that run. */
+    bool may_use_pod;       /* The pod runs, and has the same files as the PVC. */
 };
 
 /* The first two members must be set, and the others zero. `operand` has a colon. Only a download
  * can use a PVC. Call cp_source_fini() even after a failure. */
 int cp_source_find(struct cp_source *source, struct cli *cli, const char *namespace_name,
                    const char *operand, bool is_download, struct error *error);
+/* Turns from the PVC back to the pod. */
+void cp_source_use_pod(struct cp_source *source);
 /* Creates a pod that mounts the PVC, waits for it, and makes it the source. The caller deletes the
  * pod if it has a name. */
 int cp_source_start_reader(struct cp_source *source, struct own_pod *reader, struct error *error);

@@ -284,8 +284,14 @@ int context_resolve_paths(struct cli *cli, struct cli_arguments *arguments, stru
         if (typed[length] != ':' || typed[0] == '.')
             continue;
         MEM_AUTO char *name = mem_strndup(typed, length);
-        if (load_context(&project, arguments) < 0 ||
-            find_service_pod(&project, arguments, name, &pod, error) < 0)
+        if (load_context(&project, arguments) < 0)
+            return -1;
+        /* Without a path, the source is the service's volumes, which need no pod. */
+        if (i == 0 && typed[length + 1] == '\0' && workload_name_of(&project, name) != NULL) {
+            arguments_imply(arguments, "service", NULL);
+            return 0;
+        }
+        if (find_service_pod(&project, arguments, name, &pod, error) < 0)
             return -1;
         if (pod != NULL)
             arguments->operands[i] = cli_keep(cli, "%s%s", pod, typed + length);

@@ -27,7 +27,7 @@ const json_t *context_choose_pod(const struct project *project, const json_t *po
 int context_resolve_pod(struct cli *cli, struct cli_arguments *arguments, struct error *error);
 /* Does the same, and gives a service the defaults of `docker compose exec`. */
 int context_resolve_exec(struct cli *cli, struct cli_arguments *arguments, struct error *error);
-/* Replaces SERVICE:PATH with POD:PATH. */
+/* Replaces SERVICE:PATH with POD:PATH. Adds --service for a source without the path. */
 int context_resolve_paths(struct cli *cli, struct cli_arguments *arguments, struct error *error);
 /* Replaces any number of services with --selector. */
 int context_resolve_logs(struct cli *cli, struct cli_arguments *arguments, struct error *error);

@@ -7,6 +7,7 @@
 #include "model/encoding/json_field.h"
 #include "model/pod/compose_settings.h"
 #include "model/pod/identity.h"
+#include "model/pod/seed_volumes.h"
 #include "src/cli/objects/convert.h"
 #include "src/cli/project/home.h"
 #include "src/cli/project/origin.h"
@@ -95,7 +96,8 @@ static void explain_keeping(const struct project *project, const json_t *claim, 
                             bool deletes_volumes, struct buf *reason)
 {
     const char *user = json_string_value(json_object_get(users, project_name(claim)));
-    if (json_object_get(field_at(claim, "metadata.annotations"), COMPOSE_ANNOTATION_BIND) != NULL)
+    if (json_object_get(field_at(claim, "metadata.annotations"), MODEL_ANNOTATION_COMPOSE_BIND) !=
+        NULL)
         buf_printf(reason, "kept, like any bind mount; `shoal delete pvc %s` deletes its data",
                    project_name(claim));
     else if (!deletes_volumes)

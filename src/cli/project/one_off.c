@@ -11,6 +11,7 @@
 #include "model/pod/compose_network.h"
 #include "model/pod/compose_settings.h"
 #include "src/cli/objects/convert.h"
+#include "src/cli/project/binds/local_files.h"
 #include "src/cli/project/up.h"
 
 /* ---- The model */
@@ -151,7 +152,7 @@ static int create_needs(struct up *up, struct up_service *target, struct error *
                : up_apply_supporting(up, objects, error);
 }
 
-static json_t *prepare(struct up *up, struct error *error)
+static json_t *prepare(struct up *up, json_t **ret_mounts, struct error *error)
 {
     struct up_service *target = NULL;
     if (up_select(up, 1, error) < 0 ||
@@ -164,10 +165,11 @@ static json_t *prepare(struct up *up, struct error *error)
     drop_needless(up, target);
     if (start_dependencies(up, target, error) < 0 || create_needs(up, target, error) < 0)
         return NULL;
+    *ret_mounts = local_files_writable(target->compose);
     return pod_of(up, target->compose);
 }
 
-json_t *one_off_prepare(struct cli *cli, const struct cli_arguments *arguments)
+json_t *one_off_prepare(struct cli *cli, const struct cli_arguments *arguments, json_t **ret_mounts)
 {
     struct error error = ERROR_INIT;
     struct up up = {.arguments = arguments, .reverts = true, .waits = true};
@@ -179,7 +181,7 @@ json_t *one_off_prepare(struct cli *cli, const struct cli_arguments *arguments)
     up.project.compose = load_with_service(cli, arguments);
     if (up.project.compose != NULL && override_model(&up, &error) == 0 &&
         compose_project_convert(up.project.compose) == 0)
-        pod = prepare(&up, &error);
+        pod = prepare(&up, ret_mounts, &error);
     if (pod == NULL && error.code != ERROR_NONE)
         cli_fail(cli, &error);
     cli->io.out = out;

@@ -8,7 +8,9 @@
 
 /* Starts the dependencies of the service that the first operand names, and creates what its pod
  * needs. Returns a new manifest for a pod that runs the other operands, or NULL after printing the
- * error. Prints nothing to stdout. */
-json_t *one_off_prepare(struct cli *cli, const struct cli_arguments *arguments);
+ * error. Prints nothing to stdout.
+ * `ret_mounts` then gets the service's local_files_writable(). */
+json_t *one_off_prepare(struct cli *cli, const struct cli_arguments *arguments,
+                        json_t **ret_mounts);
 
 #endif

@@ -2,8 +2,10 @@
  * name, as the commands of Docker do. */
 #include "base/json_foreach.h"
 #include "model/encoding/json_field.h"
+#include "src/cli/project/binds/local_files.h"
 #include "src/cli/project/context.h"
 #include "src/cli/project/stopping.h"
+#include "src/cli/project/up.h"
 #include "src/cli/workloads/rollout.h"
 
 #define OPTION_TIMEOUT                                                                             \
@@ -45,18 +47,37 @@ static int stop_all(const struct project *project, const struct cli_arguments *a
 
 /* ---- Starting */
 
+/* As in Docker, a container that has exited starts again. */
+static bool gets_new_pods(const json_t *object, bool restarts)
+{
+    return restarts || stopping_is_stopped(object) || stopping_has_exits(object);
+}
+
 /* Returns 1, or 0 if the object runs to completion and cannot be started. */
-static int start_one(const struct project *project, const json_t *object, bool restarts,
+static int start_one(const struct project *project, const json_t *object, bool replaces_pods,
                      struct error *error)
 {
     if (stopping_is_stopped(object))
         return stopping_undo(project, object, error) < 0 ? -1 : 1;
     if (!project_kind(object)->has_rollouts)
         return 0;
-    /* As in Docker, a container that has exited starts again. */
-    if (!restarts && !stopping_has_exits(object))
-        return 1;
-    return stopping_restart(project, object, error) < 0 ? -1 : 1;
+    return replaces_pods && stopping_restart(project, object, error) < 0 ? -1 : 1;
+}
+
+/* As in Docker, a container that starts sees the present files of its bind mounts. */
+static int send_files(const struct project *project, const struct cli_arguments *arguments,
+                      const json_t *objects, bool restarts, json_t *changed, struct error *error)
+{
+    const char *paths[ARGUMENTS_GIVEN_MAX];
+    struct compose_strings overwrites = {paths, 0};
+    json_auto_t *starting = json_array();
+    for (; restarts && overwrites.count < cli_values_count(arguments, "overwrite");
+         overwrites.count++)
+        paths[overwrites.count] = cli_value_at(arguments, "overwrite", overwrites.count);
+    JSON_ARRAY_FOREACH (object, objects)
+        if (gets_new_pods(object, restarts))
+            json_array_append(starting, object);
+    return local_files_send(project, arguments, starting, overwrites, changed, error);
 }
 
 static int fail_finished(const json_t *object, struct error *error)
@@ -76,9 +97,13 @@ static int fail_finished(const json_t *object, struct error *error)
 static int start_or_restart(const struct project *project, const struct cli_arguments *arguments,
                             const json_t *objects, bool restarts, struct error *error)
 {
-    json_auto_t *started = json_array();
+    json_auto_t *started = json_array(), *changed = json_array();
+    if (send_files(project, arguments, objects, restarts, changed, error) < 0)
+        return -1;
     JSON_ARRAY_FOREACH (object, objects) {
-        const int result = start_one(project, object, restarts, error);
+        const bool replaces_pods =
+            gets_new_pods(object, restarts) && project_find(changed, object) == NULL;
+        const int result = start_one(project, object, replaces_pods, error);
         if (result == 0 && cli_operands_count(arguments) > 0)
             return fail_finished(object, error);
         if (result < 0 || (result > 0 && json_array_append(started, object) < 0))
@@ -93,6 +118,9 @@ static int start_or_restart(const struct project *project, const struct cli_argu
                                 true, error) < 0)
             return -1;
     }
+    JSON_ARRAY_FOREACH (object, started)
+        if (project_annotation(object, COMPOSE_ANNOTATION_LOCAL_PATHS)[0] != '\0')
+            up_warn_kept_files(project, object);
     return json_array_size(started) > 0 ? 0 : fail_finished(json_array_get(objects, 0), error);
 }
 
@@ -188,13 +216,30 @@ const struct cli_command command_start = {
     .remote = true,
     .run = run_start,
 };
+
+static const struct cli_option restart_options[] = {
+    CLI_OPTION_NAMESPACE,
+    {.name = "overwrite",
+     .value = "PATH",
+     .help = "Replace what the service has written at this local path with your version",
+     .repeatable = true},
+    OPTION_TIMEOUT,
+    CLI_OPTION_YES,
+    {.name = NULL},
+};
+
 const struct cli_command command_restart = {
     .name = "restart",
     .synopsis = "[SERVICE...] | NAME...",
     .summary = "Replace the pods of services or workloads",
-    .description = "Waits until the new pods are ready. Changes to your files need `shoal up`.",
-    .examples = "shoal restart web",
-    .options = options,
+    .description =
+        "Sends the files of the services' bind mounts, configs and secrets, and waits until the "
+        "new\n"
+        "pods are ready. Changes to the Compose file need `shoal up`. A file that a service has\n"
+        "written stays, unless --overwrite names it or its directory.",
+    .examples = "shoal restart web\n"
+                "shoal restart web --overwrite app/settings.json",
+    .options = restart_options,
     .operands = CLI_OPERANDS_OTHER,
     .remote = true,
     .run = run_restart_services,

@@ -167,9 +167,9 @@ int up_init(struct up *up, struct cli *cli)
 
 int up_prepare(struct up *up, struct error *error)
 {
-    bool has_failed = up_name_objects(up, error) < 0 || up_keep_claims(up, error) < 0 ||
-                      up_name_configs(up, error) < 0 || up_validate(up, error) < 0 ||
-                      up_check_external_volumes(up, error) < 0 ||
+    bool has_failed = up_name_objects(up, error) < 0 || up_keep_storage(up, error) < 0 ||
+                      up_check_local_files(up, error) < 0 || up_name_configs(up, error) < 0 ||
+                      up_validate(up, error) < 0 || up_check_external_volumes(up, error) < 0 ||
                       origin_check(&up->project, up->arguments, error) < 0 ||
                       up_pull(up, error) < 0 || up_build(up, error) < 0 ||
                       up_add_image_volumes(up, error) < 0 || up_upload(up, error) < 0 ||

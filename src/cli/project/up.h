@@ -146,6 +146,7 @@ bool up_is_declared(const struct up *up, const json_t *claim, const struct up_se
 /* Applies the objects that the selected services need, except workloads and `routes`. The
  * NetworkPolicies among the live `objects` keep their rules too, until up_apply_policies(). */
 int up_apply_supporting(struct up *up, const json_t *objects, struct error *error);
+int up_apply_quietly(const struct up *up, json_t *manifest, struct error *error);
 int up_apply_policies(struct up *up, struct error *error);
 int up_apply_routes(struct up *up, const struct up_service *service, struct error *error);
 /* Applies the service's workload. `restarts` replaces its pods even if nothing has changed. */
@@ -190,21 +191,27 @@ bool up_has_completed(const struct up_service *service);
 /* Prints why the service is not ready, with the end of a crashed container's log. */
 void up_explain(const struct up *up, const struct up_service *service);
 
+/* binds/up_binds.c: keeps each bind mount in its PVC or on its node. That may replace all
+ * manifests. */
+int up_keep_storage(struct up *up, struct error *error);
+/* Fails if a selected service mounts a local path that cannot be sent. */
+int up_check_local_files(const struct up *up, struct error *error);
+/* Uploads what the selected services mount, and puts the digests in their final manifests. A
+ * service keeps its copy of a path that is missing here. */
+int up_upload(struct up *up, struct error *error);
+
 /* up_volumes.c: fails if a path at which the `live` workload writes data would show other storage.
- * What a bind mount becomes depends on the local files, so it can change although the Compose file
- * has not. `live` may be NULL. */
+ * `live` may be NULL. */
 int up_check_storage(const json_t *live, const json_t *manifest, struct error *error);
 /* Fails if a restored revision mounts a PVC of another project that the project does not mount now.
  * `objects` is from project_list(). */
 int up_check_claim_owners(const struct up *up, const json_t *objects, struct error *error);
-/* Keeps each directory of the project in its PVC or hostPath. That may replace all manifests. */
-int up_keep_claims(struct up *up, struct error *error);
-/* Uploads what the selected services mount, and puts the digests in their final manifests. */
-int up_upload(struct up *up, struct error *error);
 /* Returns true if the workload can write to storage that outlives its pods. */
 bool up_writes_data(const json_t *workload);
 /* Raises the request of a PVC's `manifest` to that of the `live` one, which cannot shrink. */
 void up_keep_size(const struct up *up, const json_t *live, json_t *manifest);
+/* Prints the nodes' warnings about files that were not updated, for the pods of one workload. */
+void up_warn_kept_files(const struct project *project, const json_t *workload);
 /* Prints the nodes' warnings about VOLUMEs without a mount, and files that were not updated. */
 void up_warn_volumes(const struct up *up);
 

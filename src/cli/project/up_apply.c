@@ -213,6 +213,15 @@ int up_validate(struct up *up, struct error *error)
 
 /* ---- Applying */
 
+int up_apply_quietly(const struct up *up, json_t *manifest, struct error *error)
+{
+    struct applied applied;
+    if (apply(up, manifest, up->project.is_dry_run, &applied, error) < 0)
+        return prefix_title(manifest, error);
+    json_decref(applied.object);
+    return 0;
+}
+
 static int apply_and_print(struct up *up, json_t *manifest, struct error *error)
 {
     struct applied applied;

@@ -55,8 +55,7 @@ static json_t *record_key(const struct project *project)
     return json_sprintf(RECORD_PREFIX "%s", project->compose->label);
 }
 
-/* Gets a new map from paths to the first names of nodes, or NULL if the user sees no record. */
-static int read_record(const struct project *project, json_t **ret_nodes, struct error *error)
+int up_hosts_read_record(const struct project *project, json_t **ret_nodes, struct error *error)
 {
     struct error failure = ERROR_INIT;
     json_auto_t *key = record_key(project), *live = NULL;
@@ -130,7 +129,7 @@ static int find_places(const struct up *up, const json_t *group, json_t *places,
                        bool *ret_is_proven, struct error *error)
 {
     json_auto_t *record = NULL, *pods = NULL;
-    if (read_record(&up->project, &record, error) < 0 ||
+    if (up_hosts_read_record(&up->project, &record, error) < 0 ||
         project_list_pods(&up->project, &pods, error) < 0)
         return -1;
     JSON_OBJECT_FOREACH (path, node, record)
@@ -256,7 +255,7 @@ int up_hosts_pin(const struct up *up, const json_t *group, const char *node, str
 {
     json_auto_t *record = NULL, *nodes = json_object();
     const char *first = first_name(up, node)[0] != '\0' ? first_name(up, node) : node;
-    if (read_record(&up->project, &record, error) < 0)
+    if (up_hosts_read_record(&up->project, &record, error) < 0)
         return -1;
     /* A path that overlaps one of the group's is on its node too, even if nothing mounts it now. */
     JSON_OBJECT_FOREACH (path, earlier, record)

@@ -31,4 +31,8 @@ int up_hosts_pin(const struct up *up, const json_t *group, const char *node, str
  * any. That may be this project under an earlier name. */
 void up_hosts_find_shared(const struct up *up, const json_t *group, struct buf *node);
 
+/* Gets a new map from the paths that the project has used to the first names of their nodes, or
+ * NULL if the user sees no record. */
+int up_hosts_read_record(const struct project *project, json_t **ret_nodes, struct error *error);
+
 #endif

@@ -10,15 +10,9 @@
 #include "model/pod/compose_settings.h"
 #include "model/pod/identity.h"
 #include "model/units/quantity.h"
-#include "src/cli/images/upload.h"
 #include "src/cli/output/output.h"
+#include "src/cli/project/binds/mounts.h"
 #include "src/cli/project/up.h"
-
-static const json_t *mounts_of(const json_t *workload)
-{
-    return field_at(json_array_get(field_at(compose_pod_template(workload), "spec.containers"), 0),
-                    "volumeMounts");
-}
 
 /* Appends where a mount keeps its data. Appends nothing if that does not outlive the pod. */
 static void describe_storage(const json_t *workload, const json_t *mount, struct buf *text)
@@ -39,9 +33,9 @@ static void describe_storage(const json_t *workload, const json_t *mount, struct
  * An image's VOLUME gets no volume of its own inside of such a mount. */
 static const json_t *find_successor(const json_t *manifest, const char *target)
 {
-    const json_t *found = field_find(mounts_of(manifest), "mountPath", target);
+    const json_t *found = field_find(mounts_list(manifest), "mountPath", target);
     size_t found_length = found != NULL ? SIZE_MAX : 0;
-    JSON_ARRAY_FOREACH (mount, mounts_of(manifest)) {
+    JSON_ARRAY_FOREACH (mount, mounts_list(manifest)) {
         const char *outer = field_text(mount, "mountPath");
         buf_auto_t storage = BUF_INIT;
         describe_storage(manifest, mount, &storage);
@@ -82,7 +76,7 @@ static int check_mount(const json_t *live, const json_t *old_mount, const json_t
 
 int up_check_storage(const json_t *live, const json_t *manifest, struct error *error)
 {
-    const json_t *mounts = mounts_of(live);
+    const json_t *mounts = mounts_list(live);
     JSON_ARRAY_FOREACH (mount, mounts)
         if (check_mount(live, mount, manifest, error) < 0)
             return -1;
@@ -125,64 +119,9 @@ int up_check_claim_owners(const struct up *up, const json_t *objects, struct err
     return 0;
 }
 
-int up_keep_claims(struct up *up, struct error *error)
-{
-    json_auto_t *claims = json_array(), *names = json_object(), *objects = NULL;
-    if (!compose_project_has_bind_claims(up->project.compose) &&
-        json_object_size(up->project.compose->uploads) == 0)
-        return 0;
-    if (project_list_kind(&up->project, &model_kind_persistentvolumeclaim, claims, error) < 0 ||
-        project_list(&up->project, &objects, error) < 0)
-        return -1;
-    JSON_ARRAY_FOREACH (object, objects)
-        JSON_ARRAY_FOREACH (volume, field_at(compose_pod_spec(object), "volumes"))
-            if (field_text(volume, "hostPath.path")[0] == '/' && up_needs_administrator(object))
-                json_object_set_new(names, field_text(volume, "hostPath.path"), json_true());
-    JSON_ARRAY_FOREACH (claim, claims)
-        if (project_annotation(claim, COMPOSE_ANNOTATION_BIND)[0] != '\0')
-            json_object_set_new(names, compose_base_name(claim), json_true());
-    return compose_project_keep_claims(up->project.compose, names) == 0
-               ? 0
-               : error_set(error, ERROR_INVALID,
-                           "nothing was changed: the directories cannot keep their volumes");
-}
-
-static int upload_for_services(struct up *up, const struct upload_request *request,
-                               struct error *error)
-{
-    const struct project *project = &up->project;
-    const struct images_scope scope = {project->cli, project->client, project->namespace_name};
-    buf_auto_t reference = BUF_INIT;
-    for (size_t i = 0; i < up->services_count; i++) {
-        const struct up_service *service = &up->services[i];
-        JSON_ARRAY_FOREACH (volume,
-                            field_at(compose_pod_spec(service->compose->workload), "volumes")) {
-            if (service->stage == UP_SKIPPED ||
-                !string_equal(field_text(volume, "image.reference"), request->name))
-                continue;
-            if (reference.size_bytes == 0 && images_upload(&scope, request, &reference, error) < 0)
-                return -1;
-            json_object_set_new(field_at(volume, "image"), "reference",
-                                json_string(buf_text(&reference)));
-        }
-    }
-    return 0;
-}
-
-int up_upload(struct up *up, struct error *error)
-{
-    JSON_OBJECT_FOREACH (name, path, up->project.compose->uploads) {
-        const struct upload_request request = {
-            .path = json_text(path), .name = name, .is_dry_run = up->project.is_dry_run};
-        if (upload_for_services(up, &request, error) < 0)
-            return -1;
-    }
-    return 0;
-}
-
 bool up_writes_data(const json_t *workload)
 {
-    const json_t *mounts = mounts_of(workload);
+    const json_t *mounts = mounts_list(workload);
     buf_auto_t storage = BUF_INIT;
     JSON_ARRAY_FOREACH (mount, mounts)
         if (!field_true(mount, "readOnly"))
@@ -212,35 +151,52 @@ void up_keep_size(const struct up *up, const json_t *live, json_t *manifest)
                         json_string(size));
 }
 
-static void warn_service(const struct up *up, const struct up_service *service, const json_t *pods,
-                         const json_t *events)
+static void warn_service(const struct project *project, const char *name, const json_t *workload,
+                         const json_t *pods, const json_t *events)
 {
     JSON_ARRAY_FOREACH (event, events) {
         const json_t *pod =
             field_find(pods, "metadata.uid", field_text(event, "involvedObject.uid"));
-        if (pod == NULL || !model_pod_belongs_to(pod, field_text(service->live, "metadata.uid")))
+        if (pod == NULL || !model_pod_belongs_to(pod, field_text(workload, "metadata.uid")))
             continue;
         buf_auto_t text = BUF_INIT;
-        buf_printf(&text, "service %s: %s", service->compose->name, field_text(event, "message"));
-        output_warning(up->project.cli, buf_text(&text));
+        buf_printf(&text, "service %s: %s", name, field_text(event, "message"));
+        output_warning(project->cli, buf_text(&text));
         return;
     }
 }
 
-static void warn_of_events(const struct up *up, const char *query)
+/* Returns false if there are no such events, or if they cannot be read. */
+static bool list_pod_events(const struct project *project, const char *reason, json_t **ret_events,
+                            json_t **ret_pods)
 {
-    const struct project *project = &up->project;
-    struct error ignored = ERROR_INIT;
+    buf_auto_t query = BUF_INIT;
+    buf_printf(&query, "fieldSelector=reason%%3D%s&", reason);
+    return resource_select(project->client, model_kind_info(MODEL_KIND_EVENT),
+                           project->namespace_name, buf_text(&query), ret_events,
+                           &ERROR_INIT) == 0 &&
+           json_array_size(*ret_events) > 0 &&
+           project_list_pods(project, ret_pods, &ERROR_INIT) == 0;
+}
+
+void up_warn_kept_files(const struct project *project, const json_t *workload)
+{
     json_auto_t *events = NULL, *pods = NULL;
-    if (resource_select(project->client, model_kind_info(MODEL_KIND_EVENT), project->namespace_name,
-                        query, &events, &ignored) == 0 &&
-        json_array_size(events) > 0 && project_list_pods(project, &pods, &ignored) == 0)
+    if (list_pod_events(project, KEPT_FILES_REASON, &events, &pods))
+        warn_service(project, project_name(workload), workload, pods, events);
+}
+
+static void warn_of_events(const struct up *up, const char *reason)
+{
+    json_auto_t *events = NULL, *pods = NULL;
+    if (list_pod_events(&up->project, reason, &events, &pods))
         for (size_t i = 0; i < up->services_count; i++)
-            warn_service(up, &up->services[i], pods, events);
+            warn_service(&up->project, up->services[i].compose->name, up->services[i].live, pods,
+                         events);
 }
 
 void up_warn_volumes(const struct up *up)
 {
-    warn_of_events(up, "fieldSelector=reason%3D" MODEL_UNMOUNTED_VOLUME_REASON "&");
-    warn_of_events(up, "fieldSelector=reason%3D" KEPT_FILES_REASON "&");
+    warn_of_events(up, MODEL_UNMOUNTED_VOLUME_REASON);
+    warn_of_events(up, KEPT_FILES_REASON);
 }

@@ -94,7 +94,7 @@ static const char *why_local_stays(const struct results *results, const char *pa
     if (field_true(known, "setsVariables"))
         return "it sets the variables of the run";
     if (local->state == LOCAL_MISSING)
-        return field_true(known, "sent") ? "it was deleted here" : NULL;
+        return field_true(known, "sent") && !results->restores ? "it was deleted here" : NULL;
     if (!string_equal(local->checksum, field_text(known, "checksum")) &&
         string_equal(local->checksum,
                      field_text(json_object_get(results->lower_ranks, path), "checksum")))
@@ -213,7 +213,8 @@ void results_plan(struct results *results, const json_t *listing)
 struct receiver {
     struct results *results;
     struct partial partial;
-    json_t *links; /* Maps the paths of the links in the stream to their targets. */
+    json_t *links;   /* Maps the paths of the links in the stream to their targets. */
+    struct buf path; /* The local one of the current member. */
 };
 
 /* Rejects the result if it cannot be stored. Results are not executable, whatever the pod says. */
@@ -232,11 +233,24 @@ static void create_partial(struct receiver *receiver, const char *path, const ch
         reject_result(results, path, reason);
 }
 
-static int begin_result(void *user, const struct tar_member *member, int *ret_fd,
-                        struct error *error)
+/* Returns the member with its local path, which is "" if it has none. */
+static struct tar_member localize_member(struct receiver *receiver, const struct tar_member *member)
+{
+    const char *remote = string_or_empty(receiver->results->remote);
+    struct tar_member local = *member;
+    buf_clear(&receiver->path);
+    if (string_has_prefix(member->path, remote))
+        buf_printf(&receiver->path, "%s%s", string_or_empty(receiver->results->local),
+                   member->path + strlen(remote));
+    local.path = buf_text(&receiver->path);
+    return local;
+}
+
+static int begin_result(void *user, const struct tar_member *sent, int *ret_fd, struct error *error)
 {
     struct receiver *receiver = user;
     struct results *results = receiver->results;
+    const struct tar_member local = localize_member(receiver, sent), *member = &local;
     const json_t *listed = json_object_get(results->sizes, member->path);
     if (listed == NULL || !destination_path_is_plain(member->path))
         return error_set(error, ERROR_CORRUPT, "the node sent a file that was not requested");
@@ -302,10 +316,11 @@ static int commit_partial(struct receiver *receiver, const struct tar_member *me
     return 0;
 }
 
-static int end_result(void *user, const struct tar_member *member, struct error *error)
+static int end_result(void *user, const struct tar_member *sent, struct error *error)
 {
     struct receiver *receiver = user;
     struct results *results = receiver->results;
+    const struct tar_member local = localize_member(receiver, sent), *member = &local;
     const bool is_wanted =
         receiver->partial.fd >= 0 &&
         destination_admits_contents(results->destination, member->path, receiver->partial.fd);
@@ -341,6 +356,7 @@ int results_receive(struct results *results, int in_fd, struct error *error)
     partial_discard(&receiver.partial);
     if (result == 0)
         result = place_links(&receiver, error);
+    buf_fini(&receiver.path);
     results->is_incomplete |= result < 0;
     return result;
 }

@@ -18,6 +18,9 @@ struct results {
     json_t *record;
     uint64_t spare_bytes;      /* The space that further files may use. */
     const json_t *lower_ranks; /* The part of their records that was received. May be NULL. */
+    /* A path in the volume starts with `remote` where the local one has `local`. NULL means "". */
+    const char *remote, *local;
+    bool restores; /* A file that was deleted here comes back if it has changed there. */
 
     json_t *wanted;   /* Maps each path to request to a checksum that makes it needless, or "". */
     json_t *sizes;    /* The listed sizes of those that have not arrived. */
@@ -38,8 +41,9 @@ int results_record_sent(json_t *record, int dir_fd, const char *path, bool is_en
 /* Returns true if a listing has a file or a link, or may have left one out. */
 bool results_are_listed(const json_t *listing);
 
-/* Call these in order. The first four members must be set, and the others zero. `listing` is the
- * recursive list of the workspace (volume/files.h). Small files are preferred. */
+/* Call these in order. The members before `wanted` must be set, and the others zero. `listing` is
+ * the recursive list of the workspace (volume/files.h), with local paths. Small files are
+ * preferred. */
 void results_plan(struct results *results, const json_t *listing);
 /* Reads the response to a request for some of `wanted`. Blocks. After a failure, the files that
  * arrived completely remain, and the others are as before. */

@@ -14,6 +14,7 @@
 #include "src/cli/pods/forwarder.h"
 #include "src/cli/project/context.h"
 #include "src/cli/project/one_off.h"
+#include "src/cli/run/bind_results.h"
 #include "src/cli/run/run_internal.h"
 #include "src/cli/run/workspace.h"
 
@@ -216,7 +217,7 @@ static int choose_name(struct run *run, struct error *error)
 /* ---- Running */
 
 /* The steps of `shoal up` read options that this command leaves at their defaults. */
-static json_t *prepare_service(const struct run *run)
+static json_t *prepare_service(struct run *run)
 {
     static const struct cli_option defaults[] = {{.name = "no-build"},
                                                  {.name = "quiet-build"},
@@ -225,7 +226,7 @@ static json_t *prepare_service(const struct run *run)
                                                  {.name = NULL}};
     struct cli_arguments arguments = *run->arguments;
     arguments_register(&arguments, defaults);
-    return one_off_prepare(run->cli, &arguments);
+    return one_off_prepare(run->cli, &arguments, &run->binds);
 }
 
 static int leave_running(const struct run *run)
@@ -242,13 +243,36 @@ static int leave_running(const struct run *run)
     return CLI_OK;
 }
 
+static struct bind_results binds_of(const struct run *run)
+{
+    return (struct bind_results){
+        run->cli,  run->arguments, run->client, run->namespace_name, cli_operand(run->arguments, 0),
+        run->binds};
+}
+
+static int note_bound_files(struct run *run, struct error *error)
+{
+    if (json_array_size(run->binds) == 0 || cli_flag(run->arguments, "detach", false))
+        return 0;
+    if (cli_connect(run->cli, run->arguments, &run->client, error) < 0)
+        return -1;
+    const struct bind_results binds = binds_of(run);
+    return bind_results_begin(&binds, error);
+}
+
+static int follow_service(const struct run *run)
+{
+    const struct bind_results binds = binds_of(run);
+    return bind_results_end(&binds, run_follow_pod(run, cli_flag(run->arguments, "rm", true)));
+}
+
 static int submit(struct run *run)
 {
     struct error error = ERROR_INIT;
     json_auto_t *manifest = run->is_service ? json_incref(run->pod) : run_job_of(run);
     if (cli_flag(run->arguments, "dry-run", false))
         return run_print(run, manifest, &error) < 0 ? cli_fail(run->cli, &error) : CLI_OK;
-    if (run_create(run, manifest, &run->job, &error) < 0) {
+    if (note_bound_files(run, &error) < 0 || run_create(run, manifest, &run->job, &error) < 0) {
         cli_fail(run->cli, &error);
         return RUN_CODE_NOT_RUN;
     }
@@ -256,8 +280,7 @@ static int submit(struct run *run)
                                            buf_text(&run->directory), run->arguments, run->sent});
     if (cli_flag(run->arguments, "detach", false))
         return leave_running(run);
-    return run->is_service ? run_follow_pod(run, cli_flag(run->arguments, "rm", true))
-                           : run_follow_job(run);
+    return run->is_service ? follow_service(run) : run_follow_job(run);
 }
 
 static int prepare_and_submit(struct run *run)
@@ -294,7 +317,8 @@ static int run_command(struct cli *cli, const struct cli_arguments *arguments)
                       .uploads = json_array(),
                       .sent = json_object()};
     const int code = prepare_and_submit(&run);
-    json_t *const owned[] = {run.pod, run.secrets, run.named, run.uploads, run.sent, run.job};
+    json_t *const owned[] = {run.pod,  run.secrets, run.named, run.uploads,
+                             run.sent, run.binds,   run.job};
     for (size_t i = 0; i < ARRAY_LENGTH(owned); i++)
         json_decref(owned[i]);
     forwarder_free(run.forwarder);
@@ -318,7 +342,8 @@ const struct cli_command command_run = {
         "detached run, `shoal cp job/NAME: .` fetches them. Results are not executable, and most\n"
         "hidden files, Git files, Compose files and Dockerfiles come back only if you name them.\n"
         "With --service, works like `docker compose run --rm`: starts the service's dependencies,\n"
-        "and gives the pod its image, variables and volumes, but not its ports.",
+        "and gives the pod its image, variables and volumes, but not its ports. What it writes to\n"
+        "the project's bind mounts comes back in the same way.",
     .examples =
         "shoal run --rm -it busybox sh   # an interactive shell\n"
         "shoal run --image python:3.12 -- python train.py\n"

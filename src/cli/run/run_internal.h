@@ -36,6 +36,7 @@ struct run {
     bool has_workspace;
     struct buf directory; /* Where the results go. */
     json_t *sent;         /* The record of that directory (results.h). */
+    json_t *binds;        /* The mounts to which a service writes (project/binds/local_files.h). */
     json_t *job;          /* As it was created. */
 };
 

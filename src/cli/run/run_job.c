@@ -15,6 +15,7 @@
 #include "src/cli/pods/log_merge.h"
 #include "src/cli/pods/own_pod.h"
 #include "src/cli/project/stopping.h"
+#include "src/cli/run/fetch.h"
 #include "src/cli/run/run_internal.h"
 #include "src/cli/run/workspace.h"
 
@@ -26,7 +27,6 @@
 #define RESULT_MS     4000  /* From the end of the logs to the Job's condition. */
 #define STOP_MS       30000 /* Three times the pods' grace period. */
 /* More would keep the user waiting, and could fill the disk of a laptop unasked. */
-#define RESULTS_BYTES_MAX ((uint64_t)256 << 20)
 
 struct following {
     const struct run *run;
@@ -281,7 +281,7 @@ void run_print_commands(const struct run *run)
 static int fetch_results(const struct following *job, const struct workspace *workspace,
                          enum workspace_state *ret_state, struct error *error)
 {
-    if (workspace_fetch(workspace, RESULTS_BYTES_MAX, ret_state, error) == 0)
+    if (workspace_fetch(workspace, FETCH_AUTOMATIC_BYTES_MAX, ret_state, error) == 0)
         return 0;
     if (job->has_started ||
         (error->code != ERROR_NOT_FOUND && strstr(error->message, MODEL_VOLUME_NEEDS_POD) == NULL))

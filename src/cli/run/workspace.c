@@ -2,30 +2,19 @@
 #include "src/cli/run/workspace.h"
 
 #include <errno.h>
-#include <inttypes.h>
-#include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
-#include "base/hash.h"
 #include "base/json/dump.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
-#include "base/minmax.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/object/workspace.h"
-#include "model/units/display.h"
-#include "os/space.h"
 #include "src/cli/client/resource.h"
-#include "src/cli/output/output.h"
-#include "src/cli/run/results.h"
-#include "src/cli/volumes/volume_read.h"
+#include "src/cli/run/fetch.h"
 
-#define RANKS_MAX       64
-#define BATCH_BYTES_MAX ((size_t)64 << 10) /* Of the names in one request. */
-#define PATHS_SHOWN_MAX 10
+#define RANKS_MAX 64
 
 /* ---- The Job */
 
@@ -52,150 +41,41 @@ static json_t *claims_of(const json_t *job)
     return names;
 }
 
-/* ---- Records. They are on this computer, because a pod could forge one in its workspace. */
-
-/* A record is valid for one rank of one Job, and for one directory. */
-static bool record_path(const struct workspace *workspace, const char *pvc, struct buf *path)
+static struct fetch fetch_of(const struct workspace *workspace, const json_t *pvc)
 {
-    MEM_AUTO char *real = realpath(workspace->directory, NULL);
-    buf_auto_t key = BUF_INIT;
-    char name[32];
-    if (real == NULL)
-        return false;
-    buf_printf(&key, "%s %s %s", field_text(workspace->job, "metadata.uid"), pvc, real);
-    TEXT_FORMAT(name, "%016" PRIx64 ".json", hash64(key.data, key.size_bytes, 0));
-    return local_records_path(workspace->cli->io.environment, name, path);
-}
-
-static int save_record(const struct workspace *workspace, const char *pvc, const json_t *record)
-{
-    buf_auto_t path = BUF_INIT;
-    if (json_object_size(record) == 0)
-        return 0;
-    if (!record_path(workspace, pvc, &path))
-        return -1;
-    local_records_prune(workspace->cli->io.environment,
-                        (int64_t)(workspace->cli->io.now_wall_ms() / 1000));
-    MEM_AUTO char *text = json_dump_text(record, JSON_COMPACT);
-    return local_records_write(buf_text(&path), text);
-}
-
-/* Returns a new record, which may be empty. */
-static json_t *load_record(const struct workspace *workspace, const char *pvc)
-{
-    buf_auto_t path = BUF_INIT;
-    json_auto_t *stored =
-        record_path(workspace, pvc, &path) ? json_load_file(buf_text(&path), 0, NULL) : NULL;
-    if (json_is_object(stored))
-        return json_incref(stored);
-    return workspace->sent != NULL ? json_copy(workspace->sent) : json_object();
+    return (struct fetch){.cli = workspace->cli,
+                          .source = {workspace->client,
+                                     field_text(workspace->job, "metadata.namespace"),
+                                     json_text(pvc)},
+                          .owner_uid = field_text(workspace->job, "metadata.uid"),
+                          .directory = workspace->directory};
 }
 
 void workspace_remember(const struct workspace *workspace)
 {
     json_auto_t *claims = claims_of(workspace->job);
-    JSON_ARRAY_FOREACH (claim, claims)
-        if (save_record(workspace, json_text(claim), workspace->sent) < 0) {
+    JSON_ARRAY_FOREACH (claim, claims) {
+        const struct fetch fetch = fetch_of(workspace, claim);
+        if (fetch_save_record(&fetch, workspace->sent) < 0) {
             fprintf(workspace->cli->io.err,
                     "Warning: cannot record what was sent in ~/.local/state (%s), so a later "
                     "`shoal cp` will replace no file\n",
                     strerror(errno));
             return;
         }
+    }
 }
 
 /* ---- Fetching */
 
-static int consume_results(void *user, int in_fd, struct error *error)
+static int fetch_rank(const struct fetch *fetch, struct results *results, struct error *error)
 {
-    return results_receive(user, in_fd, error);
-}
-
-static int request_wanted(const struct workspace *workspace, const struct volume_source *source,
-                          struct results *results, struct error *error)
-{
-    json_auto_t *batch = json_object();
-    size_t batch_bytes = 0, left = json_object_size(results->wanted);
-    JSON_OBJECT_FOREACH (path, unless, results->wanted) {
-        json_object_set(batch, path, unless);
-        batch_bytes += strlen(path) + strlen(json_text(unless));
-        if (--left > 0 && batch_bytes < BATCH_BYTES_MAX)
-            continue;
-        output_progress(workspace->cli, "%s: fetching results", source->pvc);
-        const int result = volume_read_files(source, "", batch, consume_results, results, error);
-        output_progress_end(workspace->cli);
-        if (result < 0)
-            return -1;
-        json_object_clear(batch);
-        batch_bytes = 0;
-    }
-    return 0;
-}
-
-static void print_received(FILE *err, const struct results *results)
-{
-    char size[MODEL_AMOUNT_TEXT_BYTES_MAX];
-    buf_auto_t text = BUF_INIT;
-    const size_t count = json_array_size(results->received);
-    for (size_t i = 0; i < count && i < PATHS_SHOWN_MAX; i++) {
-        buf_append_text(&text, i > 0 ? ", " : "");
-        output_plain(&text, json_text(json_array_get(results->received, i)));
-    }
-    if (count > PATHS_SHOWN_MAX)
-        buf_printf(&text, " and %zu more", count - PATHS_SHOWN_MAX);
-    if (count > 0)
-        fprintf(err, "Received %s (%sB)\n", buf_text(&text),
-                model_amount_bytes(results->received_bytes, size));
-}
-
-static void print_left(FILE *err, const struct volume_source *source, const struct results *results)
-{
-    char size[MODEL_AMOUNT_TEXT_BYTES_MAX];
-    size_t count = 0;
-    JSON_OBJECT_FOREACH (path, reason, results->rejected) {
-        buf_auto_t name = BUF_INIT;
-        output_plain(&name, path);
-        if (++count <= PATHS_SHOWN_MAX)
-            fprintf(err, "Not received: %s: %s\n", buf_text(&name), json_text(reason));
-    }
-    if (count > PATHS_SHOWN_MAX)
-        fprintf(err, "Not received: %zu more files\n", count - PATHS_SHOWN_MAX);
-    if (count > 0)
-        fprintf(err, "To get them elsewhere, run: shoal cp -n %s pvc/%s:/ ../%s\n",
-                source->namespace_name, source->pvc, source->pvc);
-    if (results->deferred_count > 0)
-        fprintf(err, "Not received because of their size: %zu file%s (%sB)\n",
-                results->deferred_count, results->deferred_count > 1 ? "s" : "",
-                model_amount_bytes(results->deferred_bytes, size));
-}
-
-static int fetch_rank(const struct workspace *workspace, const char *pvc, struct results *results,
-                      struct error *error)
-{
-    const struct volume_source source = {workspace->client,
-                                         field_text(workspace->job, "metadata.namespace"), pvc};
-    struct error refusal = ERROR_INIT;
     json_auto_t *listing = NULL;
-    if (volume_read_listing(&source, &listing, error) < 0)
+    if (volume_read_listing(&fetch->source, &listing, error) < 0)
         return -1;
-    if (results_are_listed(listing) &&
-        workspace_check_directory(workspace->cli, workspace->directory, &refusal) < 0) {
-        fprintf(workspace->cli->io.err, "Not received: %s\n", refusal.message);
-        results->is_incomplete = true;
-        return 0;
-    }
-    results_plan(results, listing);
-    const int result = request_wanted(workspace, &source, results, error);
-    if (results->has_any)
-        (void)save_record(workspace, pvc, results->record);
-    print_received(workspace->cli->io.err, results);
-    print_left(workspace->cli->io.err, &source, results);
-    if (field_true(listing, "incomplete"))
-        fprintf(workspace->cli->io.err,
-                "Not all files could be listed. To copy everything, run: shoal cp -n %s pvc/%s:/ "
-                "../%s\n",
-                source.namespace_name, pvc, pvc);
-    return result;
+    return results_are_listed(listing) && !fetch_may_receive(fetch, results)
+               ? 0
+               : fetch_listed(fetch, listing, results, error);
 }
 
 static int fetch_ranks(const struct workspace *workspace, struct destination *destination,
@@ -205,12 +85,15 @@ static int fetch_ranks(const struct workspace *workspace, struct destination *de
     json_auto_t *claims = claims_of(workspace->job), *lower_ranks = json_object();
     bool has_any = false, is_complete = true;
     JSON_ARRAY_FOREACH (claim, claims) {
-        json_auto_t *record = load_record(workspace, json_text(claim));
+        const struct fetch fetch = fetch_of(workspace, claim);
+        json_auto_t *record = fetch_load_record(&fetch);
+        if (record == NULL)
+            record = workspace->sent != NULL ? json_copy(workspace->sent) : json_object();
         struct results results = {.destination = destination,
                                   .record = record,
                                   .spare_bytes = size_bytes_max,
                                   .lower_ranks = lower_ranks};
-        const int result = fetch_rank(workspace, json_text(claim), &results, error);
+        const int result = fetch_rank(&fetch, &results, error);
         JSON_OBJECT_FOREACH (path, version, record)
             if (!field_true(version, "sent"))
                 json_object_set(lower_ranks, path, version);
@@ -231,16 +114,11 @@ static int fetch_ranks(const struct workspace *workspace, struct destination *de
 int workspace_fetch(const struct workspace *workspace, uint64_t size_bytes_max,
                     enum workspace_state *ret_state, struct error *error)
 {
-    const struct destination_options options = {.environment = workspace->cli->io.environment,
-                                                .kubeconfig =
-                                                    cli_value(workspace->arguments, "kubeconfig")};
-    struct space disk;
     *ret_state = WORKSPACE_NEEDED;
-    struct destination *destination = destination_open(workspace->directory, &options, error);
+    struct destination *destination = fetch_open_destination(
+        workspace->cli, workspace->arguments, workspace->directory, &size_bytes_max, error);
     if (destination == NULL)
         return -1;
-    if (space_of_fd(destination_fd(destination), &disk) == 0 && disk.total_bytes > 0)
-        size_bytes_max = min_u64(size_bytes_max, space_available_bytes(&disk, SPACE_LAST));
     const int result = fetch_ranks(workspace, destination, size_bytes_max, ret_state, error);
     if (destination_print_omissions(destination, workspace->cli->io.err))
         fprintf(workspace->cli->io.err,
@@ -281,13 +159,13 @@ int workspace_delete(const struct workspace *workspace, struct error *error)
 {
     json_auto_t *claims = claims_of(workspace->job);
     JSON_ARRAY_FOREACH (claim, claims) {
-        buf_auto_t path = BUF_INIT, record = BUF_INIT;
+        const struct fetch fetch = fetch_of(workspace, claim);
+        buf_auto_t path = BUF_INIT;
         resource_path(&model_kind_persistentvolumeclaim,
                       field_text(workspace->job, "metadata.namespace"), json_text(claim), &path);
         if (client_delete(workspace->client, buf_text(&path), error) < 0)
             return -1;
-        if (record_path(workspace, json_text(claim), &record))
-            (void)unlink(buf_text(&record));
+        fetch_delete_record(&fetch);
     }
     return 0;
 }

@@ -217,10 +217,13 @@ static void read_mount_rule(const struct rules_reader *reader, const json_t *ent
     bool is_writable = false;
     const json_t *volume = volume_at(reader, target, &is_writable);
     const bool is_claim = field_at(volume, "persistentVolumeClaim") != NULL;
-    const bool sends = is_claim && is_writable;
+    /* Nothing can take the place of a file while it is a mount point. */
+    const bool is_file = field_true(
+        json_object_get(reader->service->local_mounts, field_text(entry, "target")), "isFile");
+    const bool sends = is_claim && is_writable && !is_file;
     buf_auto_t ignored = BUF_INIT;
     if (volume == NULL || sends != wants_writable ||
-        (is_claim && !sends && is_sent_by_other_mount(reader->rules, source)))
+        (is_claim && !sends && !is_file && is_sent_by_other_mount(reader->rules, source)))
         return;
     if (field_at(volume, "hostPath") != NULL) {
         if (path_below(source, reader->up->project.compose->directory) != NULL)

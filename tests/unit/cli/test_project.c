@@ -167,6 +167,7 @@ START_TEST(up_keeps_a_directory_in_its_volume)
         NOTHING,
         NOTHING,
         NOTHING,
+        {.status = 404}, /* The namespace, for the record of host paths. */
         {.request = "GET " CORE "persistentvolumeclaims/shop-dir-state-db", .status = 403},
     };
     struct fake_run run =

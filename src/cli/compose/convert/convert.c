@@ -215,7 +215,7 @@ void convert_project(struct compose_project *project, const json_t *image_volume
                                     .image_volumes = image_volumes};
     project->uploads = source_keep(source, json_object());
     naming_index(&conversion);
-    conversion.binds = binds_index(&conversion);
+    binds_index(&conversion);
     if (json_object_size(services) == 0)
         source_error(source, MODEL_PATH_ROOT, "the project has no active services");
     convert_fields(source, NULL, spec_project, project->model, MODEL_PATH_ROOT);
@@ -239,4 +239,5 @@ void convert_project(struct compose_project *project, const json_t *image_volume
     json_decref(conversion.origins);
     json_decref(conversion.mounts);
     json_decref(conversion.binds);
+    json_decref(conversion.bind_settings);
 }

@@ -23,6 +23,7 @@ struct conversion {
     json_t *origins;   /* Maps the kind and then the base name of each object to its origin. */
     json_t *mounts;    /* Maps service names to their mounts, for `volumes_from`. */
     json_t *binds;     /* Maps the source of each bind mount to whether a service writes to it. */
+    json_t *bind_settings;       /* Maps such sources to their `x-shoal.node`, if they have it. */
     const json_t *image_volumes; /* Maps service names to their images' VOLUMEs; may be NULL. */
 };
 
@@ -215,6 +216,8 @@ void volumes_declare(struct service *service, const char *wanted, const char *ty
 /* Mounts a volume of type `type`, such as "emptyDir". Takes ownership of `settings`. */
 void volumes_add(struct service *service, const char *name, const char *type, json_t *settings,
                  const struct mount *mount);
+/* Returns the new path that a global service has on each node in place of the PVC `name`. */
+json_t *volumes_node_directory(const struct conversion *conversion, const char *name);
 /* Mounts storage that outlives the pod. Uses the name, origin and annotations of `claim`. Without
  * an origin, the PVC must exist already. `size` is the value of `x-shoal.size`, or NULL. */
 void volumes_add_storage(struct service *service, struct manifest claim, json_t *size,
@@ -227,11 +230,15 @@ void volumes_add_from_image(struct service *service);
 
 /* Returns true for a path such as /proc, whose contents are not data of one node. */
 bool binds_is_on_every_host(const char *path);
-/* Returns a new value for `conversion.binds`. */
-json_t *binds_index(const struct conversion *conversion);
+/* Sets `binds` and `bind_settings`. */
+void binds_index(struct conversion *conversion);
+/* Adds an entry to the service's `local_mounts`, and returns it. */
+json_t *binds_add_local(struct service *service, const char *from, const char *target);
+/* Records the service's `local_mounts` on its workload. */
+void binds_annotate(struct service *service);
 /* Mounts the PVCs of the directories that are inside the service's other bind mounts. */
 void binds_mount_nested(struct service *service);
-/* Drops the notes that name the PVCs of directories, before those are chosen again. */
+/* Drops the notes about the storage of local paths, before that is chosen again. */
 void binds_forget_notes(struct compose_source *source);
 void binds_mount(struct service *service, const json_t *entry, struct mount mount,
                  const struct model_path *path);
@@ -240,27 +247,28 @@ void binds_mount(struct service *service, const json_t *entry, struct mount moun
 void binds_mount_host(struct service *service, const char *from, const char *type,
                       const struct mount *mount, const struct model_path *path);
 
-/* A file or directory, with its contents if they fit in a ConfigMap. */
+#define COPIES_UPLOAD_NOTE "`shoal up` uploads the paths that a Secret cannot hold as images"
+
+/* A file or directory, with its contents if a Secret can hold them. */
 struct files {
     json_t *items;      /* Objects with a relative `path`, `data` in base64, and a `mode`. */
-    const char *upload; /* Its path if they do not fit, or else NULL. */
+    const char *upload; /* Its path if no Secret can, or else NULL. */
     size_t size_bytes, entries_count;
+    size_t special_count; /* Sockets and the like, which are left out. */
     bool is_directory;
-    bool is_private; /* Some file belongs in a Secret. */
-    bool has_data;   /* Some file is probably modified by the service. */
+    bool is_private; /* The mode of some entry does not let everyone read it. */
 };
 
-/* Fails with ERROR_LIMIT if there is too much, or something other than files and directories. The
- * caller releases `ret_files->items`, even on failure. */
+/* Fails if there is too much, or if it cannot be read. The caller releases `ret_files->items`, even
+ * on failure. */
 int copies_read(const char *path, struct files *ret_files, struct error *error);
-/* Returns true, after a note, if a file or directory that is about to be copied is outside the
- * project. Its copy must be a Secret. */
-bool copies_note_foreign(const struct service *service, const char *from,
+/* Adds a note if a file or directory that is about to be copied is outside the project. */
+void copies_note_foreign(const struct service *service, const char *from,
                          const struct model_path *path);
 bool copies_are_empty(const struct files *files);
-/* Mounts the files read-only. */
+/* Mounts a copy of the files that does not outlive the pod. */
 void copies_mount(struct service *service, const struct files *files, const char *target,
-                  const struct model_path *path);
+                  bool read_only, const struct model_path *path);
 /* Makes the node copy the files into the PVC that is mounted at `target`. */
 void copies_deliver(struct service *service, const struct files *files, const char *target,
                     const struct model_path *path);

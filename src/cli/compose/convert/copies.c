@@ -1,5 +1,6 @@
-/* Copies small files into ConfigMaps and Secrets: bind mounts, `configs` and `secrets`. Larger
- * bind mounts become image volumes, which `shoal up` uploads. */
+/* Copies the files of bind mounts, `configs` and `secrets` to the cluster. A local file goes to a
+ * Secret, because nothing says who may read it. What a Secret cannot hold becomes an image, which
+ * `shoal up` uploads. */
 #include <dirent.h>
 #include <errno.h>
 #include <stdlib.h>
@@ -15,14 +16,13 @@
 #include "base/text.h"
 #include "model/pod/seed_volumes.h"
 #include "os/file.h"
+#include "os/service_files.h"
 #include "src/cli/compose/convert/convert.h"
 #include "src/cli/compose/load/load.h"
 
 #define COPIED_BYTES_MAX ((size_t)512 << 10) /* Half of the limit for an object. */
-#define ENTRIES_MAX      200                 /* Files and directories. It also bounds the depth. */
-#define MODE_PLAIN       0644
-#define MODE_EXECUTABLE  0755
-#define MODE_SHARED      0444 /* The default of configs and secrets. */
+#define ENTRIES_MAX      200                 /* Files and directories. */
+#define MODE_SHARED      0444                /* The default of configs and secrets. */
 
 json_t *copies_encode(struct bytes data)
 {
@@ -33,46 +33,6 @@ json_t *copies_encode(struct bytes data)
 
 /* ---- Reading */
 
-/* The files of a database are consistent only with each other, so two versions cannot be merged. */
-static bool looks_like_database(const char *name)
-{
-    static const char *const marks[] = {".db",        ".sqlite", ".sqlite3",   ".aof",
-                                        ".rdb",       ".mdb",    "PG_VERSION", "ibdata1",
-                                        "WiredTiger", "CURRENT", NULL};
-    const char *ending = strrchr(name, '.');
-    return string_in_list(ending != NULL ? ending : name, marks);
-}
-
-static bool looks_like_data(const char *name, const struct buf *content, bool is_alone)
-{
-    static const char *const endings[] = {".log", ".csv", ".dat", ".jsonl", NULL};
-    const char *ending = strrchr(name, '.');
-    bool is_opaque = content->size_bytes == 0 || strlen(buf_text(content)) < content->size_bytes;
-    return looks_like_database(name) ||
-           (is_alone && (is_opaque || (ending != NULL && string_in_list(ending, endings))));
-}
-
-static bool has_private_word(const char *text)
-{
-    static const char *const words[] = {"private key", "passw",   "secret", "token",
-                                        "credential",  "api_key", "apikey", NULL};
-    for (const char *const *word = words; *word != NULL; word++)
-        if (strcasestr(text, *word) != NULL)
-            return true;
-    return false;
-}
-
-/* Users with the role `view` can read a ConfigMap, so doubtful files count as private. */
-static bool looks_private(const char *path, const struct buf *content)
-{
-    static const char *const endings[] = {".key", ".p12", ".pfx", ".jks", NULL};
-    const char *name = strrchr(path, '/') + 1, *ending = strrchr(name, '.');
-    struct stat info;
-    return stat(path, &info) < 0 || !(info.st_mode & S_IROTH) || strstr(name, ".env") != NULL ||
-           (ending != NULL && string_in_list(ending, endings)) || has_private_word(name) ||
-           has_private_word(buf_text(content));
-}
-
 /* Returns true if `path` is in `directory` after symbolic links are resolved. */
 static bool really_is_within(const char *path, const char *directory)
 {
@@ -80,112 +40,104 @@ static bool really_is_within(const char *path, const char *directory)
     return real_path != NULL && real_directory != NULL && path_is_within(real_path, real_directory);
 }
 
-bool copies_note_foreign(const struct service *service, const char *from,
+void copies_note_foreign(const struct service *service, const char *from,
                          const struct model_path *path)
 {
-    if (really_is_within(from, service->conversion->project->directory))
-        return false;
     MEM_AUTO char *real_path = realpath(from, NULL);
-    source_note(
-        service->source, path,
-        "%s is outside the project, and is copied to a Secret, or to an image if it is large",
-        real_path != NULL ? real_path : from);
-    return true;
+    if (!really_is_within(from, service->conversion->project->directory))
+        source_note(
+            service->source, path,
+            "%s is outside the project, and is copied to a Secret, or to an image if it is large",
+            real_path != NULL ? real_path : from);
+}
+
+static bool is_small(const struct files *files)
+{
+    return files->entries_count <= ENTRIES_MAX && files->size_bytes <= COPIED_BYTES_MAX;
 }
 
 static int read_file(const char *path, const char *relative, const struct stat *info,
                      struct files *files, struct error *error)
 {
     buf_auto_t content = BUF_INIT;
-    const char *name = strrchr(path, '/') + 1;
     if (file_read(AT_FDCWD, path, O_NONBLOCK, COPIED_BYTES_MAX, &content, error) < 0)
         return -1;
-    bool is_executable = (info->st_mode & S_IXUSR) || string_has_prefix(buf_text(&content), "#!/");
-    files->size_bytes += content.size_bytes;
-    files->has_data = files->has_data || looks_like_data(name, &content, !files->is_directory);
-    files->is_private = files->is_private || looks_private(path, &content);
-    json_t *item = json_pack("{s:s, s:o, s:i}", "path", relative, "data",
-                             copies_encode(bytes_of_buf(&content)), "mode",
-                             is_executable ? MODE_EXECUTABLE : MODE_PLAIN);
+    json_t *item =
+        json_pack("{s:s, s:o, s:i}", "path", relative, "data",
+                  copies_encode(bytes_of_buf(&content)), "mode", (int)(info->st_mode & 0777));
+    if ((info->st_mode & S_IROTH) == 0 && (info->st_uid != 0 || info->st_gid != 0))
+        put(item, "owner", json_pack("[I, I]", (json_int_t)info->st_uid, (json_int_t)info->st_gid));
     push(files->items, item);
-    return item != NULL ? 0 : error_set(error, ERROR_LIMIT, "%s: the name is not UTF-8", path);
+    return item != NULL ? 0 : error_set(error, ERROR_INVALID, "a name is not UTF-8");
 }
 
 static int is_copied(const struct dirent *entry)
 {
-    static const char *const skipped[] = {".",        "..",    ".git", ".gitignore",
-                                          ".gitkeep", ".keep", NULL};
-    return !string_in_list(entry->d_name, skipped);
+    return !STRING_IS_ONE_OF(entry->d_name, ".", "..", ".git", SERVICE_FILES_STATE);
 }
 
-typedef int entry_reader(const char *path, const char *root, struct files *files,
-                         struct error *error);
+/* Counts one entry, and reads it as long as a Secret can hold everything. A Secret has no links,
+ * no empty directories, and no modes for directories. */
+static int read_entry(const char *path, const char *root, const struct stat *info,
+                      struct files *files, struct error *error)
+{
+    const bool is_root = path == root, is_file = S_ISREG(info->st_mode);
+    if (!is_file && !S_ISDIR(info->st_mode) && !S_ISLNK(info->st_mode)) {
+        files->special_count++;
+        return is_root ? error_set(error, ERROR_INVALID, "it is not a file or a directory") : 0;
+    }
+    if (is_file && access(path, R_OK) < 0)
+        return error_set_errno(error, errno, "cannot read %s", path);
+    files->size_bytes += is_file ? (size_t)info->st_size : 0;
+    if (++files->entries_count > COMPOSE_UPLOAD_FILES_MAX ||
+        files->size_bytes > (size_t)COMPOSE_UPLOAD_GIB_MAX << 30)
+        return error_set(error, ERROR_LIMIT, "it has more than %d files or %d GiB",
+                         COMPOSE_UPLOAD_FILES_MAX, COMPOSE_UPLOAD_GIB_MAX);
+    const bool is_private =
+        (is_file || (S_ISDIR(info->st_mode) && !is_root)) && (info->st_mode & S_IROTH) == 0;
+    files->is_private = files->is_private || is_private;
+    if (!is_small(files) || S_ISLNK(info->st_mode) || (is_private && !is_file) ||
+        string_has_prefix(strrchr(path, '/'), "/.."))
+        files->upload = root;
+    return is_file && files->upload == NULL
+               ? read_file(path, is_root ? "" : path + strlen(root) + 1, info, files, error)
+               : 0;
+}
 
-static int read_children(const char *path, const char *root, entry_reader *reader,
-                         struct files *files, struct error *error)
+/* The system's limit on the length of a path bounds the depth. */
+static int read_tree(const char *path, const char *root, struct files *files, struct error *error)
 {
     MEM_AUTO struct dirent **entries = NULL;
-    files->is_directory = true;
-    int count = scandir(path, &entries, is_copied, alphasort);
-    int result = count < 0 ? error_set_errno(error, errno, "cannot read %s", path) : 0;
+    struct stat info;
+    if (fstatat(AT_FDCWD, path, &info, path == root ? 0 : AT_SYMLINK_NOFOLLOW) < 0)
+        return error_set_errno(error, errno, "cannot read %s", path);
+    int result = read_entry(path, root, &info, files, error);
+    if (result < 0 || !S_ISDIR(info.st_mode))
+        return result;
+    const size_t before_count = files->entries_count;
+    const int count = scandir(path, &entries, is_copied, alphasort);
+    if (count < 0)
+        return error_set_errno(error, errno, "cannot read %s", path);
     for (int i = 0; i < count; i++) {
         buf_auto_t child = BUF_INIT;
         buf_printf(&child, "%s/%s", path, entries[i]->d_name);
         if (result == 0)
-            result = reader(buf_text(&child), root, files, error);
+            result = read_tree(buf_text(&child), root, files, error);
         free(entries[i]);
     }
+    if (files->entries_count == before_count && path != root)
+        files->upload = root;
     return result;
-}
-
-/* Fails unless a ConfigMap can hold the entry. Docker would resolve a link that leaves the
- * directory in the container, and never read this computer's file. */
-static int read_entry(const char *path, const char *root, struct files *files, struct error *error)
-{
-    struct stat info;
-    if (stat(path, &info) < 0 || !really_is_within(path, root) ||
-        ++files->entries_count > ENTRIES_MAX ||
-        (S_ISREG(info.st_mode) && files->size_bytes + (size_t)info.st_size > COPIED_BYTES_MAX))
-        return -1;
-    if (S_ISREG(info.st_mode))
-        return read_file(path, files->is_directory ? path + strlen(root) + 1 : "", &info, files,
-                         error);
-    return read_children(path, root, read_entry, files, error);
-}
-
-/* Fails unless the entry can be uploaded. */
-static int survey_entry(const char *path, const char *root, struct files *files,
-                        struct error *error)
-{
-    struct stat info;
-    if (fstatat(AT_FDCWD, path, &info, path == root ? 0 : AT_SYMLINK_NOFOLLOW) < 0 ||
-        (S_ISREG(info.st_mode) && access(path, R_OK) < 0))
-        return error_set_errno(error, errno, "cannot read %s", path);
-    files->size_bytes += (size_t)info.st_size;
-    if (++files->entries_count > COMPOSE_UPLOAD_FILES_MAX ||
-        files->size_bytes > (size_t)COMPOSE_UPLOAD_GIB_MAX << 30)
-        return error_set(error, ERROR_LIMIT, "%s has more than %d files or %d GiB", root,
-                         COMPOSE_UPLOAD_FILES_MAX, COMPOSE_UPLOAD_GIB_MAX);
-    if (S_ISDIR(info.st_mode))
-        return read_children(path, root, survey_entry, files, error);
-    files->has_data =
-        files->has_data || path == root || looks_like_database(strrchr(path, '/') + 1);
-    return S_ISREG(info.st_mode) || S_ISLNK(info.st_mode)
-               ? 0
-               : error_set(error, ERROR_LIMIT, "%s is not a file or directory", path);
 }
 
 int copies_read(const char *path, struct files *ret_files, struct error *error)
 {
-    *ret_files = (struct files){.items = json_array()};
-    if (read_entry(path, path, ret_files, &ERROR_INIT) == 0)
-        return 0;
-    json_decref(ret_files->items);
-    *ret_files = (struct files){.items = NULL};
-    if (survey_entry(path, path, ret_files, error) < 0)
-        return -1;
-    ret_files->upload = path;
-    return 0;
+    *ret_files = (struct files){.items = json_array(), .is_directory = !is_regular_file(path)};
+    const int result = read_tree(path, path, ret_files, error);
+    /* Such a copy must never pass for an empty directory, which would delete files. */
+    if (result < 0)
+        ret_files->upload = path;
+    return result;
 }
 
 bool copies_are_empty(const struct files *files)
@@ -218,10 +170,21 @@ static json_t *emit(struct service *service, struct manifest manifest, bool is_s
     return json_pack("{s:s}", is_secret ? "secretName" : "name", manifest.name);
 }
 
+/* A Secret has no owners, so the node reads those of private files from one more item. */
+static void store_owners(json_t *owners, json_t *items, json_t *body)
+{
+    MEM_AUTO char *text = json_dump_text(owners, JSON_COMPACT | JSON_SORT_KEYS);
+    if (json_object_size(owners) == 0)
+        return;
+    put(map_at(body, "data"), SERVICE_FILES_STATE, copies_encode(bytes_of_string(text)));
+    push(items, json_pack("{s:s, s:s}", "key", SERVICE_FILES_STATE, "path", SERVICE_FILES_STATE));
+}
+
 /* Returns the items of a volume, and stores the files in `body`. */
 static json_t *store_files(const struct files *files, const char *single_name, json_t *body)
 {
     json_t *items = json_array(), *file = NULL;
+    json_auto_t *owners = json_object();
     size_t index = 0;
     json_array_foreach(files->items, index, file)
     {
@@ -230,16 +193,18 @@ static json_t *store_files(const struct files *files, const char *single_name, j
         json_t *key = relative[strspn(relative, NAME_CHARS)] == '\0' && relative[0] != '.'
                           ? json_string(relative)
                           : json_sprintf(".%zu", index);
-        store(body, files->is_private, json_text(key), json_object_get(file, "data"));
+        store(body, true, json_text(key), json_object_get(file, "data"));
         push(items, json_pack("{s:o, s:s, s:O}", "key", key, "path", relative, "mode",
                               json_object_get(file, "mode")));
+        put(owners, relative, json_incref(json_object_get(file, "owner")));
     }
+    store_owners(owners, items, body);
     return items;
 }
 
 /* Returns the settings of an image volume, whose name is the same on every computer. */
-static json_t *request_upload(struct service *service, const char *from, const char *target,
-                              const struct model_path *path)
+static json_t *request_upload(struct service *service, const char *from, bool keeps_modes,
+                              const char *target, const struct model_path *path)
 {
     const struct compose_project *project = service->conversion->project;
     char name[NAME_BYTES_MAX];
@@ -250,24 +215,25 @@ static json_t *request_upload(struct service *service, const char *from, const c
     json_t *image =
         json_sprintf("localhost/files/%s-%08x", name,
                      (unsigned)hash64(json_text(origin), json_string_length(origin), 0));
-    put(project->uploads, json_text(image), json_string(from));
-    source_note(service->source, path, "`shoal up` uploads %s as the image %s", from,
-                json_text(image));
+    put(project->uploads, json_text(image),
+        json_pack("{s:s, s:b}", "path", from, "keepsModes", keeps_modes));
+    source_note_as(service->source, COPIES_UPLOAD_NOTE, path,
+                   "`shoal up` uploads %s as the image %s", from, json_text(image));
     return json_pack("{s:o, s:s}", "reference", image, "pullPolicy", "IfNotPresent");
 }
 
 static const char *volume_type_of(const struct files *files)
 {
-    return files->upload != NULL ? "image" : files->is_private ? "secret" : "configMap";
+    return files->upload != NULL ? "image" : "secret";
 }
 
 /* Emits the object with the files, and returns the settings of a volume for it. */
-static json_t *emit_files(struct service *service, const struct files *files, const char *target,
-                          const struct model_path *path)
+static json_t *emit_files(struct service *service, const struct files *files, bool keeps_modes,
+                          const char *target, const struct model_path *path)
 {
     char name[NAME_BYTES_MAX];
     if (files->upload != NULL)
-        return request_upload(service, files->upload, target, path);
+        return request_upload(service, files->upload, keeps_modes, target, path);
     json_auto_t *origin = json_sprintf("%s%s", service->result->name, target);
     json_t *body = json_object(), *items = store_files(files, "file", body);
     convert_name(name, "%s", json_text(origin));
@@ -275,33 +241,54 @@ static json_t *emit_files(struct service *service, const struct files *files, co
         emit(service,
              (struct manifest){
                  .name = name, .app = service->name, .origin = json_text(origin), .body = body},
-             files->is_private, path);
+             true, path);
     put(settings, "items", items);
     return settings;
 }
 
-void copies_mount(struct service *service, const struct files *files, const char *target,
-                  const struct model_path *path)
+static void annotate_mount(struct service *service, const char *key, const char *target,
+                           const char *value)
 {
-    volumes_add(service, target, volume_type_of(files), emit_files(service, files, target, path),
-                &(struct mount){.target = target,
-                                .subpath = files->is_directory ? NULL : "file",
-                                .read_only = true});
+    const json_t *listed = json_object_get(service->pod_annotations, key);
+    json_auto_t *entries = json_loads(listed != NULL ? json_text(listed) : "{}", 0, NULL);
+    put(entries, target, json_string(value));
+    MEM_AUTO char *text = json_dump_text(entries, JSON_COMPACT | JSON_SORT_KEYS);
+    put(service->pod_annotations, key, json_string(text));
 }
 
 void copies_deliver(struct service *service, const struct files *files, const char *target,
                     const struct model_path *path)
 {
     char name[NAME_BYTES_MAX] = "";
-    const json_t *listed = json_object_get(service->pod_annotations, MODEL_ANNOTATION_COPY_FILES);
-    json_auto_t *sources = json_loads(listed != NULL ? json_text(listed) : "{}", 0, NULL);
     if (!copies_are_empty(files)) {
-        json_auto_t *settings = emit_files(service, files, target, path);
+        json_auto_t *settings = emit_files(service, files, true, target, path);
         volumes_declare(service, target, volume_type_of(files), settings, name);
     }
-    put(sources, target, json_string(name));
-    MEM_AUTO char *text = json_dump_text(sources, JSON_COMPACT | JSON_SORT_KEYS);
-    put(service->pod_annotations, MODEL_ANNOTATION_COPY_FILES, json_string(text));
+    annotate_mount(service, MODEL_ANNOTATION_COPY_FILES, target, name);
+    if (!files->is_directory)
+        annotate_mount(service, MODEL_ANNOTATION_COPY_TARGETS, target, "file");
+}
+
+/* The files of a Secret or an image belong to root. A private one is therefore copied once more,
+ * for the container's user. That would cost too much for a large upload, which everyone may read.
+ */
+void copies_mount(struct service *service, const struct files *files, const char *target,
+                  bool read_only, const struct model_path *path)
+{
+    struct mount mount = {
+        .target = target, .subpath = files->is_directory ? NULL : "file", .read_only = read_only};
+    if (copies_are_empty(files)) {
+        volumes_add(service, target, "emptyDir", json_object(), &mount);
+    } else if (read_only && !(files->is_private && is_small(files))) {
+        volumes_add(service, target, volume_type_of(files),
+                    emit_files(service, files, !files->is_private, target, path), &mount);
+    } else {
+        mount.subpath = files->is_directory ? "files" : "file";
+        volumes_add(service, target, "emptyDir", json_object(), &mount);
+        copies_deliver(service, files, target, path);
+        if (files->is_directory)
+            annotate_mount(service, MODEL_ANNOTATION_COPY_TARGETS, target, "directory");
+    }
 }
 
 /* ---- Configs and secrets */
@@ -332,16 +319,16 @@ static void mount_shared(struct service *service, const char *section, const jso
     char name[NAME_BYTES_MAX];
     const json_t *resource = convert_resource(service->conversion, section, key, name);
     struct manifest manifest = {.name = name, .origin = key, .annotations = json_object()};
+    const char *file = field_text(resource, "file");
     buf_auto_t content = BUF_INIT;
     bool is_declared_secret = string_equal(section, "secrets"), is_secret = is_declared_secret;
     if (!has_key(resource, "external") &&
         copies_content(service->source, resource, path, &content)) {
         json_auto_t *encoded = copies_encode(bytes_of_buf(&content));
-        const char *file = field_text(resource, "file");
-        bool is_foreign = file[0] != '\0' && copies_note_foreign(service, file, path);
-        is_secret = is_secret || is_foreign ||
-                    source_is_private(service->source, buf_text(&content)) ||
-                    (file[0] != '\0' && looks_private(file, &content));
+        if (file[0] != '\0')
+            copies_note_foreign(service, file, path);
+        is_secret =
+            is_secret || file[0] != '\0' || source_is_private(service->source, buf_text(&content));
         manifest.body = json_object();
         store(manifest.body, is_secret, key, encoded);
     }
@@ -359,6 +346,8 @@ static void mount_shared(struct service *service, const char *section, const jso
                                        wanted);
     volumes_add(service, name, is_secret ? "secret" : "configMap", settings,
                 &(struct mount){.target = json_text(target), .subpath = key, .read_only = true});
+    if (file[0] != '\0' && !has_key(resource, "external"))
+        (void)binds_add_local(service, file, json_text(target));
     json_decref(manifest.annotations);
 }
 

@@ -320,6 +320,7 @@ void service_convert(struct conversion *conversion, const char *name,
     *ret_result =
         (struct compose_service){.name = name,
                                  .anonymous_claims = source_keep(conversion->source, json_array()),
+                                 .local_mounts = source_keep(conversion->source, json_object()),
                                  .project = conversion->project};
     convert_name(service.name, "%s", name);
     service.is_scheduled = schedule_is_set(&service, path);
@@ -334,6 +335,7 @@ void service_convert(struct conversion *conversion, const char *name,
     deploy_share_gpu(&service, path);
     network_modes_convert(&service, path);
     binds_mount_nested(&service);
+    binds_annotate(&service);
     volumes_add_from_image(&service);
     environment_finish(&service, path);
     templates_convert(&service, path);

@@ -84,6 +84,11 @@ static json_t *claim_size(struct compose_source *source, json_t *size,
     return quantity != NULL ? quantity : json_string(CLAIM_SIZE);
 }
 
+json_t *volumes_node_directory(const struct conversion *conversion, const char *name)
+{
+    return json_sprintf(HOST_DIRECTORY "/%s/%s", conversion->project->name, name);
+}
+
 void volumes_add_storage(struct service *service, struct manifest claim, json_t *size,
                          const struct mount *mount, const struct model_path *path)
 {
@@ -94,9 +99,8 @@ void volumes_add_storage(struct service *service, struct manifest claim, json_t 
         source_note(service->source, path, "each node has its own copy, which starts empty");
         volumes_add(service, claim.name, "hostPath",
                     json_pack("{s:o, s:s}", "path",
-                              json_sprintf(HOST_DIRECTORY "/%s/%s",
-                                           service->conversion->project->name, claim.name),
-                              "type", "DirectoryOrCreate"),
+                              volumes_node_directory(service->conversion, claim.name), "type",
+                              "DirectoryOrCreate"),
                     &unseeded);
         return;
     }

@@ -241,7 +241,7 @@ static bool resembles_our_extension(const struct spec_field *fields, const char 
 static void report_extension(struct compose_source *source, const struct spec_field *fields,
                              json_t *value, const struct model_path *path)
 {
-    static const char place[] = "belongs directly under a service or a top-level volume";
+    static const char place[] = "belongs directly under a service, a mount or a top-level volume";
     if (!resembles_our_extension(fields, path->key, value))
         return;
     if (!string_equal(path->key, "x-shoal"))

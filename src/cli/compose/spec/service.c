@@ -196,6 +196,11 @@ static const struct spec_field volume_options[] = {
     {.name = NULL},
 };
 
+static const struct spec_field mount_extension[] = {
+    {IS("node", BOOLEAN, ZERO), HONORED(NULL, "whether the source of a [bind mount](compose.md#bind-mounts) is a path of the node. The default is `true` for an absolute path outside the project")},
+    {.name = NULL},
+};
+
 static const struct spec_field mount[] = {
     {MAP("bind", bind_options, 0)},
     {IS("consistency", TEXT, 0), HARMLESS("it applies only to Docker Desktop")},
@@ -207,6 +212,7 @@ static const struct spec_field mount[] = {
     {IS("type", TEXT, REQUIRED), .choices = "bind|volume|tmpfs|cluster|npipe|image",
      HONORED(NULL, "`cluster` and `npipe` are rejected")},
     {MAP("volume", volume_options, 0)},
+    {MAP("x-shoal", mount_extension, 0), HONORED(NULL, "settings of a bind mount")},
     {.name = NULL},
 };
 

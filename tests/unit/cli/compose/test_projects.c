@@ -354,6 +354,76 @@ START_TEST(a_link_does_not_copy_other_files)
 }
 END_TEST
 
+static const json_t *first_volume(const struct compose_project *project)
+{
+    return json_array_get(field_at(project->services[0].workload, "spec.template.spec.volumes"), 0);
+}
+
+static const struct {
+    const char *setup, *mode, *type;
+    bool has_problem;
+} sources[] = {
+    {"mkdir p && : >p/a && chmod 600 p/a", "ro", "emptyDir", false},
+    {"mkdir -p p/empty", "ro", "image", false},
+    {"mkdir p && truncate -s 1M p/a && chmod 600 p/a", "ro", "image", false},
+    {"mkdir p && : >p/a && mkfifo p/fifo", "ro", "secret", false},
+    {"truncate -s 1M p", "rw", "persistentVolumeClaim", false},
+    {"mkdir p && truncate -s 31G p/a", "rw", "persistentVolumeClaim", true},
+    {"mkfifo p", "rw", "persistentVolumeClaim", true},
+};
+
+START_TEST(no_local_file_makes_a_mount_a_path_of_the_node)
+{
+    json_auto_t *text =
+        json_sprintf("services: {web: {image: i, volumes: ['./p:/p:%s']}}\n", sources[_i].mode);
+    write_file("compose.yaml", json_text(text));
+    ck_assert_int_eq(system(sources[_i].setup), 0);
+    struct compose_project *project = convert();
+    ck_assert(has_key(first_volume(project), sources[_i].type));
+    ck_assert(has_key(json_object_get(project->services[0].local_mounts, "/p"), "problem") ==
+              sources[_i].has_problem);
+    compose_project_free(project);
+}
+END_TEST
+
+static const struct {
+    const char *setting, *claim; /* `claim` is whether a workload mounts the PVC, if it exists. */
+    bool is_mounted, is_recorded;
+    const char *type; /* NULL for an error. */
+} pasts[] = {
+    {"", NULL, true, false, "hostPath"},
+    {"", NULL, false, true, "hostPath"},
+    {"", "false", true, true, "hostPath"},
+    {"", "true", false, true, "persistentVolumeClaim"},
+    {"", "false", false, true, NULL},
+    {", x-shoal: {node: false}", "false", true, true, "persistentVolumeClaim"},
+};
+
+START_TEST(a_bind_mount_stays_where_its_data_is)
+{
+    json_auto_t *text = json_sprintf(
+        "services: {web: {image: i, volumes: [{type: bind, source: ./p, target: /p%s}]}}\n",
+        pasts[_i].setting);
+    write_file("compose.yaml", json_text(text));
+    write_file("p/a", "1");
+    struct compose_project *project = convert();
+    json_auto_t *path = json_sprintf("%s/p", project->directory), *deployed = json_object();
+    project->source->err = fopen("/dev/null", "we");
+    if (pasts[_i].claim != NULL)
+        put(map_at(deployed, "claims"), "shop-dir-p",
+            json_loads(pasts[_i].claim, JSON_DECODE_ANY, NULL));
+    if (pasts[_i].is_mounted)
+        put(map_at(deployed, "mounted"), json_text(path), json_pack("{s:O}", "path", path));
+    if (pasts[_i].is_recorded)
+        put(map_at(deployed, "recorded"), json_text(path), json_string("m1"));
+    ck_assert_int_eq(compose_project_keep_storage(project, deployed),
+                     pasts[_i].type != NULL ? 0 : -1);
+    ck_assert(pasts[_i].type == NULL || has_key(first_volume(project), pasts[_i].type));
+    (void)fclose(project->source->err);
+    compose_project_free(project);
+}
+END_TEST
+
 START_TEST(exponential_projects_are_rejected)
 {
     static const char *const messages[] = {"values in one file", "expands to more",
@@ -392,6 +462,9 @@ int main(void)
                         ARRAY_LENGTH(image_volumes));
     tcase_add_test(generated, a_snapshot_restores_the_services);
     tcase_add_test(generated, a_link_does_not_copy_other_files);
+    tcase_add_loop_test(generated, no_local_file_makes_a_mount_a_path_of_the_node, 0,
+                        ARRAY_LENGTH(sources));
+    tcase_add_loop_test(generated, a_bind_mount_stays_where_its_data_is, 0, ARRAY_LENGTH(pasts));
     tcase_add_loop_test(generated, exponential_projects_are_rejected, 0, 3);
     suite_add_tcase(suite, archived);
     suite_add_tcase(suite, generated);

@@ -84,6 +84,9 @@ START_TEST(the_page_of_extensions_lists_every_setting)
         if (own != NULL)
             list_extension(own->fields, section->name, "", &rows);
     }
+    const struct spec_field *mount =
+        spec_find(spec_find(spec_project, "services")->fields, "volumes");
+    list_extension(spec_find(mount->fields, "x-shoal")->fields, "services.volumes", "", &rows);
     expect_table(PAGES "x-shoal.md", "| In | Setting | Meaning |\n|---|---|---|\n",
                  buf_text(&rows));
 }

@@ -14,8 +14,8 @@
 
 /* The label of every object of a project. Its value is `compose_project.label`. */
 #define COMPOSE_LABEL_PROJECT "shoal.dev/compose-project"
-/* Marks a PVC that takes the place of a bind mount. Compose never deletes such a directory. */
-#define COMPOSE_ANNOTATION_BIND "shoal.dev/compose-bind"
+/* On a workload, JSON that maps each mount of a local path to that path, such as "./conf". */
+#define COMPOSE_ANNOTATION_LOCAL_PATHS "compose.shoal.dev/local-paths"
 /* Marks the PVC of an image's VOLUME. The value is "SERVICE:PATH". */
 #define COMPOSE_ANNOTATION_IMAGE_VOLUME "compose.shoal.dev/image-volume"
 /* On a pod template, a password hash of the contents of its ConfigMaps and Secrets. */
@@ -95,7 +95,10 @@ struct compose_service {
     /* The Deployment, DaemonSet, Job or CronJob: one of `compose_project.objects`. The pod template
      * of a Job is immutable, so a Job must be deleted before it is applied again. */
     json_t *workload;
-    json_t *anonymous_claims;    /* The names of the PVCs that only its own containers use. */
+    json_t *anonymous_claims; /* The names of the PVCs that only its own containers use. */
+    /* Maps the target of each mount that gets local files to {"source", "path": the same on every
+     * computer, "isFile", "isMissing", "isBind", and a "problem" if it cannot be sent}. */
+    json_t *local_mounts;
     struct compose_build *build; /* NULL if the image is not built. */
     struct compose_dependency *dependencies;
     size_t dependencies_count;
@@ -115,7 +118,7 @@ struct compose_project {
     json_t *objects; /* All manifests, without a namespace. Workloads follow what they use. */
     struct compose_service *services; /* Each service follows its dependencies. */
     size_t services_count;
-    json_t *uploads; /* Maps the references of image volumes to the local paths that they need. */
+    json_t *uploads; /* Maps the references of image volumes to {"path", "keepsModes"}. */
 
     struct compose_source *source; /* Private. */
 };
@@ -159,12 +162,12 @@ void compose_project_drop_notes(struct compose_project *project, const char *kin
  * `volumes` maps the names of services to lists of paths. The services keep their addresses and
  * images, but all JSON in them is replaced. Returns like compose_project_convert(). */
 int compose_project_add_image_volumes(struct compose_project *project, const json_t *volumes);
-/* Returns true if a PVC replaces one of the project's directories. */
-bool compose_project_has_bind_claims(const struct compose_project *project);
-/* Converts the project again, so that each of its directories stays in the PVC that it has.
- * `names` has the existing PVCs, and the hostPaths in use, as keys. Otherwise like
- * compose_project_add_image_volumes(). */
-int compose_project_keep_claims(struct compose_project *project, json_t *names);
+/* Converts the project again, so that each bind mount stays where its data is. `deployed` has:
+ * - "claims", which maps the PVCs of bind mounts to whether a workload mounts them;
+ * - "mounted", which maps paths to the `hostPath` that a workload has for them;
+ * - "recorded", whose keys are the paths that the project has ever used on a node.
+ * Otherwise like compose_project_add_image_volumes(). */
+int compose_project_keep_storage(struct compose_project *project, json_t *deployed);
 /* Returns true if a workload has no storage at the absolute `path`, and needs some if that is a
  * VOLUME of its image. */
 bool compose_workload_lacks_volume(const json_t *workload, const char *path);

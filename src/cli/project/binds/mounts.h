@@ -1,0 +1,25 @@
+/* Reads and edits the mounts of a service's pod template, whose only container is the first. */
+#ifndef SHOAL_CLI_PROJECT_BINDS_MOUNTS_H
+#define SHOAL_CLI_PROJECT_BINDS_MOUNTS_H
+
+#include <jansson.h>
+
+/* These return borrowed values, or NULL. `workload` may be NULL. */
+json_t *mounts_list(const json_t *workload);
+json_t *mounts_at(const json_t *workload, const char *target);
+json_t *mounts_volume_at(const json_t *workload, const char *target);
+/* Returns the volume from which the mount at `target` has its files, directly or as a copy. */
+json_t *mounts_files_at(const json_t *workload, const char *target);
+
+/* Returns true if `live` was deployed with the local `path` at `target`, and stores it as
+ * `manifest` would. Only then can one take the other's files. */
+bool mounts_correspond(const json_t *live, const json_t *manifest, const char *target,
+                       const char *path);
+/* Gives the mount at `target` in `to` the files that it has in `from`. Returns false if it had
+ * them already. */
+bool mounts_take_files(json_t *to, const json_t *from, const char *target);
+/* Sets the entry for `target` in a pod annotation that maps mounts to values, or deletes it if
+ * `value` is NULL. Takes ownership of `value`. */
+void mounts_annotate(json_t *workload, const char *key, const char *target, json_t *value);
+
+#endif

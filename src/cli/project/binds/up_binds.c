@@ -1,0 +1,144 @@
+/* Connects the project's bind mounts with what the cluster has for them, and uploads their files.
+ */
+#include <string.h>
+
+#include "base/json_foreach.h"
+#include "base/json_text.h"
+#include "base/text.h"
+#include "compose/groups.h"
+#include "compose/naming.h"
+#include "model/encoding/json_field.h"
+#include "model/pod/seed_volumes.h"
+#include "src/cli/images/upload.h"
+#include "src/cli/project/binds/mounts.h"
+#include "src/cli/project/up.h"
+#include "src/cli/project/up_hosts.h"
+
+/* ---- Storage */
+
+static bool has_local_binds(const struct up *up)
+{
+    for (size_t i = 0; i < up->services_count; i++)
+        JSON_OBJECT_FOREACH (target, entry, up->services[i].compose->local_mounts)
+            if (field_true(entry, "isBind"))
+                return true;
+    return false;
+}
+
+/* 0.4.0 has turned some relative paths into those of a node, and gave them a type. The project may
+ * be in another directory on this computer. */
+static void match_moved_paths(const struct compose_service *service, const json_t *live,
+                              json_t *mounted)
+{
+    JSON_OBJECT_FOREACH (target, entry, service->local_mounts) {
+        json_t *host = field_at(mounts_volume_at(live, target), "hostPath");
+        const char *path = field_text(entry, "path"), *there = field_text(host, "path");
+        if (string_has_prefix(path, "./") && strlen(there) >= strlen(path) &&
+            string_equal(there + strlen(there) - strlen(path + 1), path + 1) &&
+            STRING_IS_ONE_OF(field_text(host, "type"), "File", "Directory"))
+            json_object_set(mounted, field_text(entry, "source"), host);
+    }
+}
+
+static void add_workload_storage(const struct up *up, const json_t *live, json_t *mounted,
+                                 json_t *used_claims)
+{
+    const bool is_trusted = up_needs_administrator(live);
+    JSON_ARRAY_FOREACH (volume, field_at(compose_pod_spec(live), "volumes")) {
+        if (is_trusted && field_text(volume, "hostPath.path")[0] == '/')
+            json_object_set(mounted, field_text(volume, "hostPath.path"),
+                            field_at(volume, "hostPath"));
+        json_object_set_new(used_claims, field_text(volume, "persistentVolumeClaim.claimName"),
+                            json_true());
+    }
+    for (size_t i = 0; i < up->services_count && is_trusted; i++)
+        if (project_is_same_service(live, up->services[i].compose->workload))
+            match_moved_paths(up->services[i].compose, live, mounted);
+}
+
+int up_keep_storage(struct up *up, struct error *error)
+{
+    json_auto_t *pvcs = json_array(), *objects = NULL, *recorded = NULL;
+    json_auto_t *claims = json_object(), *mounted = json_object(), *used = json_object();
+    if (!has_local_binds(up))
+        return 0;
+    if (project_list_kind(&up->project, &model_kind_persistentvolumeclaim, pvcs, error) < 0 ||
+        project_list(&up->project, &objects, error) < 0 ||
+        up_hosts_read_record(&up->project, &recorded, error) < 0)
+        return -1;
+    JSON_ARRAY_FOREACH (object, objects)
+        add_workload_storage(up, object, mounted, used);
+    JSON_ARRAY_FOREACH (pvc, pvcs)
+        if (project_annotation(pvc, MODEL_ANNOTATION_COMPOSE_BIND)[0] != '\0')
+            json_object_set_new(claims, compose_base_name(pvc),
+                                json_boolean(json_object_get(used, project_name(pvc)) != NULL));
+    json_auto_t *deployed =
+        json_pack("{s:O, s:O, s:O*}", "claims", claims, "mounted", mounted, "recorded", recorded);
+    return compose_project_keep_storage(up->project.compose, deployed) == 0
+               ? 0
+               : error_set(error, ERROR_INVALID,
+                           "nothing was changed: the bind mounts cannot keep their storage");
+}
+
+/* ---- Files */
+
+int up_check_local_files(const struct up *up, struct error *error)
+{
+    for (size_t i = 0; i < up->services_count; i++)
+        JSON_OBJECT_FOREACH (target, entry, up->services[i].compose->local_mounts)
+            if (up->services[i].stage != UP_SKIPPED && field_at(entry, "problem") != NULL)
+                return error_set(error, ERROR_INVALID, "nothing was changed: service %s: %s",
+                                 up->services[i].compose->name, field_text(entry, "problem"));
+    return 0;
+}
+
+static int upload_for_services(struct up *up, const struct upload_request *request,
+                               struct error *error)
+{
+    const struct project *project = &up->project;
+    const struct images_scope scope = {project->cli, project->client, project->namespace_name};
+    buf_auto_t reference = BUF_INIT;
+    for (size_t i = 0; i < up->services_count; i++) {
+        const struct up_service *service = &up->services[i];
+        JSON_ARRAY_FOREACH (volume,
+                            field_at(compose_pod_spec(service->compose->workload), "volumes")) {
+            if (service->stage == UP_SKIPPED ||
+                !string_equal(field_text(volume, "image.reference"), request->name))
+                continue;
+            if (reference.size_bytes == 0 && images_upload(&scope, request, &reference, error) < 0)
+                return -1;
+            json_object_set_new(field_at(volume, "image"), "reference",
+                                json_string(buf_text(&reference)));
+        }
+    }
+    return 0;
+}
+
+/* A PVC keeps its files by itself. A privileged service takes nothing from a workload that the
+ * namespace's editors could have written. */
+static void keep_missing_copies(const struct up_service *service)
+{
+    json_t *manifest = service->compose->workload;
+    if (up_needs_administrator(manifest) && !up_needs_administrator(service->live))
+        return;
+    JSON_OBJECT_FOREACH (target, entry, service->compose->local_mounts)
+        if (field_true(entry, "isMissing") && mounts_files_at(service->live, target) != NULL &&
+            field_at(mounts_volume_at(manifest, target), "emptyDir") != NULL &&
+            mounts_correspond(service->live, manifest, target, field_text(entry, "path")))
+            (void)mounts_take_files(manifest, service->live, target);
+}
+
+int up_upload(struct up *up, struct error *error)
+{
+    JSON_OBJECT_FOREACH (name, upload, up->project.compose->uploads) {
+        const struct upload_request request = {.path = field_text(upload, "path"),
+                                               .name = name,
+                                               .keeps_modes = field_true(upload, "keepsModes"),
+                                               .is_dry_run = up->project.is_dry_run};
+        if (upload_for_services(up, &request, error) < 0)
+            return -1;
+    }
+    for (size_t i = 0; i < up->services_count; i++)
+        keep_missing_copies(&up->services[i]);
+    return 0;
+}

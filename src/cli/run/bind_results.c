@@ -1,0 +1,280 @@
+#include "src/cli/run/bind_results.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/json_foreach.h"
+#include "base/json_text.h"
+#include "base/memory.h"
+#include "base/text.h"
+#include "model/encoding/json_field.h"
+#include "model/object/workspace.h"
+#include "os/file.h"
+#include "os/platform.h"
+#include "src/cli/client/resource.h"
+#include "src/cli/objects/convert.h"
+#include "src/cli/run/fetch.h"
+#include "tar/members.h"
+
+#define INDEX_PATH      MODEL_WORKSPACE_STATE "/index"
+#define INDEX_BYTES_MAX ((size_t)64 << 20) /* As much as a node reads. */
+
+/* One mount. A single file is fetched into its directory. */
+struct bind_fetch {
+    const struct bind_results *binds;
+    const json_t *mount;
+    struct fetch fetch;
+    struct buf directory, remote;
+    const char *local;
+};
+
+static void bind_fetch_init(struct bind_fetch *bind, const struct bind_results *binds,
+                            const json_t *mount)
+{
+    const char *source = field_text(mount, "source"), *sub_path = field_text(mount, "subPath");
+    const bool is_file = field_true(mount, "isFile");
+    *bind = (struct bind_fetch){
+        .binds = binds, .mount = mount, .local = is_file ? strrchr(source, '/') + 1 : ""};
+    buf_append(&bind->directory, source, strlen(source) - strlen(bind->local));
+    buf_printf(&bind->remote, "%s%s", sub_path, sub_path[0] != '\0' && !is_file ? "/" : "");
+    bind->fetch =
+        (struct fetch){.cli = binds->cli,
+                       .source = {binds->client, binds->namespace_name, field_text(mount, "claim")},
+                       .directory = buf_text(&bind->directory)};
+}
+
+static void bind_fetch_fini(struct bind_fetch *bind)
+{
+    buf_fini(&bind->directory);
+    buf_fini(&bind->remote);
+}
+
+/* Returns the local path for one in the volume, or NULL if the mount does not show it. */
+static const char *local_path_of(const struct bind_fetch *bind, const char *path)
+{
+    if (bind->local[0] != '\0')
+        return string_equal(path, buf_text(&bind->remote)) ? bind->local : NULL;
+    if (!string_has_prefix(path, buf_text(&bind->remote)))
+        return NULL;
+    path += bind->remote.size_bytes;
+    JSON_ARRAY_FOREACH (hidden, field_at(bind->mount, "hidden"))
+        if (string_has_prefix(path, json_text(hidden)) &&
+            strcspn(path + json_string_length(hidden), "/") == 0)
+            return NULL;
+    return path;
+}
+
+/* ---- What the volume has */
+
+/* Gets a new listing with the local paths of the mount's files. A volume that no pod has used yet
+ * has none. */
+static int list_mount(const struct bind_fetch *bind, json_t **ret_listing, struct error *error)
+{
+    json_auto_t *whole = NULL;
+    struct error failure = ERROR_INIT;
+    if (volume_read_listing(&bind->fetch.source, &whole, &failure) < 0 &&
+        failure.code != ERROR_NOT_FOUND &&
+        strstr(failure.message, MODEL_VOLUME_NEEDS_POD) == NULL) {
+        *error = failure;
+        return -1;
+    }
+    *ret_listing = json_pack("{s:[], s:b}", "items", "incomplete", field_true(whole, "incomplete"));
+    JSON_ARRAY_FOREACH (item, field_at(whole, "items")) {
+        const char *path = local_path_of(bind, field_text(item, "path"));
+        if (path != NULL && json_object_set_new(item, "path", json_string(path)) == 0)
+            json_append_to(*ret_listing, "items", json_incref(item));
+    }
+    return 0;
+}
+
+static void drop_unchanged(json_t *listing, const json_t *before)
+{
+    json_t *changed = json_array();
+    JSON_ARRAY_FOREACH (item, field_at(listing, "items"))
+        if (!json_equal(item, json_object_get(before, field_text(item, "path"))))
+            json_array_append(changed, item);
+    json_object_set_new(listing, "items", changed);
+}
+
+static int begin_index(void *user, const struct tar_member *member, int *ret_fd,
+                       struct error *error)
+{
+    int *fd = user;
+    if (*fd >= 0 || member->size_bytes > INDEX_BYTES_MAX)
+        return error_set(error, ERROR_LIMIT, INDEX_PATH " is too large");
+    *ret_fd = *fd = file_open_anonymous();
+    return *fd < 0 ? error_set_errno(error, errno, "cannot create a temporary file") : 0;
+}
+
+static int end_index(void *user, const struct tar_member *member, struct error *error)
+{
+    return 0;
+}
+
+static int consume_index(void *user, int in_fd, struct error *error)
+{
+    return tar_members_read(in_fd, &(struct tar_visitor){user, begin_index, end_index}, error);
+}
+
+/* Fills a record with what the volume was sent, from whichever workstation. A pod can forge that,
+ * but gains nothing: it may replace only a file whose contents it knows, as it may with any that
+ * was sent. */
+static int read_sent(const struct bind_fetch *bind, json_t *record, struct error *error)
+{
+    json_auto_t *selection = json_pack("{s:s}", INDEX_PATH, "");
+    fd_auto_t fd = -1;
+    if (volume_read_files(&bind->fetch.source, "", selection, consume_index, &fd, error) < 0)
+        return -1;
+    json_auto_t *index = lseek(fd, 0, SEEK_SET) == 0 ? json_loadfd(fd, 0, NULL) : NULL;
+    JSON_OBJECT_FOREACH (remote, version, field_at(index, "sent")) {
+        const char *path = local_path_of(bind, remote);
+        const json_t *checksum = json_array_get(version, 1);
+        if (path != NULL && destination_path_is_plain(path) &&
+            json_string_length(checksum) == TAR_CHECKSUM_BYTES - 1)
+            json_object_set_new(record, path,
+                                json_pack("{s:I, s:s, s:b}", "size",
+                                          json_integer_value(json_array_get(version, 0)),
+                                          "checksum", json_text(checksum), "sent", true));
+    }
+    return 0;
+}
+
+/* ---- What this computer has */
+
+/* A file that an earlier fetch has brought may be replaced as long as nobody has changed it. */
+static void add_received(const struct bind_fetch *bind, const struct results *results)
+{
+    json_auto_t *stored = fetch_load_record(&bind->fetch), *present = json_object();
+    JSON_OBJECT_FOREACH (path, version, stored) {
+        if (field_true(version, "sent") || !destination_path_is_plain(path))
+            continue;
+        if (json_object_get(results->record, path) != NULL)
+            (void)results_record_sent(present, destination_fd(results->destination), path, false,
+                                      &ERROR_INIT);
+        if (json_object_get(results->record, path) == NULL ||
+            json_equal(field_at(json_object_get(present, path), "checksum"),
+                       field_at(version, "checksum")))
+            json_object_set(results->record, path, version);
+    }
+}
+
+static void protect_env_files(const struct bind_fetch *bind, const struct results *results)
+{
+    struct convert_storage storage;
+    const struct compose_strings files =
+        convert_options(bind->binds->cli, bind->binds->arguments, &storage).env_files;
+    MEM_AUTO char *top = realpath(bind->fetch.directory, NULL);
+    for (size_t i = 0; i < files.count && top != NULL; i++) {
+        MEM_AUTO char *path = realpath(files.items[i], NULL);
+        if (path != NULL && string_has_prefix(path, top) && path[strlen(top)] == '/')
+            (void)results_record_sent(results->record, destination_fd(results->destination),
+                                      path + strlen(top) + 1, true, &ERROR_INIT);
+    }
+}
+
+/* As Docker does for a mount. Errors show when the directory is opened. */
+static void create_local_directory(const char *directory)
+{
+    MEM_AUTO char *path = mem_strdup(directory);
+    for (char *slash = path; (slash = strchr(slash + 1, '/')) != NULL; *slash = '/') {
+        *slash = '\0';
+        (void)mkdir(path, 0777);
+    }
+    (void)mkdir(path, 0777);
+}
+
+/* ---- Fetching */
+
+static int receive_mount(struct bind_fetch *bind, const json_t *listing, struct results *results,
+                         struct error *error)
+{
+    const struct bind_results *binds = bind->binds;
+    json_auto_t *pvc = NULL;
+    if (!fetch_may_receive(&bind->fetch, results))
+        return 0;
+    if (resource_get(binds->client, &model_kind_persistentvolumeclaim, binds->namespace_name,
+                     bind->fetch.source.pvc, &pvc, error) < 0 ||
+        read_sent(bind, results->record, error) < 0)
+        return -1;
+    create_local_directory(bind->fetch.directory);
+    results->destination = fetch_open_destination(
+        binds->cli, binds->arguments, bind->fetch.directory, &results->spare_bytes, error);
+    if (results->destination == NULL)
+        return -1;
+    bind->fetch.owner_uid = field_text(pvc, "metadata.uid");
+    add_received(bind, results);
+    protect_env_files(bind, results);
+    const int result = fetch_listed(&bind->fetch, listing, results, error);
+    if (destination_print_omissions(results->destination, binds->cli->io.err))
+        fprintf(binds->cli->io.err, "To get such a file, name it: shoal cp %s:%s%s DESTINATION\n",
+                binds->service, field_text(bind->mount, "target"),
+                bind->local[0] == '\0' ? "/PATH" : "");
+    destination_free(results->destination);
+    return result;
+}
+
+static int fetch_mounts(const struct bind_results *binds, uint64_t size_bytes_max,
+                        bool *ret_is_complete, struct error *error)
+{
+    *ret_is_complete = true;
+    JSON_ARRAY_FOREACH (mount, binds->mounts) {
+        json_auto_t *listing = NULL, *record = json_object();
+        struct bind_fetch bind;
+        bind_fetch_init(&bind, binds, mount);
+        struct results results = {.record = record,
+                                  .spare_bytes = size_bytes_max,
+                                  .remote = buf_text(&bind.remote),
+                                  .local = bind.local,
+                                  .restores = true};
+        int result = list_mount(&bind, &listing, error);
+        if (result == 0)
+            drop_unchanged(listing, field_at(mount, "before"));
+        if (result == 0 && results_are_listed(listing))
+            result = receive_mount(&bind, listing, &results, error);
+        size_bytes_max = results.spare_bytes;
+        *ret_is_complete &= results_are_complete(&results);
+        results_fini(&results);
+        bind_fetch_fini(&bind);
+        if (result < 0)
+            return error_prefix(error, "cannot fetch %s", field_text(mount, "source"));
+    }
+    return 0;
+}
+
+int bind_results_fetch(const struct bind_results *binds, bool *ret_is_complete, struct error *error)
+{
+    return fetch_mounts(binds, UINT64_MAX, ret_is_complete, error);
+}
+
+int bind_results_begin(const struct bind_results *binds, struct error *error)
+{
+    JSON_ARRAY_FOREACH (mount, binds->mounts) {
+        json_auto_t *listing = NULL, *before = json_object();
+        struct bind_fetch bind;
+        bind_fetch_init(&bind, binds, mount);
+        const int result = list_mount(&bind, &listing, error);
+        bind_fetch_fini(&bind);
+        if (result < 0)
+            return error_prefix(error, "cannot list the volume of %s", field_text(mount, "source"));
+        JSON_ARRAY_FOREACH (item, field_at(listing, "items"))
+            json_object_set(before, field_text(item, "path"), item);
+        json_object_set(mount, "before", before);
+    }
+    return 0;
+}
+
+int bind_results_end(const struct bind_results *binds, int code)
+{
+    struct error error = ERROR_INIT;
+    bool is_complete = false;
+    const int result = fetch_mounts(binds, FETCH_AUTOMATIC_BYTES_MAX, &is_complete, &error);
+    if (result < 0)
+        cli_fail(binds->cli, &error);
+    if (result < 0 || !is_complete)
+        fprintf(binds->cli->io.err, "The volume keeps the rest. To fetch it, run: shoal cp %s: .\n",
+                binds->service);
+    return result < 0 && code == CLI_OK ? CLI_FAILURE : code;
+}

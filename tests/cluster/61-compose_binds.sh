@@ -1,0 +1,107 @@
+# shellcheck shell=bash
+# Bind mounts of a project, for the editor of one namespace on a workstation. tests/release/compose-binds upgrades them.
+# shellcheck disable=SC2016 # The containers expand their variables.
+
+# _binds_in CHECKOUT ARGUMENT...: each checkout is on a workstation with its own records.
+_binds_in() {
+    mkdir -p "$MACHINES_DIR/shared/home-$1"
+    machine_exec m6 env -C "$MACHINES_DIR/shared/$1" HOME="$MACHINES_DIR/shared/home-$1" \
+        KUBECONFIG="$MACHINES_DIR/shared/editor.conf" shoal "${@:2}" </dev/null
+}
+_binds() { _binds_in one "$@"; }
+_binds_show() { _binds exec app sh -c "$1" | xargs; }
+
+case_local_files_reach_a_service_and_its_files_come_back() {
+    local dir=$MACHINES_DIR/shared/one before said
+    given_compose_editor
+    compose_write one <<'YAML'
+services:
+  app:
+    <<: {SLEEPER}
+    user: '1000'
+    environment: {VERSION: '1'}
+    deploy: {update_config: {delay: 1s}}
+    volumes: [./src:/src, ./acme.json:/acme.json, './conf:/conf:ro', './key:/key:ro', ./out/new:/out]
+    configs: [note]
+  root: {SLEEPER, deploy: {update_config: {delay: 1s}}, volumes: ['./own:/own:ro', './own/key:/key:ro']}
+configs: {note: {file: note}}
+YAML
+    mkdir -p "$dir"/{src/empty,conf}
+    echo 1 | tee "$dir"/{src/{code,lock,edited},conf/a,key,note} >/dev/null
+    touch "$dir/acme.json"
+    chmod 600 "$dir"/{acme.json,key}
+    install -o 101 -m 700 -d "$dir/own/closed"
+    install -o 101 -g 102 -m 640 "$dir/key" "$dir/own/key"
+    _binds up
+    expect_equal "the owners" '101:102:640 101:102:640 101:0:700' "$(_binds exec root stat -c %u:%g:%a /key /own/key /own/closed | xargs)"
+    expect_equal "the files" '600 600 1 1' "$(_binds_show 'test -d /src/empty && stat -c %a /acme.json /key && cat /key /conf/a')"
+    _binds exec app sh -ec 'echo saved >/acme.json; ! touch /conf/a; ! touch /key'
+
+    # A restart sends files, but not the Compose file.
+    echo 2 | tee "$dir"/{src/code,conf/a,key,note} >/dev/null
+    mkdir "$dir/conf/empty"
+    sed -i "s/VERSION: '1'/VERSION: '2'/" "$dir/compose.yaml"
+    _binds restart
+    expect_equal "the restart" '1 2 2 2 2 saved' \
+        "$(_binds_show 'test -d /conf/empty && echo $VERSION && cat /src/code /conf/a /key /note /acme.json')"
+    sed -i "s/VERSION: '2'/VERSION: '1'/" "$dir/compose.yaml"
+    before=$(_binds ps -q app)
+    _binds up
+    expect_equal "the pod after the next up" "$before" "$(_binds ps -q app)"
+
+    # A command brings back what it writes, with the precautions for results.
+    echo 3 >"$dir/src/code"
+    _binds run app sh -c 'cp /src/code /src/0001; echo run | tee /src/lock /out/a /src/Dockerfile; chmod +x /src/0001'
+    expect_equal "the results" '3 run run' "$(cat "$dir"/{src/0001,src/lock,out/new/a} | xargs)"
+    [[ ! -x $dir/src/0001 && ! -e $dir/src/Dockerfile && ! -s $dir/acme.json ]]
+    echo mine >"$dir/src/edited"
+    said=$(_binds exec --fetch app sh -c 'echo exec | tee /src/lock /src/edited' 2>&1)
+    expect_match "a local change" 'Not received: edited: it was changed here' "$said"
+    expect_equal "the second results" 'exec mine' "$(cat "$dir"/src/{lock,edited} | xargs)"
+    expect_fail 1 _binds cp app: .
+    expect_equal "a single file" 'saved 600' "$(<"$dir/acme.json") $(stat -c %a "$dir/acme.json")"
+
+    # The service's files stay until they are named, and a missing path changes nothing.
+    echo mine >"$dir/acme.json"
+    rm -r "$dir"/{src/0001,conf}
+    expect_match "the warning" 'Kept files .*edited' "$(_binds up 2>&1)"
+    expect_equal "the service's files" 'exec saved 3 2' "$(_binds_show 'cat /src/edited /acme.json /src/0001 /conf/a')"
+    _binds restart --overwrite src/edited --overwrite src/0001 --overwrite acme.json
+    expect_equal "the named files" 'mine mine exec' "$(_binds_show 'test ! -e /src/0001 && cat /src/edited /acme.json /src/lock')"
+    _binds exec app sh -c 'echo again >/acme.json'
+    rm "$dir/acme.json"
+    _binds up
+    expect_equal "a file that is missing here" again "$(_binds_show 'cat /acme.json')"
+    expect_fail 1 _binds restart --overwrite key
+}
+
+case_an_older_copy_never_changes_a_database() {
+    local shared=$MACHINES_DIR/shared log=$MACHINES_DIR/shared/log name
+    local state='cd /data && find . -name .shoal-files -prune -o -type f -print | sort | xargs grep .'
+    given_compose_editor
+    compose_write one <<<"{name: shop, services: {app: {SLEEPER, deploy: {update_config: {delay: 1s}}, volumes: [./data:/data]}}}"
+    mkdir "$shared/one/data"
+    echo 0 | tee "$shared"/one/data/{db,seed} >/dev/null
+    _binds up
+    cp -a "$shared/one" "$shared/two"
+    _binds exec app sh -c 'echo 1 | tee /data/db /data/log1'
+    _binds cp app: .
+    _binds exec app sh -c 'rm /data/log1; echo 2 | tee /data/db /data/log2'
+    _binds_in two cp app:/data .
+    _binds exec app sh -c 'rm /data/log2; echo 3 | tee /data/db /data/log3'
+    expect_equal "the copies" '1 1 2 2' "$(cat "$shared"/{one/data/{db,log1},two/data/{db,log2}} | xargs)"
+    for name in two one; do
+        echo "$name" >"$shared/$name/data/seed"
+        _binds_in "$name" up
+        expect_equal "the data after $name" "./db:3 ./log3:3 ./seed:$name" "$(_binds_show "$state")"
+    done
+
+    # A fetch changes local files, which --watch must not send back.
+    compose_in_background "$log" up --watch
+    expect_soon_match 60 "the start" Watching cat "$log"
+    echo stale | tee "$shared"/one/data/{db,log1} >/dev/null
+    expect_soon_match 20 "the warnings" 'db was not updated' cat "$log"
+    expect_soon_match 20 "the warnings" 'log1 was not updated' cat "$log"
+    compose_interrupt KILL || true
+    expect_equal "the data after --watch" './db:3 ./log3:3 ./seed:one' "$(_binds_show "$state")"
+}
