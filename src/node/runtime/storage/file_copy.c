@@ -335,6 +335,12 @@ static int open_entry(const struct copying *copying, const char *path)
     return openat(parent_fd, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
 }
 
+static bool is_unwritten_since(const struct stat *now, const struct stat *old)
+{
+    return now->st_size == old->st_size && now->st_mtime == old->st_mtime &&
+           now->st_mtim.tv_nsec == old->st_mtim.tv_nsec;
+}
+
 /* Returns true if the file is as it was, and no process has it open or mapped for writing. Only
  * then does the kernel grant a read lease. An open() meanwhile would send SIGIO, which is fatal. */
 static bool is_at_rest(int path_fd, const struct stat *old)
@@ -348,8 +354,7 @@ static bool is_at_rest(int path_fd, const struct stat *old)
     fd_auto_t fd = open(fd_path(path_fd, path), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     return fcntl(fd, F_SETSIG, SIGURG) == 0 && fcntl(fd, F_SETLEASE, F_RDLCK) == 0 &&
            fcntl(fd, F_SETLEASE, F_UNLCK) == 0 && fstat(fd, &now) == 0 &&
-           now.st_size == old->st_size && now.st_mtime == old->st_mtime &&
-           now.st_mtim.tv_nsec == old->st_mtim.tv_nsec;
+           is_unwritten_since(&now, old);
 }
 
 enum copy_origin {
@@ -499,6 +504,32 @@ static void forget_copy(const struct copying *copying, const char *path)
     json_object_del(copying->files, path);
 }
 
+/* A running container keeps the inode of a single file that it mounts, so after a rename it would
+ * write where nobody looks. A small file is therefore rewritten, under a lease that makes others
+ * wait in open(). Returns false, without a change, if some process has it open. */
+static bool rewrite_in_place(const struct copying *copying, const char *path, int path_fd,
+                             const struct stat *old)
+{
+    char link[FD_PATH_BYTES_MAX];
+    buf_auto_t from = BUF_INIT, content = BUF_INIT;
+    struct stat wanted, now;
+    append_source(copying, path, &from);
+    if (!S_ISREG(old->st_mode) || stat(buf_text(&from), &wanted) < 0 ||
+        file_read(AT_FDCWD, buf_text(&from), O_NOFOLLOW, COPY_CHUNK_BYTES, &content, &ERROR_INIT) <
+            0)
+        return false;
+    fd_auto_t fd = open(fd_path(path_fd, link), O_RDWR | O_NONBLOCK | O_CLOEXEC);
+    /* The space is reserved first, because half a file would count as the service's. */
+    if (fcntl(fd, F_SETSIG, SIGURG) < 0 || fcntl(fd, F_SETLEASE, F_WRLCK) < 0 ||
+        fstat(fd, &now) < 0 || !is_unwritten_since(&now, old) ||
+        fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, (off_t)content.size_bytes + 1) < 0 ||
+        fd_write_all(fd, content.data, content.size_bytes) < 0 ||
+        ftruncate(fd, (off_t)content.size_bytes) < 0)
+        return false;
+    sent_mark_set(fd, SENT_BY_NODE);
+    return fchmod(fd, wanted.st_mode & 0777) == 0 && fsync(fd) == 0;
+}
+
 static int write_copy(struct copying *copying, const char *path)
 {
     struct stat old = {.st_uid = 0};
@@ -507,7 +538,8 @@ static int write_copy(struct copying *copying, const char *path)
     /* A container may have given the file to another user, who must still be able to write it. */
     const bool keeps_owner = exists && old.st_uid != 0;
     const enum copy_origin origin = classify_entry(copying, path, old_fd);
-    if (origin == COPY_CURRENT)
+    if (origin == COPY_CURRENT || (origin == COPY_OUTDATED && copying->copy->options.is_single &&
+                                   rewrite_in_place(copying, path, old_fd, &old)))
         return record_copy(copying, path);
     if (S_ISDIR(old.st_mode)) {
         errno = EEXIST;

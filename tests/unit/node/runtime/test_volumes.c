@@ -669,6 +669,10 @@ static const struct copy_step copy_histories[][4] = {
      {"a", "", NULL, "f=2 @one-off=1", IS("f", "2")},
      {"a", "", NULL, "f=1", IS("f", "2")},
      {"a", "", NULL, "f=1 @restart=1", IS("f", "1")}},
+    /* A single file keeps its inode, which other containers may have mounted. */
+    {{"a", "", NULL, "f=11", "ln f mounted && "},
+     {"b", "", "f", "file=2 @single=1", IS("/work", "2")},
+     {"a", "", NULL, "f=11", IS("mounted", "2")}},
     /* A single file leaves the rest of its volume alone. */
     {{"a", "", NULL, "d/f=1 d/g=1", ""},
      {"b", "", "d/f", "file=2 @single=1", IS("/work", "2") "echo mine >/work && "},
