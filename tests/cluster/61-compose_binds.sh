@@ -49,6 +49,16 @@ YAML
     _binds up
     expect_equal "the pod after the next up" "$before" "$(_binds ps -q app)"
 
+    # The next up undoes the files of a run, although the service's own have not changed.
+    echo other >"$dir/src/code"
+    _binds run app grep other /src/code
+    echo 2 >"$dir/src/code"
+    _binds up
+    expect_equal "the files after a run" 2 "$(_binds_show 'cat /src/code')"
+    before=$(_binds ps -q app)
+    _binds up
+    expect_equal "the pod after another up" "$before" "$(_binds ps -q app)"
+
     # A command brings back what it writes, with the precautions for results.
     echo 3 >"$dir/src/code"
     _binds run app sh -c 'cp /src/code /src/0001; echo run | tee /src/lock /out/a /src/Dockerfile; chmod +x /src/0001'

@@ -5,8 +5,10 @@
 
 #include "src/cli/project/project.h"
 
-#define UP_MANAGER              "shoal"
-#define UP_ANNOTATION_RESTARTED "kubectl.kubernetes.io/restartedAt"
+#define UP_MANAGER "shoal"
+/* The Deployment's revision at which `shoal run` has sent other files to its volumes. */
+#define UP_ANNOTATION_FILES_SENT "compose.shoal.dev/files-sent-at"
+#define UP_ANNOTATION_RESTARTED  "kubectl.kubernetes.io/restartedAt"
 
 enum up_stage {
     UP_SKIPPED, /* Not selected on the command line. */
@@ -196,6 +198,11 @@ void up_explain(const struct up *up, const struct up_service *service);
 int up_keep_storage(struct up *up, struct error *error);
 /* Fails if a selected service mounts a local path that cannot be sent. */
 int up_check_local_files(const struct up *up, struct error *error);
+/* Call the first before a one-off pod of the service sends its files. If the local files then
+ * return to what the service has deployed, its template is unchanged, but its volume is not. The
+ * second returns true if the service needs new pods for that reason. */
+int up_note_sent_files(const struct up *up, const struct up_service *service, struct error *error);
+bool up_has_other_files(const struct up_service *service);
 /* Uploads what the selected services mount, and puts the digests in their final manifests. A
  * service keeps its copy of a path that is missing here. */
 int up_upload(struct up *up, struct error *error);

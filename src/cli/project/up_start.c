@@ -74,7 +74,8 @@ static int apply_unblocked(struct start *start, struct error *error)
         struct up_service *service = &up->services[i];
         /* As in Compose, a container that has exited starts again. */
         bool restarts = up->recreates || (service->gives_exit_code && service->live != NULL) ||
-                        (!up->is_rollback && stopping_has_exits(service->live));
+                        (!up->is_rollback && stopping_has_exits(service->live)) ||
+                        up_has_other_files(service);
         if (service->stage != UP_WAITING || !check_dependencies(up, service, &restarts))
             continue;
         if (up_apply_service(up, service, restarts, error) < 0)

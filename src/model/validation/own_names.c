@@ -509,6 +509,8 @@ const struct model_own_name model_own_names[] = {
     {PREFIX "compose-result", NULL, "The result of a Compose project's revision.", TEXT},
     {PREFIX "compose-used-by", NULL, "The last revision that used a ConfigMap or Secret.", NUMBER},
     {"compose.shoal.dev/directory", NULL, "Identifies the directory of a Compose project.", TEXT},
+    {"compose.shoal.dev/files-sent-at", NULL,
+     "The revision of a service at which `shoal run` has changed its files.", TEXT},
     {"compose.shoal.dev/local-paths", NULL, "The local paths that a Compose service mounts.", TEXT},
     {"compose.shoal.dev/stopped", NULL, "Marks a stopped workload, and has its replica count.",
      NUMBER},

@@ -8,7 +8,9 @@
 #include "compose/groups.h"
 #include "compose/naming.h"
 #include "model/encoding/json_field.h"
+#include "model/object/revision.h"
 #include "model/pod/seed_volumes.h"
+#include "src/cli/client/patch.h"
 #include "src/cli/images/upload.h"
 #include "src/cli/project/binds/mounts.h"
 #include "src/cli/project/up.h"
@@ -141,4 +143,31 @@ int up_upload(struct up *up, struct error *error)
     for (size_t i = 0; i < up->services_count; i++)
         keep_missing_copies(&up->services[i]);
     return 0;
+}
+
+/* ---- One-off pods */
+
+int up_note_sent_files(const struct up *up, const struct up_service *service, struct error *error)
+{
+    const json_t *manifest = service->compose->workload;
+    const char *revision = project_annotation(service->live, MODEL_ANNOTATION_REVISION);
+    json_auto_t *next = json_deep_copy(service->live);
+    bool differs = false;
+    JSON_OBJECT_FOREACH (target, entry, service->compose->local_mounts)
+        if (field_at(mounts_volume_at(manifest, target), "persistentVolumeClaim") != NULL &&
+            !field_true(entry, "isMissing") &&
+            mounts_correspond(service->live, manifest, target, field_text(entry, "path")))
+            differs |= mounts_take_files(next, manifest, target);
+    if (!differs || revision[0] == '\0')
+        return 0;
+    json_auto_t *patch =
+        json_pack("{s:{s:{s:s}}}", "metadata", "annotations", UP_ANNOTATION_FILES_SENT, revision);
+    return project_write(&up->project, "PATCH", service->live, PATCH_MERGE, patch, error);
+}
+
+bool up_has_other_files(const struct up_service *service)
+{
+    const char *sent_at = project_annotation(service->live, UP_ANNOTATION_FILES_SENT);
+    return sent_at[0] != '\0' &&
+           string_equal(sent_at, project_annotation(service->live, MODEL_ANNOTATION_REVISION));
 }
