@@ -5,6 +5,8 @@
 
 #include "base/array.h"
 #include "base/text.h"
+#include "model/encoding/json_field.h"
+#include "src/cli/project/binds/mounts.h"
 #include "src/cli/project/up_reach.h"
 #include "tests/unit/cli/fake.h"
 
@@ -176,6 +178,26 @@ START_TEST(up_keeps_a_directory_in_its_volume)
                                            "volumes: ['./state/db:/data', './state:/all']}}}"));
     EXPECT_HAS(run.err, "/data is kept in the volume shop-dir-state-db;");
     fake_run_fini(&run);
+}
+END_TEST
+
+static json_t *workload_with_config(const char *secret)
+{
+    return json_pack("{s:{s:{s:{s:[{s:[{s:s, s:s}, {s:s, s:s}]}], s:[{s:s, s:{s:s}}]}}}}", "spec",
+                     "template", "spec", "containers", "volumeMounts", "name", "c", "mountPath",
+                     "/a", "name", "c", "mountPath", "/b", "volumes", "name", "c", "secret",
+                     "secretName", secret);
+}
+
+START_TEST(a_mount_takes_new_files_without_changing_its_neighbor)
+{
+    json_auto_t *live = workload_with_config("old"), *manifest = workload_with_config("new");
+    ck_assert(mounts_take_files(live, manifest, "/a"));
+    ck_assert(!mounts_take_files(live, manifest, "/a"));
+    ck_assert_str_eq(field_text(mounts_files_at(live, "/a"), "secret.secretName"), "new");
+    ck_assert_str_eq(field_text(mounts_files_at(live, "/b"), "secret.secretName"), "old");
+    ck_assert(mounts_take_files(live, manifest, "/b"));
+    ck_assert_str_eq(field_text(mounts_files_at(live, "/b"), "secret.secretName"), "new");
 }
 END_TEST
 
@@ -736,6 +758,7 @@ int main(void)
     tcase_add_loop_test(tests, down_finds_the_namespace_of_its_directory, 0, ARRAY_LENGTH(homes));
     tcase_add_loop_test(tests, up_refuses_to_switch_the_storage_of_a_service, 0, 2);
     tcase_add_test(tests, up_keeps_a_directory_in_its_volume);
+    tcase_add_test(tests, a_mount_takes_new_files_without_changing_its_neighbor);
     tcase_add_test(tests, down_keeps_the_volumes_of_a_namesake_that_is_down);
     tcase_add_loop_test(tests, down_leaves_the_project_of_another_directory_alone, 0,
                         ARRAY_LENGTH(origins));

@@ -155,6 +155,27 @@ START_TEST(new_and_changed_files_arrive)
 }
 END_TEST
 
+START_TEST(a_single_file_arrives_under_its_local_name)
+{
+    results.remote = "file";
+    results.local = "deleted";
+    results.restores = true;
+    list("deleted", 5);
+    ck_assert_int_eq(tar_writer_add_text(writer, "file", "saved", &ERROR_INIT), 0);
+    ck_assert_int_eq(transfer(), 0);
+    SHELL("grep -q saved p/deleted && test ! -e p/file");
+}
+END_TEST
+
+START_TEST(a_file_outside_the_mount_is_rejected)
+{
+    results.remote = "sub/";
+    offer("code", "newer\n");
+    ck_assert_int_eq(transfer(), -1);
+    expect_no_change();
+}
+END_TEST
+
 START_TEST(a_later_version_replaces_an_earlier_result)
 {
     offer("notebook", "1");
@@ -659,6 +680,8 @@ int main(void)
     tcase_set_timeout(tcase, 40);
     tcase_add_checked_fixture(tcase, begin, end);
     tcase_add_test(tcase, new_and_changed_files_arrive);
+    tcase_add_test(tcase, a_single_file_arrives_under_its_local_name);
+    tcase_add_test(tcase, a_file_outside_the_mount_is_rejected);
     tcase_add_test(tcase, a_later_version_replaces_an_earlier_result);
     tcase_add_test(tcase, an_equal_copy_does_not_make_an_unsent_file_replaceable);
     tcase_add_test(tcase, the_version_of_a_lower_rank_is_not_called_a_local_change);
