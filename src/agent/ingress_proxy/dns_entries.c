@@ -14,6 +14,7 @@
 #include "src/agent/agent_internal.h"
 #include "src/agent/ingress_proxy/network_entries.h"
 #include "src/agent/ingress_proxy/service_entries.h"
+#include "src/agent/network/pod_network.h"
 #include "src/agent/podspec/pod_table.h"
 
 #define RESOLVER_PATH      "/etc/resolv.conf"
@@ -73,6 +74,17 @@ void table_entries_of_client(struct agent *agent, uint32_t ip, struct buf *frame
                           bytes_of_buf(&value));
         return;
     }
+}
+
+/* The range begins after the gateway, from which the host itself sends queries. */
+void table_entries_of_pod_range(const struct agent *agent, struct buf *frames)
+{
+    const struct subnet *subnet = network_pod_subnet(agent);
+    const uint32_t network = (uint32_t)load_be(subnet->network.ip + 12, 4);
+    buf_auto_t value = BUF_INIT;
+    ingress_put_u32(&value, network + 2);
+    ingress_put_u32(&value, network | (uint32_t)(UINT64_C(0xffffffff) >> subnet->prefix_bits));
+    ingress_put_frame(frames, INGRESS_DNS_POD_RANGE, (struct bytes){0}, bytes_of_buf(&value));
 }
 
 void table_read_resolver(struct buf *text)

@@ -10,6 +10,9 @@ struct agent;
  * O(pods). */
 void table_entries_of_client(struct agent *agent, uint32_t ip, struct buf *frames);
 
+/* Appends the INGRESS_DNS_POD_RANGE entry. */
+void table_entries_of_pod_range(const struct agent *agent, struct buf *frames);
+
 /* Appends the value of the INGRESS_RESOLVER entry, which is never empty. */
 void table_read_resolver(struct buf *text);
 

@@ -471,6 +471,8 @@ static void put_entries(struct ingress_proxy *ingress_proxy, const char *object,
         put_api(ingress_proxy, frames);
     else if (string_equal(object, DNS_SERVICE_OBJECT))
         table_entries_of_dns_service(dns_ip_of(ingress_proxy->agent), frames);
+    if (string_equal(object, DNS_SERVICE_OBJECT)) /* It is rebuilt whenever the subnet changes. */
+        table_entries_of_pod_range(ingress_proxy->agent, frames);
 }
 
 /* Rebuilds the frames of marked objects. Returns false if some remain. */

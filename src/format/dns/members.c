@@ -44,6 +44,20 @@ bool dns_name_is_hidden(const struct dns_domains *domains, const struct dns_clie
     return dns_service_is_hidden(client, (struct bytes){service.data + 1, service.data[0]});
 }
 
+bool dns_name_depends_on_networks(struct dns_networks *networks, const struct dns_domains *domains,
+                                  const struct dns_name *name)
+{
+    struct dns_name own;
+    const size_t count = dns_name_labels_count(name);
+    const size_t namespace_count = dns_name_labels_count(&domains->services) + 1;
+    if (count == 1)
+        return dns_namespace_has_networks(networks, (struct bytes){0});
+    if (count <= namespace_count || !dns_name_is_below(name, &domains->services))
+        return false;
+    dns_name_parent(name, count - namespace_count, &own);
+    return dns_namespace_has_networks(networks, (struct bytes){own.data + 1, own.data[0]});
+}
+
 /* Appends the first labels of a name, with dots. Returns false if they have a byte that would be
  * taken for a separator. */
 static bool format_labels(const struct dns_name *name, size_t count, struct buf *text)

@@ -123,6 +123,17 @@ static size_t list_networks(const struct dns_client *client,
     return count;
 }
 
+bool dns_namespace_has_networks(struct dns_networks *networks, struct bytes namespace_name)
+{
+    buf_auto_t key = BUF_INIT;
+    buf_append_text(&key, "V ");
+    if (namespace_name.size_bytes > 0)
+        buf_printf(&key, "%.*s ", BYTES_ARGS(namespace_name));
+    const struct entry *entry =
+        RB_NFIND(entries, &networks->entries, &(struct entry){.text = bytes_of_buf(&key)});
+    return entry != NULL && bytes_have_prefix(entry->text, buf_text(&key));
+}
+
 bool dns_client_is_restricted(const struct dns_client *client)
 {
     return client->member.size_bytes > 0 &&

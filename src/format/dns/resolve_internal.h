@@ -22,7 +22,9 @@ void dns_reply_empty(const struct dns_domains *domains, const struct dns_query *
  * `any_family` and `code_if_missing`. Returns false if there is nothing to query. */
 bool dns_search_begin(const struct dns_search_list *list, struct dns_plan *plan);
 
-/* networks.c: reads the entries for a client that has a member name. */
+/* networks.c: returns true if a Service of the namespace has networks. An empty name means any. */
+bool dns_namespace_has_networks(struct dns_networks *networks, struct bytes namespace_name);
+/* These read the entries for a client that has a member name. */
 bool dns_client_is_restricted(const struct dns_client *client);
 bool dns_service_has_networks(const struct dns_client *client, struct bytes service);
 bool dns_service_is_hidden(const struct dns_client *client, struct bytes service);

@@ -6,6 +6,7 @@
 #include <sys/socket.h>
 
 #include "base/assert.h"
+#include "base/big_endian.h"
 #include "base/bytes.h"
 #include "base/integer.h"
 #include "base/memory.h"
@@ -42,6 +43,7 @@ struct dns_server {
     /* The known clients. A name is one label with the address; its records have the `own_domain`
      * (PTR), the namespace (TXT) and the member name (SRV). */
     struct dns_zone *clients;
+    uint32_t first_pod_ip, last_pod_ip;
     struct dns_name default_domain; /* The `own_domain` of the other clients. */
     struct dns_domains domains;
     bool has_domain;
@@ -243,6 +245,18 @@ static struct dns_client client_of(const struct dns_server *dns_server,
     return client;
 }
 
+/* A pod can start before the agent has told this server about it. If it belongs to a Compose
+ * project, the zone's "db" may be another project's database. Such a query is therefore dropped,
+ * and the pod's resolver repeats it. */
+static bool comes_too_early(const struct dns_server *dns_server,
+                            const struct dns_requester *requester, const struct dns_query *query)
+{
+    const uint32_t ip = (uint32_t)load_be(ip_of(requester), 4);
+    return ip >= dns_server->first_pod_ip && ip <= dns_server->last_pod_ip &&
+           !find_client(dns_server, requester, DNS_TYPE_PTR, &(struct bytes){0}) &&
+           dns_name_depends_on_networks(dns_server->networks, &dns_server->domains, &query->name);
+}
+
 static void take_query(void *context, const struct dns_requester *requester, struct bytes packet)
 {
     struct dns_server *dns_server = context;
@@ -264,6 +278,8 @@ static void take_query(void *context, const struct dns_requester *requester, str
         send_reply(dns_server, requester);
         return;
     }
+    if (comes_too_early(dns_server, requester, &query))
+        return;
     const struct dns_client client = client_of(dns_server, requester, &domain);
     if (dns_resolve(dns_server->zone, &dns_server->domains, &client, &query, bytes_max,
                     &dns_server->reply, &plan))
@@ -359,6 +375,12 @@ void dns_server_set_client(struct dns_server *dns_server, const uint8_t ip[stati
     if (member != NULL)
         dns_record_put(&records, DNS_TYPE_SRV, bytes_of_string(member));
     (void)dns_zone_set(dns_server->clients, &key, bytes_of_buf(&records));
+}
+
+void dns_server_set_pod_range(struct dns_server *dns_server, uint32_t first_ip, uint32_t last_ip)
+{
+    dns_server->first_pod_ip = first_ip;
+    dns_server->last_pod_ip = last_ip;
 }
 
 struct dns_zone *dns_server_zone(struct dns_server *dns_server)

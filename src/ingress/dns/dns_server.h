@@ -27,6 +27,9 @@ void dns_server_set_resolver(struct dns_server *dns_server, struct bytes text);
  * is its member name (dns/networks.h), or NULL. */
 void dns_server_set_client(struct dns_server *dns_server, const uint8_t ip[static 4],
                            const char *own_domain, const char *namespace_name, const char *member);
+/* Sets the addresses of this node's pods, in host byte order. An unknown client among them gets no
+ * response to a query that a member of networks would have answered differently. */
+void dns_server_set_pod_range(struct dns_server *dns_server, uint32_t first_ip, uint32_t last_ip);
 /* Return the zone and the networks, which the caller fills. */
 struct dns_zone *dns_server_zone(struct dns_server *dns_server);
 struct dns_networks *dns_server_networks(struct dns_server *dns_server);

@@ -87,6 +87,11 @@ static bool apply_frame(struct dns_thread *thread, const struct ingress_frame *f
         return set_client(thread->server, frame->key, &reader);
     if (frame->kind == INGRESS_DNS_NETWORK)
         dns_networks_set(dns_server_networks(thread->server), frame->key, value.size_bytes > 0);
+    if (frame->kind == INGRESS_DNS_POD_RANGE && value.size_bytes > 0) {
+        const uint32_t first_ip = (uint32_t)ingress_take_number(&reader, 4);
+        dns_server_set_pod_range(thread->server, first_ip,
+                                 (uint32_t)ingress_take_number(&reader, 4));
+    }
     if (frame->kind == INGRESS_END)
         dns_server_start(thread->server, (struct dns_tcp_handover){pass_peer, thread});
     if (frame->kind == INGRESS_RESOLVER)
@@ -198,8 +203,8 @@ void dns_thread_queue(struct dns_thread *thread, const struct ingress_frame *fra
 {
     const enum ingress_frame_kind kind = frame->kind;
     if (kind == INGRESS_DOMAIN || kind == INGRESS_RESOLVER || kind == INGRESS_NAME ||
-        kind == INGRESS_DNS_CLIENT || kind == INGRESS_DNS_NETWORK || kind == INGRESS_PEERS ||
-        kind == INGRESS_END)
+        kind == INGRESS_DNS_CLIENT || kind == INGRESS_DNS_NETWORK ||
+        kind == INGRESS_DNS_POD_RANGE || kind == INGRESS_PEERS || kind == INGRESS_END)
         ingress_put_frame(&thread->frames, kind, frame->key, frame->value);
 }
 

@@ -15,7 +15,7 @@ import termios
 import time
 
 BEGIN, END, DOMAIN, NAME, BACKEND, ROUTES, CERTIFICATE, COUNTS, RESOLVER, TRUSTED_PROXIES, CHALLENGE, DNS_CLIENT, PROXY_PROTOCOL, ON_DEMAND, LIMIT, PEERS = range(1, 17)
-LIMITS_REACHED = 17
+LIMITS_REACHED, DNS_NETWORK, DNS_POD_RANGE = range(17, 20)
 LIMITS = "slots", "memory", "local_ports", "password_checks", "dns_queries", "dns_connections"
 TLS_HOSTS = 2  # for `redirects`
 

@@ -13,7 +13,7 @@ import threading
 import unittest
 import unittest.mock
 
-from rig import BEGIN, DNS_CLIENT, DOMAIN, END, NAME, RESOLVER, Edge, address, frame, limits_reached, name, text
+from rig import BEGIN, DNS_CLIENT, DNS_NETWORK, DNS_POD_RANGE, DOMAIN, END, NAME, RESOLVER, Edge, address, frame, limits_reached, name, text
 
 EXE = sys.argv.pop(1)
 
@@ -64,6 +64,26 @@ class Names(unittest.TestCase):
     def feed_all(self, *hosts):
         self.edge.feed(frame(BEGIN), frame(DOMAIN, b"", text("cluster.local")),
                        *(frame(NAME, name(host), address("10.1.1.1")) for host in hosts), frame(END))
+
+    def test_a_pod_that_is_not_known_yet_gets_no_name_of_a_project(self):
+        self.feed_all("db.x.svc.cluster.local", "db.y.svc.cluster.local")
+        self.edge.feed(frame(DNS_NETWORK, b"V x db a_default ", b"1"),
+                       frame(DNS_POD_RANGE, b"", struct.pack(">II", 0x7F000002, 0x7F0000FF)))
+        pod = self.enterContext(socket.socket(socket.AF_INET, socket.SOCK_DGRAM))
+        pod.bind(("127.0.0.2", 0))
+        pod.settimeout(30)
+
+        def first_answered(*hosts):
+            queries = [question(host) for host in hosts]
+            for query in queries:
+                pod.sendto(query, ("127.0.0.1", self.edge.port))
+            reply = pod.recv(4096)
+            return next(host for host, query in zip(hosts, queries) if reply[12:].startswith(query[12:])), reply[3] & 15
+
+        self.expect("db.x.svc.cluster.local", (0, ["10.1.1.1"]))
+        self.assertEqual(first_answered("db.x.svc.cluster.local", "db", "db.y.svc.cluster.local"), ("db.y.svc.cluster.local", 0))
+        self.edge.feed(frame(DNS_CLIENT, bytes([127, 0, 0, 2]), text("") + text("x") + text("b/web")))
+        self.assertEqual(first_answered("db.x.svc.cluster.local"), ("db.x.svc.cluster.local", 3))
 
     def test_answers(self):
         def feed_late():

@@ -72,8 +72,6 @@ enum ingress_frame_kind {
      * (dns/resolve.h), or "" if it has none, and optionally one with its namespace and one with its
      * member name (dns/networks.h). */
     INGRESS_DNS_CLIENT,
-    /* Key: an entry of dns/networks.h. Value: any byte. */
-    INGRESS_DNS_NETWORK,
     /* Key: empty. Value: a `struct cidr` for each range of load balancers that start their
      * connections with a PROXY protocol header. */
     INGRESS_PROXY_PROTOCOL,
@@ -91,6 +89,10 @@ enum ingress_frame_kind {
     /* From the proxy to the agent. Key: empty. Value: for each `enum ingress_limit`, the u64 number
      * of times that it was reached since the last such frame. */
     INGRESS_LIMITS_REACHED,
+    /* Key: an entry of dns/networks.h. Value: any byte. */
+    INGRESS_DNS_NETWORK,
+    /* Key: empty. Value: the u32 first and last IP that a pod on this node can have. */
+    INGRESS_DNS_POD_RANGE,
     INGRESS_KINDS_COUNT,
 };
 

@@ -71,6 +71,12 @@ struct dns_plan {
     } search;
 };
 
+/* Returns true if the name may mean something else to a member of networks than to other clients:
+ * it is in the domain of a namespace that has networks, or has one label while any namespace does.
+ */
+bool dns_name_depends_on_networks(struct dns_networks *networks, const struct dns_domains *domains,
+                                  const struct dns_name *name);
+
 /* Appends the reply to `out` and returns true, or returns false if the caller must follow
  * `ret_plan`. */
 bool dns_resolve(const struct dns_zone *zone, const struct dns_domains *domains,
