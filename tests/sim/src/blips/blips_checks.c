@@ -153,6 +153,31 @@ static bool is_on_permanent_node(const struct sim *sim, const struct sim_node *n
            (app->has_volume || app->role == BLIP_SET);
 }
 
+static uint32_t count_pods_on(struct sim *sim, const struct sim_node *node,
+                              const struct blip_app *app)
+{
+    uint32_t count = 0;
+    BLIP_PODS_FOREACH (sim, other_node, pod)
+        count += other_node == node && pod->blip.app == app && is_running_pod(pod);
+    return count;
+}
+
+/* A node that was flapping has given up its replicas, and gets its share back once the cluster has
+ * been stable for a while. That can be minutes later, after another disturbance, which is not the
+ * cause of the move. */
+static bool returns_to_flapped_node(struct sim *sim, const struct sim_node *node,
+                                    const struct sim_pod *pod)
+{
+    if (pod->blip.app == NULL || pod->blip.app->role != BLIP_WEB)
+        return false;
+    BLIP_PODS_FOREACH (sim, other_node, other)
+        if (are_competitors(pod, other) && other->ready && blips_may_flap(sim, other_node) &&
+            count_pods_on(sim, other_node, pod->blip.app) <=
+                count_pods_on(sim, node, pod->blip.app))
+            return true;
+    return false;
+}
+
 void blips_check_stop(struct sim *sim, const struct sim_node *node, struct sim_pod *pod,
                       const char *reason)
 {
@@ -170,7 +195,8 @@ void blips_check_stop(struct sim *sim, const struct sim_node *node, struct sim_p
     else if (blips->spares_permanent && is_on_permanent_node(sim, node, pod))
         sim_break(sim, "invariant 328: the permanent node m%u stops slot %u of %s: %s", node->index,
                   pod->slot.ordinal, name, reason);
-    else if (pod->blip.is_protected && !(is_preempted && may_preempt) && !blips_may_flap(sim, node))
+    else if (pod->blip.is_protected && !(is_preempted && may_preempt) &&
+             !blips_may_flap(sim, node) && !returns_to_flapped_node(sim, node, pod))
         sim_break(sim, "invariant 306: a blip of %u ms stops slot %u of %s on m%u: %s",
                   (unsigned)blips->blip_ms, pod->slot.ordinal, name, node->index, reason);
     else if (needs_competitor(pod, reason) && pod->ready && !blips->is_chaotic &&
