@@ -28,6 +28,7 @@ if client_only
 endif
 subdir('sim') # Some unit tests use its ACME server.
 subdir('unit')
+subdir('compat/compose')
 subdir('compat/lifecycle')
 subdir('fuzz')
 subdir('bench')
