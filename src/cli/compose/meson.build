@@ -1,6 +1,7 @@
 compose_inc = include_directories('include')
 compose_lib = static_library('compose',
   files(
+    'differences.c',
     'notes.c',
     'project.c',
     'snapshot.c',

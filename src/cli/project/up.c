@@ -6,6 +6,7 @@
 
 #include "base/json_foreach.h"
 #include "base/text.h"
+#include "compose/differences.h"
 #include "src/cli/objects/convert.h"
 #include "src/cli/output/output.h"
 #include "src/cli/project/home.h"
@@ -301,6 +302,8 @@ static int run_up(struct cli *cli, const struct cli_arguments *arguments)
         (void)fflush(cli->io.out);
         if ((code != CLI_OK || up.published_ms == 0) && !cli_flag(arguments, "verbose", false))
             compose_project_drop_notes(up.project.compose, COMPOSE_NOTE_PORTS);
+        if (code == CLI_OK)
+            compose_differences_print(up.project.compose);
         compose_project_print_notes(up.project.compose, cli_flag(arguments, "verbose", false));
     }
     if (watches && has_applied_any(&up))

@@ -2,7 +2,8 @@
  * valid.cases and invalid.cases to Docker Compose as well. The format:
  *
  *   === TITLE        starts a project, whose directory is named "shop"
- *   $ WORD...        environment variables (NAME=VALUE) and options; --brief omits --verbose
+ *   $ WORD...        environment variables (NAME=VALUE) and options; --brief omits --verbose,
+ *                    and --differences adds the differences that `shoal up` mentions
  *   + TEXT           must be in the output: the messages, and the model or manifests as compact
  *                    JSON with sorted keys, without double quotes
  *   ! TEXT           must not be in the output
@@ -17,6 +18,7 @@
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "compose/differences.h"
 #include "os/file.h"
 #include "src/cli/compose/source.h"
 
@@ -101,6 +103,8 @@ static struct compose_project *run(bool converts, char **ret_output)
     const bool has_failed = project != NULL && converts && compose_project_convert(project) < 0;
     if (project != NULL)
         compose_project_print_notes(project, !json_list_has(words, "--brief"));
+    if (project != NULL && !has_failed && json_list_has(words, "--differences"))
+        compose_differences_print(project);
     if (has_failed) {
         compose_project_free(project);
         project = NULL;
