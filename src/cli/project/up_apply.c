@@ -396,6 +396,10 @@ int up_apply_service(struct up *up, struct up_service *service, bool restarts, s
     bool runs_again = service->live != NULL && project_kind(manifest)->runs_to_completion &&
                       (restarts || must_run_again(up, service));
     int result = runs_again ? delete_job(up, service, error) : 0;
+    /* The apply starts a stopped service. A restart after that would run its command twice. */
+    if (result == 0 && restarts && stopping_is_stopped(service->live) &&
+        project_kind(service->live)->has_rollouts)
+        result = stopping_restart(project, service->live, error);
     /* If the manifest has a count, applying it starts the service without running its old version.
      */
     if (result == 0 && stopping_is_stopped(service->live) &&
