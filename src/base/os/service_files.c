@@ -3,10 +3,13 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/buf.h"
 #include "base/hash.h"
+#include "base/text.h"
 #include "os/file.h"
 
 #define SERVICE_FILES_NAME "written"
@@ -62,4 +65,32 @@ bool service_files_has(int record_fd, const char *path)
     char name[ENTRY_NAME_BYTES];
     struct stat status;
     return fstatat(record_fd, name_entry(path, name), &status, AT_SYMLINK_NOFOLLOW) == 0;
+}
+
+/* ---- Journals */
+
+const char *const service_files_journal_suffixes[] = {"-wal", "-journal", ".wal", NULL};
+
+/* Looks at the first `length` bytes of `path`, followed by `suffix`. */
+static bool has_contents(int directory_fd, const char *path, size_t length, const char *suffix)
+{
+    buf_auto_t name = BUF_INIT;
+    struct stat status;
+    buf_append(&name, path, length);
+    buf_append_text(&name, suffix);
+    return fstatat(directory_fd, buf_text(&name), &status, AT_SYMLINK_NOFOLLOW) == 0 &&
+           S_ISREG(status.st_mode) && status.st_size > 0;
+}
+
+bool service_files_is_journaled(int directory_fd, const char *path)
+{
+    const size_t length = strlen(path);
+    for (const char *const *suffix = service_files_journal_suffixes; *suffix != NULL; suffix++) {
+        const size_t stem_length = length > strlen(*suffix) ? length - strlen(*suffix) : 0;
+        if (has_contents(directory_fd, path, length, *suffix) ||
+            (string_equal(path + stem_length, *suffix) &&
+             has_contents(directory_fd, path, stem_length, "")))
+            return true;
+    }
+    return false;
 }

@@ -64,6 +64,8 @@ static bool was_fetched(const char *path)
 static bool is_foreign_file(const char *path)
 {
     struct stat status;
+    if (service_files_is_journaled(AT_FDCWD, path))
+        return true;
     if (lstat(path, &status) < 0 || S_ISLNK(status.st_mode))
         return was_fetched(path);
     return S_ISREG(status.st_mode) &&

@@ -76,6 +76,14 @@ static bool is_database(struct copy_guard *guard, const char *directory)
     return json_is_true(json_object_get(guard->database_dirs, directory));
 }
 
+static bool is_journaled(const struct copy_guard *guard, const char *path)
+{
+    const char *slash = strrchr(path, '/'), *name = slash != NULL ? slash + 1 : path;
+    MEM_AUTO char *directory = mem_strndup(path, (size_t)(name - path));
+    fd_auto_t fd = open_guarded(guard, directory);
+    return service_files_is_journaled(fd, name);
+}
+
 /* A database that came from a workstation has tables that the service has only read so far. No
  * record tells them from source code, which another checkout may replace or delete. */
 bool copy_guard_allows_change(struct copy_guard *guard, const char *path)
@@ -84,7 +92,7 @@ bool copy_guard_allows_change(struct copy_guard *guard, const char *path)
     while (cut_to_directory(rest))
         if (is_database(guard, rest))
             return false;
-    return true;
+    return !is_journaled(guard, path);
 }
 
 /* Returns true for a path such as "app.db-wal" if "app.db" is outdated. */

@@ -872,6 +872,31 @@ static void forget_named(const struct copying *copying)
     }
 }
 
+static int name_and_move_aside(const struct copying *copying, json_t *path)
+{
+    return json_array_append(copying->named, path) < 0
+               ? -1
+               : copy_move_aside(copying->volume_fd, copying->state_fd, json_text(path));
+}
+
+/* `item` is relative to the mount. A journal goes with its database, because the service would
+ * otherwise apply it to the new one. */
+static int overwrite_item(const struct copying *copying, const char *item)
+{
+    json_auto_t *path = item[0] != '\0' ? json_sprintf("%s%s", copying->prefix, item)
+                                        : json_string(copying->copy->sub_path);
+    for (const char *const *suffix = service_files_journal_suffixes; *suffix != NULL; suffix++) {
+        json_auto_t *journal = json_sprintf("%s%s", json_text(path), *suffix);
+        fd_auto_t fd = open_entry(copying, json_text(journal));
+        struct stat status;
+        const bool is_journal =
+            fstat(fd, &status) == 0 ? S_ISREG(status.st_mode) : errno != ENAMETOOLONG;
+        if (is_journal && name_and_move_aside(copying, journal) < 0)
+            return -1;
+    }
+    return name_and_move_aside(copying, path);
+}
+
 /* The request stays in the pod template, so the index remembers that it was carried out. */
 static int overwrite_named(const struct copying *copying, json_t *index, struct error *error)
 {
@@ -881,14 +906,9 @@ static int overwrite_named(const struct copying *copying, json_t *index, struct 
     buf_printf(&key, "%s:%s", json_text(json_object_get(request, "id")), copy->sub_path);
     if (request == NULL || json_object_get(index_map(index, "overwritten"), buf_text(&key)) != NULL)
         return 0;
-    JSON_ARRAY_FOREACH (item, json_object_get(request, "paths")) {
-        json_t *path = json_text(item)[0] != '\0'
-                           ? json_sprintf("%s%s", copying->prefix, json_text(item))
-                           : json_string(copy->sub_path);
-        if (json_array_append_new(copying->named, path) < 0 ||
-            copy_move_aside(copying->volume_fd, copying->state_fd, json_text(path)) < 0)
+    JSON_ARRAY_FOREACH (item, json_object_get(request, "paths"))
+        if (overwrite_item(copying, json_text(item)) < 0)
             return error_set_errno(error, errno, "cannot overwrite %.200s", json_text(item));
-    }
     forget_named(copying);
     return json_object_set_new(index_map(index, "overwritten"), buf_text(&key), json_true());
 }

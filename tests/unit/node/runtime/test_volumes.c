@@ -650,6 +650,15 @@ static const struct copy_step copy_histories[][4] = {
     /* Its first copy is completed after a crash. */
     {{"a", "", NULL, "PG_VERSION=1 killed=1 z=1", NULL},
      {"a", "", NULL, "PG_VERSION=1 z=1", IS("z", "1")}},
+    /* A database that looks unchanged has its data in its journal, and leaves only with it. */
+    {{"a", "", NULL, "d/a.db=1 d/b=1", "echo 2 | tee d/a.db-wal d/b.wal && "},
+     {"a", "", NULL, "d/a.db=3", IS("d/a.db", "1") IS("d/b", "1")},
+     {"a", "", NULL, "d/a.db=3 @overwrite=d/a.db", IS("d/a.db", "3") ABSENT("d/a.db-wal")}},
+    /* No journal arrives beside a database, even if the local one is still the one that was sent.
+     */
+    {{"a", "", NULL, "a=1 b=1 b-wal=1", IS("b-wal", "1") "echo 2 | tee a b && rm b-wal && "},
+     {"a", "", NULL, "a=1 a-journal=3 b=1 b-wal=3", ABSENT("a-journal") ABSENT("b-wal")},
+     {"a", "", NULL, "a=1 b=1 b-wal=3 @overwrite=b", IS("b", "1") IS("b-wal", "3")}},
     /* A request to overwrite is carried out once. */
     {{"a", "", NULL, "f=1", "echo mine | tee f g && "},
      {"a", "", NULL, "f=2 @overwrite=.", IS("f", "2") ABSENT("g") "echo again >f && "},

@@ -23,4 +23,11 @@ void service_files_add(int record_fd, const char *path);
 void service_files_remove(int record_fd, const char *path);
 bool service_files_has(int record_fd, const char *path);
 
+/* What SQLite and DuckDB append to the name of a database for its journal. Ends with NULL. */
+extern const char *const service_files_journal_suffixes[];
+/* Returns true if `path`, which need not exist, has its journal or its database beside it. They are
+ * valid only together, and a database stays unchanged while its journal takes the writes. Links
+ * above the last component of `path` are followed. */
+bool service_files_is_journaled(int directory_fd, const char *path);
+
 #endif
