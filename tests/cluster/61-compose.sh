@@ -295,7 +295,7 @@ services:
 YAML
     compose_run one up
     expect_match "the volume" hostPath "$(machine_exec m1 shoal get deployment web -o json)"
-    expect_match "the image" compose.shoal.dev/default/web:built@sha256: "$(machine_exec m1 shoal get deployment web -o json)"
+    expect_match "the image" compose.shoal.dev/default/web:built-one@sha256: "$(machine_exec m1 shoal get deployment web -o json)"
     compose_run one exec deployment/plain -- test -e /tenant
     for name in web borrower; do
         compose_run one exec "deployment/$name" -- test -e /built -a ! -e /tenant
@@ -307,7 +307,7 @@ YAML
     # A service that gains privileges does not keep the namespace's image.
     sed -i '/plain:/s|}$|, volumes: ["/sys:/host:ro"]}|' "$MACHINES_DIR/shared/one/compose.yaml"
     compose_run one up --no-build --wait=false
-    expect_equal "the kept image" compose.shoal.dev/default/plain:built \
+    expect_equal "the kept image" compose.shoal.dev/default/plain:built-one \
         "$(compose_run one get deployment plain -o 'jsonpath={.spec.template.spec.containers[0].image}')"
 }
 

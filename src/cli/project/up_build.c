@@ -11,6 +11,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "compose/groups.h"
+#include "compose/naming.h"
 #include "model/admission/pod_security.h"
 #include "model/encoding/json_field.h"
 #include "os/file.h"
@@ -19,7 +20,9 @@
 #include "src/cli/images/images_build.h"
 #include "src/cli/project/up.h"
 
-#define CLUSTER_IMAGE_FORMAT "compose.shoal.dev/%s/%s:built" /* The namespace and the workload. */
+/* The namespace, the service and the project. The name of the workload would not do: it passes to
+ * another project after `shoal down`, and the namespace's editors can influence it. */
+#define CLUSTER_IMAGE_FORMAT "compose.shoal.dev/%s/%s:built-%s"
 
 /* Owns what a `struct build_request` borrows. */
 struct inputs {
@@ -169,7 +172,7 @@ static const struct up_service *find_privileged(const struct up *up,
 static json_t *cluster_image_of(const struct up *up, const struct up_service *service)
 {
     return json_sprintf(CLUSTER_IMAGE_FORMAT, up->project.namespace_name,
-                        project_name(service->compose->workload));
+                        compose_base_name(service->compose->workload), up->project.compose->label);
 }
 
 /* Keeps the image that the service runs now, so that skipping the build does not restart it. A
