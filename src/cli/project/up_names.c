@@ -106,21 +106,28 @@ static int check_route(const json_t *manifest, const json_t *namesake, struct er
                      host, path_of(manifest));
 }
 
-/* The user may mean the existing PVC: one that was created or adopted by hand, or that of a project
- * of 0.4.0, which does not say whether its volume has the same `name`. */
-static void warn_of_new_claim(const struct up *up, const json_t *manifest, const json_t *namesake)
+/* The user may mean the existing PVC. One of no project may have been restored or adopted for this
+ * one. That of a project of 0.4.0 does not say whether its volume has the same `name`. */
+static int check_new_claim(const struct up *up, const json_t *manifest, const json_t *namesake,
+                           struct error *error)
 {
     const char *owner = project_label(namesake, COMPOSE_LABEL_PROJECT);
-    if (!project_kind(manifest)->owns_volume_data ||
-        (owner[0] != '\0' &&
-         project_annotation(manifest, COMPOSE_ANNOTATION_VOLUME_NAME)[0] == '\0'))
-        return;
+    if (!project_kind(manifest)->owns_volume_data)
+        return 0;
+    if (owner[0] == '\0')
+        return error_set(error, ERROR_EXISTS,
+                         "nothing was changed: the PVC %s belongs to no project; if it has this "
+                         "project's data, give it the label " COMPOSE_LABEL_PROJECT
+                         "=%s, or else give the volume another `name`",
+                         project_name(namesake), up->project.compose->label);
+    if (project_annotation(manifest, COMPOSE_ANNOTATION_VOLUME_NAME)[0] == '\0')
+        return 0;
     json_auto_t *message = json_sprintf(
-        "the PVC %s belongs to %s%s, so this project gets the new, empty PVC %s; to use the "
+        "the PVC %s belongs to project %s, so this project gets the new, empty PVC %s; to use the "
         "existing one, run `shoal down`, delete the new one, and declare the volume `external`",
-        project_name(namesake), owner[0] != '\0' ? "project " : "no project", owner,
-        project_name(manifest));
+        project_name(namesake), owner, project_name(manifest));
     output_warning(up->project.cli, json_text(message));
+    return 0;
 }
 
 int up_name_objects(struct up *up, struct error *error)
@@ -134,9 +141,9 @@ int up_name_objects(struct up *up, struct error *error)
         const json_t *namesake = find_namesake(objects, manifest);
         if (namesake == NULL || !up_is_selected(up, manifest))
             continue;
-        if (check_route(manifest, namesake, error) < 0)
+        if (check_route(manifest, namesake, error) < 0 ||
+            check_new_claim(up, manifest, namesake, error) < 0)
             return -1;
-        warn_of_new_claim(up, manifest, namesake);
     }
     return 0;
 }

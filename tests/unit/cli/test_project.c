@@ -49,14 +49,12 @@ START_TEST(up_chooses_again_if_another_project_has_taken_a_name)
 }
 END_TEST
 
-START_TEST(up_warns_before_it_passes_over_a_volume_of_no_project)
+START_TEST(up_never_passes_over_a_volume_of_no_project)
 {
     static const struct fake_exchange script[] = {
-        NO_WORKLOADS,
-        {.status = 200, .body = "{\"items\":[{" METADATA "\"data\"}}]}"},
-        {.status = 403}};
+        NO_WORKLOADS, {.status = 200, .body = "{\"items\":[{" METADATA "\"data\"}}]}"}};
     struct fake_run run = FAKE_RUN(script, "up", "-f", project_file());
-    EXPECT_HAS(run.err, "gets the new, empty PVC shop-data");
+    EXPECT_HAS(run.err, "give it the label shoal.dev/compose-project=shop");
     fake_run_fini(&run);
 }
 END_TEST
@@ -752,7 +750,7 @@ int main(void)
     Suite *suite = suite_create("cli/project");
     TCase *tests = tcase_create("project");
     tcase_add_test(tests, up_chooses_again_if_another_project_has_taken_a_name);
-    tcase_add_test(tests, up_warns_before_it_passes_over_a_volume_of_no_project);
+    tcase_add_test(tests, up_never_passes_over_a_volume_of_no_project);
     tcase_add_test(tests, up_refuses_the_route_of_another_project);
     tcase_add_test(tests, down_leaves_a_project_with_the_same_label_alone);
     tcase_add_loop_test(tests, down_finds_the_namespace_of_its_directory, 0, ARRAY_LENGTH(homes));
