@@ -109,9 +109,31 @@ case_an_older_copy_never_changes_a_database() {
     # A fetch changes local files, which --watch must not send back.
     compose_in_background "$log" up --watch
     expect_soon_match 60 "the start" Watching cat "$log"
-    echo stale | tee "$shared"/one/data/{db,log1} >/dev/null
+    echo stale | tee "$shared"/one/data/{db,db-wal,log1} >/dev/null
+    expect_soon_match 20 "the warnings" 'db-wal was not updated' cat "$log"
     expect_soon_match 20 "the warnings" 'db was not updated' cat "$log"
     expect_soon_match 20 "the warnings" 'log1 was not updated' cat "$log"
     compose_interrupt KILL || true
     expect_equal "the data after --watch" './db:3 ./log3:3 ./seed:one' "$(_binds_show "$state")"
+}
+
+case_a_fetch_changes_no_settings_and_deletes_nothing_later() {
+    local shared=$MACHINES_DIR/shared said
+    given_compose_editor
+    compose_write one <<<"{name: shop, services: {app: {SLEEPER, deploy: {update_config: {delay: 1s}},
+        volumes: [./photos:/photos, ./photos/new:/new, '~/.ssh:/ssh', ../library:/library]}}}"
+    cp -a "$shared/one" "$shared/two"
+    mkdir -p "$shared"/{one/photos,home-one/.ssh}
+    echo 1 >"$shared/one/photos/old"
+    _binds up
+    said=$(_binds exec --fetch app sh -c 'echo 2 | tee /ssh/authorized_keys /library/a /new/a' 2>&1)
+    expect_equal "the settings" '' "$(ls "$shared/home-one/.ssh")"
+    expect_match "the omission" 'Not received: ~/.ssh, because it is hidden' "$said"
+    expect_equal "the results" '2 2' "$(cat "$shared"/{library/a,one/photos/new/a} | xargs)"
+
+    # The second checkout lacks the directory.
+    expect_fail 1 _binds_in two cp app: .
+    expect_match "the hint" 'shoal cp app:/photos DESTINATION' "$output"
+    _binds_in two up
+    expect_equal "the files" '1 2' "$(_binds_show 'cat /photos/old /new/a')"
 }

@@ -119,16 +119,22 @@ static int consume_index(void *user, int in_fd, struct error *error)
     return tar_members_read(in_fd, &(struct tar_visitor){user, begin_index, end_index}, error);
 }
 
-/* Fills a record with what the volume was sent, from whichever workstation. A pod can forge that,
- * but gains nothing: it may replace only a file whose contents it knows, as it may with any that
- * was sent. */
-static int read_sent(const struct bind_fetch *bind, json_t *record, struct error *error)
+/* Gets the node's index of the volume, or NULL if there is none. */
+static int read_volume_index(const struct bind_fetch *bind, json_t **ret_index, struct error *error)
 {
     json_auto_t *selection = json_pack("{s:s}", INDEX_PATH, "");
     fd_auto_t fd = -1;
     if (volume_read_files(&bind->fetch.source, "", selection, consume_index, &fd, error) < 0)
         return -1;
-    json_auto_t *index = lseek(fd, 0, SEEK_SET) == 0 ? json_loadfd(fd, 0, NULL) : NULL;
+    *ret_index = lseek(fd, 0, SEEK_SET) == 0 ? json_loadfd(fd, 0, NULL) : NULL;
+    return 0;
+}
+
+/* Fills a record with what the volume was sent, from whichever workstation. A pod can forge that,
+ * but gains nothing: it may replace only a file whose contents it knows, as it may with any that
+ * was sent. */
+static void add_sent(const struct bind_fetch *bind, const json_t *index, json_t *record)
+{
     JSON_OBJECT_FOREACH (remote, version, field_at(index, "sent")) {
         const char *path = local_path_of(bind, remote);
         const json_t *checksum = json_array_get(version, 1);
@@ -139,7 +145,6 @@ static int read_sent(const struct bind_fetch *bind, json_t *record, struct error
                                           json_integer_value(json_array_get(version, 0)),
                                           "checksum", json_text(checksum), "sent", true));
     }
-    return 0;
 }
 
 /* ---- What this computer has */
@@ -186,19 +191,74 @@ static void create_local_directory(const char *directory)
     (void)mkdir(path, 0777);
 }
 
+/* ---- Mounts that are not fetched */
+
+/* Returns true for a path such as "~/.ssh" or "../.config/tool". The files there configure the
+ * user's other programs, although their own names are not hidden. */
+static bool is_hidden_outside(const char *path)
+{
+    if (string_has_prefix(path, "./"))
+        return false;
+    for (const char *dot = path; (dot = strstr(dot, "/.")) != NULL; dot += 2)
+        if (dot[2] != '.' || strcspn(dot + 3, "/") > 0)
+            return true;
+    return false;
+}
+
+/* A fetch leaves out the files that were sent. In a directory that it has created, the next `shoal
+ * up` would take them for deleted. */
+static bool would_lack_sent_files(const struct bind_fetch *bind, const json_t *index)
+{
+    const char *sub_path = field_text(bind->mount, "subPath");
+    MEM_AUTO char *local = mem_strdup(field_text(bind->mount, "source"));
+    size_t length = strlen(sub_path); /* Of the volume's path for the outermost missing one. */
+    if (access(bind->fetch.directory, F_OK) == 0)
+        return false;
+    for (char *slash; length > 0 && (slash = strrchr(local, '/')) != NULL;) {
+        *slash = '\0';
+        if (access(local, F_OK) == 0)
+            break;
+        while (--length > 0 && sub_path[length] != '/')
+            continue;
+    }
+    JSON_OBJECT_FOREACH (path, hash, field_at(index, "files"))
+        if (!string_equal(path, sub_path) &&
+            (length == 0 || (strncmp(path, sub_path, length) == 0 && path[length] == '/')))
+            return true;
+    return false;
+}
+
+static void print_skipped_mount(const struct bind_fetch *bind, const char *reason)
+{
+    fprintf(bind->binds->cli->io.err,
+            "Not received: %s, because %s. To copy it, run: shoal cp %s:%s DESTINATION\n",
+            field_text(bind->mount, "path"), reason, bind->binds->service,
+            field_text(bind->mount, "target"));
+}
+
 /* ---- Fetching */
 
 static int receive_mount(struct bind_fetch *bind, const json_t *listing, struct results *results,
                          struct error *error)
 {
     const struct bind_results *binds = bind->binds;
-    json_auto_t *pvc = NULL;
+    json_auto_t *pvc = NULL, *index = NULL;
+    if (is_hidden_outside(field_text(bind->mount, "path"))) {
+        print_skipped_mount(bind, "it is hidden and outside the project");
+        return 0;
+    }
     if (!fetch_may_receive(&bind->fetch, results))
         return 0;
     if (resource_get(binds->client, &model_kind_persistentvolumeclaim, binds->namespace_name,
                      bind->fetch.source.pvc, &pvc, error) < 0 ||
-        read_sent(bind, results->record, error) < 0)
+        read_volume_index(bind, &index, error) < 0)
         return -1;
+    if (would_lack_sent_files(bind, index)) {
+        print_skipped_mount(bind, "it is missing here, and the volume has files that were sent");
+        results->is_incomplete = true;
+        return 0;
+    }
+    add_sent(bind, index, results->record);
     create_local_directory(bind->fetch.directory);
     results->destination = fetch_open_destination(
         binds->cli, binds->arguments, bind->fetch.directory, &results->spare_bytes, error);

@@ -62,11 +62,11 @@ json_t *local_files_writable(const struct compose_service *service)
             if (other != mount)
                 json_array_append_new(
                     hidden, json_string(path_at_or_below(field_text(other, "mountPath"), target)));
-        json_array_append_new(result,
-                              json_pack("{s:s, s:s, s:b, s:s, s:s, s:o}", "source",
-                                        field_text(entry, "source"), "target", target, "isFile",
-                                        field_true(entry, "isFile"), "claim", claim, "subPath",
-                                        field_text(mount, "subPath"), "hidden", hidden));
+        json_array_append_new(
+            result, json_pack("{s:s, s:s, s:s, s:b, s:s, s:s, s:o}", "source",
+                              field_text(entry, "source"), "path", field_text(entry, "path"),
+                              "target", target, "isFile", field_true(entry, "isFile"), "claim",
+                              claim, "subPath", field_text(mount, "subPath"), "hidden", hidden));
     }
     return result;
 }
