@@ -93,6 +93,11 @@ YAML
 case_the_host_network_reaches_published_ports() {
     local pod
     given_disposable_cluster
+    # 0.4.0 would store such a Service for a tenant too, although the namespace has no grant for the port.
+    machine_exec m1 shoal create namespace confined
+    _networks_write two <<<'services: {web: {SITE, expose: [80]}}'
+    compose_run two up -n confined
+    machine_exec m1 shoal annotate service web -n confined compose.shoal.dev/localhost=true
     _networks_write one <<'YAML'
 services:
   proxy: {SLEEPER, network_mode: host, deploy: {mode: global}}
@@ -106,4 +111,5 @@ YAML
         expect_equal "the public port in $pod" one-public "$(_networks_get one "$pod" 127.0.0.1:8081)"
     done
     ! machine_exec m6 curl -s -m 2 http://m1:8082/ || fail "the private port is open to other machines"
+    ! machine_exec m1 curl -s -m 2 http://127.0.0.1/ || fail "a port without a grant is open on 127.0.0.1"
 }

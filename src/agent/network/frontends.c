@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "api/tenants.h"
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/hash.h"
@@ -224,7 +225,8 @@ static bool is_on_every_localhost(const struct agent *agent, const struct servic
 }
 
 /* Opens a project's published ports on 127.0.0.1, if this node has a pod for them or if that is
- * wanted everywhere. A Service that is no balancer stands for the host ports of its pods. */
+ * wanted everywhere. A Service that is no balancer stands for the host ports of its pods. Their
+ * grant is checked here too, because 0.4.0 stores such a Service without any check. */
 static void put_loopback(struct frontends *batch, const struct service *service,
                          struct podnet_owner *owner)
 {
@@ -234,6 +236,9 @@ static void put_loopback(struct frontends *batch, const struct service *service,
         !allows_host_ports(batch->agent, service->namespace_name))
         return;
     for (size_t i = 0; i < spec->ports_count; i++) {
+        if (!spec->wants_loopback &&
+            !api_allows_host_port(batch->agent->api, service->namespace_name, spec->ports[i].port))
+            continue;
         struct podnet_frontend frontend = {.ip = INADDR_LOOPBACK,
                                            .protocol = protocol_of(spec->ports[i].protocol),
                                            .port = spec->wants_loopback ? service->balancer_ports[i]

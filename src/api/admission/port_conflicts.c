@@ -11,6 +11,7 @@
 #include "model/decode/workload.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/annotation.h"
+#include "model/pod/compose_network.h"
 #include "model/validation/canonical.h"
 #include "service/gateway.h"
 #include "service/ingress.h"
@@ -267,24 +268,19 @@ static void check_service_port(struct write_check *check, enum model_protocol pr
         check_port_is_free(check, protocol, port);
 }
 
-static void check_service(struct write_check *check)
+static void check_node_ports(struct write_check *check, const struct model_service *spec)
 {
-    struct model_service spec;
-    struct error ignored = ERROR_INIT;
-    if (check->is_by_owner || model_service_decode(check->body, &spec, &ignored) < 0)
-        return;
     const struct service *stored =
         services_find(core_services(check->core), check->namespace_name, check->name);
-    for (size_t i = 0; i < spec.ports_count && check->reason.size_bytes == 0; i++) {
-        const struct model_service_port *port = &spec.ports[i];
-        if (listens_on_nodes(&spec) && !wants_port(stored, port))
+    for (size_t i = 0; i < spec->ports_count && check->reason.size_bytes == 0; i++) {
+        const struct model_service_port *port = &spec->ports[i];
+        if (listens_on_nodes(spec) && !wants_port(stored, port))
             check_service_port(check, port->protocol, port->port);
         /* Allocation has dealt with a node port that is in use. */
         if (port->node_port != 0 && check->reason.size_bytes == 0 &&
             services_at_port(core_services(check->core), port->protocol, port->node_port) == NULL)
             check_service_port(check, port->protocol, port->node_port);
     }
-    model_service_fini(&spec);
 }
 
 /* ---- Host ports */
@@ -301,8 +297,8 @@ static bool has_host_port(const struct model_workload *workload, const struct mo
 /* Rejects a host port that would take traffic from the ingress proxy or a Service. The whole node
  * port range is reserved, because node ports are allocated without regard to host ports. The API
  * does not listen on every address, so a pod could otherwise imitate its login page on another. */
-static void check_host_port(struct write_check *check, const struct model_workload *stored,
-                            const struct model_host_port *port)
+static void check_host_port(struct write_check *check, const struct model_host_port *port,
+                            bool is_new)
 {
     const struct services *services = core_services(check->core);
     if (services_is_ingress_port(services, port->protocol, port->port))
@@ -320,7 +316,7 @@ static void check_host_port(struct write_check *check, const struct model_worklo
                    "hostPort %u is reserved for node ports, and only a cluster administrator can "
                    "use it; use a NodePort Service or a port outside %d to %d",
                    port->port, MODEL_NODE_PORT_MIN, MODEL_NODE_PORT_MAX);
-    else if (!has_host_port(stored, port)) /* The nodes refuse the pods in any case. */
+    else if (is_new) /* The nodes refuse the pods in any case. */
         check_port_is_free(check, port->protocol, port->port);
 }
 
@@ -354,10 +350,47 @@ static void check_host_ports(struct write_check *check)
     bool is_stored = workload.host_ports_count > 0 && object != NULL &&
                      model_workload_decode(object->body, &stored, &ignored) == 0;
     for (size_t i = 0; i < workload.host_ports_count && check->reason.size_bytes == 0; i++)
-        check_host_port(check, &stored, &workload.host_ports[i]);
+        check_host_port(check, &workload.host_ports[i],
+                        !has_host_port(&stored, &workload.host_ports[i]));
     if (is_stored)
         model_workload_fini(&stored);
     model_workload_fini(&workload);
+}
+
+/* ---- Services */
+
+/* A Service that opens its own ports on 127.0.0.1 of every node stands for host ports, and needs
+ * the same permission. A project's LoadBalancer opens only ports that it has on all addresses. */
+static void check_localhost_ports(struct write_check *check, const struct model_service *spec)
+{
+    KUBE_LOCAL(service, object, check->body);
+    const char *value =
+        model_pairs_text(&object->metadata->annotations, MODEL_ANNOTATION_LOCALHOST);
+    if (spec->wants_loopback || !string_equal(value, "true"))
+        return;
+    check->may_claim = true;
+    for (size_t i = 0; i < spec->ports_count && check->reason.size_bytes == 0; i++) {
+        const struct model_host_port port = {.port = spec->ports[i].port,
+                                             .protocol = spec->ports[i].protocol};
+        check_host_port(check, &port, true);
+        if (check->reason.size_bytes == 0 &&
+            is_confined_writer(check->api, check->user, check->namespace_name) &&
+            !api_allows_host_port(check->api, check->namespace_name, port.port))
+            buf_printf(&check->reason,
+                       "port %u on 127.0.0.1 of the nodes is a host port; have a cluster "
+                       "administrator run `shoal access grant %s --host-port %u`",
+                       port.port, check->namespace_name, port.port);
+    }
+}
+
+static void check_service(struct write_check *check)
+{
+    struct model_service spec;
+    if (check->is_by_owner || model_service_decode(check->body, &spec, &ERROR_INIT) < 0)
+        return;
+    check_node_ports(check, &spec);
+    check_localhost_ports(check, &spec);
+    model_service_fini(&spec);
 }
 
 static void (*const checks[MODEL_KINDS_COUNT])(struct write_check *check) = {
@@ -440,7 +473,7 @@ bool exposure_is_gained(struct api *api, struct bytes before, struct bytes after
     check.namespace_name = is.namespace_name;
     for (size_t i = 0; i < is.host_ports_count && check.reason.size_bytes == 0; i++)
         if (!has_host_port(&was, &is.host_ports[i]))
-            check_host_port(&check, &was, &is.host_ports[i]);
+            check_host_port(&check, &is.host_ports[i], true);
     const bool is_gained = check.reason.size_bytes > 0;
     buf_append(reason, check.reason.data, check.reason.size_bytes);
     buf_fini(&check.reason);

@@ -296,6 +296,12 @@ bool trust_is_granted(struct api *api, const char *namespace_name)
             !trust_find_tenant(api, namespace_name, &who));
 }
 
+bool api_allows_host_port(struct api *api, const char *namespace_name, uint16_t port)
+{
+    rbac_index_refresh(api);
+    return trust_is_granted(api, namespace_name) || trust_has_host_port(api, namespace_name, port);
+}
+
 /* Reading a Secret is more than that, because it can hold the token of a powerful account. */
 static bool is_viewing(const struct access_attrs *attrs)
 {

@@ -516,6 +516,33 @@ START_TEST(a_grant_allows_exactly_what_it_names)
 }
 END_TEST
 
+#define FORWARDS     DEFAULT "/services"
+#define ON_LOCALHOST "'annotations':{'compose.shoal.dev/localhost':'true'}"
+#define FORWARD(metadata, spec, port)                                                              \
+    "{'metadata':{" metadata "},'spec':{" spec "'selector':{'a':'b'},'ports':[{'port':" #port "}]" \
+                                                                                              "}}"
+
+START_TEST(a_service_on_localhost_needs_what_a_host_port_needs)
+{
+    obtain(owner, ACCESS, TENANT, tenant);
+    post(tenant, FORWARDS, FORWARD("'name':'a'," ON_LOCALHOST, "", 81), 403);
+    SAYS("`shoal access grant default --host-port 81`");
+    post(tenant, FORWARDS, FORWARD("'name':'a'", "", 81), 201);
+    patch(tenant, FORWARDS "/a", "{'metadata':{" ON_LOCALHOST "}}", 403);
+    grant(EVERYWHERE, GROUP);
+    patch(tenant, FORWARDS "/a", "{'metadata':{" ON_LOCALHOST "}}", 200);
+    patch(tenant, FORWARDS "/a", "{'spec':{'ports':[{'port':5000}]}}", 403);
+    post(tenant, FORWARDS, FORWARD("'name':'b'," ON_LOCALHOST, "", 30000), 403);
+    SAYS("reserved for node ports");
+
+    post(owner, NAMESPACES, "{'metadata':{'name':'shop'}}", 201);
+    post(owner, NAMESPACES "/shop/services", FORWARD("'name':'a'", "'type':'LoadBalancer',", 81),
+         201);
+    post(tenant, FORWARDS, FORWARD("'name':'b'," ON_LOCALHOST, "", 81), 403);
+    SAYS("is used by Service shop/a");
+}
+END_TEST
+
 START_TEST(a_tenant_can_neither_grant_nor_borrow)
 {
     obtain(owner, ACCESS, TENANT, tenant);
@@ -1253,6 +1280,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_patch_does_not_lend_privileges, 0, 2 * (int)ARRAY_LENGTH(loans));
     tcase_add_test(tcase, only_those_who_shape_the_pods_are_authors);
     tcase_add_test(tcase, a_grant_allows_exactly_what_it_names);
+    tcase_add_test(tcase, a_service_on_localhost_needs_what_a_host_port_needs);
     tcase_add_test(tcase, a_tenant_can_neither_grant_nor_borrow);
     tcase_add_loop_test(tcase, aggregation_is_checked_like_a_wider_role, 0, 2);
     tcase_add_test(tcase, a_tenant_gets_no_port_that_the_node_keeps);

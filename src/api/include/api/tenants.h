@@ -12,5 +12,7 @@ bool api_excludes_tenants(struct api *api, const char *namespace_name, const cha
 bool api_namespace_is_trusted(struct bytes body);
 /* Returns true if it has host ports from an administrator, and has had no tenant and no token. */
 bool api_namespace_has_approved_ports(struct bytes body);
+/* Returns true if the namespace is trusted, or has been granted that host port. */
+bool api_allows_host_port(struct api *api, const char *namespace_name, uint16_t port);
 
 #endif
