@@ -127,8 +127,17 @@ static void release(void *user, const struct address *address)
     podnet_release(agent->podnet, address);
 }
 
+static void disconnect(void *user, const char *pod_id)
+{
+    const struct agent *agent = user;
+    podnet_disconnect(agent->podnet, pod_id);
+}
+
 struct runtime_network network_of_runtime(struct agent *agent)
 {
-    return (struct runtime_network){
-        .user = agent, .attach = attach, .adopt = adopt, .release = release};
+    return (struct runtime_network){.user = agent,
+                                    .attach = attach,
+                                    .adopt = adopt,
+                                    .release = release,
+                                    .disconnect = disconnect};
 }

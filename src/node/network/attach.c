@@ -82,6 +82,15 @@ static void size_link(const struct podnet *podnet, struct rtnl_link *link)
         rtnl_link_set_mtu(link, podnet->mtu);
 }
 
+static void delete_pair(struct podnet *podnet, const char *name)
+{
+    struct rtnl_link *link = rtnl_link_alloc();
+    ASSERT(link != NULL);
+    rtnl_link_set_name(link, name);
+    (void)rtnl_link_delete(podnet->socket, link);
+    rtnl_link_put(link);
+}
+
 static int create_pair(struct podnet *podnet, int netns_fd, const struct podnet_attached *pod,
                        struct error *error)
 {
@@ -99,11 +108,7 @@ static int create_pair(struct podnet *podnet, int netns_fd, const struct podnet_
     if (code == -NLE_EXIST) {
         /* A veth with this name remains from the pod's previous network namespace, which is still
          * being destroyed. Delete it. */
-        struct rtnl_link *old = rtnl_link_alloc();
-        ASSERT(old != NULL);
-        rtnl_link_set_name(old, pod->link);
-        (void)rtnl_link_delete(podnet->socket, old);
-        rtnl_link_put(old);
+        delete_pair(podnet, pod->link);
         code = rtnl_link_add(podnet->socket, link, NLM_F_CREATE | NLM_F_EXCL);
     }
     rtnl_link_put(peer);
@@ -256,6 +261,15 @@ void podnet_adopt(struct podnet *podnet, const struct podnet_pod *pod,
         (void)remember(podnet, pod, ip);
         (void)podnet_publish(podnet, pod, ip, &ignored);
     }
+    pthread_mutex_unlock(&podnet->lock);
+}
+
+void podnet_disconnect(struct podnet *podnet, const char *pod_id)
+{
+    char name[IFNAMSIZ];
+    name_link(pod_id, name);
+    pthread_mutex_lock(&podnet->lock);
+    delete_pair(podnet, name);
     pthread_mutex_unlock(&podnet->lock);
 }
 

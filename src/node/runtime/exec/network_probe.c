@@ -22,6 +22,7 @@
 #include "src/node/runtime/exec/action_internal.h"
 #include "src/node/runtime/exec/probe_worker.h"
 #include "src/node/runtime/lifecycle/open_requests.h"
+#include "src/node/runtime/lifecycle/shared_network.h"
 #include "tcp/query.h"
 
 /* Maximum request size. The path and headers come from the pod spec. */
@@ -127,7 +128,7 @@ static int write_request(const struct socket_run *socket, struct buf *request, s
 static int target_of(const struct action_run *run, struct http_url *url, union sockaddr_any *ret_to,
                      struct error *error)
 {
-    struct address address = run->container->pod->record.ip;
+    struct address address = shared_network_address(run->container->pod);
     const char *wanted = run->action->host;
     if (wanted == NULL && !address_is_set(&address))
         wanted = "127.0.0.1"; /* The pod has only a loopback interface. */

@@ -11,6 +11,7 @@
 #include "base/share.h"
 #include "base/text.h"
 #include "src/node/runtime/common/netns.h"
+#include "src/node/runtime/lifecycle/shared_network.h"
 #include "src/node/runtime/runtime_internal.h"
 #include "tcp/stream.h"
 
@@ -108,7 +109,8 @@ static bool is_below_limits(const struct runtime *runtime, const char *namespace
  * arrive on the loopback interface. */
 static uint32_t exposed_ip(const struct managed_pod *pod)
 {
-    uint32_t ip = address_is_ipv4(&pod->record.ip) ? load_be32(pod->record.ip.ip + 12) : 0;
+    const struct address address = shared_network_address(pod);
+    const uint32_t ip = address_is_ipv4(&address) ? load_be32(address.ip + 12) : 0;
     return ip >> 24 == IN_LOOPBACKNET ? 0 : ip;
 }
 

@@ -270,7 +270,8 @@ static void adopt_missing(struct managed_pod *pod)
         container_on_lost(pod->containers[i], lost_text);
     report_adoption(pod, !finished);
     pod->adopting = false;
-    if (finished && !pod->record.stopping)
+    /* The last agent may have died before it disconnected the pods that joined this one. */
+    if (finished && !pod->record.stopping && pod->spec.offered_network == NULL)
         return;
     job_save_record(pod, NULL);
     managed_pod_clear(pod);

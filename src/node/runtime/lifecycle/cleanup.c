@@ -150,6 +150,8 @@ static void run_clear(struct worker_job *worker_job)
     if (job->busy)
         return;
     struct address *address = &job->pod->worker_address;
+    if (job->pod->spec.offered_network != NULL && runtime->network.disconnect != NULL)
+        runtime->network.disconnect(runtime->network.user, job->pod->spec.id);
     if (address_is_set(address) && runtime->network.release != NULL &&
         job->pod->spec.joined_network == NULL)
         runtime->network.release(runtime->network.user, address);

@@ -38,10 +38,10 @@ static bool has_joined(const struct managed_pod *pod, const struct managed_pod *
            memcmp(provider->record.ip.ip, pod->record.ip.ip, sizeof(pod->record.ip.ip)) == 0;
 }
 
-bool shared_network_is_lost(const struct managed_pod *pod)
+static bool lacks_provider(const struct managed_pod *pod)
 {
     struct managed_pod *other;
-    if (pod->spec.joined_network == NULL || pod->stage != POD_UP)
+    if (pod->spec.joined_network == NULL)
         return false;
     /* A provider that is not adopted yet withdraws its network if it turns out to be gone. */
     RB_FOREACH (other, pod_tree, &pod->runtime->pods)
@@ -50,13 +50,24 @@ bool shared_network_is_lost(const struct managed_pod *pod)
     return true;
 }
 
+bool shared_network_is_lost(const struct managed_pod *pod)
+{
+    return pod->stage == POD_UP && lacks_provider(pod);
+}
+
+struct address shared_network_address(const struct managed_pod *pod)
+{
+    return lacks_provider(pod) ? (struct address){.port = 0} : pod->record.ip;
+}
+
 void shared_network_withdraw(const struct managed_pod *provider)
 {
     struct managed_pod *pod;
     if (provider->spec.offered_network == NULL)
         return;
     RB_FOREACH (pod, pod_tree, &provider->runtime->pods) {
-        if (!has_joined(pod, provider) || (pod->stage != POD_UP && !pod->adopting))
+        /* A provider that finished long ago may have had the address of the current one. */
+        if (!has_joined(pod, provider) || !lacks_provider(pod))
             continue;
         /* The provider's next sandbox may get the same address, in another namespace. */
         pod->record.ip = (struct address){.port = 0};

@@ -10,6 +10,9 @@
 const struct managed_pod *shared_network_find(const struct managed_pod *pod, struct error *error);
 /* Returns true if the running pod has joined a network whose provider is gone. O(pods). */
 bool shared_network_is_lost(const struct managed_pod *pod);
+/* Returns the address of any pod. That of a joining pod is unset while it has no provider, because
+ * a pod of another namespace may get the address. O(pods) for such a pod. */
+struct address shared_network_address(const struct managed_pod *pod);
 /* Takes the address from the pods that have joined this one, whose sandbox is being removed, and
  * sets their timers so that they notice. O(pods). */
 void shared_network_withdraw(const struct managed_pod *provider);

@@ -4,6 +4,7 @@
 #include "base/status/log_throttle.h"
 #include "base/text.h"
 #include "src/node/runtime/lifecycle/retired.h"
+#include "src/node/runtime/lifecycle/shared_network.h"
 #include "src/node/runtime/policy/pod_phase.h"
 #include "src/node/runtime/runtime_internal.h"
 
@@ -192,7 +193,7 @@ void status_fill(const struct managed_pod *pod, struct runtime_status *ret_statu
         .gone = pod->gone,
         .is_at_rest = pod->stage == POD_REST,
         .is_transient = is_transient(pod),
-        .ip = pod->record.ip,
+        .ip = shared_network_address(pod),
         .started_wall_ms = pod->record.started_wall_ms,
         .containers = statuses,
         .containers_count = pod->spec.containers_count,

@@ -119,6 +119,11 @@ static void release(void *user, const struct address *address)
     podnet_release(user, address);
 }
 
+static void disconnect(void *user, const char *pod_id)
+{
+    podnet_disconnect(user, pod_id);
+}
+
 void rig_open_podnet(struct rig *rig)
 {
     struct podnet_config config = {.name = NULL};
@@ -130,8 +135,11 @@ void rig_open_podnet(struct rig *rig)
     /* As in the agent. Until then, every new pod is isolated in a table that does not exist. */
     ck_assert_msg(podnet_set_policies(podnet, NULL, &error) == 0, "%s", error.message);
     rig->podnet = podnet;
-    rig->config.network = (struct runtime_network){
-        .user = podnet, .attach = attach, .adopt = adopt, .release = release};
+    rig->config.network = (struct runtime_network){.user = podnet,
+                                                   .attach = attach,
+                                                   .adopt = adopt,
+                                                   .release = release,
+                                                   .disconnect = disconnect};
 }
 
 /* ---- reports */

@@ -76,6 +76,36 @@ static void make_probe(struct runtime_probe *probe, enum runtime_action_kind kin
                                     .failure_threshold = 3};
 }
 
+/* The other pod ignores SIGTERM, so it outlasts the provider's claim to the address. In the second
+ * iteration it is already stopping when the provider stops. */
+START_TEST(a_joined_pod_loses_the_address_with_its_provider)
+{
+    struct rig_spec provider, joined;
+    rig_script(&rig, &provider, 1, "exec sleep 1000");
+    rig_script(&rig, &joined, 2, SERVER);
+    provider.pod.offered_network = joined.pod.joined_network = "shop/vpn";
+    joined.pod.grace_ms = 10 * RIG_WAIT_MS;
+    make_probe(&joined.containers[0].readiness_probe, RUNTIME_ACTION_TCP);
+    rig_start(&rig, &provider);
+    rig_wait_running(&rig, 1);
+    rig_start(&rig, &joined);
+    wait_ready(2);
+    const struct address ip = rig_pod(&rig, 1)->status.ip;
+    const struct runtime_status *status = &rig_pod(&rig, 2)->status;
+    ck_assert_mem_eq(status->ip.ip, ip.ip, sizeof(ip.ip));
+    ck_assert(can_connect(&ip, 8080));
+    if (_i == 1)
+        rig_stop(&rig, 2, joined.pod.grace_ms);
+    rig_stop(&rig, 1, 0);
+    rig_wait_gone(&rig, 1);
+    ck_assert_int_eq(status->phase, RUNTIME_PHASE_RUNNING);
+    ck_assert(!can_connect(&ip, 8080));
+    ck_assert(!address_is_set(&status->ip));
+    rig_stop(&rig, 2, 0);
+    rig_wait_gone(&rig, 2);
+}
+END_TEST
+
 /* In the second iteration, the pod has a user namespace that owns its network namespace. */
 START_TEST(a_pod_is_reached_from_its_node)
 {
@@ -957,6 +987,7 @@ static Suite *suite(void)
     tcase_add_test(c, a_failed_post_start_kills_the_container);
     tcase_add_loop_test(c, post_start_holds_back_probes_and_later_containers, 0, 2);
     tcase_add_test(c, a_failed_post_start_lets_later_containers_start);
+    tcase_add_loop_test(c, a_joined_pod_loses_the_address_with_its_provider, 0, 2);
     tcase_add_test(c, fifty_pods);
     tcase_add_loop_test(c, a_stop_waits_for_an_open_request, 0, 3);
     suite_add_tcase(s, c);

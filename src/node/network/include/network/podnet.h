@@ -117,6 +117,9 @@ void podnet_adopt(struct podnet *podnet, const struct podnet_pod *pod,
                   const struct address *address);
 /* Frees the IP and host ports of a pod whose namespace has been destroyed. */
 void podnet_release(struct podnet *podnet, const struct address *address);
+/* Deletes the interface of a pod whose namespace may outlive it. Waits for the kernel, which takes
+ * tens of milliseconds. Call it before podnet_release(). */
+void podnet_disconnect(struct podnet *podnet, const char *pod_id);
 /* Applies the complete network state. Call after all pods are adopted and the nodes are set. Takes
  * milliseconds. Fails with ERROR_UNSUPPORTED if the kernel lacks nf_tables, in which case pods
  * reach only each other and the node. */

@@ -36,6 +36,9 @@ struct runtime_network {
     void (*adopt)(void *user, const struct runtime_pod *pod, const struct address *address);
     /* Frees the IP after the namespace is destroyed. */
     void (*release)(void *user, const struct address *address);
+    /* Deletes the pod's interface, if it still exists. Precedes `release` for a pod that offers its
+     * network, because other pods can keep that namespace alive. */
+    void (*disconnect)(void *user, const char *pod_id);
 };
 
 /* Hooks that encrypt pod specs on disk, because variables and arguments may contain Secrets. They
