@@ -134,6 +134,13 @@ static void poll_pods(struct watch *watch)
             follow_log(watch, pod);
 }
 
+static bool have_all_exited(const json_t *workload)
+{
+    return field_number(workload, "status.completedReplicas", 0) +
+               field_number(workload, "status.failedReplicas", 0) >=
+           field_number(workload, "spec.replicas", 1);
+}
+
 /* Returns true if the service has no pod and will get none, as after `shoal down` in another
  * terminal. Other services without a pod may be asleep, or wait for their schedule. */
 static bool has_vanished(const struct watch *watch, const struct up_service *service)
@@ -142,7 +149,7 @@ static bool has_vanished(const struct watch *watch, const struct up_service *ser
     return watch->workloads != NULL &&
            context_choose_pod(watch->project, watch->pods,
                               project_name(service->compose->workload)) == NULL &&
-           (workload == NULL || stopping_is_idle(workload) || stopping_has_exits(workload));
+           (workload == NULL || stopping_is_idle(workload) || have_all_exited(workload));
 }
 
 static bool has_finished(const struct watch *watch)
