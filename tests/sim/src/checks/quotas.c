@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "model/pod/mirror.h"
 #include "shoal/coordinator.h"
 #include "tests/sim/src/checks/race.h"
 
@@ -79,11 +80,12 @@ static void observe_coordinator(struct race *race)
         quota->coordinator_changed = true;
 }
 
+/* A Deployment's pod is stored too if it had to wait, but counts only as part of its Deployment. */
 static unsigned count_used(const struct sim *sim)
 {
     unsigned count = 0;
     CORE_OBJECTS_FOREACH (object, sim->nodes[0].core, "pods/" QUOTA_NAMESPACE "/")
-        ++count;
+        count += !model_pod_is_mirror(object->body);
     CORE_OBJECTS_FOREACH (object, sim->nodes[0].core, "deployments.apps/" QUOTA_NAMESPACE "/")
         ++count;
     return count;
