@@ -175,9 +175,10 @@ class History:
 
     def explain(self, key):
         """Returns the name of the difference, or None for a fault."""
-        kind = self.kind_of(Entry(self, key))
+        entry = Entry(self, key)
+        kind = self.kind_of(entry)
         mentions = ' '.join(self.shoal.get(f'{project} mentions', '') for project in self.model.directories).split()
-        return kind if kind not in MENTIONED or kind in mentions else None
+        return kind if kind not in MENTIONED or kind in mentions or 'profile' in entry.service and entry.is_one_off else None
 
     def kind_of(self, entry):
         if self.is_rejected:
@@ -262,7 +263,10 @@ def fails_with_a_service(entry):
 def fails_without_a_service(entry):
     if entry.aspect != 'code' or entry.action.verb not in ('down', 'stop', 'start', 'restart', 'fetch') or (entry.theirs, entry.ours) != (0, 1):
         return False
-    return not any(name.startswith(f'{entry.project}/{entry.action.name or ""}') for name in entry.history.replaced)
+    services = [service for name, service in entry.history.replaced.items() if name.startswith(f'{entry.project}/{entry.action.name or ""}')]
+    if entry.action.verb == 'fetch':
+        return not any(mount.source.startswith('./') and not mount.is_read_only for service in services for mount in mounts_of(service))
+    return not services
 
 
 @rule('jobs-once')
@@ -281,6 +285,12 @@ def replaces_a_pod_that_gets_replicas_or_a_guest(entry):
     had_guest, has_guest = (any(name[0] == entry.project and service.get('net') == entry.name for name, service in services.items())
                             for services in (history.replaced, history.deployed))
     return had_guest != has_guest or {history.before.get(f'{entry.subject} running'), count} in ({1, 2}, {1, 3})
+
+
+@rule('replacements')
+def restarts_a_guest_before_up_replaces_it(entry):
+    provider = f'{entry.project}/{entry.deployed.get("net")}'
+    return entry.aspect == 'started' and entry.ours == 2 and entry.history.shoal.get(f'{provider} started')
 
 
 @rule('replacements')

@@ -1,6 +1,7 @@
 """Describes what the containers and the user of a session see. An outcome maps "SUBJECT ASPECT [DETAIL]" to a value, and
 has no entry for what is absent. README.md lists the aspects."""
 import os
+import time
 from collections import Counter, defaultdict
 
 import network
@@ -12,6 +13,7 @@ NAMES = 'db web worker extra api www my_api'.split()
 CONTAINER_NAMES = [project + name for project in PROJECTS for name in NAMES[:4]]
 MOUNT_POINTS = '/data /cache /common /ext /anon /app /sub /conf /app.ini /empty /missing'.split()
 PUBLISHED_DIGITS = '12345'
+SECOND_ATTEMPT_S = 2
 
 
 def identities(session, pages):
@@ -47,6 +49,10 @@ def connections(session, probe, addresses):
         found |= {f'resolver {name}': network.query(network.DOCKER_RESOLVER, full) for name, full in names.items()}
         found |= {'localhost': ['127.0.0.1']}
         pages = network.identify({(address, port) for group in [*found.values(), addresses] for address in group for port in ports})
+        # Docker stops isolating its networks for a moment whenever it creates one.
+        if unnamed := [endpoint for endpoint in pages if not any(endpoint[0] in group for group in found.values())]:
+            time.sleep(SECOND_ATTEMPT_S)
+            pages = {endpoint: page for endpoint, page in pages.items() if endpoint not in unnamed} | network.identify(unnamed)
 
     def reached(group):
         return identities(session, (page for (address, _), page in pages.items() if address in group))
