@@ -5,6 +5,17 @@
 #include "base/json_foreach.h"
 #include "base/text.h"
 
+/* Returns true if `text` is `name` followed by a domain, and fits in a host name. */
+static bool is_qualified(const char *text, const char *name)
+{
+    static const char allowed[] = "abcdefghijklmnopqrstuvwxyz0123456789.-";
+    const size_t length = strlen(text);
+    return length < NAME_BYTES_MAX && strspn(text, allowed) == length &&
+           string_has_prefix(text, name) && text[strlen(name)] == '.';
+}
+
+/* A pod's `hostname` is one label. A server that listens on a name with dots, or presents it to its
+ * peers, needs all of it. */
 void pod_hostname(struct service *service, json_t *value, const struct model_path *path)
 {
     char name[NAME_BYTES_MAX];
@@ -12,7 +23,9 @@ void pod_hostname(struct service *service, json_t *value, const struct model_pat
         return;
     convert_name(name, "%.*s", (int)strcspn(json_text(value), "."), json_text(value));
     put(service->pod, "hostname", json_string(name));
-    if (!string_equal(name, json_text(value)))
+    if (is_qualified(json_text(value), name))
+        put(service->pod_annotations, MODEL_ANNOTATION_HOSTNAME_TEMPLATE, json_incref(value));
+    else if (!string_equal(name, json_text(value)))
         source_note(service->source, path, "the container's host name is %s", name);
 }
 
