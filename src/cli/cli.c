@@ -293,8 +293,8 @@ static int run_words(struct cli *cli, const struct cli_arguments *before)
 static int run_expanded(struct cli *cli, struct cli_arguments *before)
 {
     size_t replaced_count = 0, count = 0;
-    const char *alias =
-        cli_command_alias(before->operands, before->operands_count, &replaced_count);
+    const char *alias = cli_command_alias(before->operands, before->operands_count,
+                                          cli->compose != NULL, &replaced_count);
     if (alias == NULL)
         return run_words(cli, before);
     MEM_AUTO char *text = mem_strdup(alias);
@@ -320,10 +320,10 @@ static bool is_project_option(const char *name)
 /* The options that select the project stay apart, because -f and -p mean other things to `logs`. */
 static int run_in_project(struct cli *cli, const struct cli_arguments *arguments)
 {
-    static const char *const commands[] = {"attach",  "build", "config",   "convert",      "cp",
-                                           "down",    "exec",  "logs",     "port-forward", "ps",
-                                           "restart", "rm",    "rollback", "run",          "start",
-                                           "stop",    "up",    "version",  "watch",        NULL};
+    static const char *const commands[] = {
+        "attach", "build",        "config", "convert", "cp",      "down",  "exec",
+        "logs",   "port-forward", "ps",     "pull",    "restart", "rm",    "rollback",
+        "run",    "start",        "stop",   "up",      "version", "watch", NULL};
     if (arguments->operands_count == 0)
         return cli_usage_error(cli, arguments, "specify a command, such as up, ps or logs");
     if (!string_in_list(arguments->operands[0], commands))
@@ -346,9 +346,10 @@ const struct cli_command command_compose = {
     .summary = "Run a command with the syntax of Docker Compose",
     .description =
         "COMMAND is up, watch, ps, logs, exec, run, cp, attach, port-forward, restart, stop,\n"
-        "start, rm, rollback, down, build, config or convert. Each also works without `compose`.\n"
-        "With it, these options come before COMMAND, names always refer to services, and `up`\n"
-        "prints the logs until Ctrl-C stops the services, unless you add --detach or --wait.",
+        "start, rm, rollback, down, build, pull, config or convert. Each also works without\n"
+        "`compose`. With it, these options come before COMMAND, names always refer to services, "
+        "and\n"
+        "`up` prints the logs until Ctrl-C stops the services, unless you add --detach or --wait.",
     .examples = "shoal compose up -d\n"
                 "shoal compose -f other.yaml logs -f web",
     .options = compose_options,

@@ -45,8 +45,9 @@ int cli_unknown_command(struct cli *cli, const char *name);
 /* Returns what to use instead of a former command or another tool's, or NULL. */
 const char *cli_command_hint(const char *word);
 /* Returns the command line that another tool's command stands for, such as "get pods", or NULL.
- * Sets `ret_count` to the number of `words` that it replaces. */
-const char *cli_command_alias(char *const *words, size_t count, size_t *ret_count);
+ * Sets `ret_count` to the number of `words` that it replaces. `is_compose` means that they follow
+ * `compose`. */
+const char *cli_command_alias(char *const *words, size_t count, bool is_compose, size_t *ret_count);
 
 /* ---- arguments.c */
 /* Returns a formatted string that lives as long as `cli`. */

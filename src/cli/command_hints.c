@@ -14,9 +14,9 @@ static const struct {
     {"image", "remove", "image rm"},  {"images", NULL, "image list"},
     {"info", NULL, "status"},         {"load", NULL, "image load"},
     {"nodes", NULL, "get nodes"},     {"pipeline", "list", "get pipelines,pipelineruns"},
-    {"pods", NULL, "get pods"},       {"pull", NULL, "image pull"},
-    {"rmi", NULL, "image rm"},        {"stats", NULL, "top pods"},
-    {"volume", "ls", "volume list"},  {"watch", NULL, "up --watch"},
+    {"pods", NULL, "get pods"},       {"rmi", NULL, "image rm"},
+    {"stats", NULL, "top pods"},      {"volume", "ls", "volume list"},
+    {"watch", NULL, "up --watch"},
 };
 
 static const struct {
@@ -31,7 +31,6 @@ static const struct {
     {"compose kill", "`shoal stop SERVICE` stops a service"},
     {"compose ls", "`shoal get deployments -A --show-labels` shows the project of each service"},
     {"compose port", "`shoal ps` shows the published ports"},
-    {"compose pull", "`shoal up --pull always` pulls images, and updates their services"},
     {"compose push", "`shoal image push` pushes an image; the cluster needs no registry"},
     {"compose scale", "`shoal scale deployment/SERVICE --replicas COUNT` scales a service"},
     {"compose stats", "`shoal top pods` shows CPU and memory usage"},
@@ -80,7 +79,7 @@ static bool is_image_build(char *const *words, size_t count)
     return false;
 }
 
-const char *cli_command_alias(char *const *words, size_t count, size_t *ret_count)
+const char *cli_command_alias(char *const *words, size_t count, bool is_compose, size_t *ret_count)
 {
     for (size_t i = 0; i < ARRAY_LENGTH(aliases); i++) {
         *ret_count = aliases[i].second != NULL ? 2 : 1;
@@ -89,5 +88,8 @@ const char *cli_command_alias(char *const *words, size_t count, size_t *ret_coun
             return aliases[i].line;
     }
     *ret_count = 1;
+    if (!is_compose && count > 1 && string_equal(words[0], "pull") &&
+        !STRING_IS_ONE_OF(words[1], "--help", "-h"))
+        return "image pull";
     return is_image_build(words, count) ? "image build" : NULL;
 }

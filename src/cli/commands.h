@@ -23,6 +23,7 @@
         COMMAND(rollback) \
         COMMAND(down) \
         COMMAND(build) \
+        COMMAND(pull) \
         COMMAND(config) \
         COMMAND(convert) \
         COMMAND(compose) \

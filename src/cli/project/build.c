@@ -1,4 +1,4 @@
-/* shoal build: builds the images of a project without deploying them. */
+/* shoal build and shoal pull: get the images of a project without deploying them. */
 #include "src/cli/objects/convert.h"
 #include "src/cli/project/home.h"
 #include "src/cli/project/up.h"
@@ -21,7 +21,8 @@ static int imply_no_dependencies(struct cli *cli, struct cli_arguments *argument
     return 0;
 }
 
-static int run_project_build(struct cli *cli, const struct cli_arguments *arguments)
+static int get_images(struct cli *cli, const struct cli_arguments *arguments,
+                      int (*get)(struct up *up, struct error *error))
 {
     struct error error = ERROR_INIT;
     struct up up = {.arguments = arguments};
@@ -31,10 +32,15 @@ static int run_project_build(struct cli *cli, const struct cli_arguments *argume
         code = CLI_FAILURE;
     else if (up_select(&up, cli_operands_count(arguments), &error) < 0 ||
              home_connect(&up.project, arguments, &error) < 0 || up_name_objects(&up, &error) < 0 ||
-             up_build_selected(&up, &error) < 0)
+             get(&up, &error) < 0)
         code = cli_fail(cli, &error);
     up_fini(&up);
     return code;
+}
+
+static int run_project_build(struct cli *cli, const struct cli_arguments *arguments)
+{
+    return get_images(cli, arguments, up_build_selected);
 }
 
 const struct cli_command command_build = {
@@ -48,4 +54,32 @@ const struct cli_command command_build = {
     .remote = true,
     .resolve = imply_no_dependencies,
     .run = run_project_build,
+};
+
+static const struct cli_option pull_options[] = {
+    CONVERT_PROJECT_OPTIONS,
+    CLI_OPTION_NAMESPACE,
+    {.name = "no-deps", .help = "Leave out the dependencies of the named services (default: true)"},
+    {.name = NULL},
+};
+
+static int run_project_pull(struct cli *cli, const struct cli_arguments *arguments)
+{
+    return get_images(cli, arguments, up_pull_selected);
+}
+
+const struct cli_command command_pull = {
+    .name = "pull",
+    .synopsis = "[SERVICE...]",
+    .summary = "Pull the images of a Compose project",
+    .description =
+        "The next `shoal up` replaces the services whose images have changed. To name services or\n"
+        "options, write `shoal compose pull`. Otherwise they are those of `shoal image pull`, as "
+        "in\n"
+        "`docker pull IMAGE`.",
+    .options = pull_options,
+    .operands = CLI_OPERANDS_OTHER,
+    .remote = true,
+    .resolve = imply_no_dependencies,
+    .run = run_project_pull,
 };

@@ -188,6 +188,8 @@ static int deploy(struct up *up, struct error *error)
         has_failed = up_deploy(up, objects, orphans, "shoal up", error) < 0;
         origin_record(&up->project, up->arguments);
     }
+    if (!has_failed)
+        up_forget_pulled(up);
     return has_failed ? -1 : 0;
 }
 

@@ -67,6 +67,7 @@ struct up {
     size_t services_count;
     uint64_t published_ms; /* When this run last changed a published port or a route, or 0. */
     json_t *warnings;      /* Those already printed, as keys. */
+    json_t *pulled; /* The services that `shoal compose pull` has listed, as keys; may be NULL. */
     json_t *new_objects; /* An array of the manifests whose objects did not exist when validated. */
     json_t *nodes; /* The Nodes, if a service mounts a path of one and the user may list them. */
 };
@@ -156,14 +157,20 @@ int up_apply_service(struct up *up, struct up_service *service, bool restarts, s
 
 /* up_build.c: builds the images of the selected services, and puts them in their workloads. */
 int up_build(struct up *up, struct error *error);
+/* Returns false if the service has no `build`, or runs its `image` for lack of a Dockerfile. */
+bool up_is_built(const struct up *up, const struct compose_service *service);
 /* Only builds, and fails if there is nothing to build. */
 int up_build_selected(struct up *up, struct error *error);
 /* Returns true if only a cluster administrator may create its pods. `workload` may be NULL. */
 bool up_needs_administrator(const json_t *workload);
 
-/* up_pull.c: pulls the images that --pull or pull_policy ask for, and pins them in the workloads.
- * The other services keep what an earlier run has pinned. */
+/* up_pull.c: pulls the images that --pull, pull_policy or an earlier up_pull_selected() ask for,
+ * and pins them in the workloads. The other services keep what an earlier run has pinned. */
 int up_pull(struct up *up, struct error *error);
+/* Pulls the images of the selected services, and lists those for the next up_pull(). */
+int up_pull_selected(struct up *up, struct error *error);
+/* Takes the services that this run has deployed off that list. A failure is only a warning. */
+void up_forget_pulled(const struct up *up);
 
 /* up_images.c: gives the services a volume for each VOLUME of their images. That may replace all
  * manifests, which are then named and validated again. Call it after up_build(). */

@@ -223,15 +223,45 @@ int up_build_selected(struct up *up, struct error *error)
     return count > 0 ? 0 : error_set(error, ERROR_NOT_FOUND, "no selected service has `build`");
 }
 
+static bool has_option(const struct up *up, const char *name, bool value)
+{
+    return arguments_accepts(up->arguments, name) && cli_flag(up->arguments, name, !value) == value;
+}
+
+static bool skips_builds(const struct up *up)
+{
+    return has_option(up, "build", false) || has_option(up, "no-build", true);
+}
+
+static bool has_dockerfile(const struct compose_build *build)
+{
+    return build->dockerfile_inline != NULL || access(build->dockerfile, F_OK) == 0 ||
+           errno != ENOENT;
+}
+
+/* Docker Compose tries to pull an `image` before it builds it, so many projects tell their users to
+ * download only the Compose file. */
+bool up_is_built(const struct up *up, const struct compose_service *service)
+{
+    const json_t *model =
+        json_object_get(json_object_get(up->project.compose->model, "services"), service->name);
+    return service->build != NULL &&
+           (json_object_get(model, "image") == NULL ||
+            string_equal(field_text(model, "pull_policy"), "build") ||
+            has_option(up, "build", true) || skips_builds(up) || has_dockerfile(service->build));
+}
+
 int up_build(struct up *up, struct error *error)
 {
-    bool builds = cli_flag(up->arguments, "build", true) &&
-                  !cli_flag(up->arguments, "no-build", false) && !up->project.is_dry_run;
+    const bool builds = !skips_builds(up) && !up->project.is_dry_run;
     for (size_t i = 0; i < up->services_count; i++) {
         const struct up_service *service = &up->services[i];
         if (service->compose->build == NULL)
             continue;
-        if (!builds || service->stage == UP_SKIPPED)
+        if (!up_is_built(up, service->compose) && service->stage != UP_SKIPPED)
+            fprintf(up->project.cli->io.out, "Not building %s, because its Dockerfile is missing\n",
+                    service->compose->name);
+        else if (!builds || service->stage == UP_SKIPPED)
             keep_image(up, service);
         else if (build_service(up, service, error) < 0)
             return error_prefix(error, "cannot build %s", service->compose->name);

@@ -42,6 +42,8 @@ void up_remove_services(struct up *up)
     mem_free(up->services);
     json_decref(up->warnings);
     json_decref(up->new_objects);
+    json_decref(up->pulled);
+    up->pulled = NULL;
     up->services = NULL;
     up->services_count = 0;
     up->warnings = up->new_objects = NULL;

@@ -1,5 +1,10 @@
 /* Pulls images, and pins them by digest in the workloads, so that a service is replaced exactly if
- * its image has changed (docs/adr/0230). */
+ * its image has changed (docs/adr/0230).
+ *
+ * `shoal compose pull` reaches only one node's images, and may come before the services exist. It
+ * therefore lists the services in a ConfigMap, and the next `shoal up` pulls and pins their images.
+ * The list has no digests, because the namespace's users could choose those for a privileged
+ * service. It lacks the project's label, so that it outlives `shoal down`. */
 #include <string.h>
 
 #include "base/json_foreach.h"
@@ -7,6 +12,7 @@
 #include "compose/groups.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/identity.h"
+#include "src/cli/client/patch.h"
 #include "src/cli/images/images.h"
 #include "src/cli/output/output.h"
 #include "src/cli/project/up.h"
@@ -20,19 +26,26 @@ static json_t *container_of(const json_t *workload)
 static bool follows_tag(const struct up *up, const struct up_service *service)
 {
     for (size_t i = 0; i < up->services_count; i++)
-        if (up->services[i].compose->build != NULL &&
+        if (up_is_built(up, up->services[i].compose) &&
             compose_service_runs_image_of(service->compose, up->services[i].compose))
             return false;
     return strchr(field_text(container_of(service->compose->workload), "image"), '@') == NULL;
 }
 
-static bool must_pull(const struct up *up, const json_t *container)
+static bool has_policy(const struct up_service *service, const char *policy)
+{
+    return string_equal(field_text(container_of(service->compose->workload), "imagePullPolicy"),
+                        policy);
+}
+
+static bool must_pull(const struct up *up, const struct up_service *service)
 {
     const char *option = cli_value(up->arguments, "pull");
-    const char *policy = field_text(container, "imagePullPolicy");
-    if (up->project.is_dry_run || string_equal(policy, "Never"))
+    if (up->project.is_dry_run || has_policy(service, "Never"))
         return false;
-    return option != NULL ? string_equal(option, "always") : string_equal(policy, "Always");
+    return option != NULL ? string_equal(option, "always")
+                          : has_policy(service, "Always") ||
+                                json_object_get(up->pulled, service->compose->name) != NULL;
 }
 
 /* Returns true if the workload has pods, and all of them run the image with this digest. */
@@ -83,7 +96,7 @@ static int choose_image(const struct up *up, const struct up_service *service, j
     const char *live_image = field_text(container_of(service->live), "image");
     buf_auto_t pinned = BUF_INIT, digest = BUF_INIT;
     buf_printf(&pinned, "%s@", image);
-    if (must_pull(up, container) && pull_service(up, service, image, &digest, error) < 0)
+    if (must_pull(up, service) && pull_service(up, service, image, &digest, error) < 0)
         return -1;
     if (digest.size_bytes == 0) {
         /* As on a Docker host, the last pull lasts. A tenant's choice does not gain privileges. */
@@ -102,9 +115,82 @@ static int choose_image(const struct up *up, const struct up_service *service, j
     return json_object_set_new(container, "image", json_string(buf_text(&pinned)));
 }
 
+/* Returns a new ConfigMap for the list of pulled services. Takes ownership of `data`. */
+static json_t *pulled_list(const struct up *up, json_t *data)
+{
+    return json_pack("{s:s, s:s, s:{s:o}, s:o}", "apiVersion", "v1", "kind", "ConfigMap",
+                     "metadata", "name", json_sprintf("%s.pulled", up->project.compose->label),
+                     "data", data);
+}
+
+static int read_pulled(struct up *up, struct error *error)
+{
+    json_auto_t *live = NULL, *list = pulled_list(up, json_object());
+    if (resource_get(up->project.client, &model_kind_configmap, up->project.namespace_name,
+                     project_name(list), &live, error) < 0 &&
+        error->code != ERROR_NOT_FOUND)
+        return -1;
+    *error = ERROR_INIT;
+    json_decref(up->pulled);
+    up->pulled = json_incref(json_object_get(live, "data"));
+    return 0;
+}
+
+int up_pull_selected(struct up *up, struct error *error)
+{
+    json_auto_t *list = pulled_list(up, json_object());
+    json_t *names = json_object_get(list, "data");
+    for (size_t i = 0; i < up->services_count; i++) {
+        const struct up_service *service = &up->services[i];
+        const char *image = field_text(container_of(service->compose->workload), "image");
+        buf_auto_t digest = BUF_INIT;
+        if (service->stage == UP_SKIPPED || has_policy(service, "Never") ||
+            !follows_tag(up, service))
+            continue;
+        if (pull_service(up, service, image, &digest, error) < 0)
+            return -1;
+        json_object_set_new(names, service->compose->name, json_string(""));
+    }
+    if (json_object_size(names) == 0) {
+        fputs("Nothing to pull: the images are built, named by digest, or never pulled\n",
+              up->project.cli->io.out);
+        return 0;
+    }
+    if (project_write(&up->project, "PATCH", list, PATCH_MERGE, list, error) == 0)
+        return 0;
+    if (error->code != ERROR_NOT_FOUND)
+        return -1;
+    *error = ERROR_INIT;
+    return project_write(&up->project, "POST", list, "application/json", list, error);
+}
+
+void up_forget_pulled(const struct up *up)
+{
+    struct error error = ERROR_INIT;
+    json_auto_t *list = pulled_list(up, json_object());
+    json_t *done = json_object_get(list, "data");
+    for (size_t i = 0; i < up->services_count; i++) {
+        const struct up_service *service = &up->services[i];
+        if (service->stage != UP_SKIPPED && must_pull(up, service) &&
+            json_object_get(up->pulled, service->compose->name) != NULL)
+            json_object_set_new(done, service->compose->name, json_null());
+    }
+    if (json_object_size(done) == 0)
+        return;
+    const int result = json_object_size(done) == json_object_size(up->pulled)
+                           ? project_write(&up->project, "DELETE", list, NULL, NULL, &error)
+                           : project_write(&up->project, "PATCH", list, PATCH_MERGE, list, &error);
+    if (result < 0 && error.code != ERROR_NOT_FOUND) {
+        error_prefix(&error, "the next `shoal up` pulls the images again");
+        output_warning(up->project.cli, error.message);
+    }
+}
+
 int up_pull(struct up *up, struct error *error)
 {
     json_auto_t *pods = NULL;
+    if (read_pulled(up, error) < 0)
+        return -1;
     for (size_t i = 0; i < up->services_count; i++) {
         const struct up_service *service = &up->services[i];
         if (service->stage != UP_SKIPPED && follows_tag(up, service) &&

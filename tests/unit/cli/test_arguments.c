@@ -16,7 +16,7 @@ static const struct misuse misuses[] = {
     {{"gett", "pods"}, 2, "unknown command 'gett'; did you mean 'get'?"},
     {{"frobnicate"}, 2, "unknown command 'frobnicate' (see 'shoal help all')"},
     {{"replace", "web"}, 2, "unknown command 'replace': `shoal apply"},
-    {{"compose", "pull"}, 2, "unknown command 'compose pull': `shoal up --pull always`"},
+    {{"compose", "push"}, 2, "unknown command 'compose push': `shoal image push`"},
     {{"config", "view"}, 2, "use `shoal kubeconfig merge`"},
     {{"build", "-t", "x", "--zzz"}, 2, "image build: unknown option"},
     {{"image"}, 2, "specify a subcommand: shoal image build, load, list"},

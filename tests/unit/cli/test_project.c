@@ -261,7 +261,8 @@ START_TEST(down_leaves_the_project_of_another_directory_alone)
 END_TEST
 
 /* The validation of a new object, the reading of an image, and the validation of a Deployment. */
-#define ACCEPTED {.status = 404}, {.status = 200, .body = "{}"}
+#define ACCEPTED   {.status = 404}, {.status = 200, .body = "{}"}
+#define NOT_PULLED {.request = "GET " CORE "configmaps/shop.pulled", .status = 404}
 #define IMAGE(volumes)                                                                             \
     {.status = 200, .body = "{\"config\":{\"digest\":\"sha256:1\"}}"},                             \
         {.status = 200, .body = "{\"config\":{\"Volumes\":{" volumes "}}}"}
@@ -274,7 +275,8 @@ END_TEST
 START_TEST(up_asks_before_it_replaces_a_container_that_has_data)
 {
     static const struct fake_exchange script[] = {
-        NO_NAMES, ACCEPTED, RUNNING_DB, IMAGE("\"/data\":{}"), ACCEPTED, ACCEPTED, RUNNING_DB};
+        NO_NAMES, ACCEPTED, RUNNING_DB, NOT_PULLED, IMAGE("\"/data\":{}"),
+        ACCEPTED, ACCEPTED, RUNNING_DB};
     struct fake_run run =
         FAKE_RUN(script, "up", "-f",
                  fake_file("compose.yaml", "{name: shop, services: {db: {image: 'db:1'}}}"));
@@ -338,6 +340,7 @@ START_TEST(up_keeps_a_service_with_its_host_directory)
         NO_NAMES,
         ACCEPTED,
         RUNNING_DB,
+        NOT_PULLED,
         IMAGE(""),
         NOTHING,
         {.status = 200,
@@ -349,7 +352,7 @@ START_TEST(up_keeps_a_service_with_its_host_directory)
         {.request = "PATCH /api/v1/namespaces/default", .contains = "/srv/db", .status = 422},
     };
     struct fake_run run =
-        fake_run_list(script, NAMES_COUNT + (hosts[_i].is_pinned ? 12 : 10),
+        fake_run_list(script, NAMES_COUNT + (hosts[_i].is_pinned ? 13 : 11),
                       (const char *const[]){"up", "-f", fake_file("compose.yaml", text), NULL});
     ck_assert_int_eq(run.code, 1);
     EXPECT_HAS(hosts[_i].is_pinned ? run.out : run.err, hosts[_i].expected);
@@ -364,6 +367,7 @@ START_TEST(up_asks_before_a_volume_chooses_the_node_of_a_host_directory)
         ACCEPTED,
         ACCEPTED,
         ACCEPTED,
+        NOT_PULLED,
         IMAGE(""),
         {.status = 200,
          .body = "{\"items\":[{" METADATA "\"data\"},\"status\":{\"shoal\":{\"node\":\"m3\"}}}]}"},
@@ -394,6 +398,7 @@ START_TEST(a_user_who_cannot_record_a_host_directory_names_its_node)
         NO_NAMES,
         ACCEPTED,
         RUNNING_DB,
+        NOT_PULLED,
         IMAGE(""),
         NOTHING,
         {.status = 403},
@@ -409,7 +414,7 @@ START_TEST(a_user_who_cannot_record_a_host_directory_names_its_node)
                 "deploy: {placement: {constraints: [%s]}}}}}",
                 _i == 0 ? "" : "node.hostname == m3");
     struct fake_run run =
-        fake_run_list(script, NAMES_COUNT + 12 + (size_t)_i,
+        fake_run_list(script, NAMES_COUNT + 13 + (size_t)_i,
                       (const char *const[]){"up", "-f", fake_file("compose.yaml", text), NULL});
     ck_assert_int_eq(run.code, 1);
     EXPECT_HAS(run.err, _i == 0 ? "constraint `node.hostname == m3`" : "the next step");
@@ -446,11 +451,14 @@ START_TEST(up_pins_an_image_that_has_changed_and_keeps_the_pin)
                 pulls[_i].live_image);
     TEXT_FORMAT(request, "GET /apis/shoal.dev/v1/namespaces/default/imageblobs/manifest?of=%s",
                 pulls[_i].chosen);
-    struct fake_exchange script[NAMES_COUNT + 9] = {
-        NO_NAMES, ACCEPTED, {.status = 200, .body = live}, {.status = 200, .body = "{}"}};
+    struct fake_exchange script[NAMES_COUNT + 10] = {NO_NAMES,
+                                                     ACCEPTED,
+                                                     {.status = 200, .body = live},
+                                                     {.status = 200, .body = "{}"},
+                                                     NOT_PULLED};
     const struct fake_exchange rest[] = {IMAGE(""), {.status = 403}};
-    const size_t count = NAMES_COUNT + 4 + pulls[_i].exchanges_count;
-    memcpy(script + NAMES_COUNT + 4, pulls[_i].exchanges, sizeof(pulls[_i].exchanges));
+    const size_t count = NAMES_COUNT + 5 + pulls[_i].exchanges_count;
+    memcpy(script + NAMES_COUNT + 5, pulls[_i].exchanges, sizeof(pulls[_i].exchanges));
     memcpy(script + count, rest, sizeof(rest));
     script[count].request = request;
     const char *file = fake_file("compose.yaml", "{name: shop, services: {db: {image: 'db:1'}}}");
@@ -461,12 +469,57 @@ START_TEST(up_pins_an_image_that_has_changed_and_keeps_the_pin)
 }
 END_TEST
 
+START_TEST(pull_lists_its_services_for_the_next_up)
+{
+    const struct fake_exchange script[] = {
+        NO_NAMES,
+        PULLED,
+        {.request = "PATCH " CORE "configmaps/shop.pulled", .status = 404},
+        {.request = "POST " CORE "configmaps",
+         .contains = "\"data\":{\"db\":\"\"}",
+         .status = 201}};
+    const char *file =
+        fake_file("compose.yaml", "{name: shop, services: {db: {image: 'db:1'}, "
+                                  "own: {build: .}, local: {image: l, pull_policy: never}}}");
+    struct fake_run run = FAKE_RUN(script, "compose", "-f", file, "-n", "default", "pull");
+    ck_assert_int_eq(run.code, 0);
+    fake_run_fini(&run);
+}
+END_TEST
+
+/* The second service is pulled too, because it has no Dockerfile. */
+START_TEST(up_pins_an_image_that_was_pulled)
+{
+    const struct fake_exchange script[] = {
+        NO_NAMES,
+        ACCEPTED,
+        ACCEPTED,
+        {.request = "GET " CORE "configmaps/shop.pulled",
+         .status = 200,
+         .body = "{\"data\":{\"db\":\"\"}}"},
+        PULLED,
+        NOTHING,
+        {.request =
+             "GET /apis/shoal.dev/v1/namespaces/default/imageblobs/manifest?of=db%3A1%40sha256%3A2",
+         .status = 403},
+        NOTHING,
+        {.status = 403}};
+    const char *file = fake_file(
+        "compose.yaml", _i == 0 ? "{name: shop, services: {db: {image: 'db:1'}}}"
+                                : "{name: shop, services: {db: {image: 'db:1', build: absent}}}");
+    struct fake_run run = FAKE_RUN(script, "up", "-f", file);
+    EXPECT_HAS(run.out, _i == 0 ? "Pulling db" : "Not building db");
+    fake_run_fini(&run);
+}
+END_TEST
+
 START_TEST(run_creates_only_a_pod_that_gets_no_traffic)
 {
     const struct fake_exchange script[] = {
         NO_NAMES,
         ACCEPTED,
         ACCEPTED,
+        NOT_PULLED,
         IMAGE(""),
         NO_WORKLOADS,
         NOTHING,
@@ -768,6 +821,8 @@ int main(void)
     tcase_add_loop_test(tests, up_keeps_a_service_with_its_host_directory, 0, ARRAY_LENGTH(hosts));
     tcase_add_loop_test(tests, up_pins_an_image_that_has_changed_and_keeps_the_pin, 0,
                         ARRAY_LENGTH(pulls));
+    tcase_add_test(tests, pull_lists_its_services_for_the_next_up);
+    tcase_add_loop_test(tests, up_pins_an_image_that_was_pulled, 0, 2);
     tcase_add_test(tests, run_creates_only_a_pod_that_gets_no_traffic);
     tcase_add_test(tests, up_rejects_an_unknown_service);
     tcase_add_test(tests, down_keeps_volumes_and_owned_objects);
