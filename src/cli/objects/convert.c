@@ -59,6 +59,25 @@ struct compose_project *convert_load_project(struct cli *cli, const struct cli_a
     return compose_project_load(&loading);
 }
 
+json_t *convert_all_profiles(struct cli *cli, const struct cli_arguments *arguments)
+{
+    static const char *const all[] = {"*"};
+    struct convert_storage storage;
+    struct compose_options loading = convert_options(cli, arguments, &storage);
+    char *notes = NULL;
+    size_t notes_bytes = 0;
+    loading.profiles = (struct compose_strings){.items = all, .count = 1};
+    loading.err = open_memstream(&notes, &notes_bytes);
+    struct compose_project *whole = loading.err != NULL ? compose_project_load(&loading) : NULL;
+    json_t *objects =
+        whole != NULL && compose_project_convert(whole) == 0 ? json_incref(whole->objects) : NULL;
+    compose_project_free(whole);
+    if (loading.err != NULL)
+        (void)fclose(loading.err);
+    free(notes);
+    return objects;
+}
+
 static int print(struct cli *cli, const json_t *objects, struct error *error)
 {
     buf_auto_t text = BUF_INIT;

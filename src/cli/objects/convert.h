@@ -34,5 +34,8 @@ struct compose_options convert_options(struct cli *cli, const struct cli_argumen
 /* Loads the project that those options select. Returns NULL after printing the errors. */
 struct compose_project *convert_load_project(struct cli *cli,
                                              const struct cli_arguments *arguments);
+/* Returns a new array of the manifests that the project has with all of its profiles, under their
+ * base names. Returns NULL if it cannot be loaded that way. Prints nothing. */
+json_t *convert_all_profiles(struct cli *cli, const struct cli_arguments *arguments);
 
 #endif

@@ -102,25 +102,14 @@ static void drop_listed(json_t *objects, const json_t *manifests)
 /* As in Compose, a service whose profile is inactive is not an orphan. */
 static void drop_inactive(const struct up *up, json_t *orphans)
 {
-    static const char *const all[] = {"*"};
-    struct convert_storage storage;
-    struct compose_options loading = convert_options(up->project.cli, up->arguments, &storage);
-    char *notes = NULL;
-    size_t notes_bytes = 0;
-    loading.profiles = (struct compose_strings){.items = all, .count = 1};
-    loading.err = open_memstream(&notes, &notes_bytes);
-    struct compose_project *whole = loading.err != NULL ? compose_project_load(&loading) : NULL;
-    if (whole != NULL && compose_project_convert(whole) == 0) {
-        drop_listed(orphans, whole->objects);
+    json_auto_t *objects = convert_all_profiles(up->project.cli, up->arguments);
+    if (objects != NULL) {
+        drop_listed(orphans, objects);
     } else {
         output_warning(up->project.cli, "nothing is pruned: the project cannot be loaded with all "
                                         "of its profiles, or was read from stdin");
         json_array_clear(orphans);
     }
-    compose_project_free(whole);
-    if (loading.err != NULL)
-        (void)fclose(loading.err);
-    free(notes);
 }
 
 /* Returns true if a selected service is about to get a workload of another kind or name in its

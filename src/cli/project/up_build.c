@@ -246,8 +246,7 @@ bool up_is_built(const struct up *up, const struct compose_service *service)
     const json_t *model =
         json_object_get(json_object_get(up->project.compose->model, "services"), service->name);
     return service->build != NULL &&
-           (json_object_get(model, "image") == NULL ||
-            string_equal(field_text(model, "pull_policy"), "build") ||
+           (json_object_get(model, "image") == NULL || service->build->always ||
             has_option(up, "build", true) || skips_builds(up) || has_dockerfile(service->build));
 }
 

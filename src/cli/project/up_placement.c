@@ -11,6 +11,7 @@
 #include "model/object/volume.h"
 #include "model/object/volume_group.h"
 #include "src/cli/images/images.h"
+#include "src/cli/objects/convert.h"
 #include "src/cli/project/up_hosts.h"
 #include "src/cli/volumes/volume_move.h"
 
@@ -19,6 +20,7 @@ struct placing {
     const json_t *group;
     const json_t *claims; /* The PVCs of the namespace. */
     json_t *nodes;        /* Maps the names of those that have data to their nodes. */
+    json_t *inactive;     /* The workload of an inactive service that must fit too, or NULL. */
 };
 
 static json_t *live_claim(const struct placing *placing, const char *name)
@@ -82,6 +84,9 @@ static json_t *probe_of(const struct placing *placing, const char *node, bool ha
                             "probe", "initContainers");
     JSON_ARRAY_FOREACH (index, field_at(placing->group, "services"))
         add_to_probe(up_group_service(placing->up, index), has_resources, pod, requirements);
+    struct compose_service inactive = {.workload = placing->inactive};
+    if (inactive.workload != NULL)
+        add_to_probe(&(struct up_service){.compose = &inactive}, has_resources, pod, requirements);
     if (node != NULL)
         json_object_set_new(pod, "nodeSelector", json_pack("{s:s}", UP_LABEL_HOSTNAME, node));
     if (json_array_size(requirements) > 0)
@@ -169,6 +174,44 @@ static int choose_among_volumes(const struct placing *placing, struct buf *node,
     return best_bytes >= 0 ? 0 : predict_node(placing, NULL, false, node, error);
 }
 
+static bool mounts_group(const struct placing *placing, const json_t *workload)
+{
+    JSON_ARRAY_FOREACH (name, field_at(placing->group, "claims")) {
+        const json_t *manifest = claim_manifest(placing, json_text(name));
+        if (manifest != NULL &&
+            field_find(field_at(compose_pod_spec(workload), "volumes"),
+                       "persistentVolumeClaim.claimName", compose_base_name(manifest)) != NULL)
+            return true;
+    }
+    return false;
+}
+
+/* Returns true if the workload has a placement constraint, or requests a device. */
+static bool needs_certain_nodes(const json_t *workload)
+{
+    const json_t *pod = compose_pod_spec(workload);
+    JSON_OBJECT_FOREACH (
+        name, unused, field_at(json_array_get(field_at(pod, "containers"), 0), "resources.limits"))
+        if (strchr(name, '/') != NULL)
+            return true;
+    return field_at(pod, "nodeSelector") != NULL || field_at(pod, "affinity.nodeAffinity") != NULL;
+}
+
+/* One profile may download a model that another serves from a GPU. Profiles are often alternatives,
+ * so this appends a node for the first such service that fits beside the group. */
+static void choose_for_inactive(const struct placing *placing, struct buf *node)
+{
+    json_auto_t *objects = convert_all_profiles(placing->up->project.cli, placing->up->arguments);
+    struct placing wider = *placing;
+    JSON_ARRAY_FOREACH (object, objects) {
+        wider.inactive = object;
+        if (mounts_group(placing, object) && needs_certain_nodes(object) &&
+            project_find_counterpart(placing->up->project.compose->objects, object) == NULL &&
+            predict_node(&wider, NULL, true, node, &ERROR_INIT) == 0)
+            return;
+    }
+}
+
 /* Appends a node for a group without data, unless the first pod may as well choose it. A node with
  * data that an inactive service needs as well comes first. If no node suits all services, the pods
  * that have to wait will explain why.
@@ -187,11 +230,14 @@ static void choose_for_new_volumes(const struct placing *placing, struct buf *no
     for (size_t i = 0; i < up->services_count; i++)
         is_partial = is_partial || up->services[i].stage == UP_SKIPPED;
     const bool is_listed = list[0] != '\0';
-    if (!is_listed && json_array_size(field_at(placing->group, "services")) == 1)
+    json_auto_t *nodes = nodes_of_list(placing, list);
+    if (json_object_size(nodes) == 0 && !up->is_rollback) /* A rollback has no files. */
+        choose_for_inactive(placing, node);
+    if (node->size_bytes > 0 ||
+        (!is_listed && json_array_size(field_at(placing->group, "services")) == 1))
         return;
     if (!is_demanding(placing, true) && !(is_partial && is_listed))
         return;
-    json_auto_t *nodes = nodes_of_list(placing, list);
     JSON_OBJECT_FOREACH (name, unused, nodes)
         if (predict_node(placing, name, true, node, &ERROR_INIT) == 0)
             return;
@@ -354,13 +400,14 @@ int up_place(struct up *up, struct error *error)
     }
     json_auto_t *groups = compose_project_groups(up->project.compose, shared);
     JSON_ARRAY_FOREACH (group, groups) {
-        const struct placing placing = {up, group, claims, nodes};
+        const struct placing placing = {.up = up, .group = group, .claims = claims, .nodes = nodes};
         if (count_selected(up, group) == 0)
             select_node(&placing, "");
         else if (up_hosts_list(up, group, error) < 0 || place_group(&placing, error) < 0)
             return error_prefix(error, "no service was changed");
     }
     JSON_ARRAY_FOREACH (group, groups)
-        narrow_annotations(&(struct placing){up, group, claims, nodes});
+        narrow_annotations(
+            &(struct placing){.up = up, .group = group, .claims = claims, .nodes = nodes});
     return 0;
 }

@@ -513,6 +513,34 @@ START_TEST(up_pins_an_image_that_was_pulled)
 }
 END_TEST
 
+START_TEST(a_new_volume_suits_the_gpu_of_an_inactive_service)
+{
+    const struct fake_exchange script[] = {
+        NO_NAMES,
+        ACCEPTED,
+        ACCEPTED,
+        ACCEPTED,
+        NOT_PULLED,
+        IMAGE(""),
+        NOTHING,
+        {.request = "POST /apis/apps/v1/namespaces/default/deployments/get-placement/plan",
+         .contains = "nvidia.com/gpu",
+         .status = 200,
+         .body = "{\"pods\":[{\"node\":\"m2\"}]}"},
+        {.status = 403}};
+    const char *file = fake_file(
+        "compose.yaml", "name: shop\n"
+                        "services:\n"
+                        "  get: {image: i, volumes: ['models:/m']}\n"
+                        "  cpu: {image: i, profiles: [a], volumes: ['models:/m'], mem_limit: 1g}\n"
+                        "  gpu: {image: i, profiles: [b], volumes: ['models:/m'], gpus: all}\n"
+                        "volumes: {models: {}}\n");
+    struct fake_run run = FAKE_RUN(script, "up", "-f", file);
+    ck_assert_int_eq(run.code, 1);
+    fake_run_fini(&run);
+}
+END_TEST
+
 START_TEST(run_creates_only_a_pod_that_gets_no_traffic)
 {
     const struct fake_exchange script[] = {
@@ -823,6 +851,7 @@ int main(void)
                         ARRAY_LENGTH(pulls));
     tcase_add_test(tests, pull_lists_its_services_for_the_next_up);
     tcase_add_loop_test(tests, up_pins_an_image_that_was_pulled, 0, 2);
+    tcase_add_test(tests, a_new_volume_suits_the_gpu_of_an_inactive_service);
     tcase_add_test(tests, run_creates_only_a_pod_that_gets_no_traffic);
     tcase_add_test(tests, up_rejects_an_unknown_service);
     tcase_add_test(tests, down_keeps_volumes_and_owned_objects);
