@@ -359,7 +359,9 @@ void binds_mount(struct service *service, const json_t *entry, struct mount moun
     bool may_create =
         has_key(entry, "bind") && !json_is_false(field_at(entry, "bind.create_host_path"));
     if (strstr(from, "docker.sock") != NULL) {
-        source_note(service->source, path, "ignored: nodes do not run Docker");
+        source_note(service->source, path,
+                    "ignored: nodes do not run Docker, so whatever the service does through this "
+                    "socket fails");
     } else if (string_in_list(from, time_zone)) {
         mount_time_zone(service, from, mount.target, path);
     } else if (is_on_node(conversion, from)) {
