@@ -553,6 +553,7 @@ START_TEST(run_creates_only_a_pod_that_gets_no_traffic)
         NOTHING,
         NOTHING,
         NOTHING,
+        {.contains = "compose.shoal.dev/names", .status = 201, .body = "{}"}, /* The Service. */
         {.request = "POST " CORE "pods?dryRun=All", .status = 201, .body = "{}"},
         {.request = "POST " CORE "pods",
          .contains = "\"compose.shoal.dev/one-off\":\"true\"",
