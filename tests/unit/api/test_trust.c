@@ -520,7 +520,7 @@ END_TEST
 #define ON_LOCALHOST "'annotations':{'compose.shoal.dev/localhost':'true'}"
 #define FORWARD(metadata, spec, port)                                                              \
     "{'metadata':{" metadata "},'spec':{" spec "'selector':{'a':'b'},'ports':[{'port':" #port "}]" \
-                                                                                              "}}"
+    "}}"
 
 START_TEST(a_service_on_localhost_needs_what_a_host_port_needs)
 {
