@@ -27,10 +27,14 @@ struct kind_log {
     uint64_t lost;
 };
 
+/* The revision of a generated object includes a hash, which puts it up to this far ahead. */
+#define REVISION_AHEAD_MS 255
+
 struct change_log {
     struct kind_log kinds[MODEL_KINDS_COUNT];
     size_t changes_bytes, objects_bytes;
     uint64_t clock; /* The latest position. */
+    wall_ms_t began_wall_ms;
     struct change_mark marks[MARKS_COUNT];
     size_t marks_next;
 };
@@ -62,11 +66,17 @@ struct change_log *change_log_new(struct instant now)
 {
     struct change_log *log = MEM_NEW(struct change_log);
     const uint64_t began = next_position(log, now);
+    log->began_wall_ms = now.wall_ms;
     for (size_t kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
         TAILQ_INIT(&log->kinds[kind].changes);
         log->kinds[kind].lost = began;
     }
     return log;
+}
+
+bool change_log_predates(const struct change_log *log, uint64_t revision)
+{
+    return log->began_wall_ms + REVISION_AHEAD_MS < revision >> 16;
 }
 
 void change_log_free(struct change_log *log)

@@ -120,6 +120,8 @@ uint64_t change_log_revision(struct change_log *log, struct instant now, uint64_
 /* Returns true if `revision` carries the tag of `peer`. Two peers share a tag with probability
  * 1/32,768. */
 bool change_log_is_issuer(uint64_t revision, uint64_t peer);
+/* Returns true if an object's revision is too new for an earlier process to have served it. */
+bool change_log_predates(const struct change_log *log, uint64_t revision);
 /* Returns the position that `revision` names, or 0 if this process did not issue it. */
 uint64_t change_log_position(const struct change_log *log, uint64_t revision, uint64_t peer);
 

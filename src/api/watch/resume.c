@@ -36,8 +36,12 @@ static bool has_served(const struct watch *watch, const struct change *change, u
     const uint64_t client = changes_client(watch->request);
     if (change->writer == client || change->reader == client)
         return true;
+    /* A single node has only this log, unless the client's revision is from before a restart. The
+     * objects that appear again after one keep their revisions, but come in another order. */
+    const bool has_one_source =
+        !watch->has_peers && change_log_predates(watch->request->api->change_log, revision);
     return change->revision == revision &&
-           (watch->name != NULL || !watch->has_peers || has_watched(watch, change));
+           (watch->name != NULL || has_one_source || has_watched(watch, change));
 }
 
 /* Returns the change from which the client has this revision, or NULL. Objects that were written

@@ -381,6 +381,22 @@ START_TEST(an_event_that_arrived_late_has_expired)
 }
 END_TEST
 
+/* The agent's previous run may have served that revision, after other changes than this one has. */
+START_TEST(a_revision_from_before_a_restart_has_expired)
+{
+    const bool is_old = _i == 0;
+    list(CONFIGS);
+    receive_version("a", rig.now.wall_ms - (is_old ? 130000 : 110000));
+    list(CONFIGS);
+    keep_revision(json_array_get(json_object_get(response.json, "items"), 0));
+    resume(CONFIGS, "");
+    if (is_old)
+        expect_expired();
+    else
+        expect("");
+}
+END_TEST
+
 START_TEST(a_revision_of_two_events_has_expired)
 {
     const uint64_t wall_ms = rig.now.wall_ms;
@@ -743,6 +759,7 @@ int main(void)
     tcase_add_test(tcase, a_watch_resumes_after_a_get);
     tcase_add_test(tcase, an_event_from_before_a_node_appeared_has_expired);
     tcase_add_test(tcase, an_event_that_arrived_late_has_expired);
+    tcase_add_loop_test(tcase, a_revision_from_before_a_restart_has_expired, 0, 2);
     tcase_add_test(tcase, a_revision_of_two_events_has_expired);
     tcase_add_test(tcase, a_bookmark_follows_the_events_in_a_cluster);
     tcase_add_loop_test(tcase, an_object_is_added_and_deleted_as_it_matches, 0, 2);
