@@ -133,9 +133,9 @@ static int read_volume_index(const struct bind_fetch *bind, json_t **ret_index, 
 /* Fills a record with what the volume was sent, from whichever workstation. A pod can forge that,
  * but gains nothing: it may replace only a file whose contents it knows, as it may with any that
  * was sent. */
-static void add_sent(const struct bind_fetch *bind, const json_t *index, json_t *record)
+static void add_sent(const struct bind_fetch *bind, const json_t *sent_index, json_t *record)
 {
-    JSON_OBJECT_FOREACH (remote, version, field_at(index, "sent")) {
+    JSON_OBJECT_FOREACH (remote, version, field_at(sent_index, "sent")) {
         const char *path = local_path_of(bind, remote);
         const json_t *checksum = json_array_get(version, 1);
         if (path != NULL && destination_path_is_plain(path) &&
@@ -207,7 +207,7 @@ static bool is_hidden_outside(const char *path)
 
 /* A fetch leaves out the files that were sent. In a directory that it has created, the next `shoal
  * up` would take them for deleted. */
-static bool would_lack_sent_files(const struct bind_fetch *bind, const json_t *index)
+static bool would_lack_sent_files(const struct bind_fetch *bind, const json_t *sent_index)
 {
     const char *sub_path = field_text(bind->mount, "subPath");
     MEM_AUTO char *local = mem_strdup(field_text(bind->mount, "source"));
@@ -221,7 +221,7 @@ static bool would_lack_sent_files(const struct bind_fetch *bind, const json_t *i
         while (--length > 0 && sub_path[length] != '/')
             continue;
     }
-    JSON_OBJECT_FOREACH (path, hash, field_at(index, "files"))
+    JSON_OBJECT_FOREACH (path, hash, field_at(sent_index, "files"))
         if (!string_equal(path, sub_path) &&
             (length == 0 || (strncmp(path, sub_path, length) == 0 && path[length] == '/')))
             return true;
@@ -242,7 +242,7 @@ static int receive_mount(struct bind_fetch *bind, const json_t *listing, struct 
                          struct error *error)
 {
     const struct bind_results *binds = bind->binds;
-    json_auto_t *pvc = NULL, *index = NULL;
+    json_auto_t *pvc = NULL, *sent_index = NULL;
     if (is_hidden_outside(field_text(bind->mount, "path"))) {
         print_skipped_mount(bind, "it is hidden and outside the project");
         return 0;
@@ -251,14 +251,14 @@ static int receive_mount(struct bind_fetch *bind, const json_t *listing, struct 
         return 0;
     if (resource_get(binds->client, &model_kind_persistentvolumeclaim, binds->namespace_name,
                      bind->fetch.source.pvc, &pvc, error) < 0 ||
-        read_volume_index(bind, &index, error) < 0)
+        read_volume_index(bind, &sent_index, error) < 0)
         return -1;
-    if (would_lack_sent_files(bind, index)) {
+    if (would_lack_sent_files(bind, sent_index)) {
         print_skipped_mount(bind, "it is missing here, and the volume has files that were sent");
         results->is_incomplete = true;
         return 0;
     }
-    add_sent(bind, index, results->record);
+    add_sent(bind, sent_index, results->record);
     create_local_directory(bind->fetch.directory);
     results->destination = fetch_open_destination(
         binds->cli, binds->arguments, bind->fetch.directory, &results->spare_bytes, error);
