@@ -6,8 +6,11 @@ case_projects_with_the_same_names_do_not_collide() {
     local project
     given_disposable_cluster
     for project in one two three; do
-        compose_write $project <<<"services: {my_db: {image: 'shoal.example/busybox:1', init: true, volumes: ['data:/data'],
-            command: [sh, -c, 'echo $project | tee /name /data/$project; sleep 1000']}}"$'\nvolumes: {data: {}}'
+        compose_write $project <<YAML
+services: {my_db: {image: 'shoal.example/busybox:1', init: true, volumes: ['data:/data'],
+  command: [sh, -c, 'echo $project | tee /name /data/$project; sleep 1000']}}
+volumes: {data: {}}
+YAML
     done
     compose_run one up
     expect_match "the names" 'two-data created.*two-my-db created' "$(compose_run two up)"
