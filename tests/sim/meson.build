@@ -114,6 +114,7 @@ foreach name, options : {
   'replica-returns-after-flapping': '--nodes 3 --seed 238872413700891 --duration 900 --blips --no-faults --linger',
   'pending-pod-under-a-quota': '--nodes 3 --seed 238872413701294 --duration 60 --faults all --linger',
   'watch-resumes-across-a-restart': '--nodes 1 --seed 238872413701586 --duration 10',
+  'sleeping-coordinator': '--nodes 6 --seed 238872413701980 --duration 300 --blips --temporary 2 --linger',
   'rollout-while-scaling-up': '--nodes 4 --seed 770431548 --duration 10 --loss 1 --faults reorder,flap,stall,drift,slow-disk,full-disk,crash,power,lost-disk,restart,all-restart,versions,slow-cpu,slow-sync',
 }
   test('sim/regression-' + name, sim_run, args: options.split() + ['--no-shrink', '--quiet'], suite: 'replay', timeout: 300)

@@ -73,23 +73,37 @@ static uint64_t preference_list_seed(const struct store *store, const struct sto
     return hash64(object->uid, sizeof(object->uid), 5);
 }
 
+/* Returns a member's weight in an object's preference list. A temporary node can sleep at any time,
+ * and would wake up to decide from an outdated state. It therefore comes after all permanent ones.
+ */
+static uint64_t coordinator_weight(uint64_t seed, uint64_t node,
+                                   const struct control_member *member)
+{
+    const bool is_permanent = member == NULL || !member->record->temporary;
+    return (uint64_t)is_permanent << 63 | hash64_pair(seed, node) >> 1;
+}
+
 uint32_t object_rank(const struct reconcile_context *ctx, const struct store_object *object)
 {
     uint64_t seed = preference_list_seed(ctx->view->store, object),
              self = ctx->control->config.node;
-    uint64_t own = hash64_pair(seed, self);
+    uint64_t own = coordinator_weight(seed, self, member_of(ctx->view, self));
     uint32_t rank = 0;
     for (size_t i = 0; i < ctx->view->members_count && rank < RANK_MAX; i++)
-        rank += hash64_pair(seed, ctx->view->members[i].node) > own;
+        rank += coordinator_weight(seed, ctx->view->members[i].node, &ctx->view->members[i]) > own;
     return rank;
 }
 
 uint64_t object_coordinator(const struct control_view *view, const struct store_object *object)
 {
-    uint64_t seed = preference_list_seed(view->store, object), first = 0;
-    for (size_t i = 0; i < view->members_count; i++)
-        if (first == 0 || hash64_pair(seed, view->members[i].node) > hash64_pair(seed, first))
+    uint64_t seed = preference_list_seed(view->store, object), first = 0, first_weight = 0;
+    for (size_t i = 0; i < view->members_count; i++) {
+        const uint64_t weight = coordinator_weight(seed, view->members[i].node, &view->members[i]);
+        if (first == 0 || weight > first_weight) {
             first = view->members[i].node;
+            first_weight = weight;
+        }
+    }
     return first;
 }
 

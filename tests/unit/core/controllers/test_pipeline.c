@@ -123,15 +123,22 @@ END_TEST
 START_TEST(one_node_coordinates_a_run_and_its_jobs)
 {
     struct control_member members[7];
+    struct wire_member records[7] = {{0}};
     const struct control_view view = {
         .store = peers[0].store, .members = members, .members_count = 7};
     for (size_t i = 0; i < 7; i++)
-        members[i] = (struct control_member){.node = i + 1};
+        members[i] = (struct control_member){.node = i + 1, .record = &records[i]};
     apply(STEP("a", "", "a") "," STEP("b", "", "b") "," STEP("c", "", "c"));
     uint64_t node = object_coordinator(&view, store_object(peers[0].store, KEY));
     ck_assert_uint_eq(object_coordinator(&view, store_object(peers[0].store, JOBS "r-a")), node);
     ck_assert_uint_eq(object_coordinator(&view, store_object(peers[0].store, JOBS "r-b")), node);
     ck_assert_uint_eq(object_coordinator(&view, store_object(peers[0].store, JOBS "r-c")), node);
+    /* A temporary node comes after all permanent ones. */
+    for (size_t i = 0; i < 7; i++)
+        records[i].temporary = true;
+    ck_assert_uint_eq(object_coordinator(&view, store_object(peers[0].store, KEY)), node);
+    records[node % 7].temporary = false;
+    ck_assert_uint_eq(object_coordinator(&view, store_object(peers[0].store, KEY)), node % 7 + 1);
 }
 END_TEST
 
