@@ -82,6 +82,7 @@ YAML
     rm "$dir/acme.json"
     _binds up
     expect_equal "a file that is missing here" again "$(_binds_show 'cat /acme.json')"
+    expect_match "a mistyped path" 'does not exist here' "$(_binds restart --overwrite src/typo 2>&1)"
     expect_fail 1 _binds restart --overwrite key
 }
 

@@ -1,8 +1,10 @@
 #include "src/cli/project/binds/local_files.h"
 
+#include <errno.h>
 #include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/assert.h"
@@ -124,6 +126,17 @@ static const char *find_overwritable(const struct up_service *service, const cha
     return found;
 }
 
+/* Such a path is either mistyped or meant to be deleted. Only the volume's node could tell. */
+static void warn_if_missing(struct cli *cli, const char *typed)
+{
+    struct stat status;
+    if (lstat(typed, &status) < 0 && (errno == ENOENT || errno == ENOTDIR))
+        output_warning(cli, cli_keep(cli,
+                                     "'%.200s' does not exist here, so --overwrite only removes "
+                                     "the service's version, if there is one",
+                                     typed));
+}
+
 /* Adds the path to `requests`, which maps services to mounts to paths. One service is enough for a
  * volume that several mount. A second one would also discard what the first has written since. */
 static int plan_overwrite(const struct up *up, const char *typed, json_t *requests,
@@ -141,6 +154,7 @@ static int plan_overwrite(const struct up *up, const char *typed, json_t *reques
             json_object_set_new(requests, name, json_object());
         json_append_to(json_object_get(requests, name), target,
                        json_string(path_at_or_below(json_text(path), field_text(entry, "source"))));
+        warn_if_missing(up->project.cli, typed);
         return 0;
     }
     return error_set(error, ERROR_NOT_FOUND,
