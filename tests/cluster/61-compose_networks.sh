@@ -60,6 +60,12 @@ YAML
         "$MACHINES_DIR/shared/one/compose.yaml"
     compose_run one up
     expect_equal "the database" "$before" "$(compose_pod db)"
+
+    # A failed `up SERVICE` also reverts the policies of the others.
+    before=$(machine_exec m1 shoal get networkpolicy web -o 'jsonpath={.spec}')
+    sed -i 's/networks: \[more\]/networks: [back]/; s/test: wget -qO- db/test: exit 1/' "$MACHINES_DIR/shared/one/compose.yaml"
+    expect_match "the failure" 'web configured.*Reverting' "$(compose_run one up new --timeout 3s 2>&1 | tr '\n' ' ' || true)"
+    expect_equal "another service's policy" "$before" "$(machine_exec m1 shoal get networkpolicy web -o 'jsonpath={.spec}')"
 }
 
 case_services_share_a_network_namespace() {

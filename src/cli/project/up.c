@@ -10,6 +10,7 @@
 #include "src/cli/objects/convert.h"
 #include "src/cli/output/output.h"
 #include "src/cli/project/home.h"
+#include "src/cli/project/networks/neighbors.h"
 #include "src/cli/project/origin.h"
 #include "src/cli/project/stopping.h"
 #include "src/cli/watch/watch.h"
@@ -125,18 +126,29 @@ static bool is_superseded_workload(const struct up *up, const json_t *object)
     return false;
 }
 
-/* Returns a new array of the project's `objects` that are no longer in its files. Even without
- * pruning, a service must not run as two workloads. */
+/* Returns a new array of the project's `objects` that are no longer in its files. If services are
+ * named, those are only their aliases and NetworkPolicies. Even without pruning, a service must not
+ * run as two workloads, or keep an alias whose Service is meant for a skipped one. */
 static json_t *find_orphans(const struct up *up, const json_t *objects)
 {
-    const bool prunes =
-        cli_operands_count(up->arguments) == 0 && cli_flag(up->arguments, "remove-orphans", true);
-    json_t *orphans = prunes ? up_orphans(objects, up->project.compose->objects) : json_array();
+    const json_t *manifests = up->project.compose->objects;
+    json_auto_t *selected = up_selected_apps(up);
+    const struct neighbors neighbors = {manifests, objects, selected};
+    json_t *orphans = cli_flag(up->arguments, "remove-orphans", true)
+                          ? up_orphans(objects, manifests)
+                          : json_array();
+    for (size_t i = json_array_size(orphans); i-- > 0 && cli_operands_count(up->arguments) > 0;)
+        if (!neighbors_is_left_over(&neighbors, json_array_get(orphans, i)))
+            json_array_remove(orphans, i);
     if (json_array_size(orphans) > 0)
         drop_inactive(up, orphans);
-    JSON_ARRAY_FOREACH (object, objects)
-        if (is_superseded_workload(up, object) && project_find(orphans, object) == NULL)
+    JSON_ARRAY_FOREACH (object, objects) {
+        const bool is_handed_over =
+            project_find(manifests, object) != NULL && neighbors_is_left_over(&neighbors, object);
+        if ((is_handed_over || is_superseded_workload(up, object)) &&
+            project_find(orphans, object) == NULL)
             json_array_append(orphans, object);
+    }
     return orphans;
 }
 

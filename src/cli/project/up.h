@@ -104,6 +104,8 @@ void up_fini(struct up *up);
 /* Returns a new array of the `objects` that are not in `manifests`. ConfigMaps and Secrets are
  * never orphans, because earlier revisions need them. */
 json_t *up_orphans(const json_t *objects, const json_t *manifests);
+/* Returns a new set with the label `app` of each selected service. */
+json_t *up_selected_apps(const struct up *up);
 /* Applies the project, deletes the `orphans` and prints the URLs. `objects` is from project_list().
  */
 int up_replace_objects(struct up *up, const json_t *objects, const json_t *orphans,

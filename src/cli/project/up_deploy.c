@@ -7,8 +7,11 @@
 #include "base/text.h"
 #include "compose/groups.h"
 #include "model/encoding/json_field.h"
+#include "model/object/network_names.h"
+#include "src/cli/client/patch.h"
 #include "src/cli/output/output.h"
 #include "src/cli/project/history.h"
+#include "src/cli/project/networks/neighbors.h"
 #include "src/cli/project/up.h"
 
 void up_add_services(struct up *up, enum up_stage stage)
@@ -54,6 +57,49 @@ void up_fini(struct up *up)
     up_remove_services(up);
     json_decref(up->nodes);
     compose_project_free(up->project.compose);
+}
+
+/* ---- The services that are not selected */
+
+json_t *up_selected_apps(const struct up *up)
+{
+    json_t *apps = json_object();
+    for (size_t i = 0; i < up->services_count; i++)
+        if (up->services[i].stage != UP_SKIPPED)
+            json_object_set_new(apps, project_name(up->services[i].compose->workload), json_true());
+    return apps;
+}
+
+static int keep_names(const struct up *up, const struct neighbors *neighbors, struct error *error)
+{
+    json_auto_t *services = neighbors_moved_names(neighbors);
+    JSON_ARRAY_FOREACH (service, services) {
+        json_auto_t *patch =
+            json_pack("{s:{s:{s:s}}}", "metadata", "annotations", MODEL_ANNOTATION_NETWORK_NAMES,
+                      project_annotation(service, MODEL_ANNOTATION_NETWORK_NAMES));
+        if (project_write(&up->project, "PATCH", service, PATCH_MERGE, patch, error) < 0)
+            return error_prefix(error, "service/%s", project_name(service));
+    }
+    return 0;
+}
+
+/* Call it before the selected services start, and again once they are ready. */
+static int update_neighbors(const struct up *up, const json_t *objects, bool is_ready,
+                            struct error *error)
+{
+    json_auto_t *selected = up_selected_apps(up);
+    const struct neighbors neighbors = {up->project.compose->objects, objects, selected};
+    if (json_object_size(selected) == up->services_count)
+        return 0;
+    neighbors_fit_selected(&neighbors);
+    json_auto_t *policies = neighbors_policies(&neighbors, is_ready);
+    JSON_ARRAY_FOREACH (policy, policies) {
+        if (up_apply_quietly(up, policy, error) < 0)
+            return -1;
+        project_print(&up->project, policy,
+                      project_find(objects, policy) != NULL ? "configured" : "created");
+    }
+    return is_ready ? 0 : keep_names(up, &neighbors, error);
 }
 
 /* ---- Orphans */
@@ -139,9 +185,11 @@ int up_replace_objects(struct up *up, const json_t *objects, const json_t *orpha
         json_array_append(is_in_the_way(up, orphan) ? early : late, orphan);
     bool has_failed = project_delete(project, early, project_is_running_kind, error) < 0 ||
                       project_delete(project, early, project_is_policy_kind, error) < 0 ||
+                      update_neighbors(up, objects, false, error) < 0 ||
                       up_apply_supporting(up, objects, error) < 0 || up_start(up, error) < 0 ||
                       project_delete(project, late, project_is_running_kind, error) < 0 ||
                       up_apply_policies(up, error) < 0 ||
+                      update_neighbors(up, objects, true, error) < 0 ||
                       project_delete(project, late, is_other_supporting_kind, error) < 0;
     JSON_ARRAY_FOREACH (orphan, late) {
         if (!has_failed && !up->is_rollback && project_kind(orphan)->owns_volume_data)

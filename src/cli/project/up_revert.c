@@ -100,15 +100,17 @@ static bool must_stay(const struct up_service *service, const json_t *before)
 }
 
 /* Returns true if the failed run was to apply the object, and that is to be undone. A service that
- * stays keeps its ports, but its policy must admit the earlier clients. */
+ * stays keeps its ports, but its policy must admit the earlier clients. The policy of a skipped
+ * service may have got other peers. */
 static bool is_applied_in_vain(const struct up *up, const json_t *before, const json_t *object)
 {
     const json_t *manifest = project_find(up->project.compose->objects, object);
+    if (project_is_policy_kind(project_kind(object)))
+        return manifest != NULL || project_find(before, object) != NULL;
     if (manifest == NULL || !up_is_selected(up, manifest))
         return false;
     const struct up_service *service = up_service_of(up, manifest);
-    return service == NULL || !must_stay(service, before) ||
-           project_is_policy_kind(project_kind(object));
+    return service == NULL || !must_stay(service, before);
 }
 
 static void plan_object(struct reversal *reversal, const json_t *before, const json_t *old,

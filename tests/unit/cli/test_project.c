@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "src/cli/project/binds/mounts.h"
+#include "src/cli/project/networks/neighbors.h"
 #include "src/cli/project/up_reach.h"
 #include "tests/unit/cli/fake.h"
 
@@ -196,6 +197,96 @@ START_TEST(a_mount_takes_new_files_without_changing_its_neighbor)
     ck_assert_str_eq(field_text(mounts_files_at(live, "/b"), "secret.secretName"), "old");
     ck_assert(mounts_take_files(live, manifest, "/b"));
     ck_assert_str_eq(field_text(mounts_files_at(live, "/b"), "secret.secretName"), "new");
+}
+END_TEST
+
+static json_t *named_service(const char *name, const char *app, const char *names)
+{
+    return json_pack("{s:s, s:s, s:{s:s, s:{s:s}, s:{s:s}}}", "apiVersion", "v1", "kind", "Service",
+                     "metadata", "name", name, "labels", "app", app, "annotations",
+                     "compose.shoal.dev/names", names);
+}
+
+/* `peer` may be NULL. */
+static json_t *policy_of(const char *app, const char *peer)
+{
+    return json_pack("{s:s, s:s, s:{s:s, s:{s:s}}, s:{s:[{s:[{s:{s:[{s:s, s:[s, s*]}]}}]}]}}",
+                     "apiVersion", "networking.k8s.io/v1", "kind", "NetworkPolicy", "metadata",
+                     "name", app, "labels", "app", app, "spec", "ingress", "from", "podSelector",
+                     "matchExpressions", "key", "app", "values", app, peer);
+}
+
+/* Frees `actual` and `only`, which is NULL if the array must be empty. */
+static void expect_only(json_t *actual, json_t *only)
+{
+    json_auto_t *expected = json_pack("[o*]", only);
+    ck_assert(json_equal(actual, expected));
+    json_decref(actual);
+}
+
+/* The file moves both services to "b", but only the worker is deployed. */
+START_TEST(a_service_that_leaves_a_network_leaves_the_policies_of_its_members)
+{
+    json_auto_t *selected = json_pack("{s:b}", "worker", true);
+    json_auto_t *live = json_pack("[o, o, o]", policy_of("web", "worker"),
+                                  named_service("web", "web", "private:a=web"),
+                                  named_service("worker", "worker", "private:a=worker"));
+    json_auto_t *wanted =
+        json_pack("[o, o, o, o]", policy_of("worker", "web"), policy_of("web", "worker"),
+                  named_service("web", "web", "private:b=web"),
+                  named_service("worker", "worker", "private:b=worker"));
+    const struct neighbors neighbors = {wanted, live, selected};
+    expect_only(neighbors_policies(&neighbors, false), NULL);
+    expect_only(neighbors_policies(&neighbors, true), policy_of("web", NULL));
+    neighbors_fit_selected(&neighbors);
+    expect_only(json_pack("[O]", json_array_get(wanted, 0)), policy_of("worker", NULL));
+}
+END_TEST
+
+START_TEST(a_service_that_joins_a_network_is_admitted_before_it_starts)
+{
+    json_auto_t *selected = json_pack("{s:b}", "worker", true);
+    json_auto_t *live =
+        json_pack("[o, o]", policy_of("web", NULL), named_service("web", "web", "private:a=web"));
+    json_auto_t *wanted = json_pack("[o]", named_service("worker", "worker", "private:a=worker"));
+    const struct neighbors neighbors = {wanted, live, selected};
+    expect_only(neighbors_policies(&neighbors, false), policy_of("web", "worker"));
+    expect_only(neighbors_policies(&neighbors, true), NULL);
+}
+END_TEST
+
+START_TEST(a_first_policy_closes_no_port_that_is_still_published)
+{
+    json_auto_t *selected = json_pack("{s:b}", "worker", true);
+    json_auto_t *live = json_pack("[o]", named_service("web", "web", "private:a=web"));
+    json_auto_t *wanted =
+        json_pack("[o, o]", policy_of("web", NULL), named_service("web", "web", "private:a=web"));
+    const struct neighbors neighbors = {wanted, live, selected};
+    expect_only(neighbors_policies(&neighbors, true), policy_of("web", NULL));
+    json_array_append_new(live,
+                          json_pack("{s:s, s:s, s:{s:s, s:{s:s}}, s:{s:[{s:i}]}}", "apiVersion",
+                                    "v1", "kind", "Service", "metadata", "name", "ports", "labels",
+                                    "app", "web", "spec", "ports", "targetPort", 80));
+    expect_only(neighbors_policies(&neighbors, true), NULL);
+}
+END_TEST
+
+/* The file moves the alias from web to the worker. */
+START_TEST(an_alias_changes_only_for_the_service_that_is_deployed)
+{
+    json_auto_t *web = json_pack("{s:b}", "web", true),
+                *worker = json_pack("{s:b}", "worker", true);
+    json_auto_t *live = json_pack("[o, o]", named_service("api", "web", "private:a=api"),
+                                  named_service("web", "web", "private:a=web"));
+    json_auto_t *wanted = json_pack("[o, o]", named_service("api", "worker", "private:a=api"),
+                                    named_service("web", "web", "private:a=web"));
+    const struct neighbors for_web = {wanted, live, web}, for_worker = {wanted, live, worker};
+    ck_assert(neighbors_is_left_over(&for_web, json_array_get(live, 0)));
+    ck_assert(!neighbors_is_left_over(&for_web, json_array_get(live, 1)));
+    ck_assert(!neighbors_is_left_over(&for_worker, json_array_get(live, 0)));
+    expect_only(neighbors_moved_names(&for_web), NULL);
+    expect_only(neighbors_moved_names(&for_worker),
+                named_service("web", "web", "private:a=web private:a=api"));
 }
 END_TEST
 
@@ -855,6 +946,10 @@ int main(void)
     tcase_add_test(tests, a_new_volume_suits_the_gpu_of_an_inactive_service);
     tcase_add_test(tests, run_creates_only_a_pod_that_gets_no_traffic);
     tcase_add_test(tests, up_rejects_an_unknown_service);
+    tcase_add_test(tests, a_service_that_leaves_a_network_leaves_the_policies_of_its_members);
+    tcase_add_test(tests, a_service_that_joins_a_network_is_admitted_before_it_starts);
+    tcase_add_test(tests, a_first_policy_closes_no_port_that_is_still_published);
+    tcase_add_test(tests, an_alias_changes_only_for_the_service_that_is_deployed);
     tcase_add_test(tests, down_keeps_volumes_and_owned_objects);
     tcase_add_test(tests, a_repeated_down_keeps_policies_while_pods_terminate);
     tcase_add_test(tests, down_deletes_only_the_volumes_in_the_file);
