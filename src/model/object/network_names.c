@@ -1,6 +1,5 @@
 #include "model/object/network_names.h"
 
-#include <ctype.h>
 #include <string.h>
 #include <strings.h>
 
@@ -36,7 +35,7 @@ bool model_network_names_next(const char **text, struct model_network_name *ret_
         (*at != ' ' && *at != '\0'))
         return false;
     for (char *c = ret_name->name; *c != '\0'; c++)
-        *c = (char)tolower((unsigned char)*c);
+        *c = *c >= 'A' && *c <= 'Z' ? (char)(*c - 'A' + 'a') : *c;
     ret_name->kind = (enum model_network_kind)kind;
     *text = at + (*at == ' ');
     return true;
@@ -64,7 +63,7 @@ void model_network_names_add(struct buf *list, const struct model_network_name *
 /* An object's name has "-" in place of "_" and ".". */
 static bool is_spelling_of(const char *name, const char *object)
 {
-    while (*name != '\0' && (isalnum((unsigned char)*name) ? *name : '-') == *object)
+    while (*name != '\0' && (*name == '_' || *name == '.' ? '-' : *name) == *object)
         name++, object++;
     return *name == '\0' && *object == '\0';
 }
