@@ -23,6 +23,7 @@ case_a_compose_project_runs_on_the_cluster() {
     for n in 1 2 3; do
         expect_soon_equal 20 "visit $n" "Welcome, visitor $n" machine_exec m6 curl -sS -m 5 "http://$(machine_address "m$n"):8080/cgi-bin/visits"
     done
+    expect_soon 20 "the network beside a project" machine_exec m1 shoal net check
     expect_no_match "the second run" 'created|configured|deleted' "$(machine_exec m2 shoal up -f "$file")"
     expect_match "the volume" 'numbers kept' "$(machine_exec m2 shoal down -f "$file")"
     expect_match "the volume" 'numbers deleted' "$(machine_exec m2 shoal down -f "$file" --volumes)"

@@ -10,6 +10,7 @@
 #include "ingress/feed.h"
 #include "model/decode/pod.h"
 #include "model/pod/compose_network.h"
+#include "network/path_probe.h"
 #include "os/file.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/ingress_proxy/network_entries.h"
@@ -76,14 +77,15 @@ void table_entries_of_client(struct agent *agent, uint32_t ip, struct buf *frame
     }
 }
 
-/* The range begins after the gateway, from which the host itself sends queries. */
+/* The range leaves out the gateway, from which the host itself sends queries, and the subnet's
+ * first and last address, from which the agent tests the network (network/path_probe.h). */
 void table_entries_of_pod_range(const struct agent *agent, struct buf *frames)
 {
     const struct subnet *subnet = network_pod_subnet(agent);
     const uint32_t network = (uint32_t)load_be(subnet->network.ip + 12, 4);
     buf_auto_t value = BUF_INIT;
     ingress_put_u32(&value, network + 2);
-    ingress_put_u32(&value, network | (uint32_t)(UINT64_C(0xffffffff) >> subnet->prefix_bits));
+    ingress_put_u32(&value, path_probe_ip(network, subnet->prefix_bits, PATH_DIRECT) - 1);
     ingress_put_frame(frames, INGRESS_DNS_POD_RANGE, (struct bytes){0}, bytes_of_buf(&value));
 }
 
