@@ -23,6 +23,9 @@
 /* The memory of an inode. At this cost, the bytes run out before the inodes of the tmpfs. */
 #define SECRET_INODE_BYTES 1024
 #define SECRET_WALK_MS_MAX 1000
+/* As with the kubelet, a container can run a script from a Secret. Compose mounts scripts that way.
+ */
+#define SECRET_MOUNT_FLAGS (MS_NOSUID | MS_NODEV)
 
 static bool is_mounted(int run_fd)
 {
@@ -43,10 +46,20 @@ static int mount_tmpfs(const char *run_dir, struct error *error)
     /* Swapping would put Secrets on disk. Kernels before 6.4 do not support noswap. */
     for (int i = 0; i < 2; i++) {
         TEXT_FORMAT(options, "mode=0700,size=%" PRIu64 "%s", size_bytes, i == 0 ? ",noswap" : "");
-        if (mount("shoal-secrets", path, "tmpfs", MS_NOSUID | MS_NODEV | MS_NOEXEC, options) == 0)
+        if (mount("shoal-secrets", path, "tmpfs", SECRET_MOUNT_FLAGS, options) == 0)
             return 0;
     }
     return error_set_errno(error, errno, "cannot mount a tmpfs for Secrets on %s", path);
+}
+
+/* The tmpfs outlives the agent, and version 0.4.0 mounted it with noexec. */
+static int update_flags(const char *run_dir, struct error *error)
+{
+    char path[4096];
+    TEXT_FORMAT(path, "%s/" SECRET_DIR_NAME, run_dir);
+    return mount(NULL, path, NULL, MS_REMOUNT | MS_BIND | SECRET_MOUNT_FLAGS, NULL) == 0
+               ? 0
+               : error_set_errno(error, errno, "cannot remount %s", path);
 }
 
 int secret_dir_open(const char *run_dir, struct error *error)
@@ -56,7 +69,7 @@ int secret_dir_open(const char *run_dir, struct error *error)
         return error_set_errno(error, errno, "%s", run_dir);
     if (mkdirat(run_fd, SECRET_DIR_NAME, 0700) < 0 && errno != EEXIST)
         error_set_errno(error, errno, "%s/" SECRET_DIR_NAME, run_dir);
-    else if (is_mounted(run_fd) || mount_tmpfs(run_dir, error) == 0)
+    else if ((is_mounted(run_fd) ? update_flags(run_dir, error) : mount_tmpfs(run_dir, error)) == 0)
         fd = openat(run_fd, SECRET_DIR_NAME, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     close(run_fd);
     return fd;
