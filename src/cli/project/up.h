@@ -149,7 +149,8 @@ bool up_is_selected(const struct up *up, const json_t *manifest);
 /* Returns true if the pod of a selected service other than `except` declares the PVC. */
 bool up_is_declared(const struct up *up, const json_t *claim, const struct up_service *except);
 /* Applies the objects that the selected services need, except workloads and `routes`. The
- * NetworkPolicies among the live `objects` keep their rules too, until up_apply_policies(). */
+ * NetworkPolicies and Services among the live `objects` keep their rules and names too, until
+ * up_apply_policies(). */
 int up_apply_supporting(struct up *up, const json_t *objects, struct error *error);
 int up_apply_quietly(const struct up *up, json_t *manifest, struct error *error);
 int up_apply_policies(struct up *up, struct error *error);

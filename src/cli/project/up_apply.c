@@ -289,8 +289,24 @@ static int widen_policy(struct up *up, json_t *manifest, const json_t *live, str
     return result;
 }
 
-/* An existing Service changes only once its service is ready, which may take a new network or name.
- * Until then, it has those of both versions. */
+/* Replaces one of the service's routes by a copy with these names. */
+static void set_route_names(const struct up_service *service, const json_t *manifest,
+                            const char *names)
+{
+    for (size_t i = 0; i < json_array_size(service->routes); i++) {
+        if (json_array_get(service->routes, i) != project_find(service->routes, manifest))
+            continue;
+        json_t *copy = json_deep_copy(manifest);
+        json_object_set_new(field_at(copy, "metadata.annotations"), MODEL_ANNOTATION_NETWORK_NAMES,
+                            json_string(names));
+        json_array_set_new(service->routes, i, copy);
+        return;
+    }
+}
+
+/* A new pod may need a new network or name to become ready, and the old pods of other services may
+ * still need the old ones. Until up_apply_policies(), a Service therefore has those of both
+ * versions. */
 static int widen_names(const struct up *up, const json_t *manifest, const json_t *live,
                        struct error *error)
 {
@@ -301,6 +317,10 @@ static int widen_names(const struct up *up, const json_t *manifest, const json_t
     buf_append_text(&list, present);
     while (model_network_names_next(&wanted, &name))
         model_network_names_add(&list, &name);
+    if (!up->project.is_dry_run &&
+        !string_equal(buf_text(&list),
+                      project_annotation(manifest, MODEL_ANNOTATION_NETWORK_NAMES)))
+        set_route_names(up_service_of(up, manifest), manifest, buf_text(&list));
     if (live == NULL || string_equal(buf_text(&list), present))
         return 0;
     json_auto_t *patch = json_pack("{s:{s:{s:s}}}", "metadata", "annotations",
@@ -314,8 +334,11 @@ int up_apply_policies(struct up *up, struct error *error)
 {
     const json_t *manifests = up->project.compose->objects;
     JSON_ARRAY_FOREACH (manifest, manifests) {
-        if (project_is_policy_kind(project_kind(manifest)) && up_is_selected(up, manifest) &&
-            apply_and_print(up, manifest, error) < 0)
+        const struct up_service *service = up_service_of(up, manifest);
+        const json_t *route = service != NULL ? project_find(service->routes, manifest) : NULL;
+        const bool is_widened = project_is_policy_kind(project_kind(manifest)) ||
+                                (route != NULL && !json_equal(route, manifest));
+        if (is_widened && up_is_selected(up, manifest) && apply_and_print(up, manifest, error) < 0)
             return -1;
     }
     return 0;
