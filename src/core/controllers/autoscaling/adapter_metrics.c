@@ -123,9 +123,7 @@ static const struct metric_sample *find_sample(const struct metric_context *ctx,
         autoscalers_sample_of(view->autoscalers, view->object->uid, tree, view->now.boot_ms);
     if (!identifier->is_set || (sample != NULL && sample->values_count > 0))
         return sample;
-    *scraped = (struct metric_sample){
-        .problem = "no pod exposes the metric as a gauge, and no metrics adapter has reported it; "
-                   "check the pods' prometheus.io annotations"};
+    *scraped = (struct metric_sample){.values_count = 0};
     add_pods(
         ctx->target, view->store,
         &(struct reading){.sample = scraped, .view = view, .metric_hash = metric_hash(identifier)});
@@ -167,6 +165,9 @@ void metric_of_adapter(const struct metric_context *ctx, const struct kube_metri
             .shown = shown_metric(metric, json_object()),
             .unknown = sample == NULL ? "no metrics adapter has reported the metric; check the "
                                         "APIService of the custom or external metrics API"
+                       : sample == &scraped ? "no pod exposes the metric as a gauge, and no "
+                                              "metrics adapter has reported it; "
+                                              "check the pods' prometheus.io annotations"
                        : sample->problem[0] != '\0' ? sample->problem
                                                     : "the metrics adapter returned no values"};
         return;
