@@ -3,8 +3,10 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <sodium.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -15,16 +17,41 @@
 
 #define RECORD_KEPT_S (90 * 24 * 3600) /* Longer than a run, or a pause between two runs. */
 
-bool local_records_path(local_records_environment *environment, const char *name, struct buf *path)
+static bool topic_path(local_records_environment *environment, const char *topic, const char *name,
+                       struct buf *path)
 {
     const char *state = environment("XDG_STATE_HOME"), *home = environment("HOME");
     const bool has_state = state != NULL && state[0] == '/';
     errno = ENOENT;
     if (!has_state && home == NULL)
         return false;
-    buf_printf(path, "%s%s/shoal/runs/%s", has_state ? state : home,
-               has_state ? "" : "/.local/state", name);
+    buf_printf(path, "%s%s/shoal/%s/%s", has_state ? state : home, has_state ? "" : "/.local/state",
+               topic, name);
     return true;
+}
+
+/* A pod may choose the key, so the hash must resist collisions. */
+static bool hashed_path(local_records_environment *environment, const char *topic, const char *key,
+                        struct buf *path)
+{
+    uint8_t hash[crypto_generichash_BYTES_MIN];
+    char name[2 * sizeof(hash) + 1];
+    ASSERT(sodium_init() >= 0);
+    ASSERT(crypto_generichash(hash, sizeof(hash), (const uint8_t *)key, strlen(key), NULL, 0) == 0);
+    return topic_path(environment, topic, sodium_bin2hex(name, sizeof(name), hash, sizeof(hash)),
+                      path);
+}
+
+bool local_records_path(local_records_environment *environment, const char *name, struct buf *path)
+{
+    return topic_path(environment, "runs", name, path);
+}
+
+bool local_records_directory_path(local_records_environment *environment, const char *topic,
+                                  const char *directory, struct buf *path)
+{
+    char resolved[PATH_MAX];
+    return realpath(directory, resolved) != NULL && hashed_path(environment, topic, resolved, path);
 }
 
 int local_records_write(const char *path, const char *text)
@@ -56,23 +83,17 @@ void local_records_prune(local_records_environment *environment, int64_t now_s)
 
 /* ---- Directories that came from a pod */
 
-/* The record is empty. The pod chooses the directory's name, so the hash must resist collisions.
- * The inode number tells it from a directory that the user has created in its place, if the file
- * system does not reuse it. */
+/* The record is empty. The inode number tells it from a directory that the user has created in its
+ * place, if the file system does not reuse it. */
 static bool origin_record(const struct local_origin *origin, struct buf *record)
 {
-    uint8_t hash[crypto_generichash_BYTES_MIN];
-    char name[2 * sizeof(hash) + 1];
     struct stat status;
     buf_auto_t key = BUF_INIT;
     buf_printf(&key, "%s%s%s", origin->root, origin->path, origin->path[0] != '\0' ? "/" : "");
     if (stat(buf_text(&key), &status) < 0)
         return false;
     buf_printf(&key, " %ju %s", (uintmax_t)status.st_ino, origin->is_copy ? "copy" : "run");
-    ASSERT(sodium_init() >= 0);
-    ASSERT(crypto_generichash(hash, sizeof(hash), key.data, key.size_bytes, NULL, 0) == 0);
-    return local_records_path(origin->environment,
-                              sodium_bin2hex(name, sizeof(name), hash, sizeof(hash)), record);
+    return hashed_path(origin->environment, "runs", buf_text(&key), record);
 }
 
 void local_records_note_origin(const struct local_origin *origin)

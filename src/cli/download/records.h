@@ -13,6 +13,10 @@ typedef const char *local_records_environment(const char *name);
 /* Appends the path of the record `name`, or of their directory if that is "". Returns false and
  * sets errno if the environment names no home directory. */
 bool local_records_path(local_records_environment *environment, const char *name, struct buf *path);
+/* Like local_records_path(), for the record about a local directory in ~/.local/state/shoal/TOPIC.
+ * All paths to a directory have the same record. local_records_prune() keeps it. */
+bool local_records_directory_path(local_records_environment *environment, const char *topic,
+                                  const char *directory, struct buf *path);
 /* Replaces the record at `path` in one step. Returns -1 and sets errno on failure. */
 int local_records_write(const char *path, const char *text);
 /* Deletes the records that have not been written for 90 days. */
