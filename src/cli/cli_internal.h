@@ -71,6 +71,17 @@ int cli_connect(struct cli *cli, const struct cli_arguments *arguments, struct c
 /* Connects, and GETs a JSON object. `ret_json` receives a new reference. */
 int cli_get(struct cli *cli, const struct cli_arguments *arguments, const char *path,
             json_t **ret_json, struct error *error);
+/* Returns a name of the chosen cluster for messages, such as "prod (https://10.0.0.1:6443)". */
+const char *cli_cluster_name(struct cli *cli);
+/* Prints that name on stderr, unless this invocation already has. */
+void cli_announce_cluster(struct cli *cli);
+/* Returns the option that names the chosen cluster, such as "--context prod". */
+const char *cli_cluster_option(struct cli *cli);
+/* Returns a string that identifies the connected cluster under any context, or NULL on error. A
+ * local cluster that is deleted and created again counts as the same one. */
+const char *cli_cluster_id(struct cli *cli, struct error *error);
+/* Returns why commands ignore the current context of the default kubeconfig, or NULL. */
+const char *cli_context_override(const struct cli *cli);
 void cli_disconnect(struct cli *cli);
 /* Appends $KUBECONFIG, or else ~/.kube/config. Returns false if neither variable is set. */
 bool cli_default_kubeconfig(const struct cli *cli, struct buf *paths);

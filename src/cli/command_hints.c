@@ -10,13 +10,23 @@ static const struct {
     const char *first, *second; /* `second` is NULL for a single word. */
     const char *line;
 } aliases[] = {
-    {"cluster-info", NULL, "status"}, {"image", "ls", "image list"},
-    {"image", "remove", "image rm"},  {"images", NULL, "image list"},
-    {"info", NULL, "status"},         {"load", NULL, "image load"},
-    {"nodes", NULL, "get nodes"},     {"pipeline", "list", "get pipelines,pipelineruns"},
-    {"pods", NULL, "get pods"},       {"rmi", NULL, "image rm"},
-    {"stats", NULL, "top pods"},      {"volume", "ls", "volume list"},
+    {"cluster-info", NULL, "status"},
+    {"image", "ls", "image list"},
+    {"image", "remove", "image rm"},
+    {"images", NULL, "image list"},
+    {"info", NULL, "status"},
+    {"load", NULL, "image load"},
+    {"nodes", NULL, "get nodes"},
+    {"pipeline", "list", "get pipelines,pipelineruns"},
+    {"pods", NULL, "get pods"},
+    {"rmi", NULL, "image rm"},
+    {"stats", NULL, "top pods"},
+    {"volume", "ls", "volume list"},
     {"watch", NULL, "up --watch"},
+    {"config", "get-contexts", "context"},
+    {"config", "use-context", "context use"},
+    {"context", "list", "context"},
+    {"context", "ls", "context"},
 };
 
 static const struct {

@@ -95,6 +95,8 @@
         COMMAND(node_unban) \
     HEADING(CLI_HEADING_FEATURES) \
     HEADING("Access and keys") \
+        COMMAND(context) \
+        COMMAND(context_use) \
         COMMAND(login) \
         COMMAND(kubeconfig) \
         COMMAND(kubeconfig_merge) \

@@ -13,10 +13,15 @@
 int confirm_ask(struct cli *cli, const char *question, const char *flag, struct error *error)
 {
     char line[64] = "";
-    if (!cli->io.in_terminal)
+    (void)fflush(cli->io.out);
+    if (!cli->io.in_terminal) {
+        if (cli->target != NULL)
+            cli_announce_cluster(cli);
         return error_set(error, ERROR_DENIED,
                          "not confirmed, because there is no terminal to ask on; add %s", flag);
-    (void)fflush(cli->io.out);
+    }
+    if (cli->target != NULL)
+        fprintf(cli->io.err, "Cluster %s: ", cli_cluster_name(cli));
     fprintf(cli->io.err, "%s [y/N] ", question);
     (void)fflush(cli->io.err);
     if (fgets(line, sizeof(line), cli->io.in) == NULL)

@@ -4,7 +4,8 @@
 
 #include "src/cli/cli_internal.h"
 
-/* Fails unless the user answers yes. Without a terminal, the error says "add " and `flag`. */
+/* Names the cluster, and fails unless the user answers yes. Without a terminal, the error says "add
+ * " and `flag`. */
 int confirm_ask(struct cli *cli, const char *question, const char *flag, struct error *error);
 /* Makes the client ask before each request that the agent considers harmful (model/object/harm.h).
  * Does nothing for a command without CLI_OPTION_YES, and with --yes or --dry-run. */

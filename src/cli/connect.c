@@ -14,6 +14,7 @@
 
 #include "base/memory.h"
 #include "base/text.h"
+#include "model/encoding/json_field.h"
 #include "model/object/harm.h"
 #include "src/cli/arguments.h"
 #include "src/cli/cli_internal.h"
@@ -22,11 +23,14 @@
 #include "src/cli/client/kubeconfig_file.h"
 #include "src/cli/confirm.h"
 #include "src/cli/login/id_token.h"
+#include "src/cli/output/output.h"
 
 struct cli_target {
     json_t *config; /* NULL unless the agent comes from a kubeconfig. */
     struct kubeconfig_context context;
-    struct error error; /* Reported only if the command connects. */
+    struct error error;     /* Reported only if the command connects. */
+    const char *cluster_id; /* NULL until the agent has been asked. */
+    bool is_announced;
 };
 
 static const char *environment(const struct cli *cli, const char *name)
@@ -44,14 +48,22 @@ bool cli_default_kubeconfig(const struct cli *cli, struct buf *paths)
     return paths->size_bytes > 0;
 }
 
+const char *cli_context_override(const struct cli *cli)
+{
+    if (environment(cli, "SHOAL_SERVER") != NULL)
+        return "$SHOAL_SERVER is set";
+    if (environment(cli, "KUBECONFIG") == NULL && cli->program->runs_on_node())
+        return "root on a node uses that node's agent";
+    return NULL;
+}
+
 static bool prefers_kubeconfig(const struct cli *cli, const struct cli_arguments *arguments,
                                const char *default_paths)
 {
-    if (cli_value(arguments, "server") != NULL || environment(cli, "SHOAL_SERVER") != NULL ||
-        arguments->command->acts_on_one_node)
+    if (cli_value(arguments, "server") != NULL || arguments->command->acts_on_one_node)
         return false;
-    return environment(cli, "KUBECONFIG") != NULL ||
-           (access(default_paths, R_OK) == 0 && !cli->program->runs_on_node());
+    return (environment(cli, "KUBECONFIG") != NULL || access(default_paths, R_OK) == 0) &&
+           cli_context_override(cli) == NULL;
 }
 
 static int use_kubeconfig(struct cli_target *target, const char *paths, const char *context)
@@ -204,6 +216,57 @@ int cli_get(struct cli *cli, const struct cli_arguments *arguments, const char *
     if (cli_connect(cli, arguments, &client, error) < 0)
         return -1;
     return client_get(client, path, ret_json, error);
+}
+
+/* ---- The cluster behind the agent */
+
+const char *cli_cluster_name(struct cli *cli)
+{
+    const struct kubeconfig_context *context = &cli->target->context;
+    const char *address = string_or_empty(context->server.address);
+    char host[256] = "";
+    buf_auto_t plain = BUF_INIT;
+    if (context->name == NULL)
+        (void)gethostname(host, sizeof(host) - 1);
+    if (string_equal(address, CLI_SERVER_DEFAULT))
+        address = "this node";
+    output_plain(&plain, cli_keep(cli, "%.200s (%.200s)",
+                                  context->name != NULL ? context->name : host, address));
+    return cli_keep(cli, "%s", buf_text(&plain));
+}
+
+void cli_announce_cluster(struct cli *cli)
+{
+    if (!cli->target->is_announced)
+        fprintf(cli->io.err, "Cluster: %s\n", cli_cluster_name(cli));
+    cli->target->is_announced = true;
+}
+
+const char *cli_cluster_option(struct cli *cli)
+{
+    const struct kubeconfig_context *context = &cli->target->context;
+    return context->name != NULL ? cli_keep(cli, "--context %s", context->name)
+                                 : cli_keep(cli, "--server %s", context->server.address);
+}
+
+const char *cli_cluster_id(struct cli *cli, struct error *error)
+{
+    struct cli_target *target = cli->target;
+    json_auto_t *servers = NULL;
+    if (target->context.is_temporary)
+        return "local";
+    if (string_or_empty(target->context.cluster_id)[0] != '\0')
+        return target->context.cluster_id;
+    if (target->cluster_id != NULL)
+        return target->cluster_id;
+    if (client_get(cli->client, "/shoal/v1/servers", &servers, error) < 0 &&
+        error->code != ERROR_DENIED)
+        return NULL;
+    /* A service account may have no role that shows the ID. */
+    const char *id =
+        servers != NULL ? field_text(servers, "clusterId") : target->context.server.address;
+    *error = ERROR_INIT;
+    return target->cluster_id = cli_keep(cli, "%s", id);
 }
 
 void cli_disconnect(struct cli *cli)

@@ -117,7 +117,8 @@ case_a_local_cluster_serves_its_user_and_leaves_no_trace() {
     _sudo_local down --yes
     diff <(say "$before") <(_local_traces)
     expect_equal "processes" "" "$(shoal_processes m1)"
-    expect_match "the kubeconfig" "current-context: work" "$(_alice cat /tmp/alice/.kube/config)"
+    expect_match "the kubeconfig" "name: work" "$(_alice cat /tmp/alice/.kube/config)"
+    expect_match "the next command" "there is no current context" "$(_alice shoal get nodes 2>&1 || true)"
     expect_no_match "the kubeconfig" shoal "$(_alice cat /tmp/alice/.kube/config)"
 }
 
@@ -221,4 +222,34 @@ YAML
     expect_soon_equal 10 "the ports after down" "" machine_exec m1 ss -Hltun '( sport = 800 or sport = 7001 )'
     _sudo_local down --yes
     expect_equal "processes" "" "$(shoal_processes m1)"
+}
+
+case_a_project_does_not_follow_the_current_context_unasked() {
+    _given_a_workstation
+    machine_agent_start m2
+    cluster_await_agent m2
+    _shop() { _alice env -C /tmp/alice/shop shoal "$@" </dev/null; }
+    _load() { _alice shoal image load - <"$MACHINES_DIR/shared/busybox-1.tar"; }
+    _alice sh -c 'mkdir ~/shop && cat >~/shop/compose.yaml' <<<"services: {db: {image: 'shoal.example/busybox:1', command: sleep 1000, init: true}}"
+    machine_exec m2 shoal kubeconfig | _alice shoal kubeconfig merge --name team -
+    _load
+    _sudo_local up --nodes 1
+    _load
+    expect_match "the first line" '^Cluster: shoal-local ' "$(_shop up --wait=false 2>&1)"
+    _sudo_local down --yes
+    expect_fail 1 _shop up
+    expect_match "after local down" 'no current context' "$output"
+
+    _shop context use team
+    expect_fail 1 _shop up --yes
+    expect_match "another cluster" 'deployed to shoal-local.*add --context team' "$output"
+    expect_equal "the team's workloads" "" "$(machine_exec m2 shoal get deployments -o name)"
+    _shop up --wait=false --context team
+    _shop stop
+
+    _sudo_local up --nodes 1
+    _load
+    _shop up --wait=false
+    _sudo_local down --yes
+    expect_equal "the team's workloads" deployment.apps/db "$(machine_exec m2 shoal get deployments -o name)"
 }

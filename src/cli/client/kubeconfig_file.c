@@ -13,13 +13,14 @@
 #include "model/encoding/yaml_reader.h"
 #include "os/file.h"
 
-#define CA_DATA        "certificate-authority-data"
-#define CA_FILE        "certificate-authority"
-#define PEM_BEGIN      "-----BEGIN CERTIFICATE-----\n"
-#define PEM_END        "-----END CERTIFICATE-----\n"
-#define SSH_EXTENSION  "shoal.dev/ssh"
-#define UNDO_EXTENSION "shoal.dev/previous"
-#define ID_EXTENSION   "shoal.dev/cluster"
+#define CA_DATA       "certificate-authority-data"
+#define CA_FILE       "certificate-authority"
+#define PEM_BEGIN     "-----BEGIN CERTIFICATE-----\n"
+#define PEM_END       "-----END CERTIFICATE-----\n"
+#define SSH_EXTENSION "shoal.dev/ssh"
+#define ID_EXTENSION  "shoal.dev/cluster"
+/* Marks a temporary cluster. Version 0.4.0 also stored the previous context in it. */
+#define TEMPORARY_EXTENSION "shoal.dev/previous"
 
 static const char *const lists[] = {"clusters", "contexts", "users"};
 #define LISTS_COUNT ARRAY_LENGTH(lists)
@@ -237,20 +238,35 @@ static bool is_node(const json_t *config, const char *name)
     return !string_equal(name, KUBECONFIG_SHARED_CONTEXT);
 }
 
+static const char *recorded_id(const json_t *cluster)
+{
+    return field_text(find(cluster, "extensions", ID_EXTENSION, "extension"), "id");
+}
+
+static bool is_temporary(const json_t *config, const char *name)
+{
+    return find(find(config, "clusters", name, "cluster"), "extensions", TEMPORARY_EXTENSION,
+                "extension") != NULL;
+}
+
 int kubeconfig_select(const json_t *config, const char *name,
                       struct kubeconfig_context *ret_context, struct error *error)
 {
     *ret_context = (struct kubeconfig_context){.namespace_name = NULL};
     if (name == NULL && (name = optional_text(config, "current-context")) == NULL)
         return error_set(error, ERROR_NOT_FOUND,
-                         "there is no current context; choose one with --context, or add one with "
-                         "`shoal kubeconfig merge`");
+                         "there is no current context; `shoal context` lists your clusters, and "
+                         "`shoal context use NAME` selects one");
     const json_t *context = find(config, "contexts", name, "context");
     const json_t *cluster = find(config, "clusters", field_text(context, "cluster"), "cluster");
     if (context == NULL || cluster == NULL)
         return error_set(error, ERROR_NOT_FOUND, "%scontext \"%.200s\" does not exist",
                          context != NULL ? "the cluster of " : "", name);
     const char *user = field_text(context, "user");
+    ret_context->name = name;
+    ret_context->cluster_id = recorded_id(cluster);
+    /* A merge names the user after the cluster, also in the contexts of its nodes. */
+    ret_context->is_temporary = is_temporary(config, user);
     ret_context->is_node = is_node(config, field_text(context, "cluster"));
     ret_context->namespace_name = optional_text(context, "namespace");
     if (read_token(find(config, "users", user, "user"), ret_context, error) < 0 ||
@@ -282,6 +298,11 @@ static bool is_node_context(const json_t *entry, const char *name)
 {
     return is_named_below(entry, name) && string_equal(field_text(entry, "context.user"), name) &&
            string_equal(field_text(entry, "context.cluster"), field_text(entry, "name"));
+}
+
+bool kubeconfig_is_node_context(const json_t *entry)
+{
+    return is_node_context(entry, field_text(entry, "context.user"));
 }
 
 /* Removes what an earlier merge added. */
@@ -335,8 +356,7 @@ static bool is_taken(const json_t *config, const char *name, const json_t *clust
 
 bool kubeconfig_is_merged(const json_t *config, const char *name)
 {
-    if (find(find(config, "clusters", name, "cluster"), "extensions", UNDO_EXTENSION,
-             "extension") != NULL)
+    if (is_temporary(config, name))
         return false;
     JSON_ARRAY_FOREACH (context, json_object_get(config, "contexts"))
         if (is_node_context(context, name))
@@ -369,11 +389,6 @@ void kubeconfig_set_cluster_id(json_t *cluster, const char *id)
 {
     if (id[0] != '\0')
         set_extension(cluster, ID_EXTENSION, json_pack("{s:s}", "id", id));
-}
-
-static const char *recorded_id(const json_t *cluster)
-{
-    return field_text(find(cluster, "extensions", ID_EXTENSION, "extension"), "id");
 }
 
 /* Anyone can write an ID into a file, so a new CA needs `replace` even if the ID is the same. */
@@ -440,25 +455,25 @@ int kubeconfig_merge(json_t *config, const json_t *added, const char *name, bool
     return 0;
 }
 
+static void remove_temporary(json_t *config, const char *name)
+{
+    const char *current = field_text(config, "current-context");
+    if (string_equal(field_text(find(config, "contexts", current, "context"), "user"), name))
+        json_object_set_new(config, "current-context", json_string(""));
+    remove_merged(config, name);
+    remove_entry(config, "clusters", name);
+    remove_entry(config, "contexts", name);
+}
+
 int kubeconfig_merge_temporary(json_t *config, const json_t *added, const char *name,
                                struct error *error)
 {
-    const char *current = field_text(config, "current-context");
-    if (string_equal(field_text(find(config, "contexts", current, "context"), "user"), name)) {
-        const json_t *cluster = find(config, "clusters", name, "cluster");
-        current = field_text(find(cluster, "extensions", UNDO_EXTENSION, "extension"), "context");
-    }
-    json_auto_t *previous = json_string(current);
     if (added == NULL) {
-        remove_merged(config, name);
-        remove_entry(config, "clusters", name);
-        remove_entry(config, "contexts", name);
-        json_object_set(config, "current-context", previous);
+        remove_temporary(config, name);
         return 0;
     }
     if (kubeconfig_merge(config, added, name, true, error) < 0)
         return -1;
-    set_extension(find(config, "clusters", name, "cluster"), UNDO_EXTENSION,
-                  json_pack("{s:O}", "context", previous));
+    set_extension(find(config, "clusters", name, "cluster"), TEMPORARY_EXTENSION, json_object());
     return 0;
 }

@@ -27,6 +27,9 @@ int kubeconfig_read_list(const char *paths, json_t **ret_config, struct error *e
 /* What a client needs of one context. The strings point into the buffers or into the kubeconfig. */
 struct kubeconfig_context {
     struct cli_server server;
+    const char *name;
+    const char *cluster_id;     /* "" unless kubeconfig_set_cluster_id() has recorded it. */
+    bool is_temporary;          /* kubeconfig_merge_temporary() has added it. */
     const char *namespace_name; /* NULL if the context has none. */
     bool is_node;               /* False for a context that stands for the whole cluster. */
     struct buf ca_pem, token;
@@ -52,12 +55,14 @@ void kubeconfig_set_cluster_id(json_t *cluster, const char *id);
 int kubeconfig_merge(json_t *config, const json_t *added, const char *name, bool replace,
                      struct error *error);
 
-/* Like kubeconfig_merge() with `replace`, but remembers which context was the current one. If
- * `added` is NULL, removes the entries and returns to that context, unless the user has switched.
- */
+/* Like kubeconfig_merge() with `replace`, but marks the cluster as temporary. If `added` is NULL,
+ * removes the entries. If one of them was current, no context is afterward: the user's next
+ * command, which was meant for the temporary cluster, must not reach another one. */
 int kubeconfig_merge_temporary(json_t *config, const json_t *added, const char *name,
                                struct error *error);
 
+/* Returns true if kubeconfig_merge() added this item of "contexts" for a single node. */
+bool kubeconfig_is_node_context(const json_t *entry);
 /* Returns true if kubeconfig_merge() added a cluster under this name that is not temporary. */
 bool kubeconfig_is_merged(const json_t *config, const char *name);
 

@@ -246,7 +246,9 @@ static int write_merged(const char *path, const struct kubeconfig_change *change
     buf_auto_t text = BUF_INIT;
     json_auto_t *config = NULL;
     int result = kubeconfig_read(path, &config, error);
-    if (result == 0 && change->is_temporary)
+    if (result == 0 && change->only_selects)
+        json_object_set_new(config, "current-context", json_string(change->name));
+    else if (result == 0 && change->is_temporary)
         result = kubeconfig_merge_temporary(config, change->added, change->name, error);
     else if (result == 0)
         result = kubeconfig_merge(config, change->added, change->name, change->replace, error);

@@ -13,6 +13,7 @@ struct kubeconfig_change {
     const json_t *added;
     bool replace;
     bool is_temporary; /* Selects kubeconfig_merge_temporary(). */
+    bool only_selects; /* Makes `name` the current context, and merges nothing. */
     json_t *ssh_hosts; /* NULL keeps the existing ones. */
 };
 

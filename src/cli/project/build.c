@@ -1,5 +1,6 @@
 /* shoal build and shoal pull: get the images of a project without deploying them. */
 #include "src/cli/objects/convert.h"
+#include "src/cli/project/clusters/clusters.h"
 #include "src/cli/project/home.h"
 #include "src/cli/project/up.h"
 
@@ -31,6 +32,7 @@ static int get_images(struct cli *cli, const struct cli_arguments *arguments,
     if (up.project.compose == NULL || compose_project_convert(up.project.compose) < 0)
         code = CLI_FAILURE;
     else if (up_select(&up, cli_operands_count(arguments), &error) < 0 ||
+             clusters_check(&up.project, arguments, &error) < 0 ||
              home_connect(&up.project, arguments, &error) < 0 || up_name_objects(&up, &error) < 0 ||
              get(&up, &error) < 0)
         code = cli_fail(cli, &error);

@@ -9,6 +9,7 @@
 #include "model/pod/identity.h"
 #include "model/pod/seed_volumes.h"
 #include "src/cli/objects/convert.h"
+#include "src/cli/project/clusters/clusters.h"
 #include "src/cli/project/home.h"
 #include "src/cli/project/origin.h"
 
@@ -177,7 +178,8 @@ static int run_down(struct cli *cli, const struct cli_arguments *arguments)
     if (project.compose == NULL ||
         (deletes_volumes && compose_project_convert(project.compose) < 0))
         code = CLI_FAILURE;
-    else if (home_connect(&project, arguments, &error) < 0 ||
+    else if (clusters_check(&project, arguments, &error) < 0 ||
+             home_connect(&project, arguments, &error) < 0 ||
              remove_project(&project, arguments, &error) < 0)
         code = cli_fail(cli, &error);
     compose_project_free(project.compose);

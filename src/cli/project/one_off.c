@@ -12,6 +12,7 @@
 #include "model/pod/compose_settings.h"
 #include "src/cli/objects/convert.h"
 #include "src/cli/project/binds/local_files.h"
+#include "src/cli/project/clusters/clusters.h"
 #include "src/cli/project/up.h"
 
 /* ---- The model */
@@ -155,13 +156,13 @@ static int create_needs(struct up *up, struct up_service *target, struct error *
 static json_t *prepare(struct up *up, json_t **ret_mounts, struct error *error)
 {
     struct up_service *target = NULL;
-    if (up_select(up, 1, error) < 0 ||
-        cli_connect(up->project.cli, up->arguments, &up->project.client, error) < 0 ||
+    if (up_select(up, 1, error) < 0 || clusters_check(&up->project, up->arguments, error) < 0 ||
         up_prepare(up, error) < 0)
         return NULL;
     for (size_t i = 0; i < up->services_count; i++)
         if (string_equal(up->services[i].compose->name, cli_operand(up->arguments, 0)))
             target = &up->services[i];
+    clusters_remember(&up->project);
     drop_needless(up, target);
     if (start_dependencies(up, target, error) < 0 || create_needs(up, target, error) < 0 ||
         up_note_sent_files(up, target, error) < 0)

@@ -8,6 +8,7 @@
 #include "model/units/timestamp.h"
 #include "src/cli/objects/convert.h"
 #include "src/cli/output/table.h"
+#include "src/cli/project/clusters/clusters.h"
 #include "src/cli/project/history.h"
 #include "src/cli/project/home.h"
 #include "src/cli/project/origin.h"
@@ -144,7 +145,9 @@ static int run_rollback(struct cli *cli, const struct cli_arguments *arguments)
     if (named.label == NULL && (loaded = convert_load_project(cli, arguments)) == NULL)
         return cli_usage_error(cli, arguments, "name the project to roll back without its files");
     project.compose = loaded != NULL ? loaded : &named;
-    if (home_connect(&project, arguments, &error) < 0 || roll_back(&project, arguments, &error) < 0)
+    const bool changes = !cli_flag(arguments, "list", false);
+    if ((changes && clusters_check(&project, arguments, &error) < 0) ||
+        home_connect(&project, arguments, &error) < 0 || roll_back(&project, arguments, &error) < 0)
         code = cli_fail(cli, &error);
     compose_project_free(loaded);
     return code;

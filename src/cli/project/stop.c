@@ -3,6 +3,7 @@
 #include "base/json_foreach.h"
 #include "model/encoding/json_field.h"
 #include "src/cli/project/binds/local_files.h"
+#include "src/cli/project/clusters/clusters.h"
 #include "src/cli/project/context.h"
 #include "src/cli/project/stopping.h"
 #include "src/cli/project/up.h"
@@ -24,6 +25,7 @@ static int run_action(struct cli *cli, const struct cli_arguments *arguments, ac
     json_auto_t *objects = NULL;
     int code = project_init(&project, cli, arguments);
     if (code == CLI_OK && (context_open(&project, arguments, &error) < 0 ||
+                           clusters_check(&project, arguments, &error) < 0 ||
                            context_select(&project, arguments, &objects, &error) < 0 ||
                            action(&project, arguments, objects, &error) < 0))
         code = error.code != ERROR_NONE ? cli_fail(cli, &error) : CLI_FAILURE;

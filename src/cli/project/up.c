@@ -9,6 +9,7 @@
 #include "compose/differences.h"
 #include "src/cli/objects/convert.h"
 #include "src/cli/output/output.h"
+#include "src/cli/project/clusters/clusters.h"
 #include "src/cli/project/home.h"
 #include "src/cli/project/networks/neighbors.h"
 #include "src/cli/project/origin.h"
@@ -184,6 +185,7 @@ static int deploy(struct up *up, struct error *error)
     json_auto_t *objects = NULL, *orphans = NULL;
     bool has_failed = up_prepare(up, error) < 0 || project_list(&up->project, &objects, error) < 0;
     if (!has_failed) {
+        clusters_remember(&up->project);
         home_remember(&up->project, up->arguments);
         orphans = find_orphans(up, objects);
         has_failed = up_deploy(up, objects, orphans, "shoal up", error) < 0;
@@ -226,6 +228,7 @@ static int load_and_deploy(struct up *up, struct cli *cli)
     if (up->project.compose == NULL || compose_project_convert(up->project.compose) < 0)
         return CLI_FAILURE;
     if (up_select(up, cli_operands_count(arguments), &error) < 0 || select_exit(up, &error) < 0 ||
+        clusters_check(&up->project, arguments, &error) < 0 ||
         home_connect(&up->project, arguments, &error) < 0 || deploy_until_named(up, &error) < 0)
         return cli_fail(cli, &error);
     return CLI_OK;

@@ -363,7 +363,9 @@ static int down(struct call *call, struct error *error)
     if ((has_data && cli_confirm(call->cli, call->arguments, error) < 0) ||
         local_delete(&call->local, call->cli, error) < 0)
         return -1;
-    cli_print(call->cli, has_data ? "The local cluster is deleted." : "There is no local cluster.");
+    cli_print(call->cli, has_data ? "The local cluster is deleted. No other cluster was selected "
+                                    "in its place;\n`shoal context` lists them."
+                                  : "There is no local cluster.");
     return 0;
 }
 
@@ -379,8 +381,8 @@ const struct cli_command command_local_down = {
     .synopsis = "",
     .summary = "Delete the local cluster and its volumes",
     .description =
-        "Asks for confirmation, and undoes all changes to the host, also after a crash. Your\n"
-        "kubeconfig returns to the context that was current before.",
+        "Asks for confirmation, and undoes all changes to the host, also after a crash. If the\n"
+        "local cluster was your current context, none is until you run `shoal context use NAME`.",
     .examples = "sudo shoal local down",
     .options = down_options,
     .run = run_down,

@@ -25,6 +25,7 @@ const char *fake_editor;
 uint32_t fake_editor_takes_ms;
 const char *fake_kubeconfig_variable;
 const char *fake_namespaces;
+bool fake_runs_on_node;
 char fake_server[512];
 
 /* The fake agent. All connections share one script. */
@@ -291,8 +292,15 @@ static wall_ms_t fake_now(void)
     return FAKE_NOW_WALL_MS;
 }
 
-struct cli_program fake_program = {
-    .version = "9.9", .agent_binary = "/proc/self/exe", .transport_factory = fake_transport_make};
+static bool runs_on_node(void)
+{
+    return fake_runs_on_node;
+}
+
+struct cli_program fake_program = {.version = "9.9",
+                                   .runs_on_node = runs_on_node,
+                                   .agent_binary = "/proc/self/exe",
+                                   .transport_factory = fake_transport_make};
 
 struct fake_run fake_run_list(const struct fake_exchange *script, size_t script_count,
                               const char *const *arguments)

@@ -45,6 +45,7 @@ extern const char *fake_home;                /* $HOME */
 extern const char *fake_editor;              /* $EDITOR */
 extern uint32_t fake_editor_takes_ms;        /* Time that passes while it runs. */
 extern const char *fake_kubeconfig_variable; /* $KUBECONFIG */
+extern bool fake_runs_on_node;               /* Whether the user is root on a node. */
 /* The addresses, token and TLS name that the last transport was created with. */
 extern char fake_server[512];
 

@@ -75,7 +75,7 @@ struct cli_io {
 void cli_io_standard(struct cli_io *ret_io);
 
 /* Adds the output of `shoal kubeconfig` to the file `path`, with its shared context as the current
- * context `name`. If `text` is NULL, undoes that. */
+ * context `name`. If `text` is NULL, removes it, and selects no other context. */
 int cli_set_temporary_context(struct cli *cli, const char *path, const char *name,
                               const struct buf *text, struct error *error);
 
