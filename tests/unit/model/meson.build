@@ -31,6 +31,7 @@ foreach name, suite : {
     'removals': 'property',
     'schedule': 'unit',
     'schema': 'unit',
+    'secret_scripts': 'unit',
     'slice': 'property',
     'fast_parser': 'property',
     'decode': 'unit',

@@ -9,6 +9,7 @@
 #include "model/object/owner.h"
 #include "model/pod/compose_network.h"
 #include "model/pod/compose_settings.h"
+#include "model/pod/secret_scripts.h"
 #include "model/pod/seed_volumes.h"
 #include "src/core/step/core_internal.h"
 #include "store/quarantine.h"
@@ -29,6 +30,10 @@ static const struct core_feature features[] = {
     {.name = "a bind mount of a writable or private file, or of a global service,",
      .schema = 14,
      .text = "\"" MODEL_ANNOTATION_COPY_TARGETS "\""},
+    {.name = "a read-only bind mount of an executable file",
+     .schema = 14,
+     .text = "\"" MODEL_LABEL_COMPOSE_PROJECT "\"",
+     .confirms = model_mounts_secret_script},
     {.name = "`shoal restart --overwrite`",
      .schema = 14,
      .text = "\"" MODEL_ANNOTATION_OVERWRITE_FILES "\""},
