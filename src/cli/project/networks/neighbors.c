@@ -50,7 +50,7 @@ static json_t *networks_in(const json_t *objects)
     return result;
 }
 
-/* Likewise, as the command leaves them. The file stands in for what the cluster does not record. */
+/* Likewise, as the command leaves them. The file supplies what the cluster does not record. */
 static json_t *resulting_networks(const struct neighbors *neighbors)
 {
     json_t *result = networks_in(neighbors->manifests);
