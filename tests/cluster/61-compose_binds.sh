@@ -86,6 +86,30 @@ YAML
     expect_fail 1 _binds restart --overwrite key
 }
 
+case_a_checkout_without_the_data_deletes_none() {
+    local shared=$MACHINES_DIR/shared
+    given_compose_editor
+    compose_write one <<'YAML'
+name: one
+services:
+  app: {SLEEPER, deploy: {update_config: {delay: 1s}}, volumes: [./data:/data]}
+YAML
+    mkdir -p "$shared"/{one,clone}/data
+    touch "$shared"/{one,clone}/data/.gitkeep
+    cp "$shared/one/compose.yaml" "$shared/clone"
+    echo 1 >"$shared/one/data/set"
+    _binds up
+    expect_match "the note" 'keeps those that were sent from' "$(_binds_in clone up 2>&1)"
+    _binds_in clone restart
+    _binds_in clone down
+    _binds_in clone run app test -s /data/set
+    _binds up
+    expect_equal "the data" 1 "$(_binds_show 'cat /data/set')"
+    rm "$shared/one/data/set"
+    _binds restart
+    expect_equal "the sender's deletion" .gitkeep "$(_binds_show 'ls -A /data | grep -v shoal-files')"
+}
+
 case_an_older_copy_never_changes_a_database() {
     local shared=$MACHINES_DIR/shared log=$MACHINES_DIR/shared/log name
     local state='cd /data && find . -name .shoal-files -prune -o -type f -print | sort | xargs grep .'

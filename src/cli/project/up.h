@@ -216,6 +216,9 @@ bool up_has_other_files(const struct up_service *service);
 /* Uploads what the selected services mount, and puts the digests in their final manifests. A
  * service keeps its copy of a path that is missing here. */
 int up_upload(struct up *up, struct error *error);
+/* Records in the existing PVCs of the selected services that this checkout sends their files. Only
+ * that checkout can then delete them all. */
+int up_record_sender(const struct up *up, struct error *error);
 
 /* up_volumes.c: fails if a path at which the `live` workload writes data would show other storage.
  * `live` may be NULL. */

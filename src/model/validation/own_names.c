@@ -511,6 +511,8 @@ const struct model_own_name model_own_names[] = {
     {"compose.shoal.dev/directory", NULL, "Identifies the directory of a Compose project.", TEXT},
     {"compose.shoal.dev/files-sent-at", NULL,
      "The revision of a service at which `shoal run` has changed its files.", TEXT},
+    {"compose.shoal.dev/files-sent-from", NULL,
+     "The host and directory that last sent files to the PVC of a bind mount.", TEXT},
     {"compose.shoal.dev/local-paths", NULL, "The local paths that a Compose service mounts.", TEXT},
     {"compose.shoal.dev/stopped", NULL, "Marks a stopped workload, and has its replica count.",
      NUMBER},

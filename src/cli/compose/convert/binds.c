@@ -289,8 +289,32 @@ static void read_local(struct service *service, const char *from, const char *ta
     } else if (ret_files->special_count > 0) {
         source_note(service->source, path, "sockets, FIFOs and devices in %s are not sent", from);
     }
+    put(entry, "hasFiles", json_boolean(ret_files->files_count > 0));
     if (!copies_are_empty(ret_files))
         copies_note_foreign(service, from, path);
+}
+
+/* A checkout may lack a directory that Git ignores, or have it without any files. Neither means
+ * that the user has deleted the files that another checkout has sent to the volume. */
+static void deliver_to_claim(struct service *service, const char *from, const struct files *files,
+                             const char *target, const struct model_path *path)
+{
+    char name[NAME_BYTES_MAX];
+    json_auto_t *holder = find_holder(service->conversion, from);
+    json_decref(locate_in_claim(service->conversion, from, json_text(holder), name));
+    const json_t *sender =
+        json_object_get(field_at(service->conversion->source->deployed, "senders"), name);
+    json_t *entry = json_object_get(service->result->local_mounts, target);
+    if (is_missing(from))
+        return;
+    if (files->files_count > 0 || sender == NULL) {
+        copies_deliver(service, files, target, path);
+        return;
+    }
+    put(entry, "isMissing", json_true());
+    source_note(service->source, path,
+                "%s has no files here, so the service keeps those that were sent from %.200s",
+                field_text(entry, "path"), json_text(sender));
 }
 
 static void mount_local(struct service *service, const char *from, const struct mount *mount,
@@ -306,9 +330,7 @@ static void mount_local(struct service *service, const char *from, const struct 
         mount_global(service, from, &files, mount, path);
     } else {
         mount_claim(service, from, *mount, path);
-        /* A checkout may lack the path, which must not delete the files in the volume. */
-        if (!is_missing(from))
-            copies_deliver(service, &files, mount->target, path);
+        deliver_to_claim(service, from, &files, mount->target, path);
     }
     json_decref(files.items);
 }

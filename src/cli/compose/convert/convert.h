@@ -255,6 +255,7 @@ struct files {
     const char *upload; /* Its path if no Secret can, or else NULL. */
     size_t size_bytes, entries_count;
     size_t special_count; /* Sockets and the like, which are left out. */
+    size_t files_count;   /* Files and links, except those that only keep a directory in Git. */
     bool is_directory;
     bool is_private; /* The mode of some entry does not let everyone read it. */
 };

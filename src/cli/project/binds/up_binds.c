@@ -1,6 +1,7 @@
 /* Connects the project's bind mounts with what the cluster has for them, and uploads their files.
  */
 #include <string.h>
+#include <unistd.h>
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
@@ -15,6 +16,16 @@
 #include "src/cli/project/binds/mounts.h"
 #include "src/cli/project/up.h"
 #include "src/cli/project/up_hosts.h"
+
+/* On the PVC of a bind mount: the checkout that has last sent files there, as HOST:DIRECTORY. */
+#define ANNOTATION_SENDER "compose.shoal.dev/files-sent-from"
+
+static json_t *this_checkout(const struct up *up)
+{
+    char host[256] = "";
+    (void)gethostname(host, sizeof(host) - 1);
+    return json_sprintf("%s:%s", host, up->project.compose->directory);
+}
 
 /* ---- Storage */
 
@@ -62,6 +73,7 @@ int up_keep_storage(struct up *up, struct error *error)
 {
     json_auto_t *pvcs = json_array(), *objects = NULL, *recorded = NULL;
     json_auto_t *claims = json_object(), *mounted = json_object(), *used = json_object();
+    json_auto_t *senders = json_object(), *checkout = this_checkout(up);
     if (!has_local_binds(up))
         return 0;
     if (project_list_kind(&up->project, &model_kind_persistentvolumeclaim, pvcs, error) < 0 ||
@@ -70,12 +82,17 @@ int up_keep_storage(struct up *up, struct error *error)
         return -1;
     JSON_ARRAY_FOREACH (object, objects)
         add_workload_storage(up, object, mounted, used);
-    JSON_ARRAY_FOREACH (pvc, pvcs)
-        if (project_annotation(pvc, MODEL_ANNOTATION_COMPOSE_BIND)[0] != '\0')
-            json_object_set_new(claims, compose_base_name(pvc),
-                                json_boolean(json_object_get(used, project_name(pvc)) != NULL));
-    json_auto_t *deployed =
-        json_pack("{s:O, s:O, s:O*}", "claims", claims, "mounted", mounted, "recorded", recorded);
+    JSON_ARRAY_FOREACH (pvc, pvcs) {
+        const char *sender = project_annotation(pvc, ANNOTATION_SENDER);
+        if (project_annotation(pvc, MODEL_ANNOTATION_COMPOSE_BIND)[0] == '\0')
+            continue;
+        json_object_set_new(claims, compose_base_name(pvc),
+                            json_boolean(json_object_get(used, project_name(pvc)) != NULL));
+        if (sender[0] != '\0' && !string_equal(sender, json_text(checkout)))
+            json_object_set_new(senders, compose_base_name(pvc), json_string(sender));
+    }
+    json_auto_t *deployed = json_pack("{s:O, s:O, s:O, s:O*}", "claims", claims, "senders", senders,
+                                      "mounted", mounted, "recorded", recorded);
     return compose_project_keep_storage(up->project.compose, deployed) == 0
                ? 0
                : error_set(error, ERROR_INVALID,
@@ -142,6 +159,34 @@ int up_upload(struct up *up, struct error *error)
     }
     for (size_t i = 0; i < up->services_count; i++)
         keep_missing_copies(&up->services[i]);
+    return 0;
+}
+
+/* The record is not in the manifests, so that another checkout makes no new revision. */
+int up_record_sender(const struct up *up, struct error *error)
+{
+    json_auto_t *claims = json_object(), *pvcs = json_array(), *checkout = this_checkout(up);
+    for (size_t i = 0; i < up->services_count; i++) {
+        const struct compose_service *service = up->services[i].compose;
+        JSON_OBJECT_FOREACH (target, entry, service->local_mounts) {
+            const char *claim = field_text(mounts_volume_at(service->workload, target),
+                                           "persistentVolumeClaim.claimName");
+            if (up->services[i].stage != UP_SKIPPED && field_true(entry, "hasFiles") &&
+                claim[0] != '\0')
+                json_object_set_new(claims, claim, json_true());
+        }
+    }
+    if (json_object_size(claims) == 0 || checkout == NULL || up->project.is_dry_run)
+        return 0;
+    if (project_list_kind(&up->project, &model_kind_persistentvolumeclaim, pvcs, error) < 0)
+        return -1;
+    json_auto_t *patch =
+        json_pack("{s:{s:{s:O}}}", "metadata", "annotations", ANNOTATION_SENDER, checkout);
+    JSON_ARRAY_FOREACH (pvc, pvcs)
+        if (json_object_get(claims, project_name(pvc)) != NULL &&
+            !string_equal(project_annotation(pvc, ANNOTATION_SENDER), json_text(checkout)) &&
+            project_write(&up->project, "PATCH", pvc, PATCH_MERGE, patch, error) < 0)
+            return -1;
     return 0;
 }
 

@@ -19,6 +19,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "compose/differences.h"
+#include "model/pod/seed_volumes.h"
 #include "os/file.h"
 #include "src/cli/compose/source.h"
 
@@ -428,6 +429,32 @@ START_TEST(a_bind_mount_stays_where_its_data_is)
 }
 END_TEST
 
+static const struct {
+    const char *setup;
+    bool has_other_sender, is_sent;
+} checkouts[] = {
+    {"mkdir p", false, true},
+    {"mkdir p", true, false},
+    {"mkdir -p p/raw && touch p/.gitignore p/raw/.gitkeep", true, false},
+    {"mkdir -p p/raw && touch p/raw/a", true, true},
+    {"mkdir p && ln -s a p/b", true, true},
+};
+
+START_TEST(a_directory_without_files_deletes_none_of_another_checkout)
+{
+    write_file("compose.yaml", "services: {web: {image: i, volumes: ['./p:/p']}}\n");
+    ck_assert_int_eq(system(checkouts[_i].setup), 0);
+    struct compose_project *project = convert();
+    json_auto_t *deployed = json_pack("{s:{s:b}}", "claims", "shop-dir-p", true);
+    if (checkouts[_i].has_other_sender)
+        put(map_at(deployed, "senders"), "shop-dir-p", json_string("laptop:/shop"));
+    ck_assert_int_eq(compose_project_keep_storage(project, deployed), 0);
+    ck_assert(has_key(field_at(project->services[0].workload, "spec.template.metadata.annotations"),
+                      MODEL_ANNOTATION_COPY_FILES) == checkouts[_i].is_sent);
+    compose_project_free(project);
+}
+END_TEST
+
 START_TEST(exponential_projects_are_rejected)
 {
     static const char *const messages[] = {"values in one file", "expands to more",
@@ -469,6 +496,8 @@ int main(void)
     tcase_add_loop_test(generated, no_local_file_makes_a_mount_a_path_of_the_node, 0,
                         ARRAY_LENGTH(sources));
     tcase_add_loop_test(generated, a_bind_mount_stays_where_its_data_is, 0, ARRAY_LENGTH(pasts));
+    tcase_add_loop_test(generated, a_directory_without_files_deletes_none_of_another_checkout, 0,
+                        ARRAY_LENGTH(checkouts));
     tcase_add_loop_test(generated, exponential_projects_are_rejected, 0, 3);
     suite_add_tcase(suite, archived);
     suite_add_tcase(suite, generated);

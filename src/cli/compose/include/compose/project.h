@@ -97,7 +97,8 @@ struct compose_service {
     json_t *workload;
     json_t *anonymous_claims; /* The names of the PVCs that only its own containers use. */
     /* Maps the target of each mount that gets local files to {"source", "path": the same on every
-     * computer, "isFile", "isMissing", "isBind", and a "problem" if it cannot be sent}. */
+     * computer, "isFile", "isMissing", "hasFiles", "isBind", and a "problem" if it cannot be sent}.
+     */
     json_t *local_mounts;
     struct compose_build *build; /* NULL if the image is not built. */
     struct compose_dependency *dependencies;
@@ -164,6 +165,7 @@ void compose_project_drop_notes(struct compose_project *project, const char *kin
 int compose_project_add_image_volumes(struct compose_project *project, const json_t *volumes);
 /* Converts the project again, so that each bind mount stays where its data is. `deployed` has:
  * - "claims", which maps the PVCs of bind mounts to whether a workload mounts them;
+ * - "senders", which maps some of those PVCs to the other checkout that last sent files there;
  * - "mounted", which maps paths to the `hostPath` that a workload has for them;
  * - "recorded", whose keys are the paths that the project has ever used on a node.
  * Otherwise like compose_project_add_image_volumes(). */
