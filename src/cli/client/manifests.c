@@ -12,6 +12,7 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "model/encoding/yaml_reader.h"
 #include "model/schema/unsupported_kinds.h"
 #include "model/units/display.h"
 #include "src/cli/client/catalog.h"
@@ -227,6 +228,20 @@ static bool take_objects(struct cli *cli, struct manifests *manifests,
     return good;
 }
 
+static bool is_compose_file(const struct buf *text)
+{
+    struct model_documents documents;
+    if (model_documents_parse(buf_text(text), text->size_bytes, &MODEL_LIMITS_DEFAULT, &documents,
+                              &ERROR_INIT) < 0)
+        return false;
+    const json_t *first = documents.count > 0 ? documents.items[0].json : NULL;
+    const bool is_compose =
+        json_object_get(first, "kind") == NULL &&
+        (json_object_get(first, "services") != NULL || json_object_get(first, "include") != NULL);
+    model_documents_fini(&documents);
+    return is_compose;
+}
+
 static bool load_file(struct cli *cli, struct manifests *manifests, const char *file,
                       const struct cli_arguments *arguments)
 {
@@ -242,7 +257,15 @@ static bool load_file(struct cli *cli, struct manifests *manifests, const char *
     }
     bool good = model_load(buf_text(&text), text.size_bytes, resource_namespace(arguments), NULL,
                            &objects, &issues) == 0;
-    print_issues(cli, manifests, &issues, standard ? "stdin" : file);
+    if (!good && is_compose_file(&text)) {
+        error_set(&error, ERROR_INVALID,
+                  "%s is a Compose file, not a Kubernetes manifest; `shoal up -f %s` deploys it, "
+                  "and `shoal down -f %s` removes it",
+                  standard ? "stdin" : file, file, file);
+        cli_fail(cli, &error);
+    } else {
+        print_issues(cli, manifests, &issues, standard ? "stdin" : file);
+    }
     if (good)
         good = take_objects(cli, manifests, &objects, file, cli_value(arguments, "namespace"));
     model_objects_fini(&objects);
