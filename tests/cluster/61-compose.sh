@@ -382,3 +382,29 @@ case_a_project_with_a_loopback_port_takes_a_confined_editor() {
     expect_fail 1 _compose_as_ci up
     expect_match "a privileged service" 'is confined' "$output"
 }
+
+case_rollback_and_restart_take_one_service() {
+    local before
+    given_cluster
+    _versions() { for service in api db; do compose_run single exec "$service" sh -c 'echo $VERSION'; done | xargs; }
+    _deploy() {
+        compose_write single <<<"services: {api: {SLEEPER, environment: [VERSION=$1]}, db: {SLEEPER, environment: [VERSION=$1]}}"
+        compose_run single up
+    }
+    _deploy 1
+    _deploy 2
+    compose_run single rollback api
+    expect_equal "the versions" "1 2" "$(_versions)"
+    expect_match "the service's revisions" 'REVISION.*2 .*3 ' "$(compose_run single rollback api --list)"
+    machine_exec m1 shoal rollback deployment/db
+    expect_equal "the versions" "1 1" "$(_versions)"
+    _deploy 2
+    expect_equal "the versions after the next up" "2 2" "$(_versions)"
+
+    before=$(compose_pod db)
+    machine_exec m1 shoal restart deployment/db
+    [[ $(compose_pod db) != "$before" ]] || fail "the pod was not replaced"
+    expect_fail 1 compose_run single logs ap
+    expect_match "a misspelled service" 'did you mean api' "$output"
+    compose_run single down
+}

@@ -212,8 +212,10 @@ static int show_named(struct cli *cli, struct client *client, const struct cli_a
         return -1;
     json_auto_t *workload =
         pod_select_workload(client, selection->namespace_name, selection->pod, &selection->kind);
-    if (workload == NULL)
+    if (workload == NULL) {
+        context_explain_missing(cli, arguments, selection->pod, error);
         return -1;
+    }
     selection->name = selection->pod;
     selection->pod = NULL;
     return show(cli, client, arguments, selection, query, error);

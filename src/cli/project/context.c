@@ -7,9 +7,11 @@
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "compose/groups.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/compose_settings.h"
 #include "model/pod/status.h"
+#include "model/validation/suggest.h"
 #include "src/cli/objects/convert.h"
 #include "src/cli/output/output.h"
 #include "src/cli/pods/pod_select.h"
@@ -101,11 +103,34 @@ static bool is_derived_name(const struct project *project, const char *typed)
     return false;
 }
 
+/* The list comes last, because a long message is cut off. */
 static int fail_no_service(const struct project *project, const char *typed, struct error *error)
 {
+    struct model_nearest nearest;
+    buf_auto_t names = BUF_INIT;
+    model_nearest_init(&nearest, typed);
+    JSON_OBJECT_FOREACH (service, model, field_at(project->compose->model, "services")) {
+        model_nearest_offer(&nearest, service);
+        buf_printf(&names, "%s%s", names.size_bytes > 0 ? ", " : "", service);
+    }
+    if (nearest.best != NULL)
+        return error_set(error, ERROR_NOT_FOUND,
+                         "project %s has no service %.100s; did you mean %s? Its services are: %s",
+                         project->compose->name, typed, nearest.best, buf_text(&names));
     return error_set(error, ERROR_NOT_FOUND,
-                     "project %s has no service %.100s; `shoal config --services` lists them",
-                     project->compose->name, typed);
+                     "project %s has no service %.100s; its services are: %s",
+                     project->compose->name, typed, buf_text(&names));
+}
+
+/* Adds the project's services to the error of a failed search for a pod or workload. */
+static int explain_missing(const struct project *project, const char *typed, struct error *error)
+{
+    if (error->code != ERROR_NOT_FOUND || project->compose == NULL || strchr(typed, '/') != NULL ||
+        workload_name_of(project, typed) != NULL)
+        return -1;
+    const struct error missing = *error;
+    fail_no_service(project, typed, error);
+    return error_prefix(error, "%s", missing.message);
 }
 
 static int fail_no_pod(const struct project *project, const char *typed, struct error *error)
@@ -115,11 +140,27 @@ static int fail_no_pod(const struct project *project, const char *typed, struct 
                      project->namespace_name);
 }
 
-/* Gets a new reference to the pod or else the workload of this name. */
+static int get_of_kind(const struct project *project, const char *typed, json_t **ret_object,
+                       struct error *error)
+{
+    const struct model_kind_info *kind = NULL;
+    const char *slash = strchr(typed, '/');
+    MEM_AUTO char *word = mem_strndup(typed, (size_t)(slash - typed));
+    if (resource_find_kind(word, &kind, error) < 0)
+        return -1;
+    if (slash[1] == '\0' || !(kind->standalone || kind->has_rollouts || compose_is_workload(kind)))
+        return error_set(error, ERROR_INVALID, "%.100s is not a pod or a workload", typed);
+    return resource_get(project->client, kind, project->namespace_name, slash + 1, ret_object,
+                        error);
+}
+
+/* Gets a new reference to KIND/NAME, or to the pod or else the workload of this name. */
 static int get_named(const struct project *project, const char *name, json_t **ret_object,
                      struct error *error)
 {
     const struct model_kind_info *kind = NULL;
+    if (strchr(name, '/') != NULL)
+        return get_of_kind(project, name, ret_object, error);
     if (resource_get(project->client, &model_kind_pod, project->namespace_name, name, ret_object,
                      error) == 0)
         return 0;
@@ -147,7 +188,8 @@ static int select_operand(const struct project *project, const json_t *workloads
         return error_set(error, ERROR_NOT_FOUND,
                          "service %.100s is not in namespace %s; `shoal up` deploys it", typed,
                          project->namespace_name);
-    return project->cli->compose != NULL ? fail_no_service(project, typed, error) : -1;
+    return project->cli->compose != NULL ? fail_no_service(project, typed, error)
+                                         : explain_missing(project, typed, error);
 }
 
 int context_select(const struct project *project, const struct cli_arguments *arguments,
@@ -237,6 +279,15 @@ static struct project context_of(struct cli *cli, const struct cli_arguments *ar
     return (struct project){.cli = cli, .namespace_name = resource_namespace(arguments)};
 }
 
+void context_explain_missing(struct cli *cli, const struct cli_arguments *arguments,
+                             const char *typed, struct error *error)
+{
+    project_auto_t project = context_of(cli, arguments);
+    if (error->code == ERROR_NOT_FOUND && cli->compose == NULL &&
+        load_context(&project, arguments) == 0)
+        (void)explain_missing(&project, typed, error);
+}
+
 /* Returns 1 if the first operand was a service. */
 static int resolve_first(struct cli *cli, struct cli_arguments *arguments, struct error *error)
 {
@@ -253,7 +304,7 @@ static int resolve_first(struct cli *cli, struct cli_arguments *arguments, struc
     if (cli_connect(cli, arguments, &project.client, error) < 0)
         return -1;
     if (get_named(&project, typed, &object, error) < 0 && error->code != ERROR_DENIED)
-        return -1;
+        return explain_missing(&project, typed, error);
     if (object != NULL)
         arguments->operands[0] = cli_keep(cli, "%s/%s", project_kind(object)->singular, typed);
     return 0;

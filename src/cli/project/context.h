@@ -20,6 +20,11 @@ int context_select(const struct project *project, const struct cli_arguments *ar
 const json_t *context_choose_pod(const struct project *project, const json_t *pods,
                                  const char *workload);
 
+/* If `error` says that no pod or workload has the name `typed`, adds the services of the project.
+ */
+void context_explain_missing(struct cli *cli, const struct cli_arguments *arguments,
+                             const char *typed, struct error *error);
+
 /* ---- The `resolve` functions of commands. Each also sets the project's namespace if it applies.
  */
 

@@ -9,10 +9,12 @@
 #include "src/cli/objects/convert.h"
 #include "src/cli/output/table.h"
 #include "src/cli/project/clusters/clusters.h"
+#include "src/cli/project/context.h"
 #include "src/cli/project/history.h"
 #include "src/cli/project/home.h"
 #include "src/cli/project/origin.h"
 #include "src/cli/project/up.h"
+#include "src/cli/workloads/rollout.h"
 
 static const struct cli_option options[] = {
     CONVERT_PROJECT_OPTIONS,
@@ -105,15 +107,17 @@ static int deploy_revision(struct up *up, const json_t *target, struct error *er
     return result;
 }
 
+/* Returns 1 and sets `error` if there is no such project. */
 static int roll_back(const struct project *project, const struct cli_arguments *arguments,
                      struct error *error)
 {
     json_auto_t *revisions = NULL;
     int result = project_history_list(project, &revisions, error);
     if (result == 0 && json_array_size(revisions) == 0) {
-        result = error_set(error, ERROR_NOT_FOUND,
-                           "namespace %s has no revisions of project %s; check --namespace",
-                           project->namespace_name, project->compose->label);
+        error_set(error, ERROR_NOT_FOUND,
+                  "namespace %s has no revisions of project %s; check --namespace",
+                  project->namespace_name, project->compose->label);
+        result = 1;
     } else if (result == 0 && cli_flag(arguments, "list", false)) {
         print_revisions(project->cli, revisions);
     } else if (result == 0) {
@@ -128,6 +132,67 @@ static int roll_back(const struct project *project, const struct cli_arguments *
     return result;
 }
 
+static int check_cluster(struct project *project, const struct cli_arguments *arguments,
+                         struct error *error)
+{
+    return cli_flag(arguments, "list", false) ? 0 : clusters_check(project, arguments, error);
+}
+
+/* ---- One service or workload */
+
+/* Returns an exit code. */
+static int undo_rollout(const struct project *project, const struct cli_arguments *given,
+                        const json_t *workload)
+{
+    static const struct cli_option unset[] = {{.name = "revision"}, {.name = NULL}};
+    const struct resource resource = {project_kind(workload), project_name(workload)};
+    struct error error = ERROR_INIT;
+    struct cli_arguments arguments = *given;
+    char *operand = cli_keep(project->cli, "%s/%s", resource.kind->singular, resource.name);
+    if (resource.kind->revisions == NULL || project->is_dry_run)
+        return cli_usage_error(
+            project->cli, given, "%s",
+            project->is_dry_run
+                ? "--dry-run needs a whole project; --list shows the revisions"
+                : "only a long-running service or workload has revisions of its own");
+    arguments.operands = &operand;
+    arguments.context_namespace = field_text(workload, "metadata.namespace");
+    arguments_register(&arguments, unset);
+    if (cli_flag(given, "list", false))
+        return command_rollout_history.run(project->cli, &arguments);
+    const int code = command_rollout_undo.run(project->cli, &arguments);
+    if (code == CLI_OK && cli_flag(given, "wait", true) &&
+        rollout_follow(project->cli, project->client, &resource, arguments.context_namespace,
+                       project->timeout_ms, true, &error) < 0)
+        return cli_fail(project->cli, &error);
+    return code;
+}
+
+/* `not_a_project` is reported if the operand is not a service either. It is NULL for KIND/NAME.
+ * Returns an exit code. */
+static int roll_back_workload(struct cli *cli, const struct cli_arguments *arguments,
+                              const struct error *not_a_project)
+{
+    struct error error = ERROR_INIT;
+    struct project project;
+    json_auto_t *workloads = NULL, *service = NULL;
+    int code = project_init(&project, cli, arguments);
+    int result = context_open(&project, arguments, &error);
+    if (result == 0 && project.compose != NULL)
+        service = compose_project_workload_name(project.compose, cli_operand(arguments, 0));
+    if (not_a_project != NULL && service == NULL)
+        code = cli_fail(cli, not_a_project);
+    else if (result < 0 || check_cluster(&project, arguments, &error) < 0 ||
+             context_select(&project, arguments, &workloads, &error) < 0)
+        code = error.code != ERROR_NONE ? cli_fail(cli, &error) : CLI_FAILURE;
+    else
+        code = undo_rollout(&project, arguments, json_array_get(workloads, 0));
+    compose_project_free(project.compose);
+    return code;
+}
+
+/* ---- The command */
+
 static int run_rollback(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
@@ -135,19 +200,25 @@ static int run_rollback(struct cli *cli, const struct cli_arguments *arguments)
     struct convert_storage storage;
     struct compose_project named = {.label = NULL}, *loaded = NULL;
     if (cli_operands_count(arguments) > 1)
-        return cli_usage_error(cli, arguments, "specify at most one project");
+        return cli_usage_error(cli, arguments, "specify at most one project, service or workload");
     int code = project_init(&project, cli, arguments);
     if (code != CLI_OK)
         return code;
+    if (cli_operands_count(arguments) == 1 && strchr(cli_operand(arguments, 0), '/') != NULL)
+        return roll_back_workload(cli, arguments, NULL);
     named.label = cli_operands_count(arguments) == 1
                       ? cli_operand(arguments, 0)
                       : convert_options(cli, arguments, &storage).project_name;
     if (named.label == NULL && (loaded = convert_load_project(cli, arguments)) == NULL)
         return cli_usage_error(cli, arguments, "name the project to roll back without its files");
     project.compose = loaded != NULL ? loaded : &named;
-    const bool changes = !cli_flag(arguments, "list", false);
-    if ((changes && clusters_check(&project, arguments, &error) < 0) ||
-        home_connect(&project, arguments, &error) < 0 || roll_back(&project, arguments, &error) < 0)
+    const int result = check_cluster(&project, arguments, &error) < 0 ||
+                               home_connect(&project, arguments, &error) < 0
+                           ? -1
+                           : roll_back(&project, arguments, &error);
+    if (result > 0 && cli_operands_count(arguments) == 1)
+        code = roll_back_workload(cli, arguments, &error);
+    else if (result != 0)
         code = cli_fail(cli, &error);
     compose_project_free(loaded);
     return code;
@@ -155,16 +226,20 @@ static int run_rollback(struct cli *cli, const struct cli_arguments *arguments)
 
 const struct cli_command command_rollback = {
     .name = "rollback",
-    .synopsis = "[PROJECT]",
-    .summary = "Roll a Compose project back to an earlier revision",
+    .synopsis = "[PROJECT | SERVICE | KIND/NAME]",
+    .summary = "Roll a project or a service back to an earlier revision",
     .description =
         "Restores the services of an earlier `shoal up`, with their images, variables, secrets,\n"
         "files, ports and routes, and removes the services that were added since. Volumes and "
         "your\n"
-        "local files are not changed. Without PROJECT, the Compose file provides the name.",
+        "local files are not changed. Without PROJECT, the Compose file provides the name.\n"
+        "With a service or a workload, restores only its pods, from the revisions of that "
+        "workload.\n"
+        "If a project and a service have the same name, it means the project.",
     .examples = "shoal rollback\n"
                 "shoal rollback shop --list\n"
-                "shoal rollback shop --to-revision 3",
+                "shoal rollback shop --to-revision 3\n"
+                "shoal rollback web   # only this service",
     .options = options,
     .operands = CLI_OPERANDS_OTHER,
     .remote = true,

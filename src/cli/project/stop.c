@@ -195,7 +195,7 @@ static int run_rm(struct cli *cli, const struct cli_arguments *arguments)
 
 const struct cli_command command_stop = {
     .name = "stop",
-    .synopsis = "[SERVICE...] | NAME...",
+    .synopsis = "[SERVICE...] | [KIND/]NAME...",
     .summary = "Stop services, workloads or pods without removing them",
     .description =
         "Terminates the pods of the project's services, and suspends their schedules. Volumes are\n"
@@ -210,7 +210,7 @@ const struct cli_command command_stop = {
 };
 const struct cli_command command_start = {
     .name = "start",
-    .synopsis = "[SERVICE...] | NAME...",
+    .synopsis = "[SERVICE...] | [KIND/]NAME...",
     .summary = "Start the services or workloads that were stopped",
     .description = "Undoes `shoal stop`, and waits until the pods are ready.",
     .options = options,
@@ -232,7 +232,7 @@ static const struct cli_option restart_options[] = {
 
 const struct cli_command command_restart = {
     .name = "restart",
-    .synopsis = "[SERVICE...] | NAME...",
+    .synopsis = "[SERVICE...] | [KIND/]NAME...",
     .summary = "Replace the pods of services or workloads",
     .description =
         "Sends the files of the services' bind mounts, configs and secrets, and waits until the "
@@ -240,6 +240,7 @@ const struct cli_command command_restart = {
         "pods are ready. Changes to the Compose file need `shoal up`. A file that a service has\n"
         "written stays, unless --overwrite names it or its directory.",
     .examples = "shoal restart web\n"
+                "shoal restart deployment/site\n"
                 "shoal restart web --overwrite app/settings.json",
     .options = restart_options,
     .operands = CLI_OPERANDS_OTHER,
@@ -258,7 +259,7 @@ static const struct cli_option rm_options[] = {
 
 const struct cli_command command_rm = {
     .name = "rm",
-    .synopsis = "[SERVICE...] | NAME...",
+    .synopsis = "[SERVICE...] | [KIND/]NAME...",
     .summary = "Remove stopped services, workloads or pods",
     .description = "The volumes of services are kept. To remove other objects, use `shoal delete`.",
     .examples = "shoal rm -f web   # a pod of `shoal run -d --name web`",

@@ -145,9 +145,10 @@ static const json_t *find(const json_t *revisions, const char *number, struct er
     for (size_t i = 0; i < count; i++)
         if (model_revision_of(json_array_get(revisions, i)) == strtol(number, NULL, 10))
             return json_array_get(revisions, i);
-    error_set(error, ERROR_NOT_FOUND,
-              "revision %s not found; `shoal rollout history` lists the available revisions",
-              number);
+    error_set(
+        error, ERROR_NOT_FOUND,
+        "revision %s not found; `shoal rollback KIND/NAME --list` lists the available revisions",
+        number);
     return NULL;
 }
 
