@@ -28,7 +28,7 @@
 #include "src/agent/volumes/volumes.h"
 #include "tls/certificate.h"
 
-/* Delay between the response to `shoal leave` and the agent's exit. */
+/* Delay between the response to `shoal node leave` and the agent's exit. */
 #define LEFT_PAUSE_MS 200
 
 static void on_left(uv_timer_t *timer)

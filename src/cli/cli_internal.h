@@ -29,7 +29,8 @@ extern const struct cli_option cli_options_help[];   /* Accepted by every comman
 /* `heading` is the title of the command's group in `shoal help all`. */
 typedef bool (*cli_command_visit)(void *context, const char *heading,
                                   const struct cli_command *command);
-/* Visits all commands in the order of `shoal help all`. The callback returns false to stop. */
+/* Visits the commands of `shoal help all`, and then those of `shoal help compat`. The callback
+ * returns false to stop. */
 void cli_each_command(const struct cli *cli, cli_command_visit visit, void *context);
 
 /* Returns the command called `name`, or NULL. Sets `subcommands` to a list such as "add, remove" if

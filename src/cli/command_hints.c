@@ -11,22 +11,27 @@ static const struct {
     const char *line;
 } aliases[] = {
     {"cluster-info", NULL, "status"},
+    {"config", "get-contexts", "context"},
+    {"config", "use-context", "context use"},
+    {"context", "list", "context"},
+    {"context", "ls", "context"},
+    {"cordon", NULL, "node cordon"},
+    {"drain", NULL, "node drain"},
     {"image", "ls", "image list"},
     {"image", "remove", "image rm"},
     {"images", NULL, "image list"},
     {"info", NULL, "status"},
+    {"leave", NULL, "node leave"},
     {"load", NULL, "image load"},
     {"nodes", NULL, "get nodes"},
     {"pipeline", "list", "get pipelines,pipelineruns"},
     {"pods", NULL, "get pods"},
     {"rmi", NULL, "image rm"},
+    {"shutdown", NULL, "node shutdown"},
     {"stats", NULL, "top pods"},
+    {"uncordon", NULL, "node uncordon"},
     {"volume", "ls", "volume list"},
     {"watch", NULL, "up --watch"},
-    {"config", "get-contexts", "context"},
-    {"config", "use-context", "context use"},
-    {"context", "list", "context"},
-    {"context", "ls", "context"},
 };
 
 static const struct {
@@ -45,8 +50,8 @@ static const struct {
     {"compose scale", "`shoal scale deployment/SERVICE --replicas COUNT` scales a service"},
     {"compose stats", "`shoal top pods` shows CPU and memory usage"},
     {"compose top", "`shoal exec SERVICE ps` lists the processes of a service"},
-    {"history",
-     "it is now `shoal admin history`; for a workload's revisions, use `shoal rollout history`"},
+    {"history", "it is now `shoal admin history`; for a workload's revisions, use `shoal rollback "
+                "KIND/NAME --list`"},
     {"images", "`shoal image list` lists images"}, /* For `get images`. */
     {"inspect", "`shoal describe KIND NAME` and `shoal get KIND NAME -o yaml` show details"},
     {"join", "`shoal node add USER@HOST` adds a node to the cluster"},
@@ -67,8 +72,8 @@ static const struct {
 };
 
 /* These are unknown only to the client-only build. */
-static const char *const node_commands[] = {"agent",    "doctor", "install",   "local",
-                                            "shutdown", "token",  "uninstall", NULL};
+static const char *const node_commands[] = {"agent",         "doctor", "install",   "local",
+                                            "node shutdown", "token",  "uninstall", NULL};
 
 const char *cli_command_hint(const char *word)
 {

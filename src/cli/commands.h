@@ -7,6 +7,10 @@
 /* The commands that `shoal help admin` lists. */
 #define CLI_HEADING_ADMIN "Internals and rare recovery"
 
+/* The commands that only `shoal help compat` lists. They serve the scripts and habits of other
+ * tools, and Shoal's own commands or an edit of the file do the same. */
+#define CLI_HEADING_COMPAT "For users of kubectl and Docker Compose"
+
 /* Marks where the headings that features add are listed (hooks.h). */
 #define CLI_HEADING_FEATURES ""
 
@@ -23,40 +27,19 @@
         COMMAND(rollback) \
         COMMAND(down) \
         COMMAND(build) \
-        COMMAND(pull) \
         COMMAND(config) \
         COMMAND(convert) \
-        COMMAND(compose) \
     HEADING("Objects") \
         COMMAND(apply) \
-        COMMAND(diff) \
-        COMMAND(create) \
-        COMMAND(expose) \
         COMMAND(get) \
         COMMAND(describe) \
         COMMAND(edit) \
-        COMMAND(patch) \
-        COMMAND(label) \
-        COMMAND(annotate) \
         COMMAND(delete) \
-        COMMAND(wait) \
-        COMMAND(explain) \
-        COMMAND(api_resources) \
-    HEADING("Workloads") \
+    HEADING("Workloads and pods") \
         COMMAND(run) \
         COMMAND(scale) \
-        COMMAND(autoscale) \
-        COMMAND(set_image) \
-        COMMAND(rollout_status) \
-        COMMAND(rollout_restart) \
-        COMMAND(rollout_pause) \
-        COMMAND(rollout_resume) \
-        COMMAND(rollout_history) \
-        COMMAND(rollout_undo) \
-    HEADING("Pods") \
         COMMAND(logs) \
         COMMAND(exec) \
-        COMMAND(attach) \
         COMMAND(debug) \
         COMMAND(cp) \
         COMMAND(port_forward) \
@@ -126,7 +109,28 @@
         COMMAND(state_restore) \
         COMMAND(gossip_status) \
         COMMAND(gossip_trace) \
-        COMMAND(lease_list)
+        COMMAND(lease_list) \
+    HEADING(CLI_HEADING_COMPAT) \
+        COMMAND(compose) \
+        COMMAND(pull) \
+        COMMAND(create) \
+        COMMAND(expose) \
+        COMMAND(patch) \
+        COMMAND(label) \
+        COMMAND(annotate) \
+        COMMAND(set_image) \
+        COMMAND(autoscale) \
+        COMMAND(diff) \
+        COMMAND(wait) \
+        COMMAND(explain) \
+        COMMAND(api_resources) \
+        COMMAND(attach) \
+        COMMAND(rollout_status) \
+        COMMAND(rollout_restart) \
+        COMMAND(rollout_pause) \
+        COMMAND(rollout_resume) \
+        COMMAND(rollout_history) \
+        COMMAND(rollout_undo)
 
 /* clang-format on */
 

@@ -4,6 +4,7 @@
 #include "base/array.h"
 #include "base/buf.h"
 #include "base/text.h"
+#include "src/cli/arguments.h"
 #include "src/cli/output/output.h"
 
 #define FIRST_COLUMN   16 /* The width of the names in `shoal --help`. */
@@ -47,10 +48,10 @@ static void show_options(FILE *out, const struct cli_option *options)
 
 void help_overview(const struct cli *cli, FILE *out)
 {
-    /* Commands for getting started and for a first look at a problem. They fit on a screen. */
-    static const char *const first[] = {"local up", "node add", "run",    "up",    "rollback",
-                                        "down",     "create",   "expose", "apply", "status",
-                                        "get",      "logs",     "exec",   "why"};
+    /* The commands of a first week, in the order in which users need them. They fit on a screen. */
+    static const char *const first[] = {"local up", "node add",  "context", "run",      "up",
+                                        "ps",       "logs",      "exec",    "rollback", "down",
+                                        "status",   "dashboard", "apply",   "get"};
     buf_auto_t ignored = BUF_INIT;
     fputs("Shoal runs containers on a cluster that has no control plane.\n", out);
     heading(cli, out, "Usage: shoal COMMAND [OPTIONS]");
@@ -61,9 +62,9 @@ void help_overview(const struct cli *cli, FILE *out)
     }
     heading(cli, out, "More help");
     fputs("  shoal help COMMAND  Options and examples\n"
-          "  shoal help GROUP    node, image, volume, backup, alert, access, key or rollout\n"
-          "  shoal help admin    " CLI_HEADING_ADMIN "\n"
-          "  shoal help all      Every command\n",
+          "  shoal help GROUP    node, local, image, volume, backup, alert, access or key\n"
+          "  shoal help all      The other commands, by topic\n"
+          "  shoal help compat   " CLI_HEADING_COMPAT "\n",
           out);
 }
 
@@ -73,16 +74,24 @@ struct listing {
     const char *heading; /* The last heading printed. */
 };
 
+static bool is_listed(const char *group, const char *title, const struct cli_command *command)
+{
+    if (string_equal(title, CLI_HEADING_COMPAT) && STRING_IS_ONE_OF(group, "", "compat"))
+        return group[0] != '\0';
+    return cli_name_in_group(command->name, group) != NULL ||
+           (string_equal(group, "admin") && string_equal(title, CLI_HEADING_ADMIN));
+}
+
 static bool list_command(void *context, const char *title, const struct cli_command *command)
 {
     struct listing *listing = context;
     FILE *out = listing->cli->io.out;
-    if (listing->group[0] == '\0' && listing->heading != title)
+    if (!is_listed(listing->group, title, command))
+        return true;
+    if (STRING_IS_ONE_OF(listing->group, "", "compat") && listing->heading != title)
         heading(listing->cli, out, title);
     listing->heading = title;
-    if (cli_name_in_group(command->name, listing->group) != NULL ||
-        (string_equal(listing->group, "admin") && string_equal(title, CLI_HEADING_ADMIN)))
-        summarize(listing->cli, out, SUMMARY_COLUMN, command);
+    summarize(listing->cli, out, SUMMARY_COLUMN, command);
     return true;
 }
 
@@ -98,6 +107,14 @@ static void help_all(const struct cli *cli)
     help_group(cli, "");
     heading(cli, cli->io.out, "Connection options");
     show_options(cli->io.out, cli_options_remote);
+    fputs("\n`shoal help compat` lists further commands for users of kubectl and Docker Compose.\n",
+          cli->io.out);
+}
+
+static void help_compat(const struct cli *cli)
+{
+    fputs("Usage: shoal COMMAND [OPTIONS]\n", cli->io.out);
+    help_group(cli, "compat");
 }
 
 static void show_indented(FILE *out, const char *text)
@@ -136,11 +153,21 @@ static int run_help(struct cli *cli, const struct cli_arguments *arguments)
     buf_auto_t name = BUF_INIT, subcommands = BUF_INIT;
     for (size_t i = 0; i < cli_operands_count(arguments); i++)
         buf_printf(&name, "%s%s", i > 0 ? " " : "", cli_operand(arguments, i));
-    const struct cli_command *command = cli_find_command(cli, buf_text(&name), &subcommands);
+    size_t words_count = 0;
+    const char *alias =
+        name.size_bytes > 0
+            ? cli_command_alias(arguments->operands, arguments->operands_count, true, &words_count)
+            : NULL;
+    const struct cli_command *command =
+        alias != NULL ? cli_find_command(cli, alias, &subcommands) : NULL;
+    if (command == NULL)
+        command = cli_find_command(cli, buf_text(&name), &subcommands);
     if (name.size_bytes == 0)
         help_overview(cli, cli->io.out);
     else if (string_equal(buf_text(&name), "all"))
         help_all(cli);
+    else if (string_equal(buf_text(&name), "compat"))
+        help_compat(cli);
     else if (command != NULL)
         help_command(cli, command, cli->io.out);
     else if (subcommands.size_bytes > 0)
@@ -152,7 +179,7 @@ static int run_help(struct cli *cli, const struct cli_arguments *arguments)
 
 const struct cli_command command_help = {
     .name = "help",
-    .synopsis = "[COMMAND | GROUP | all]",
+    .synopsis = "[COMMAND | GROUP | all | compat]",
     .summary = "Show help for a command",
     .description = "Without an operand, lists the most common commands.",
     .examples = "shoal help image load\n"

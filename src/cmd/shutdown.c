@@ -1,4 +1,4 @@
-/* shoal shutdown: stops this node's pods and its agent. shoal-pods.service runs it. */
+/* shoal node shutdown: stops this node's pods and its agent. shoal-pods.service runs it. */
 #include <errno.h>
 #include <poll.h>
 #include <signal.h>
@@ -43,7 +43,7 @@ static int run_shutdown(struct cli *cli, const struct cli_arguments *arguments)
     struct error error = ERROR_INIT;
     struct installation installation;
     if (geteuid() != 0) {
-        error_set(&error, ERROR_DENIED, "stopping pods requires root: sudo shoal shutdown");
+        error_set(&error, ERROR_DENIED, "stopping pods requires root: sudo shoal node shutdown");
         return cli_fail(cli, &error);
     }
     if (installation_read(&installation, &error) < 0)
@@ -63,7 +63,7 @@ static int run_shutdown(struct cli *cli, const struct cli_arguments *arguments)
 static const struct cli_option no_options[] = {{.name = NULL}};
 
 const struct cli_command command_shutdown = {
-    .name = "shutdown",
+    .name = "node shutdown",
     .synopsis = "",
     .summary = "Stop this node's pods and its agent",
     .description =
@@ -73,7 +73,7 @@ const struct cli_command command_shutdown = {
         "\n"
         "systemd runs this command when the host shuts down. It finds the agent through the\n"
         "options in " FLAGS ", and does not power off the host.",
-    .examples = "shoal shutdown && poweroff   # on a host without systemd",
+    .examples = "shoal node shutdown && poweroff   # on a host without systemd",
     .options = no_options,
     .run = run_shutdown,
 };

@@ -101,9 +101,9 @@ const struct cli_command command_uninstall = {
         "\n"
         "The data directory, which holds the node's volumes, is never deleted. Installing again\n"
         "with the same options brings the node back. If the cluster has other nodes, run\n"
-        "`shoal leave` first. With --force, they treat this node as failed.",
+        "`shoal node leave` first. With --force, they treat this node as failed.",
     .examples =
-        "shoal leave --move-volumes && shoal uninstall   # remove one node of a cluster\n"
+        "shoal node leave --move-volumes && shoal uninstall   # remove one node of a cluster\n"
         "shoal uninstall --force                         # on each node, to remove a cluster",
     .options = options,
     .run = run_uninstall,

@@ -113,7 +113,7 @@ case_uninstall_restores_the_host_and_keeps_its_volumes() {
     expect_soon 30 "the pod writes to its volume" _diary_is start
     expect_soon 5 "the node records its peers" machine_exec m6 grep -q : /var/lib/shoal/data/peers
     expect_fail 1 _uninstalls
-    expect_match "on a member" 'still a member.*shoal leave' "$output"
+    expect_match "on a member" 'still a member.*shoal node leave' "$output"
     machine_exec m6 shoal status >/dev/null
     expect_match "with --force" "still in /var/lib/shoal/data" "$(_uninstalls --force)"
     _expect_uninstalled

@@ -87,7 +87,7 @@ YAML
 # Prints the commands that accept --kubeconfig, and that the table lacks.
 _commands_without_a_row() {
     local command
-    "$SHOAL_BIN" help all | sed -n 's/^  \([a-z -]*[a-z]\)   *[A-Z].*/\1/p' | while read -r command; do
+    { "$SHOAL_BIN" help all && "$SHOAL_BIN" help compat; } | sed -n 's/^  \([a-z -]*[a-z]\)   *[A-Z].*/\1/p' | while read -r command; do
         # shellcheck disable=SC2086 # A command may have several words.
         [[ $("$SHOAL_BIN" help $command) != *--kubeconfig* ]] || grep -Eq "^[a-z-]+ +$command( |$)" "$1" || echo "$command"
     done

@@ -180,7 +180,7 @@ chore_explain_crash() {
 
 chore_read_old_logs() {
     user_shell "curl -fsS https://$domain/before-the-restart"
-    follow getting-started/compose.md 'shoal rollout restart'
+    follow getting-started/compose.md 'shoal restart web'
     user_shell 'shoal rollout status deployment/web'
     expect_match "the logs" 'GET /before-the-restart' "$(follow how-to/logs.md 'shoal logs deployment/web --since')"
 }
@@ -226,15 +226,15 @@ chore_add_node() {
 chore_maintenance() {
     local node
     node=$(database_node)
-    expect_fail 1 follow how-to/nodes.md 'shoal drain' "m3=$node"
+    expect_fail 1 follow how-to/nodes.md 'shoal node drain' "m3=$node"
     expect_match "the warning" 'StrandedByVolume.*--move-volumes' "$output"
     expect_guests
-    follow how-to/nodes.md 'shoal drain' "m3=$node --move-volumes"
+    follow how-to/nodes.md 'shoal node drain' "m3=$node --move-volumes"
     [[ $(database_node) != "$node" ]] || fail "the volume is still on $node"
     expect_guests
     machine_exec "$node" env PATH="$SYSTEMD_PATH" systemctl restart shoal
     cluster_await_agent "$node"
-    follow how-to/nodes.md 'shoal uncordon' "m3=$node"
+    follow how-to/nodes.md 'shoal node uncordon' "m3=$node"
     expect_joined "$node"
 }
 

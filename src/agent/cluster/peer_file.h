@@ -1,7 +1,7 @@
 /* Maintains DATA_DIR/peers: the cluster's ID and the addresses of some other nodes, one per line.
  * The file survives the loss of state.mdb. Without it, a node that was started without --join and
  * lost its state would act as a one-node cluster, accepting writes as its own majority.
- * After `shoal leave`, a last line that is not an address tells `shoal uninstall` to proceed. */
+ * Once the node has left, a last line that is not an address tells `shoal uninstall` to proceed. */
 #ifndef SHOAL_AGENT_CLUSTER_PEER_FILE_H
 #define SHOAL_AGENT_CLUSTER_PEER_FILE_H
 

@@ -144,10 +144,11 @@ static void remove_member(struct api_request *request, const struct core_member 
 {
     const char *name = field_text(node, "metadata.name");
     if (is_running(member)) {
-        respond_failure(request, 409, "Conflict", NULL,
-                        "node %s is running: run `shoal leave` on it, which moves its pods first. "
-                        "If it has just failed, try again when `shoal status` shows it as dead",
-                        name);
+        respond_failure(
+            request, 409, "Conflict", NULL,
+            "node %s is running: run `shoal node leave` on it, which moves its pods first. "
+            "If it has just failed, try again when `shoal status` shows it as dead",
+            name);
         return;
     }
     json_auto_t *causes = stranded_by_removal(request->api, member->node, name);

@@ -126,7 +126,7 @@ static const char *const templates[HINT_FIRST_CONDITION] = {
         "Add the key with `shoal edit configmap/{other} -n {namespace}`. If it is not needed, "
         "remove the reference to it {edit}.",
     [HINT_CONFIG_REPLACED] = "Check the new values before the pod is replaced. To apply them now, "
-                             "run `shoal rollout restart {object}`.",
+                             "run `shoal restart {object}`.",
     [HINT_CONFIG_REPLACED_ONCE] = "Check the new values before you create the pod again.",
 
     /* Pods that are on no node, and workloads */
@@ -172,9 +172,9 @@ static const char *const templates[HINT_FIRST_CONDITION] = {
         "Bring the volume's node or disk back, or accept the loss of the newest writes with `shoal "
         "volume failover {other} -n {namespace}`.",
     [HINT_ROLLOUT_FAILED] =
-        "Fix the new pods, or return to the previous version with `shoal rollout undo {object}`.",
+        "Fix the new pods, or return to the previous version with `shoal rollback {object}`.",
     [HINT_UPDATE_DATA] = "The old pod serves while the download is retried. Fix the cause, or run "
-                         "`shoal rollout undo {object}`. If the disk cannot hold both versions, "
+                         "`shoal rollback {object}`. If the disk cannot hold both versions, "
                          "delete the old pod.",
     [HINT_JOB_FAILED] = "Read why the Job failed with `shoal logs {object}`. Then remove it with "
                         "`shoal delete {object}`.",

@@ -86,7 +86,7 @@ static void explain(const struct search *search, const json_t *volumes, struct b
         buf_printf(why, " and %zu more (see `shoal volume list -A`)", count - i);
     buf_append_text(why, ".");
     if (search->bound_count > 0)
-        buf_append_text(why, " `shoal leave --move-volumes` moves PVCs to other nodes first.");
+        buf_append_text(why, " `shoal node leave --move-volumes` moves PVCs to other nodes first.");
     if (search->replicated_count > 0)
         buf_append_text(
             why, " A PVC moves to the node of its replica, which needs only the latest changes.");
@@ -94,7 +94,7 @@ static void explain(const struct search *search, const json_t *volumes, struct b
         buf_append_text(why, " If a PVC's node is down, run `shoal node remove` for it first.");
     if (search->bound_count + search->replicas_count < count)
         buf_append_text(why, " To move an unbound volume, bind it with `shoal volume adopt`.");
-    buf_append_text(why, " `shoal leave --keep-volumes` leaves the data on the node's disk.");
+    buf_append_text(why, " `shoal node leave --keep-volumes` leaves the data on the node's disk.");
 }
 
 json_t *stranded_find(struct api *api, const json_t *disk, struct buf *why)

@@ -34,7 +34,8 @@ static void warn_of_pod(struct drain_check *check, const uint8_t uid[static 16])
         struct model_key key = {.namespace_name = ""};
         (void)model_workload_key(pod->workload_key, &key);
         if (by_volume)
-            buf_printf(&why, "; `shoal drain %s --move-volumes` moves the data first", check->node);
+            buf_printf(&why, "; `shoal node drain %s --move-volumes` moves the data first",
+                       check->node);
         respond_harm(
             check->request,
             "%sif pod %s/%.*s is evicted, it stays down until %s is uncordoned, because %s",

@@ -1,4 +1,4 @@
-/* shoal cordon, uncordon and drain: prepare nodes for maintenance. */
+/* shoal node cordon, uncordon and drain: prepare nodes for maintenance. */
 #include "src/cli/cluster/drain.h"
 
 #include <stdlib.h>
@@ -324,29 +324,29 @@ static int run_drain(struct cli *cli, const struct cli_arguments *arguments)
 }
 
 const struct cli_command command_cordon = {
-    .name = "cordon",
+    .name = "node cordon",
     .synopsis = "NODE...",
     .summary = "Mark nodes as unschedulable",
     .description = "Running pods are not affected. The node must be reachable.",
-    .examples = "shoal cordon m3",
+    .examples = "shoal node cordon m3",
     .operands = CLI_OPERANDS_OTHER,
     .remote = true,
     .run = run_cordon,
 };
 
 const struct cli_command command_uncordon = {
-    .name = "uncordon",
+    .name = "node uncordon",
     .synopsis = "NODE...",
     .summary = "Mark nodes as schedulable",
-    .description = "See `shoal cordon`.",
-    .examples = "shoal uncordon m3",
+    .description = "See `shoal node cordon`.",
+    .examples = "shoal node uncordon m3",
     .operands = CLI_OPERANDS_OTHER,
     .remote = true,
     .run = run_uncordon,
 };
 
 const struct cli_command command_drain = {
-    .name = "drain",
+    .name = "node drain",
     .synopsis = "NODE...",
     .summary = "Drain nodes in preparation for maintenance",
     .description =
@@ -357,8 +357,8 @@ const struct cli_command command_drain = {
         "the node. With --move-volumes, the data moves first, as in `shoal volume move`.\n"
         "If a volume on the node has replicas, the drain waits until they have its last writes.\n"
         "It also waits until the node's vote has moved, if another node can take it.",
-    .examples = "shoal drain m3 && ssh m3 reboot\n"
-                "shoal uncordon m3",
+    .examples = "shoal node drain m3 && ssh m3 reboot\n"
+                "shoal node uncordon m3",
     .options = drain_options,
     .operands = CLI_OPERANDS_OTHER,
     .remote = true,

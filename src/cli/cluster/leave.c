@@ -1,4 +1,4 @@
-/* shoal leave: removes a node from the cluster gracefully. */
+/* shoal node leave: removes a node from the cluster gracefully. */
 #include <string.h>
 
 #include "base/json_foreach.h"
@@ -149,7 +149,7 @@ static int run_leave(struct cli *cli, const struct cli_arguments *arguments)
 }
 
 const struct cli_command command_leave = {
-    .name = "leave",
+    .name = "node leave",
     .synopsis = "",
     .summary = "Remove this node from the cluster without downtime",
     .description =
@@ -162,8 +162,8 @@ const struct cli_command command_leave = {
         "leaves.\n"
         "Pods with a PodDisruptionBudget are evicted first. If the budget blocks an eviction\n"
         "until the timeout, the node stays; --force ignores budgets.",
-    .examples = "shoal leave --move-volumes\n"
-                "shoal leave --timeout 10m",
+    .examples = "shoal node leave --move-volumes\n"
+                "shoal node leave --timeout 10m",
     .options = options,
     .remote = true,
     .acts_on_one_node = true,

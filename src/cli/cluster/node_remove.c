@@ -412,7 +412,8 @@ const struct cli_command command_node_remove = {
         "its StatefulSets and volumes move at once. It fails while any node still hears it.\n"
         "\n"
         "The node keeps the cluster key, and rejoins if its agent starts again. For a node that\n"
-        "may be compromised, use `shoal node ban`. For a node that is running, use `shoal leave`.",
+        "may be compromised, use `shoal node ban`. For a node that is running, use `shoal node "
+        "leave`.",
     .examples = "shoal node remove worker-7\n"
                 "shoal node remove m1 m3 --node-is-off",
     .options = node_remove_options,

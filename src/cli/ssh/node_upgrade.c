@@ -387,7 +387,7 @@ const struct cli_command command_node_upgrade = {
         "If that one cannot read an object, the command lists the object and changes no node.\n"
         "\n"
         "Containers keep the shim that started them. With --replace-shims, each node with an old\n"
-        "shim leaves the cluster as in `shoal leave --keep-volumes`, and joins again.",
+        "shim leaves the cluster as in `shoal node leave --keep-volumes`, and joins again.",
     .examples = "./shoal node upgrade\n"
                 "./shoal node upgrade --replace-shims\n"
                 "shoal node upgrade --rollback --binary previous/shoal\n"

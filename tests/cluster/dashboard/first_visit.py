@@ -8,7 +8,7 @@ import time
 from chromium import await_loaded, await_text, await_true, check, console_errors, open_browser, texts
 
 SEARCHES = {"ulimits": "reference/annotations/#shoaldevulimits", "shoal.dev/gang": "reference/annotations/#shoaldevgang",
-            "drain": "reference/commands/#shoal-drain", "AddressPool": "reference/kinds/#addresspool"}
+            "drain": "reference/commands/#shoal-node-drain", "AddressPool": "reference/kinds/#addresspool"}
 
 
 def screenshot(browser, name):

@@ -95,7 +95,7 @@ START_TEST(a_dead_node_is_removed_and_may_return)
     expect_n2(OLD);
     expect_last_event(&watch, "ADDED");
     again("DELETE", NODES "/n2", NULL, 409);
-    ck_assert_ptr_nonnull(strstr(response.text, "shoal leave"));
+    ck_assert_ptr_nonnull(strstr(response.text, "shoal node leave"));
     rig_hang_up(&watch);
 }
 END_TEST

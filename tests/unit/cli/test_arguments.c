@@ -182,6 +182,21 @@ START_TEST(test_overview_fits_one_screen_and_starts_like_the_readme)
 }
 END_TEST
 
+START_TEST(test_overlapping_commands_are_listed_apart)
+{
+    struct fake_run all = FAKE_RUN_ALONE("help", "all"), compat = FAKE_RUN_ALONE("help", "compat");
+    EXPECT_HAS(all.out, "\n  node drain ");
+    EXPECT_HAS_NOT(all.out, "\n  rollout undo ");
+    EXPECT_HAS(compat.out, "\n  rollout undo ");
+    EXPECT_HAS_NOT(compat.out, "\n  rollback ");
+    fake_run_fini(&all);
+    fake_run_fini(&compat);
+    struct fake_run former = FAKE_RUN_ALONE("help", "drain");
+    EXPECT_HAS(former.out, "shoal node drain NODE");
+    fake_run_fini(&former);
+}
+END_TEST
+
 START_TEST(test_color_only_when_enabled)
 {
     fake_terminal = true;
@@ -231,6 +246,7 @@ int main(void)
     tcase_add_test(tcase, test_requested_help_goes_to_stdout);
     tcase_add_test(tcase, test_help_fits_a_terminal);
     tcase_add_test(tcase, test_overview_fits_one_screen_and_starts_like_the_readme);
+    tcase_add_test(tcase, test_overlapping_commands_are_listed_apart);
     tcase_add_test(tcase, test_color_only_when_enabled);
     tcase_add_test(tcase, test_server_from_the_environment);
     tcase_add_test(tcase, test_completion_knows_commands_options_and_kinds);

@@ -21,7 +21,7 @@ static bool rejoin(struct core *core)
     if (store_write(core->store, core->now, &request, &change, &error) < 0)
         return false;
     effects_warn(core->effects, "this node was removed from the cluster while it was unreachable, "
-                                "and is rejoining; to retire it, run `shoal leave`");
+                                "and is rejoining; to retire it, run `shoal node leave`");
     record_changed(core, &change);
     return true;
 }

@@ -1,4 +1,4 @@
-// Moves the volumes of a node to other nodes, as `shoal drain --move-volumes` does (src/cli/volumes/volume_move.c).
+// Moves the volumes of a node to other nodes, as `shoal node drain --move-volumes` does (src/cli/volumes/volume_move.c).
 import { request } from '../api.js';
 import { resourcePath } from '../resources.js';
 import { DISKS_PATH } from '../usage.js';

@@ -1,4 +1,4 @@
-// Drains and removes nodes, as `shoal drain` and `shoal node remove` do.
+// Drains and removes nodes, as `shoal node drain` and `shoal node remove` do.
 import { ask, patch } from '../actions.js';
 import { request, warningsOf } from '../api.js';
 import { claimNames } from '../model.js';

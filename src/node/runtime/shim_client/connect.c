@@ -148,7 +148,8 @@ static int check_protocol(const struct hello *hello, struct error *error)
     return error_set(
         error, ERROR_UNSUPPORTED,
         "this node's pods belong to the shim of %s Shoal (protocol %ju, this version supports %d), "
-        "and keep running. Run that version again, or stop them with `shoal shutdown` or a reboot",
+        "and keep running. Run that version again, or stop them with `shoal node shutdown` or a "
+        "reboot",
         hello->protocol < SHIM_PROTOCOL ? "an older" : "a newer", (uintmax_t)hello->protocol,
         SHIM_PROTOCOL);
 }

@@ -155,7 +155,8 @@ static struct control_node find_absent_node(void *context, uint64_t node)
     return (struct control_node){.presence = *(const enum control_presence *)context};
 }
 
-/* `shoal drain` waits for a listed node, unless the plan says that no node can keep a replica. */
+/* `shoal node drain` waits for a listed node, unless the plan says that no node can keep a replica.
+ */
 START_TEST(a_node_that_is_down_stays_listed_until_it_is_removed)
 {
     enum control_presence presence = CONTROL_NODE_UNREACHABLE;
