@@ -208,6 +208,7 @@ model_lib = static_library('model', model_protobuf_schema, kube_types, feature_s
     'patch/merge_patch.c',
     'pod/admitted.c',
     'pod/app_armor.c',
+    'pod/compose_terms.c',
     'pod/config_refs.c',
     'pod/downward_api.c',
     'pod/expand.c',

@@ -20,7 +20,7 @@ static bool is_plain(const char *name)
 /* Returns the template that says where to change the object. */
 static const char *edit_phrase(const struct hint_names *names)
 {
-    if (names->is_composed)
+    if (names->project != NULL)
         return "in the Compose file, and run `shoal up` in its directory";
     /* The pod specs of these kinds are immutable. */
     if (names->kind != NULL && (names->kind->standalone || names->kind->runs_to_completion))
@@ -34,6 +34,8 @@ static const char *phrase_of(struct bytes placeholder, const struct hint_names *
     const bool is_namespaced = names->namespace_name != NULL && names->namespace_name[0] != '\0';
     if (bytes_equal_string(placeholder, "object"))
         return is_namespaced ? "{kind}/{name} -n {namespace}" : "{kind}/{name}";
+    if (bytes_equal_string(placeholder, "service"))
+        return "{name} -n {namespace}";
     return bytes_equal_string(placeholder, "edit") ? edit_phrase(names) : NULL;
 }
 
@@ -46,7 +48,8 @@ static const char *name_of(struct bytes placeholder, const struct hint_names *na
                {"name", names->name},
                {"pod", names->pod},
                {"container", names->container},
-               {"other", names->other}};
+               {"other", names->other},
+               {"project", names->project}};
     for (size_t i = 0; i < ARRAY_LENGTH(all); i++)
         if (bytes_equal_string(placeholder, all[i].placeholder))
             return all[i].name;
@@ -79,7 +82,11 @@ static bool expand(const char *template, size_t size_bytes, const struct hint_na
 
 void hint_render(enum hint hint, const struct hint_names *names, struct buf *text)
 {
-    const char *template = hint_template(hint);
+    /* A one-off pod is not changed in the file. */
+    const bool is_in_file = names->project != NULL && !names->kind->standalone;
+    const char *template = is_in_file && hint_compose_template(hint) != NULL
+                               ? hint_compose_template(hint)
+                               : hint_template(hint);
     buf_auto_t expanded = BUF_INIT;
     size_t kept_bytes = 0;
     ASSERT(template != NULL);

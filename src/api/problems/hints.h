@@ -61,8 +61,8 @@ struct hint_names {
     const struct model_kind_info *kind;
     const char *namespace_name, *name; /* Of the object that has the problem. */
     const char *pod, *container;
-    const char *other; /* A second object, whose kind depends on the hint. */
-    bool is_composed;  /* The object belongs to a Compose project. */
+    const char *other;   /* A second object, whose kind depends on the hint. */
+    const char *project; /* The Compose project to which the object belongs, if any. */
 };
 
 /* ---- hints.c */
@@ -73,6 +73,10 @@ void hint_render(enum hint hint, const struct hint_names *names, struct buf *tex
 /* ---- hint_texts.c */
 /* Returns the template, or NULL if `hint` is HINT_NONE or beyond the last hint. */
 const char *hint_template(enum hint hint);
+
+/* ---- hint_compose.c */
+/* Returns the template for an object of a Compose project, or NULL if the usual one will do. */
+const char *hint_compose_template(enum hint hint);
 
 /* ---- hint_conditions.c */
 /* Returns the hint for a condition that a node reports, or HINT_NONE if there is none. */

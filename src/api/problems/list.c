@@ -8,6 +8,7 @@
 #include "model/encoding/json_field.h"
 #include "model/kube/shoal.h"
 #include "model/pod/compose_settings.h"
+#include "model/pod/compose_terms.h"
 #include "src/api/lookup/lookup.h"
 #include "src/api/problems/scan.h"
 
@@ -160,29 +161,68 @@ static json_t *detail_of(json_t *details, const char *message, bool comes_first)
     return detail;
 }
 
-static bool is_composed(const struct problem_scan *scan, const struct finding *finding)
+/* What an object is to the user of a Compose project. Both are NULL for any other object. */
+struct composed {
+    const char *project;
+    const char *name; /* Of the volume or the service. NULL for a one-off pod. */
+};
+
+static struct composed composed_of(const struct problem_scan *scan, const struct finding *finding)
 {
-    const struct store_object *object = NULL;
-    if (finding->kind == NULL || finding->kind->is_custom || !is_namespaced(finding) ||
-        (object = lookup_get(scan->api->host.core, finding->kind, finding->namespace_name,
-                             finding->name)) == NULL)
-        return false;
-    return model_pairs_get(&KUBE_METADATA(object)->labels, MODEL_LABEL_COMPOSE_PROJECT) != NULL;
+    const bool is_run = finding->schedule.kind != NULL;
+    const struct model_kind_info *kind = is_run ? finding->schedule.kind : finding->kind;
+    const char *name = is_run ? finding->schedule.name : finding->name;
+    const struct store_object *object =
+        kind != NULL && !kind->is_custom && is_namespaced(finding)
+            ? lookup_get(scan->api->host.core, kind, finding->namespace_name, name)
+            : NULL;
+    if (object == NULL)
+        return (struct composed){.project = NULL};
+    const struct model_pairs *labels = &KUBE_METADATA(object)->labels;
+    struct composed result = {.project = model_pairs_get(labels, MODEL_LABEL_COMPOSE_PROJECT)};
+    const char *base_name = model_pairs_get(labels, MODEL_LABEL_COMPOSE_BASE_NAME);
+    if (result.project == NULL || kind->standalone)
+        return result;
+    if (kind->owns_volume_data || model_kind_is_workload(kind) || kind->has_indirect_pods)
+        result.name = base_name != NULL ? base_name : name;
+    else
+        result.name = model_pairs_get(labels, "app");
+    return result;
 }
 
-static void set_hint(const struct problem_scan *scan, json_t *detail, const struct finding *finding)
+/* Returns a new label, such as "service web (shop) on m1" for a pod of a Compose project. */
+static char *label_of(const struct finding *finding, struct composed composed)
 {
     buf_auto_t text = BUF_INIT;
-    const enum hint hint = finding->hint != HINT_NONE ? finding->hint : finding->type->hint;
-    hint_render(hint,
+    if (composed.name == NULL)
+        return copy_text(finding->label);
+    buf_printf(&text, "%s %s (%s)", finding->kind->owns_volume_data ? "volume" : "service",
+               composed.name, composed.project);
+    if (finding->node != NULL && finding->node[0] != '\0')
+        buf_printf(&text, " on %s", finding->node);
+    return copy_text(buf_text(&text));
+}
+
+static char *message_of(const struct finding *finding, struct composed composed)
+{
+    buf_auto_t text = BUF_INIT;
+    if (composed.name == NULL)
+        return copy_text(finding->message);
+    model_compose_reword(string_or_empty(finding->message), &text);
+    return copy_text(buf_text(&text));
+}
+
+static void set_hint(json_t *detail, const struct finding *finding, struct composed composed)
+{
+    buf_auto_t text = BUF_INIT;
+    hint_render(finding->hint != HINT_NONE ? finding->hint : finding->type->hint,
                 &(struct hint_names){.kind = finding->kind,
                                      .namespace_name = finding->namespace_name,
                                      .name = finding->name,
                                      .pod = finding->pod,
                                      .container = finding->container,
                                      .other = finding->other,
-                                     .is_composed = strstr(hint_template(hint), "{edit}") != NULL &&
-                                                    is_composed(scan, finding)},
+                                     .project = composed.project},
                 &text);
     json_object_set_new(detail, "hint", json_string(buf_text(&text)));
 }
@@ -215,7 +255,8 @@ static void set_outlook(json_t *detail, const struct finding *finding)
 static void add_detail(const struct problem_scan *scan, struct problem *problem,
                        const struct finding *finding, bool comes_first)
 {
-    MEM_AUTO char *message = copy_text(finding->message), *label = copy_text(finding->label);
+    const struct composed composed = composed_of(scan, finding);
+    MEM_AUTO char *message = message_of(finding, composed), *label = label_of(finding, composed);
     if (finding->quotes_tenant)
         disarm(message);
     message[utf8_prefix(message, MESSAGE_BYTES_MAX).size_bytes] = '\0';
@@ -224,7 +265,7 @@ static void add_detail(const struct problem_scan *scan, struct problem *problem,
     const struct model_kind_info *kind = finding->pod != NULL ? &model_kind_pod : problem->kind;
     const char *name = finding->pod != NULL ? finding->pod : problem->name;
     if (detail != NULL && (json_integer_value(count) == 0 || comes_first))
-        set_hint(scan, detail, finding);
+        set_hint(detail, finding, composed);
     set_outlook(detail, finding);
     json_integer_set(count, json_integer_value(count) + 1);
     if (detail != NULL && json_array_size(objects) < SUBJECTS_MAX)

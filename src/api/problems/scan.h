@@ -59,6 +59,7 @@ struct finding {
     const struct model_kind_info *kind;
     const char *namespace_name, *name;
     const char *pod;   /* The pod of that object in which the problem shows. */
+    const char *node;  /* Of that pod. */
     const char *label; /* Names the subject in a report, such as "pod/web-0 on m1". */
     const char *message;
     enum hint hint;                /* Replaces that of the type, unless it is HINT_NONE. */

@@ -100,6 +100,7 @@ static void add_pod(struct problem_scan *scan, json_t *pod, struct finding findi
         return;
     pod_state_of(pod, scan_now_wall_ms(scan), &state);
     finding.pod = field_text(pod, "metadata.name");
+    finding.node = node;
     buf_printf(&label, "pod/%s%s%s", finding.pod, node[0] != '\0' ? " on " : "", node);
     buf_printf(&message, "%s%s%s",
                string_equal(state.status, "Running") ? POD_TEXT_NOT_READY : state.status,

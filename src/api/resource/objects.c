@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
+#include "model/pod/compose_settings.h"
 #include "shoal/finished.h"
 #include "shoal/quarantine.h"
 #include "src/api/backends/backend.h"
@@ -92,6 +93,10 @@ static bool summarize(struct api *api, const struct store_object *object,
         return false;
     if (kind->revision_label != NULL && core_is_passive(api->host.core, object->uid))
         return true;
+    /* A Compose service is shown by its labels. Searching is cheaper than decoding every object. */
+    if (memmem(object->body.data, object->body.size_bytes, MODEL_LABEL_COMPOSE_PROJECT,
+               strlen(MODEL_LABEL_COMPOSE_PROJECT)) != NULL)
+        return false;
     const json_int_t count = core_steady_replicas(api->host.core, object);
     if (count >= 0 && model_key_parse(object->key, &key))
         *ret_item =

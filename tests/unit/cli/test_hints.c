@@ -97,7 +97,7 @@ static int hints_count(void)
 
 static struct hint_names names_of(const char *name)
 {
-    return (struct hint_names){&model_kind_deployment, name, name, name, name, name, false};
+    return (struct hint_names){&model_kind_deployment, name, name, name, name, name, NULL};
 }
 
 static void expect_runnable(int hint, const struct hint_names *names)
@@ -128,13 +128,33 @@ START_TEST(every_hint_has_a_text_whose_commands_run)
     ck_assert(fputs("services: {web: {image: web}}\n", project) >= 0 && fclose(project) == 0);
     for (int hint = HINT_NONE + 1; hint < hints_count(); hint++) {
         ck_assert_msg(hint_template((enum hint)hint) != NULL, "hint %d has no text", hint);
-        names.is_composed = _i == 1;
+        names.project = _i == 1 ? "shop" : NULL;
         names.kind = _i == 2 && strstr(hint_template((enum hint)hint), "{edit}") != NULL
                          ? &model_kind_job
                          : &model_kind_deployment;
         expect_runnable(hint, &names);
     }
     ck_assert(unlink("compose.yaml") == 0 && rmdir(directory) == 0);
+}
+END_TEST
+
+/* A Compose file has none of these, and `shoal up` would undo most changes to the objects. */
+START_TEST(a_compose_user_gets_no_kubernetes_field)
+{
+    static const char *const foreign[] = {"shoal edit",    "shoal patch",     "shoal annotate",
+                                          "shoal rollout", "readiness probe", "claimName",
+                                          "imagePull",     "postStart",       "priorityClassName",
+                                          "toleration",    "node selector"};
+    struct hint_names names = names_of("web");
+    names.project = "shop";
+    for (int hint = HINT_POD_UNKNOWN; hint < HINT_FIRST_CONDITION; hint++) {
+        if (hint == HINT_CANARY_STOPPED) /* Only annotations give a canary a limit. */
+            continue;
+        char *text = render(hint, &names);
+        for (size_t i = 0; i < ARRAY_LENGTH(foreign); i++)
+            ck_assert_msg(strstr(text, foreign[i]) == NULL, "%s", text);
+        mem_free(text);
+    }
 }
 END_TEST
 
@@ -155,12 +175,13 @@ static const char *const hostile_names[] = {
 START_TEST(a_name_that_needs_quoting_is_left_out)
 {
     const char *name = hostile_names[_i];
-    const struct hint_names plain = names_of("web");
-    for (size_t place = 0; place < 5; place++) {
+    struct hint_names plain = names_of("web");
+    for (size_t place = 0; place < 12; place++) {
+        plain.project = place < 6 ? NULL : "shop";
         struct hint_names names = plain;
-        const char **places[] = {&names.namespace_name, &names.name, &names.pod, &names.container,
-                                 &names.other};
-        *places[place] = name;
+        const char **places[] = {&names.namespace_name, &names.name,  &names.pod,
+                                 &names.container,      &names.other, &names.project};
+        *places[place % 6] = name;
         for (int hint = HINT_NONE + 1; hint < hints_count(); hint++) {
             char *text = render(hint, &names);
             ck_assert_msg(strstr(text, "zz") == NULL, "%s", text);
@@ -191,6 +212,7 @@ int main(void)
     Suite *suite = suite_create("cli/hints");
     TCase *tcase = tcase_create("all");
     tcase_add_loop_test(tcase, every_hint_has_a_text_whose_commands_run, 0, 3);
+    tcase_add_test(tcase, a_compose_user_gets_no_kubernetes_field);
     tcase_add_test(tcase, every_limit_has_a_hint);
     tcase_add_loop_test(tcase, a_name_that_needs_quoting_is_left_out, 0,
                         ARRAY_LENGTH(hostile_names));

@@ -7,9 +7,10 @@
 #define SHOAL_COMPOSE_NAMING_H
 
 #include "compose/project.h"
+#include "model/pod/compose_terms.h"
 
 /* The base name of an object that has another name. A pod has that of its workload. */
-#define COMPOSE_LABEL_BASE_NAME "compose.shoal.dev/base-name"
+#define COMPOSE_LABEL_BASE_NAME MODEL_LABEL_COMPOSE_BASE_NAME
 /* On a PVC, the `name` of its volume. Projects that give the same name share the PVC. */
 #define COMPOSE_ANNOTATION_VOLUME_NAME "compose.shoal.dev/volume-name"
 /* The name of a project whose label could also be that of a project with another name. */
