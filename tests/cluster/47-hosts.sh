@@ -52,7 +52,7 @@ case_a_compose_service_stays_with_its_directory_when_names_change() {
     expect_soon 20 "the names are swapped" _first_name_is_only_on m2 m1
     machine_exec m3 shoal delete pod --all
     expect_soon_match 30 "the next pod's files" original machine_exec m3 shoal exec deployment/files -- cat /data/mark
-    expect_match "another deployment" "deployment[^ ]*/files unchanged" "$(machine_exec m3 shoal up -f "$file")"
+    expect_match "another deployment" "service files unchanged" "$(machine_exec m3 shoal up -f "$file")"
 
     _restart_as m1 other
     machine_spawn m6 agent shoal agent --name m2 --join "$(machine_address m3)" --token-file /etc/shoal/token

@@ -157,7 +157,7 @@ YAML
     expect_match "the crash" 'crashing is not ready.*\| no such table' "$output"
     expect_match "the pending pod" 'huge is not ready: [^|]*memory' "$output"
     expect_match "the optional dependency" 'hopeful ready' "$output"
-    expect_no_match "the required dependency" 'deployment.apps/dependent' "$output"
+    expect_no_match "the required dependency" 'service dependent created' "$output"
     compose_run one down
     then_clean
 }
@@ -197,7 +197,7 @@ YAML
     expect_fail 1 compose_run one up
     printf '%s\n' "$output"
     expect_match "the crash" 'worker is not ready.*\| KeyError' "$output"
-    expect_match "the check" 'checked is not ready: readiness probe failed for too long.*Reverting' "$output"
+    expect_match "the check" 'checked is not ready: health check failed for too long.*Reverting' "$output"
     expect_equal "the working version" "$before" "$(compose_pod worker)"
     compose_run one down
     then_clean

@@ -13,7 +13,7 @@ volumes: {data: {}}
 YAML
     done
     compose_run one up
-    expect_match "the names" 'two-data created.*two-my-db created' "$(compose_run two up)"
+    expect_match "the names" 'volume two-data created.*service my_db created' "$(compose_run two up)"
     machine_exec m1 shoal create namespace shop
     compose_run three up -n shop
     for project in one two three; do
@@ -32,7 +32,7 @@ YAML
     # Another checkout finds the objects, even if the other project is gone.
     cp -r "$MACHINES_DIR/shared/"{two,checkout}
     compose_run one down --volumes
-    expect_match "another checkout" 'two-my-db unchanged' "$(compose_run checkout up -p two)"
+    expect_match "another checkout" 'service my_db unchanged' "$(compose_run checkout up -p two)"
     compose_run three down --volumes
     expect_fail 1 compose_run three down
     expect_match "the message" 'namespace shop has nothing of project three' "$output"

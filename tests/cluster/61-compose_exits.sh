@@ -42,7 +42,7 @@ case_a_job_stops_before_its_service_becomes_a_deployment() {
     compose_write one <<<'services: {worker: {SLEEPER, deploy: {mode: replicated-job}}}'
     compose_run one up
     compose_write one <<<'services: {worker: {SLEEPER, restart: on-failure}}'
-    expect_match "the order" 'job.batch/worker deleted.*deployment.apps/worker created' "$(compose_run one up worker)"
+    expect_match "the order" 'service worker deleted.*service worker created' "$(compose_run one up worker)"
 }
 
 case_a_revert_neither_repeats_a_command_nor_doubles_a_service() {
@@ -68,7 +68,7 @@ YAML
     sed -i 's/sleep 8; //' "$file"
     expect_fail 1 compose_run one up --keep-failed once
     expect_fail 1 compose_run one start once --timeout 30s
-    expect_match "start" 'has failed, and is not restarted' "$output"
+    expect_match "start" 'once is not ready: it has exited with code 1, and is not restarted' "$output"
 }
 
 case_an_exit_code_does_not_release_the_services_that_wait_for_it() {

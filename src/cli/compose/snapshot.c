@@ -40,6 +40,11 @@ static json_t *save_service(const struct compose_service *service)
                      "endpoints", endpoints);
 }
 
+json_t *compose_snapshot_key(const json_t *object)
+{
+    return json_sprintf("%s/%s", field_text(object, "kind"), field_text(object, "metadata.name"));
+}
+
 json_t *compose_project_snapshot(const struct compose_project *project)
 {
     json_t *snapshot = json_object();
@@ -51,8 +56,7 @@ json_t *compose_project_snapshot(const struct compose_project *project)
             i++;
         json_t *entry =
             i < project->services_count ? save_service(&project->services[i]) : json_object();
-        json_auto_t *key =
-            json_sprintf("%s/%s", field_text(object, "kind"), field_text(object, "metadata.name"));
+        json_auto_t *key = compose_snapshot_key(object);
         put(entry, "object", json_deep_copy(object));
         put(snapshot, json_text(key), entry);
     }

@@ -315,6 +315,27 @@ int context_resolve_pod(struct cli *cli, struct cli_arguments *arguments, struct
     return cli_operands_count(arguments) > 0 && resolve_first(cli, arguments, error) < 0 ? -1 : 0;
 }
 
+int context_resolve_workload(struct cli *cli, struct cli_arguments *arguments, struct error *error)
+{
+    project_auto_t project = context_of(cli, arguments);
+    json_auto_t *workloads = NULL;
+    if (cli_operands_count(arguments) != 1)
+        return 0;
+    if (load_context(&project, arguments) < 0)
+        return -1;
+    const char *name = workload_name_of(&project, cli_operand(arguments, 0));
+    if (name == NULL)
+        return resolve_other(&project, arguments, cli_operand(arguments, 0), error);
+    if (enter_project(&project, arguments, error) < 0 ||
+        project_list_workloads(&project, &workloads, error) < 0)
+        return -1;
+    JSON_ARRAY_FOREACH (workload, workloads)
+        if (string_equal(compose_base_name(workload), name))
+            arguments->operands[0] =
+                cli_keep(cli, "%s/%s", project_kind(workload)->singular, project_name(workload));
+    return 0;
+}
+
 int context_resolve_exec(struct cli *cli, struct cli_arguments *arguments, struct error *error)
 {
     const int result = cli_operands_count(arguments) > 1 ? resolve_first(cli, arguments, error) : 0;

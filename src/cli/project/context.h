@@ -30,7 +30,9 @@ void context_explain_missing(struct cli *cli, const struct cli_arguments *argume
 
 /* Replaces the name of a service or workload in the first operand with a pod. */
 int context_resolve_pod(struct cli *cli, struct cli_arguments *arguments, struct error *error);
-/* Does the same, and gives a service the defaults of `docker compose exec`. */
+/* Replaces the name of a service in the only operand with KIND/NAME of its workload. */
+int context_resolve_workload(struct cli *cli, struct cli_arguments *arguments, struct error *error);
+/* Like context_resolve_pod(), and gives a service the defaults of `docker compose exec`. */
 int context_resolve_exec(struct cli *cli, struct cli_arguments *arguments, struct error *error);
 /* Replaces SERVICE:PATH with POD:PATH. Adds --service for a source without the path. */
 int context_resolve_paths(struct cli *cli, struct cli_arguments *arguments, struct error *error);

@@ -12,6 +12,8 @@
 #include "src/cli/project/clusters/clusters.h"
 #include "src/cli/project/home.h"
 #include "src/cli/project/origin.h"
+#include "src/cli/project/report/messages.h"
+#include "src/cli/project/stopping.h"
 
 static const struct cli_option options[] = {
     CONVERT_PROJECT_OPTIONS,

@@ -20,7 +20,7 @@
 #define HISTORY_COMPLETE   "complete"
 #define HISTORY_FAILED     "failed"
 #define HISTORY_REVERTED   "reverted"   /* Failed, and its changes were undone. */
-#define HISTORY_UNVERIFIED "unverified" /* Applied with --wait=false. */
+#define HISTORY_UNVERIFIED "unverified" /* Not awaited, or see up_is_excused(). */
 
 /* Gets a new array of the project's revisions, oldest first. */
 int project_history_list(const struct project *project, json_t **ret_revisions,

@@ -8,13 +8,7 @@
 #include "base/text.h"
 #include "compose/groups.h"
 #include "model/encoding/json_field.h"
-#include "model/pod/identity.h"
 #include "model/units/timestamp.h"
-#include "src/cli/output/output.h"
-
-/* Most waits are shorter than this, and need no explanation. */
-#define WAIT_FIRST_MESSAGE_MS 3000
-#define WAIT_NEXT_MESSAGE_MS  5000
 
 /* The kinds that a project can have. Objects of other kinds are never deleted, whatever their
  * labels. */
@@ -108,40 +102,6 @@ int project_exit_code(const json_t *pod)
 {
     return (int)field_number(json_array_get(field_at(pod, "status.containerStatuses"), 0),
                              "state.terminated.exitCode", 1);
-}
-
-void project_print(const struct project *project, const json_t *object, const char *result)
-{
-    buf_auto_t title = BUF_INIT, plain = BUF_INIT;
-    resource_title(project_kind(object), project_name(object), &title);
-    buf_printf(&title, " %s%s", result, project->is_dry_run ? " (dry run)" : "");
-    output_plain(&plain, buf_text(&title));
-    output_progress_end(project->cli);
-    cli_print(project->cli, buf_text(&plain));
-    (void)fflush(project->cli->io.out);
-}
-
-void project_wait_for(const struct project *project, struct project_wait *wait, const char *subject,
-                      const char *reason)
-{
-    uint64_t now_ms = client_now_ms(project->client);
-    if (wait->next_ms == 0)
-        wait->next_ms = now_ms + WAIT_FIRST_MESSAGE_MS;
-    if (now_ms >= wait->next_ms && !string_equal(reason, buf_text(&wait->printed))) {
-        output_progress_end(project->cli);
-        (void)fflush(project->cli->io.out);
-        fprintf(project->cli->io.err, "Waiting: %s\n", reason);
-        buf_clear(&wait->printed);
-        buf_append_text(&wait->printed, reason);
-        wait->next_ms = now_ms + WAIT_NEXT_MESSAGE_MS;
-    }
-    output_progress(project->cli, "waiting for %s", subject);
-}
-
-void project_wait_end(const struct project *project, struct project_wait *wait)
-{
-    output_progress_end(project->cli);
-    buf_fini(&wait->printed);
 }
 
 /* ---- Listing */
@@ -268,14 +228,9 @@ bool project_is_policy_kind(const struct model_kind_info *kind)
     return isolates_pods[kind->kind];
 }
 
-static bool has_pods(const struct model_kind_info *kind)
-{
-    return compose_is_workload(kind) || kind->standalone;
-}
-
 bool project_is_running_kind(const struct model_kind_info *kind)
 {
-    return has_pods(kind) || kind->routes_to_pods;
+    return compose_is_workload(kind) || kind->standalone || kind->routes_to_pods;
 }
 
 bool project_is_supporting_kind(const struct model_kind_info *kind)
@@ -311,100 +266,4 @@ int project_delete_object(const struct project *project, const json_t *object, s
                                      "preconditions", "uid", field_text(object, "metadata.uid"));
     int result = project_write(project, "DELETE", object, "application/json", options, error);
     return result < 0 && error->code == ERROR_NOT_FOUND ? 0 : result;
-}
-
-/* The pods of a CronJob belong to its Jobs. */
-static bool is_pod_of(const struct project *project, const json_t *pod, const json_t *workload)
-{
-    if (project_kind(workload)->standalone)
-        return json_equal(field_at(pod, "metadata.uid"), field_at(workload, "metadata.uid"));
-    if (!project_kind(workload)->has_indirect_pods)
-        return model_pod_belongs_to(pod, field_text(workload, "metadata.uid"));
-    return project_is_service_pod(project, pod, compose_base_name(workload));
-}
-
-/* Finds a pod of one of the `workloads`. If that is NULL, finds any terminating pod of the project
- * whose node responds. */
-static const json_t *find_pod_of(const struct project *project, const json_t *pods,
-                                 const json_t *workloads)
-{
-    JSON_ARRAY_FOREACH (pod, pods) {
-        if (project_pod_has_exited(pod)) /* On a node that is down, it stays listed. */
-            continue;
-        if (workloads == NULL && field_at(pod, "metadata.deletionTimestamp") != NULL &&
-            !string_equal(field_text(pod, "status.reason"), "NodeLost") &&
-            string_equal(project_label(pod, COMPOSE_LABEL_PROJECT), project->compose->label))
-            return pod;
-        JSON_ARRAY_FOREACH (workload, workloads)
-            if (is_pod_of(project, pod, workload))
-                return pod;
-    }
-    return NULL;
-}
-
-/* Deleting a pod that is terminating can shorten its grace period, but not lengthen it. */
-static int limit_grace(const struct project *project, const json_t *pods, struct error *error)
-{
-    json_auto_t *options =
-        json_pack("{s:I}", "gracePeriodSeconds", (json_int_t)project->grace_s_max);
-    JSON_ARRAY_FOREACH (pod, pods) {
-        if (field_number(pod, "metadata.deletionGracePeriodSeconds", 0) <= project->grace_s_max ||
-            !string_equal(project_label(pod, COMPOSE_LABEL_PROJECT), project->compose->label))
-            continue;
-        json_auto_t *named = json_pack("{s:s, s:s, s:{s:s}}", "apiVersion", "v1", "kind", "Pod",
-                                       "metadata", "name", project_name(pod));
-        if (project_write(project, "DELETE", named, "application/json", options, error) < 0 &&
-            error->code != ERROR_NOT_FOUND)
-            return -1;
-        *error = ERROR_INIT;
-    }
-    return 0;
-}
-
-static int await_pods(const struct project *project, const json_t *workloads, struct error *error)
-{
-    uint64_t until_ms = client_now_ms(project->client) + project->timeout_ms;
-    struct project_wait wait = {.printed = BUF_INIT};
-    int result = 0;
-    for (bool is_left = true; is_left && result == 0;) {
-        json_auto_t *pods = NULL;
-        result = project_list_pods(project, &pods, error);
-        if (result == 0 && project->grace_s_max > 0)
-            result = limit_grace(project, pods, error);
-        const json_t *pod = find_pod_of(project, pods, workloads);
-        is_left = result == 0 && pod != NULL;
-        if (is_left && client_now_ms(project->client) >= until_ms) {
-            result = error_set(error, ERROR_TIMEOUT, "pod %s is still terminating after %s",
-                               project_name(pod), project->timeout);
-        } else if (is_left) {
-            project_wait_for(project, &wait, "pods to terminate", "old pods are terminating");
-            client_sleep(project->client, PROJECT_POLL_MS);
-        }
-    }
-    project_wait_end(project, &wait);
-    return result;
-}
-
-int project_delete(const struct project *project, const json_t *objects,
-                   bool (*is_chosen)(const struct model_kind_info *kind), struct error *error)
-{
-    json_auto_t *workloads = json_array();
-    int result = 0;
-    for (size_t i = 0; i < json_array_size(objects) && result == 0; i++) {
-        json_t *object = json_array_get(objects, i);
-        if (!is_chosen(project_kind(object)))
-            continue;
-        /* An interrupted run may have deleted the workloads, whose pods are still terminating. */
-        if (project_is_policy_kind(project_kind(object)) && !project->is_dry_run)
-            result = await_pods(project, NULL, error);
-        if (result == 0)
-            result = project_delete_object(project, object, error);
-        if (result == 0)
-            project_print(project, object, "deleted");
-        if (has_pods(project_kind(object)) && !project->is_dry_run)
-            json_array_append(workloads, object);
-    }
-    if (result == 0 && json_array_size(workloads) > 0)
-        result = await_pods(project, workloads, error);
-    return result;
 }

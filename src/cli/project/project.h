@@ -40,20 +40,6 @@ bool project_pod_has_finished(const json_t *pod);
 bool project_pod_has_exited(const json_t *pod);
 /* Returns the exit code of a finished pod's first container, or 1 if it has none. */
 int project_exit_code(const json_t *pod);
-/* Prints a line such as "deployment.apps/web RESULT". */
-void project_print(const struct project *project, const json_t *object, const char *result);
-
-/* The state of the messages about one wait. Start with zeros. */
-struct project_wait {
-    uint64_t next_ms;
-    struct buf printed;
-};
-
-/* Shows what the command waits for. Call it at each poll. If the wait lasts, `reason` is printed on
- * a line of its own whenever it has changed, at a limited rate. Both strings must be sanitized. */
-void project_wait_for(const struct project *project, struct project_wait *wait, const char *subject,
-                      const char *reason);
-void project_wait_end(const struct project *project, struct project_wait *wait);
 
 /* Returns true if a project can have objects of the kinds of all `manifests`. */
 bool project_has_only_own_kinds(const json_t *manifests);
@@ -86,10 +72,8 @@ int project_write_as(const struct project *project, const char *query, const cha
                      struct error *error);
 /* Deletes a listed object without a message, unless it is gone or was replaced. */
 int project_delete_object(const struct project *project, const json_t *object, struct error *error);
-/* Deletes those objects from project_list() that `is_chosen`, and waits until their pods are gone.
- * An object that was replaced since it was listed is not deleted. */
-int project_delete(const struct project *project, const json_t *objects,
-                   bool (*is_chosen)(const struct model_kind_info *kind), struct error *error);
+
+/* These choose kinds for project_delete(). */
 bool project_is_policy_kind(const struct model_kind_info *kind);
 /* Chooses workloads and Pods, and the Services that hold their ports. */
 bool project_is_running_kind(const struct model_kind_info *kind);

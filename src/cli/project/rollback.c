@@ -84,7 +84,8 @@ static int deploy_revision(struct up *up, const json_t *target, struct error *er
     up->project.writes_as_editor = project_history_is_by_tenant(target);
     up_add_services(up, UP_WAITING);
     TEXT_FORMAT(cause, "rollback to revision %ld", number);
-    fprintf(up->project.cli->io.out, "Rolling back %s to revision %ld\n", label, number);
+    fprintf(up->project.cli->io.out, "Rolling back %s to revision %ld%s\n", label, number,
+            up->project.is_dry_run ? " (dry run)" : "");
     int result = up_check_references(up, error);
     if (result < 0)
         error_prefix(error, "nothing was changed: revision %ld is incomplete", number);
@@ -124,6 +125,7 @@ static int roll_back(const struct project *project, const struct cli_arguments *
         struct up up = {.project = *project,
                         .arguments = arguments,
                         .is_rollback = true,
+                        .is_named = project->compose->model == NULL,
                         .waits = cli_flag(arguments, "wait", true)};
         const json_t *target =
             find_target(project, revisions, cli_value(arguments, "to-revision"), error);

@@ -1,4 +1,4 @@
-/* Stops and starts a workload without deleting it. The objects have their kind and namespace. */
+/* Stops, starts and deletes workloads. The objects have their kind and namespace. */
 #ifndef SHOAL_CLI_PROJECT_STOPPING_H
 #define SHOAL_CLI_PROJECT_STOPPING_H
 
@@ -18,5 +18,10 @@ int stopping_undo(const struct project *project, const json_t *object, struct er
 int stopping_restart(const struct project *project, const json_t *object, struct error *error);
 /* Returns a copy of `project` with the namespace of `object`. */
 struct project stopping_scope(const struct project *project, const json_t *object);
+
+/* Deletes those objects from project_list() that `is_chosen`, and waits until their pods are gone.
+ * An object that was replaced since it was listed is not deleted. */
+int project_delete(const struct project *project, const json_t *objects,
+                   bool (*is_chosen)(const struct model_kind_info *kind), struct error *error);
 
 #endif

@@ -4,6 +4,7 @@
 #define SHOAL_CLI_PROJECT_UP_H
 
 #include "src/cli/project/project.h"
+#include "src/cli/project/report/messages.h"
 
 #define UP_MANAGER "shoal"
 /* The Deployment's revision at which `shoal run` has sent other files to its volumes. */
@@ -28,6 +29,8 @@ struct up_service {
     bool must_succeed;    /* Likewise, or for it to be healthy. */
     bool gives_exit_code; /* The command waits for it to exit, so no exit is a failure. */
     json_t *live;         /* Its workload in the cluster, or NULL if there is none. */
+    bool lacks_pull;      /* A dry run has not looked for the newer image that it would get. */
+    bool is_new;          /* There was none before this run. */
     bool is_replaced;     /* This run replaces its pods. */
     json_t *old_pods; /* Maps the UIDs of the pods that this run replaces to whether they ran. */
     json_t *routes;   /* Its Services and Ingresses that exist, and are updated once it is ready. */
@@ -37,7 +40,9 @@ struct up_service {
     /* What the polls have found. */
     enum up_health health;
     bool has_started;
-    bool has_old_exit; /* A replica that this run replaces has exited for good by itself. */
+    bool has_run;       /* A container that this run does not replace has started. */
+    bool has_completed; /* Its Job has succeeded, or a replica has exited with 0. */
+    bool has_old_exit;  /* A replica that this run replaces has exited for good by itself. */
     bool is_assessed;
     bool was_failing; /* It had a problem before this run applied any service. */
     bool has_failed;  /* Since its last new pod became ready. */
@@ -59,6 +64,7 @@ struct up {
     struct project project;
     const struct cli_arguments *arguments;
     bool is_rollback;
+    bool is_named;      /* The project comes from an operand, not from its files. */
     bool reverts;       /* Undoes its changes if it fails. */
     bool waits;         /* Also for the services that nothing depends on, and for the URLs. */
     bool recreates;     /* Replaces the pods even if nothing has changed. */
@@ -66,7 +72,7 @@ struct up {
     struct up_service *services; /* In the order of `compose_project.services`. */
     size_t services_count;
     uint64_t published_ms; /* When this run last changed a published port or a route, or 0. */
-    json_t *warnings;      /* Those already printed, as keys. */
+    json_t *warnings;      /* The warnings and changes that were printed, as keys. */
     json_t *pulled; /* The services that `shoal compose pull` has listed, as keys; may be NULL. */
     json_t *new_objects; /* An array of the manifests whose objects did not exist when validated. */
     json_t *nodes; /* The Nodes, if a service mounts a path of one and the user may list them. */
@@ -188,6 +194,21 @@ int up_place(struct up *up, struct error *error);
 /* up_start.c: applies each service once its dependencies allow it, and waits until all are ready.
  * Explains each failure. */
 int up_start(struct up *up, struct error *error);
+/* Notes which of the `pods` belong to the version that the service is about to replace. */
+void up_note_old_pods(struct up_service *service, const json_t *pods);
+/* Returns true for a Job that has failed in a rollback, although other services wait for it. Many
+ * migration tools reject a schema that is newer than their own, so that must not stop a rollback.
+ */
+bool up_is_excused(const struct up *up, const struct up_service *service);
+
+/* report/up_report.c: prints that this run has written or deleted an object. A setting is printed
+ * once, and only if its `service`, which may be NULL, exists before and after this run. */
+void up_print_change(const struct up *up, const struct up_service *service, const json_t *object,
+                     const char *result);
+/* Prints what the polls have shown about a service that needs no more waiting. */
+void up_print_outcome(const struct up *up, const struct up_service *service);
+/* Appends the arguments by which a command such as `shoal logs` finds the service. */
+void up_append_operand(const struct up *up, const struct up_service *service, struct buf *command);
 
 /* up_progress.c: shows the state of the unfinished services. Hide it before other output. */
 void up_progress_show(const struct up *up, struct up_progress *progress);
@@ -198,8 +219,6 @@ size_t up_list_stage(const struct up *up, enum up_stage stage, struct buf *names
 /* up_health.c: updates the services from the cluster, except for their stages. Replaces `*pods`
  * with a new array of the namespace's pods. */
 int up_poll(const struct up *up, json_t **pods, struct error *error);
-/* Returns true if a replica of the live Deployment has exited with 0. */
-bool up_has_completed(const struct up_service *service);
 /* Prints why the service is not ready, with the end of a crashed container's log. */
 void up_explain(const struct up *up, const struct up_service *service);
 

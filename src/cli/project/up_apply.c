@@ -18,14 +18,6 @@
 #define QUERY "?fieldManager=" UP_MANAGER "&fieldValidation=Strict&force=true&coordinated=true"
 #define RESULT_BYTES sizeof(((struct client_response *)NULL)->result)
 
-static int prefix_title(const json_t *object, struct error *error)
-{
-    buf_auto_t title = BUF_INIT;
-    resource_title(project_kind(object), project_name(object), &title);
-    error_prefix(error, "%s", buf_text(&title));
-    return -1;
-}
-
 static void print_warnings(const struct up *up, const struct client_response *response)
 {
     for (size_t i = 0; i < response->warnings_count; i++)
@@ -191,11 +183,12 @@ static int validate(struct up *up, json_t *manifest, struct error *error)
     if (service != NULL && service->compose->workload == manifest) {
         json_decref(service->live);
         service->live = json_incref(live);
+        service->is_new = live == NULL;
     } else if (service != NULL && live != NULL && up_is_route(manifest)) {
         json_array_append(service->routes, manifest);
     }
     json_decref(live);
-    return result < 0 ? prefix_title(manifest, error) : 0;
+    return result < 0 ? project_prefix_error(&up->project, manifest, error) : 0;
 }
 
 int up_validate(struct up *up, struct error *error)
@@ -217,7 +210,7 @@ int up_apply_quietly(const struct up *up, json_t *manifest, struct error *error)
 {
     struct applied applied;
     if (apply(up, manifest, up->project.is_dry_run, &applied, error) < 0)
-        return prefix_title(manifest, error);
+        return project_prefix_error(&up->project, manifest, error);
     json_decref(applied.object);
     return 0;
 }
@@ -226,11 +219,9 @@ static int apply_and_print(struct up *up, json_t *manifest, struct error *error)
 {
     struct applied applied;
     if (apply_own(up, manifest, &applied, error) < 0)
-        return prefix_title(manifest, error);
-    /* Of an immutable object, only the annotation from up_reserve_configs() changes. */
-    if (field_true(manifest, "immutable") ? string_equal(applied.result, "created")
-                                          : !string_equal(applied.result, "unchanged"))
-        project_print(&up->project, manifest, applied.result);
+        return project_prefix_error(&up->project, manifest, error);
+    if (!string_equal(applied.result, "unchanged"))
+        up_print_change(up, up_service_of(up, manifest), manifest, applied.result);
     if (!string_equal(applied.result, "unchanged") &&
         (string_equal(field_text(manifest, "spec.type"), "LoadBalancer") ||
          field_at(manifest, "spec.rules") != NULL))
@@ -281,7 +272,7 @@ static int widen_policy(struct up *up, json_t *manifest, const json_t *live, str
         return apply_and_print(up, manifest, error);
     /* The dry run gives the rules the same form as those of `live`. */
     if (apply(up, manifest, true, &proposed, error) < 0)
-        return prefix_title(manifest, error);
+        return project_prefix_error(&up->project, manifest, error);
     json_auto_t *united = unite_policies(manifest, live, proposed.object);
     int result =
         !string_equal(proposed.result, "unchanged") ? apply_and_print(up, united, error) : 0;
@@ -326,7 +317,7 @@ static int widen_names(const struct up *up, const json_t *manifest, const json_t
     json_auto_t *patch = json_pack("{s:{s:{s:s}}}", "metadata", "annotations",
                                    MODEL_ANNOTATION_NETWORK_NAMES, buf_text(&list));
     return project_write(&up->project, "PATCH", manifest, PATCH_MERGE, patch, error) < 0
-               ? prefix_title(manifest, error)
+               ? project_prefix_error(&up->project, manifest, error)
                : 0;
 }
 
@@ -442,7 +433,10 @@ int up_apply_service(struct up *up, struct up_service *service, bool restarts, s
         result = restart(project, &applied, error);
     }
     if (result == 0)
-        project_print(project, manifest, applied.result);
+        project_print(project, manifest,
+                      service->lacks_pull && string_equal(applied.result, "unchanged")
+                          ? "may change: a newer image was not looked for"
+                          : applied.result);
     json_decref(applied.object);
-    return result < 0 ? prefix_title(manifest, error) : 0;
+    return result < 0 ? project_prefix_error(&up->project, manifest, error) : 0;
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
+#include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "compose/groups.h"
@@ -12,6 +13,7 @@
 #include "src/cli/output/output.h"
 #include "src/cli/project/history.h"
 #include "src/cli/project/networks/neighbors.h"
+#include "src/cli/project/stopping.h"
 #include "src/cli/project/up.h"
 
 void up_add_services(struct up *up, enum up_stage stage)
@@ -78,7 +80,7 @@ static int keep_names(const struct up *up, const struct neighbors *neighbors, st
             json_pack("{s:{s:{s:s}}}", "metadata", "annotations", MODEL_ANNOTATION_NETWORK_NAMES,
                       project_annotation(service, MODEL_ANNOTATION_NETWORK_NAMES));
         if (project_write(&up->project, "PATCH", service, PATCH_MERGE, patch, error) < 0)
-            return error_prefix(error, "service/%s", project_name(service));
+            return project_prefix_error(&up->project, service, error);
     }
     return 0;
 }
@@ -96,8 +98,7 @@ static int update_neighbors(const struct up *up, const json_t *objects, bool is_
     JSON_ARRAY_FOREACH (policy, policies) {
         if (up_apply_quietly(up, policy, error) < 0)
             return -1;
-        project_print(&up->project, policy,
-                      project_find(objects, policy) != NULL ? "configured" : "created");
+        up_print_change(up, up_service_of(up, policy), policy, "configured");
     }
     return is_ready ? 0 : keep_names(up, &neighbors, error);
 }
@@ -175,6 +176,17 @@ static bool is_other_supporting_kind(const struct model_kind_info *kind)
     return project_is_supporting_kind(kind) && !is_ingress(kind);
 }
 
+/* Prints what project_delete() does not. */
+static void print_orphans(const struct up *up, const json_t *orphans)
+{
+    JSON_ARRAY_FOREACH (orphan, orphans) {
+        if (project_is_setting(orphan))
+            up_print_change(up, up_service_of(up, orphan), orphan, "deleted");
+        else if (!up->is_rollback && project_kind(orphan)->owns_volume_data)
+            project_print(&up->project, orphan, "kept, although no service uses it");
+    }
+}
+
 /* An old host name stays until the new ones work. */
 int up_replace_objects(struct up *up, const json_t *objects, const json_t *orphans,
                        struct error *error)
@@ -191,10 +203,8 @@ int up_replace_objects(struct up *up, const json_t *objects, const json_t *orpha
                       up_apply_policies(up, error) < 0 ||
                       update_neighbors(up, objects, true, error) < 0 ||
                       project_delete(project, late, is_other_supporting_kind, error) < 0;
-    JSON_ARRAY_FOREACH (orphan, late) {
-        if (!has_failed && !up->is_rollback && project_kind(orphan)->owns_volume_data)
-            project_print(project, orphan, "kept, although no service uses it");
-    }
+    if (!has_failed)
+        print_orphans(up, orphans);
     if (!has_failed && !project->is_dry_run) {
         up_warn_volumes(up);
         /* The URLs may take minutes, in which a service that was ready may crash. */
@@ -207,6 +217,27 @@ int up_replace_objects(struct up *up, const json_t *objects, const json_t *orpha
 
 /* ---- The revision */
 
+/* The last revision has the objects of the other services as they were before update_neighbors().
+ * Restoring those would cut the selected services off. */
+static void record_neighbors(const struct neighbors *neighbors, json_t *snapshot)
+{
+    json_auto_t *policies = neighbors_policies(neighbors, false);
+    json_auto_t *final = neighbors_policies(neighbors, true);
+    json_auto_t *services = neighbors_moved_names(neighbors);
+    json_array_extend(policies, final);
+    JSON_ARRAY_FOREACH (policy, policies) {
+        json_auto_t *key = compose_snapshot_key(policy);
+        json_object_set_new(snapshot, json_text(key), json_pack("{s:O}", "object", policy));
+    }
+    JSON_ARRAY_FOREACH (service, services) {
+        json_auto_t *key = compose_snapshot_key(service);
+        json_object_set_new(
+            field_at(json_object_get(snapshot, json_text(key)), "object.metadata.annotations"),
+            MODEL_ANNOTATION_NETWORK_NAMES,
+            json_string(project_annotation(service, MODEL_ANNOTATION_NETWORK_NAMES)));
+    }
+}
+
 /* Records the project as this run leaves it: the selected services, and whatever else of the last
  * revision stays. `ret_is_proven` is false if the latter has never succeeded. */
 static int record_revision(const struct up *up, json_t *revisions, const json_t *objects,
@@ -215,6 +246,11 @@ static int record_revision(const struct up *up, json_t *revisions, const json_t 
 {
     struct project author = up->project;
     const json_t *base = project_history_deployed(revisions);
+    json_auto_t *selected = up_selected_apps(up);
+    const struct neighbors neighbors = {up->project.compose->objects, objects, selected};
+    const bool is_partial = json_object_size(selected) < up->services_count;
+    if (is_partial)
+        neighbors_fit_selected(&neighbors);
     json_t *snapshot = compose_project_snapshot(up->project.compose), *entry = NULL;
     json_auto_t *last = project_history_snapshot(base);
     json_auto_t *proven = project_history_snapshot(project_history_last_success(revisions));
@@ -237,6 +273,8 @@ static int record_revision(const struct up *up, json_t *revisions, const json_t 
         /* A copy of a tenant's manifest must not pass for an administrator's. */
         author.writes_as_editor |= project_history_is_by_tenant(base);
     }
+    if (is_partial)
+        record_neighbors(&neighbors, snapshot);
     int result = project_history_add(&author, revisions, snapshot, cause, error);
     json_decref(snapshot);
     return result;
@@ -297,13 +335,49 @@ static void handle_failure(const struct up *up, json_t *revisions, bool is_new,
         suggest_rollback(up, revisions);
 }
 
+static int preview(struct up *up, const json_t *objects, const json_t *orphans, struct error *error)
+{
+    if (up_replace_objects(up, objects, orphans, error) < 0)
+        return -1;
+    project_print_unchecked(&up->project, "whether the services start and their URLs work, "
+                                          "because this is a dry run");
+    return 0;
+}
+
+/* Says what a successful run has not shown. Returns false if there is any such thing. */
+static bool report_doubts(const struct up *up)
+{
+    buf_auto_t names = BUF_INIT;
+    bool is_verified = up->waits;
+    if (up_list_stage(up, UP_APPLIED, &names) > 0)
+        project_print_unchecked(
+            &up->project,
+            cli_keep(up->project.cli,
+                     "the start of %s, because the command did not wait; see `shoal ps`",
+                     buf_text(&names)));
+    for (size_t i = 0; i < up->services_count; i++) {
+        if (!up_is_excused(up, &up->services[i]))
+            continue;
+        is_verified = false;
+        output_warning(
+            up->project.cli,
+            cli_keep(
+                up->project.cli,
+                "the other services are rolled back, but the earlier version of service %s has "
+                "failed, as "
+                "migration tools do on a newer schema; check that they work with the present data",
+                up->services[i].compose->name));
+    }
+    return is_verified;
+}
+
 int up_deploy(struct up *up, const json_t *objects, const json_t *orphans, const char *cause,
               struct error *error)
 {
     json_auto_t *revisions = NULL;
     bool is_proven = false;
     if (up->project.is_dry_run)
-        return up_replace_objects(up, objects, orphans, error);
+        return preview(up, objects, orphans, error);
     int result = project_history_list(&up->project, &revisions, error);
     long last_number = newest_number(revisions);
     if (result < 0 ||
@@ -314,12 +388,11 @@ int up_deploy(struct up *up, const json_t *objects, const json_t *orphans, const
         result = up_replace_objects(up, objects, orphans, error);
     if (result < 0 && up->has_lost_name && !up->is_rollback)
         return -1;
-    if (result < 0)
+    if (result < 0) {
         handle_failure(up, revisions, newest_number(revisions) > last_number, objects, orphans);
-    else
-        finish_revision(up, revisions,
-                        !is_proven  ? HISTORY_PENDING
-                        : up->waits ? HISTORY_COMPLETE
-                                    : HISTORY_UNVERIFIED);
-    return result;
+        return -1;
+    }
+    const char *outcome = report_doubts(up) ? HISTORY_COMPLETE : HISTORY_UNVERIFIED;
+    finish_revision(up, revisions, is_proven ? outcome : HISTORY_PENDING);
+    return 0;
 }

@@ -31,7 +31,7 @@ struct census {
     const json_t *failed;    /* A replica that has failed and is not restarted, or NULL. */
 };
 
-bool up_has_completed(const struct up_service *service)
+static bool has_completed_replica(const struct up_service *service)
 {
     return field_number(service->live, "status.completedReplicas", 0) > 0;
 }
@@ -53,7 +53,7 @@ static void count_pod(const struct up *up, const struct up_service *service, con
     const json_t *container = json_array_get(field_at(pod, "status.containerStatuses"), 0);
     pod_state_of(pod, up->project.cli->io.now_wall_ms(), &state);
     if (state.done && !is_job(service)) {
-        if (state.healthy && up_has_completed(service))
+        if (state.healthy && has_completed_replica(service))
             census->completed = pod;
         else if (!state.healthy && field_number(service->live, "status.failedReplicas", 0) > 0)
             census->failed = pod;
@@ -179,11 +179,11 @@ static void describe_rollout(struct up_service *service, const struct census *ce
 {
     service->health = UP_PROGRESSING;
     if (census->has_terminating)
-        buf_append_text(&service->state, "old pods are terminating");
+        buf_append_text(&service->state, "its old containers are stopping");
     else if (service->must_complete)
         buf_append_text(&service->state, "it has not completed yet");
     else
-        buf_printf(&service->state, "%zu new pod%s running", census->ready_count,
+        buf_printf(&service->state, "%zu new container%s running", census->ready_count,
                    census->ready_count == 1 ? " is" : "s are");
 }
 
@@ -220,6 +220,10 @@ static void assess_rollout(const struct up *up, struct up_service *service, cons
     buf_clear(&service->crashed_pod);
     output_plain(&service->crashed_pod, crashed != NULL ? project_name(crashed) : "");
     service->has_started |= census->count > 0 && census->started_count == census->count;
+    service->has_completed = has_completed_replica(service) ||
+                             string_equal(field_condition(service->live, "Complete"), "True");
+    service->has_run |=
+        census->started_count > 0 || census->failed != NULL || service->has_completed;
     if (census->sound_count > service->sound_count_max) {
         service->sound_count_max = census->sound_count;
         service->has_failed = false;
@@ -339,7 +343,7 @@ void up_explain(const struct up *up, const struct up_service *service)
     const struct project *project = &up->project;
     const json_t *workload = service->compose->workload;
     const char *pod = buf_text(&service->crashed_pod);
-    buf_auto_t reason = BUF_INIT;
+    buf_auto_t reason = BUF_INIT, operand = BUF_INIT;
     /* A Job that waits its turn has no problem. */
     if (is_job(service) && service->health < UP_FAILING && service->hint.size_bytes == 0)
         query_why(project, workload, &reason);
@@ -352,7 +356,7 @@ void up_explain(const struct up *up, const struct up_service *service)
         (void)print_log(project, pod, LOG_QUERY "&previous=true");
     if (pod[0] == '\0' && service->hint.size_bytes > 0)
         fprintf(project->cli->io.err, "  Hint: %s\n", buf_text(&service->hint));
-    fprintf(project->cli->io.err, "  For details, run: shoal %s %s/%s -n %s%s\n",
-            pod[0] != '\0' ? "logs" : "why", project_kind(workload)->singular,
-            project_name(workload), project->namespace_name, pod[0] != '\0' ? LOG_HINT : "");
+    up_append_operand(up, service, &operand);
+    fprintf(project->cli->io.err, "  For details, run: shoal %s %s%s\n",
+            pod[0] != '\0' ? "logs" : "why", buf_text(&operand), pod[0] != '\0' ? LOG_HINT : "");
 }

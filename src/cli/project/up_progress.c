@@ -22,7 +22,7 @@ size_t up_list_stage(const struct up *up, enum up_stage stage, struct buf *names
 static const char *state_of(const struct up_service *service)
 {
     if (service->stage == UP_WAITING)
-        return "waits for its dependencies";
+        return "waits for other services";
     return service->state.size_bytes > 0 ? buf_text(&service->state) : "starting";
 }
 

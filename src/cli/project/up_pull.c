@@ -41,7 +41,7 @@ static bool has_policy(const struct up_service *service, const char *policy)
 static bool must_pull(const struct up *up, const struct up_service *service)
 {
     const char *option = cli_value(up->arguments, "pull");
-    if (up->project.is_dry_run || has_policy(service, "Never"))
+    if (has_policy(service, "Never"))
         return false;
     return option != NULL ? string_equal(option, "always")
                           : has_policy(service, "Always") ||
@@ -88,7 +88,7 @@ static int pull_service(const struct up *up, const struct up_service *service, c
     return 0;
 }
 
-static int choose_image(const struct up *up, const struct up_service *service, json_t **pods,
+static int choose_image(const struct up *up, struct up_service *service, json_t **pods,
                         struct error *error)
 {
     json_t *container = container_of(service->compose->workload);
@@ -96,7 +96,9 @@ static int choose_image(const struct up *up, const struct up_service *service, j
     const char *live_image = field_text(container_of(service->live), "image");
     buf_auto_t pinned = BUF_INIT, digest = BUF_INIT;
     buf_printf(&pinned, "%s@", image);
-    if (must_pull(up, service) && pull_service(up, service, image, &digest, error) < 0)
+    service->lacks_pull = must_pull(up, service) && up->project.is_dry_run;
+    if (must_pull(up, service) && !service->lacks_pull &&
+        pull_service(up, service, image, &digest, error) < 0)
         return -1;
     if (digest.size_bytes == 0) {
         /* As on a Docker host, the last pull lasts. A tenant's choice does not gain privileges. */
@@ -192,7 +194,7 @@ int up_pull(struct up *up, struct error *error)
     if (read_pulled(up, error) < 0)
         return -1;
     for (size_t i = 0; i < up->services_count; i++) {
-        const struct up_service *service = &up->services[i];
+        struct up_service *service = &up->services[i];
         if (service->stage != UP_SKIPPED && follows_tag(up, service) &&
             choose_image(up, service, &pods, error) < 0)
             return -1;

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/json/parse.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/status/error_texts.h"
@@ -85,8 +86,7 @@ void reach_check_port(const struct reach_view *view, const json_t *workload,
         return;
     }
     if (reach->problem.size_bytes == 0)
-        buf_printf(&reach->problem,
-                   "port %u is in use by another Service, by Ingresses or by Shoal",
+        buf_printf(&reach->problem, "port %u is in use by another service, by routes or by Shoal",
                    endpoint->port);
     buf_append_text(&reach->problem, "; publish another port");
     reach->state = REACH_TAKEN;
@@ -134,7 +134,7 @@ void reach_check_ingress(const struct reach_view *view, const struct compose_end
     const json_t *ingress = find_receiver(view, endpoint);
     const char *problem = json_text(json_array_get(field_at(ingress, "status.shoal.problems"), 0));
     if (ingress == NULL)
-        buf_append_text(&reach->problem, "its Ingress does not exist; run the command again");
+        buf_append_text(&reach->problem, "its route does not exist; run the command again");
     else if (!string_equal(project_label(ingress, COMPOSE_LABEL_PROJECT),
                            view->project->compose->label))
         buf_printf(&reach->problem,
@@ -223,11 +223,22 @@ static bool discard_body(void *context, struct bytes data)
     return false;
 }
 
-/* OPTIONS has no side effects. Any response will do, and so will none: the port may not speak HTTP,
- * or the user may not be allowed to use the proxy. */
-bool reach_is_refused(const struct project *project, const json_t *pod, uint16_t port)
+/* Any status will do if it is the pod's. The agent's own failures are Status objects. */
+static enum reach_probe judge_response(const struct client_response *response)
 {
-    bool is_refused = false;
+    json_auto_t *body = json_parse_buf(&response->body);
+    const char *message = field_text(body, "message");
+    if (!string_equal(field_text(body, "kind"), "Status"))
+        return REACH_PROBE_RESPONDS;
+    return strstr(message, ERROR_TEXT_PROXY_FAILED) != NULL &&
+                   strcasestr(message, "connection refused") != NULL
+               ? REACH_PROBE_REFUSED
+               : REACH_PROBE_UNKNOWN;
+}
+
+/* OPTIONS has no side effects. */
+enum reach_probe reach_probe_port(const struct project *project, const json_t *pod, uint16_t port)
+{
     struct error error = ERROR_INIT;
     struct client_response response;
     buf_auto_t path = BUF_INIT;
@@ -239,11 +250,9 @@ bool reach_is_refused(const struct project *project, const json_t *pod, uint16_t
                                            .on_body = discard_body,
                                            .idle_timeout_ms = PROBE_TIMEOUT_MS,
                                            .is_proxied = true};
-    if (client_request(project->client, &request, &response, &error) == 0) {
-        is_refused = client_response_check(&response, &error) < 0 &&
-                     strstr(error.message, ERROR_TEXT_PROXY_FAILED) != NULL &&
-                     strcasestr(error.message, "connection refused") != NULL;
-        client_response_fini(&response);
-    }
-    return is_refused;
+    if (client_request(project->client, &request, &response, &error) < 0)
+        return REACH_PROBE_UNKNOWN;
+    const enum reach_probe result = judge_response(&response);
+    client_response_fini(&response);
+    return result;
 }

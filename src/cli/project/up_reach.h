@@ -21,8 +21,11 @@ enum reach_state {
     REACH_REFUSED,     /* Requests arrive at the pod, but nothing listens there. */
 };
 
+enum reach_probe { REACH_PROBE_UNKNOWN, REACH_PROBE_RESPONDS, REACH_PROBE_REFUSED };
+
 struct reach {
     enum reach_state state;
+    enum reach_probe probe;
     const char *address; /* Of a published port. Points into the view. */
     struct buf problem;  /* Not sanitized. */
 };
@@ -34,8 +37,9 @@ void reach_check_ingress(const struct reach_view *view, const struct compose_end
                          struct reach *reach);
 /* Appends ":PORT" if the nodes are a local cluster that has Ingresses at a nonstandard port. */
 void reach_append_ingress_port(const json_t *nodes, bool is_https, struct buf *url);
-/* Sends one HTTP request to the pod, and returns true if the connection is refused. */
-bool reach_is_refused(const struct project *project, const json_t *pod, uint16_t port);
+/* Sends one HTTP request to the pod. The result is unknown if the port does not speak HTTP, or if
+ * the user may not use the proxy. */
+enum reach_probe reach_probe_port(const struct project *project, const json_t *pod, uint16_t port);
 /* Returns true if a local cluster on this host has opened the published port on localhost.
  * Appends a line to `tips` if something else has that port, or loses it. */
 bool reach_is_on_localhost(const json_t *nodes, const struct compose_endpoint *endpoint,

@@ -91,11 +91,12 @@ static const char *image_of(const json_t *workload)
         json_array_get(field_at(compose_pod_template(workload), "spec.containers"), 0), "image");
 }
 
-/* A new image that has run on the data may have upgraded it. It works, and the old one may not. */
+/* A new image that has become ready may have upgraded its data, which the old one may be unable to
+ * read. One that has not run, as in a scheduled or sleeping service, cannot have. */
 static bool must_stay(const struct up_service *service, const json_t *before)
 {
     const json_t *workload = service->compose->workload, *old = project_find(before, workload);
-    return service->stage == UP_READY && old != NULL && is_revertible(old) &&
+    return service->stage == UP_READY && service->has_run && old != NULL && is_revertible(old) &&
            up_writes_data(workload) && !string_equal(image_of(old), image_of(workload));
 }
 
@@ -129,9 +130,10 @@ static void plan_object(struct reversal *reversal, const json_t *before, const j
     if (is_changed)
         json_array_append(reversal->changed, manifest);
     if (is_changed || compose_is_workload(project_kind(old)))
-        json_object_set_new(
-            reversal->snapshot, key,
-            json_pack("{s:s, s:O}", "service", compose_base_name(old), "object", manifest));
+        json_object_set_new(reversal->snapshot, key,
+                            json_pack("{s:s, s:O}", "service",
+                                      project_service_name(&reversal->failed->project, old),
+                                      "object", manifest));
 }
 
 static void plan(struct reversal *reversal, const json_t *before, const json_t *orphans)
@@ -173,6 +175,7 @@ static int carry_out(const struct reversal *reversal, struct error *error)
     struct up up = {.project = failed->project,
                     .arguments = failed->arguments,
                     .is_rollback = true,
+                    .is_named = failed->is_named,
                     .waits = failed->waits};
     if (up.project.timeout_ms < TIMEOUT_MIN_MS) {
         up.project.timeout_ms = TIMEOUT_MIN_MS;
@@ -186,6 +189,7 @@ static int carry_out(const struct reversal *reversal, struct error *error)
     for (size_t i = 0; i < up.services_count; i++) {
         struct up_service *service = &up.services[i];
         service->live = json_incref(project_find(reversal->current, service->compose->workload));
+        service->is_new = service->live == NULL;
         if (project_find(reversal->changed, service->compose->workload) == NULL)
             continue;
         service->stage = UP_WAITING;
@@ -197,17 +201,31 @@ static int carry_out(const struct reversal *reversal, struct error *error)
     return result;
 }
 
-/* Returns true if there are any. */
-static bool print_staying(const struct up *up, const json_t *before)
+/* Names the services that the failed run has changed, and the reversal does not. Returns true if
+ * one of them is meant to keep running. */
+static bool print_staying(const struct reversal *reversal, const json_t *before)
 {
+    const struct up *up = reversal->failed;
     bool has_any = false;
     for (size_t i = 0; i < up->services_count; i++) {
-        if (!must_stay(&up->services[i], before))
+        const struct up_service *service = &up->services[i];
+        const json_t *workload = service->compose->workload;
+        if (!service->is_replaced || project_find(reversal->changed, workload) != NULL ||
+            project_find(reversal->added, workload) != NULL)
             continue;
-        has_any = true;
-        fprintf(up->project.cli->io.err,
-                "Service %s keeps its new image, which works and may have upgraded its data.\n",
-                up->services[i].compose->name);
+        const json_t *old = project_find(before, workload);
+        if (must_stay(service, before)) {
+            has_any = true;
+            fprintf(up->project.cli->io.err,
+                    "Service %s keeps its new image, because that has started and may have "
+                    "upgraded its data.\n",
+                    service->compose->name);
+        } else if (old == NULL || !is_revertible(old) || has_ended(up, old)) {
+            fprintf(up->project.cli->io.err,
+                    "Service %s is not reverted, because it runs only once. What it has written "
+                    "stays.\n",
+                    service->compose->name);
+        }
     }
     return has_any;
 }
@@ -219,8 +237,9 @@ static const char *find_renamed_upgrade(const struct up *up, const json_t *befor
 {
     for (size_t i = 0; i < up->services_count; i++) {
         const json_t *workload = up->services[i].compose->workload;
-        if (up->services[i].stage != UP_READY || project_find(before, workload) != NULL ||
-            !is_revertible(workload) || !up_writes_data(workload))
+        if (up->services[i].stage != UP_READY || !up->services[i].has_run ||
+            project_find(before, workload) != NULL || !is_revertible(workload) ||
+            !up_writes_data(workload))
             continue;
         JSON_ARRAY_FOREACH (old, orphans) {
             if (up_writes_data(old) && !string_equal(image_of(old), image_of(workload)))
@@ -256,8 +275,12 @@ bool up_revert(const struct up *up, const json_t *before, const json_t *orphans)
                 "Nothing is reverted, because service %s may have upgraded the data of a "
                 "removed service.\n",
                 renamed);
-    if (renamed != NULL || !has_ready_service(before))
+    if (renamed != NULL)
         return false;
+    if (!has_ready_service(before)) {
+        fprintf(cli->io.err, "Nothing is reverted, because no service was ready before.\n");
+        return false;
+    }
     if (has_only_old_failures(up)) {
         fprintf(cli->io.err, "Nothing is reverted, because the services that failed are unchanged, "
                              "and were failing before.\n");
@@ -268,6 +291,7 @@ bool up_revert(const struct up *up, const json_t *before, const json_t *orphans)
     int result = project_list(&up->project, &reversal.current, &error);
     if (result == 0)
         plan(&reversal, before, orphans);
+    const bool has_staying = result == 0 && print_staying(&reversal, before);
     if (json_array_size(reversal.changed) + json_array_size(reversal.added) > 0) {
         fprintf(cli->io.err, "Reverting the changes. To debug the failed version instead, "
                              "run `shoal up --keep-failed`.\n");
@@ -281,5 +305,5 @@ bool up_revert(const struct up *up, const json_t *before, const json_t *orphans)
     json_decref(reversal.snapshot);
     json_decref(reversal.changed);
     json_decref(reversal.added);
-    return !print_staying(up, before) && result == 0;
+    return !has_staying && result == 0;
 }

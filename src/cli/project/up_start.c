@@ -28,6 +28,39 @@ static void warn(const struct up *up, const struct up_service *service, const ch
     output_warning(up->project.cli, buf_text(&line));
 }
 
+bool up_is_excused(const struct up *up, const struct up_service *service)
+{
+    return up->is_rollback && service->must_complete && service->stage == UP_FAILED &&
+           service->applied_ms != 0;
+}
+
+static bool is_scheduled(const struct up_service *service)
+{
+    return project_kind(service->compose->workload)->has_indirect_pods;
+}
+
+/* Nothing shows whether the new version of a scheduled service works until it runs unattended. It
+ * often has the code of the other services, so it is applied last, and only if they have started.
+ * Otherwise like check_dependencies(). */
+static bool check_schedule(const struct up *up, struct up_service *service)
+{
+    if (!is_scheduled(service) || !up->waits || up->is_rollback || up->project.is_dry_run)
+        return true;
+    bool is_due = true;
+    for (size_t i = 0; i < up->services_count; i++) {
+        const struct up_service *other = &up->services[i];
+        if (is_scheduled(other))
+            continue;
+        is_due &= other->stage != UP_WAITING && other->stage != UP_APPLIED;
+        if (other->stage == UP_FAILED && other->is_replaced) {
+            warn(up, service, "was left as it is, because", other);
+            service->stage = UP_FAILED;
+            return false;
+        }
+    }
+    return is_due;
+}
+
 /* Returns true if the service can be applied now. Fails it if that will never be possible. */
 static bool check_dependencies(const struct up *up, struct up_service *service, bool *ret_restarts)
 {
@@ -44,9 +77,7 @@ static bool check_dependencies(const struct up *up, struct up_service *service, 
         if (other->stage != UP_FAILED)
             return false;
         failed = other;
-        /* Many migration tools reject a schema that is newer than their own. */
-        if (dependency->required &&
-            !(up->is_rollback && dependency->condition == COMPOSE_COMPLETED)) {
+        if (dependency->required && !up_is_excused(up, other)) {
             warn(up, service, "was left as it is, because", other);
             service->stage = UP_FAILED;
             return false;
@@ -57,7 +88,7 @@ static bool check_dependencies(const struct up *up, struct up_service *service, 
     return true;
 }
 
-static void note_old_pods(struct up_service *service, const json_t *pods)
+void up_note_old_pods(struct up_service *service, const json_t *pods)
 {
     for (size_t i = 0; i < json_array_size(pods) && service->live != NULL; i++) {
         const json_t *pod = json_array_get(pods, i);
@@ -76,12 +107,13 @@ static int apply_unblocked(struct start *start, struct error *error)
         bool restarts = up->recreates || (service->gives_exit_code && service->live != NULL) ||
                         (!up->is_rollback && stopping_has_exits(service->live)) ||
                         up_has_other_files(service);
-        if (service->stage != UP_WAITING || !check_dependencies(up, service, &restarts))
+        if (service->stage != UP_WAITING || !check_schedule(up, service) ||
+            !check_dependencies(up, service, &restarts))
             continue;
         if (up_apply_service(up, service, restarts, error) < 0)
             return -1;
         if (service->is_replaced)
-            note_old_pods(service, start->pods);
+            up_note_old_pods(service, start->pods);
         service->stage = UP_APPLIED;
         service->applied_ms = client_now_ms(up->project.client);
         service->health = UP_PROGRESSING;
@@ -100,13 +132,10 @@ static void note_progress(struct start *start)
 
 static int finish_service(struct start *start, struct up_service *service, struct error *error)
 {
-    const bool has_completed = up_has_completed(service) ||
-                               string_equal(field_condition(service->live, "Complete"), "True");
     service->stage = UP_READY;
     note_progress(start);
-    if (service->is_replaced && !project_kind(service->compose->workload)->has_indirect_pods)
-        project_print(&start->up->project, service->compose->workload,
-                      has_completed ? "completed" : "ready");
+    if (service->is_replaced)
+        up_print_outcome(start->up, service);
     return up_apply_routes(start->up, service, error);
 }
 
@@ -191,6 +220,22 @@ static int run(struct start *start, struct error *error)
     }
 }
 
+/* Appends the names of the services that were tried and have failed. Returns true if that or a
+ * service that was left as it is fails the command. */
+static bool list_failed(const struct up *up, struct buf *names)
+{
+    bool has_failed = false;
+    for (size_t i = 0; i < up->services_count; i++) {
+        const struct up_service *service = &up->services[i];
+        if (service->stage != UP_FAILED)
+            continue;
+        has_failed |= !up_is_excused(up, service);
+        if (service->applied_ms != 0)
+            buf_printf(names, "%s%s", names->size_bytes > 0 ? ", " : "", service->compose->name);
+    }
+    return has_failed;
+}
+
 int up_start(struct up *up, struct error *error)
 {
     struct start start = {.up = up,
@@ -203,7 +248,7 @@ int up_start(struct up *up, struct error *error)
     for (size_t i = 0; i < up->services_count && result == 0; i++)
         if (up->services[i].stage == UP_APPLIED)
             result = up_apply_routes(up, &up->services[i], error);
-    if (result == 0 && up_list_stage(up, UP_FAILED, &failed) > 0)
+    if (result == 0 && list_failed(up, &failed))
         result = error_set(error, ERROR_UNAVAILABLE, "not ready: %s; %s", buf_text(&failed),
                            up->is_rollback ? "the services that are shown as ready were rolled back"
                                            : "fix the cause, and run `shoal up` again");

@@ -63,11 +63,12 @@ static const json_t *find_running_pod(const struct up_service *service, const js
     return NULL;
 }
 
-static bool is_refused(const struct up *up, const json_t *pod,
-                       const struct compose_endpoint *endpoint)
+static enum reach_probe probe(const struct up *up, const json_t *pod,
+                              const struct compose_endpoint *endpoint)
 {
-    return up->waits && pod != NULL && string_has_prefix(scheme_of(endpoint), "http") &&
-           reach_is_refused(&up->project, pod, endpoint->container_port);
+    return up->waits && pod != NULL && string_has_prefix(scheme_of(endpoint), "http")
+               ? reach_probe_port(&up->project, pod, endpoint->container_port)
+               : REACH_PROBE_UNKNOWN;
 }
 
 /* Files often publish ports that are rarely open, such as a debugger's. A closed published port
@@ -80,7 +81,7 @@ static uint16_t find_closed_port(const struct up *up, const struct up_service *s
     uint16_t closed = 0;
     for (size_t i = 0; i < service->compose->endpoints_count; i++) {
         const struct compose_endpoint *endpoint = &service->compose->endpoints[i];
-        if ((has_open && endpoint->host == NULL) || !is_refused(up, pod, endpoint))
+        if ((has_open && endpoint->host == NULL) || probe(up, pod, endpoint) != REACH_PROBE_REFUSED)
             has_open = true;
         else if (endpoint->host != NULL)
             return endpoint->container_port;
@@ -106,11 +107,12 @@ void up_check_listening(const struct up *up, struct up_service *service, const j
 
 /* The result of checking all endpoints once. */
 struct survey {
-    struct table table; /* The URLs that work. */
+    struct table table; /* The URLs that have no known problem. */
     size_t rows_count;
-    struct buf closed;  /* A warning about the ports that are closed; may be empty. */
-    struct buf tips;    /* Lines about the URLs that work only on a node; may be empty. */
-    struct buf problem; /* Of the endpoint that deserves the least patience; empty if all work. */
+    struct buf closed;    /* A warning about the ports that are closed; may be empty. */
+    struct buf unchecked; /* Those of the URLs at which no response was seen; may be empty. */
+    struct buf tips;      /* Lines about the URLs that work only on a node; may be empty. */
+    struct buf problem;   /* Of the endpoint that deserves the least patience; empty if all work. */
     enum reach_state state;
 };
 
@@ -118,6 +120,7 @@ static void survey_fini(struct survey *survey)
 {
     table_fini(&survey->table);
     buf_fini(&survey->closed);
+    buf_fini(&survey->unchecked);
     buf_fini(&survey->tips);
     buf_fini(&survey->problem);
 }
@@ -133,7 +136,9 @@ static void check_endpoint(const struct up *up, const struct reach_view *view,
         reach_check_port(view, service->compose->workload, endpoint, reach);
     else if (up->waits)
         reach_check_ingress(view, endpoint, reach);
-    if (reach->state == REACH_OK && is_refused(up, pod, endpoint)) {
+    if (reach->state == REACH_OK)
+        reach->probe = probe(up, pod, endpoint);
+    if (reach->probe == REACH_PROBE_REFUSED) {
         reach->state = REACH_REFUSED;
         buf_printf(&reach->problem, "nothing listens on port %u of the container",
                    endpoint->container_port);
@@ -158,10 +163,9 @@ static void describe_failure(const struct up_service *service,
 static void add_tip(const struct up *up, const struct up_service *service,
                     const struct compose_endpoint *endpoint, struct buf *tips)
 {
-    const json_t *workload = service->compose->workload;
-    buf_printf(tips, "To open port %u here, run: shoal port-forward %s/%s %u:%u -n %s\n",
-               endpoint->port, project_kind(workload)->singular, project_name(workload),
-               endpoint->port, endpoint->container_port, up->project.namespace_name);
+    buf_printf(tips, "To open port %u here, run: shoal port-forward ", endpoint->port);
+    up_append_operand(up, service, tips);
+    buf_printf(tips, " %u:%u\n", endpoint->port, endpoint->container_port);
 }
 
 static void survey_service(const struct up *up, const struct reach_view *view,
@@ -181,6 +185,9 @@ static void survey_service(const struct up *up, const struct reach_view *view,
             table_cell(&survey->table, TONE_NONE, "%s", service->compose->name);
             table_cell(&survey->table, TONE_BOLD, "%s", buf_text(&url));
             survey->rows_count++;
+            if (reach.probe != REACH_PROBE_RESPONDS)
+                buf_printf(&survey->unchecked, "%s%s", survey->unchecked.size_bytes > 0 ? ", " : "",
+                           buf_text(&url));
             if (endpoint->address != NULL && !endpoint->udp && !is_local &&
                 !cli_target_is_local(up->project.cli))
                 add_tip(up, service, endpoint, &survey->tips);
@@ -272,6 +279,10 @@ int up_print_urls(const struct up *up, struct error *error)
         table_print(&survey.table, up->project.cli, true);
         fputs(buf_text(&survey.tips), up->project.cli->io.out);
     }
+    if (result == 0 && survey.unchecked.size_bytes > 0)
+        project_print_unchecked(&up->project,
+                                cli_keep(up->project.cli, "whether a server responds at %s",
+                                         buf_text(&survey.unchecked)));
     if (result == 0 && survey.state != REACH_OK)
         result = error_set(error, ERROR_UNAVAILABLE, "%s%s", buf_text(&survey.problem),
                            survey.state == REACH_UNCERTIFIED

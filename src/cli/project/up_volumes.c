@@ -68,7 +68,7 @@ static int check_mount(const json_t *live, const json_t *old_mount, const json_t
     if (before.size_bytes > 0 && !string_equal(buf_text(&before), buf_text(&after)))
         result = error_set(error, ERROR_CONFLICT,
                            "its data at %s is in %s, but it would get %s instead; if that is "
-                           "intended, delete this workload first",
+                           "intended, remove the service with `shoal rm --stop` first",
                            target, buf_text(&before),
                            after.size_bytes > 0 ? buf_text(&after) : "temporary or copied files");
     return result;
@@ -183,7 +183,7 @@ void up_warn_kept_files(const struct project *project, const json_t *workload)
 {
     json_auto_t *events = NULL, *pods = NULL;
     if (list_pod_events(project, KEPT_FILES_REASON, &events, &pods))
-        warn_service(project, project_name(workload), workload, pods, events);
+        warn_service(project, project_service_name(project, workload), workload, pods, events);
 }
 
 static void warn_of_events(const struct up *up, const char *reason)

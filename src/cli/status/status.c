@@ -20,6 +20,7 @@
 #include "src/cli/client/resource.h"
 #include "src/cli/hooks.h"
 #include "src/cli/output/table.h"
+#include "src/cli/project/project.h"
 #include "src/cli/status/queue.h"
 
 /* Allocation at or above this percentage is highlighted. */
@@ -164,7 +165,11 @@ static void add_workload(const json_t *placements, const struct model_kind_info 
     long long desired = status_desired_count(kind, workload);
     long long ready = status_ready_count(kind, workload);
     describe_placement(json_object_get(placements, field_text(workload, "metadata.uid")), &where);
-    resource_title(kind, field_text(workload, "metadata.name"), &title);
+    const char *project = project_label(workload, COMPOSE_LABEL_PROJECT);
+    if (project[0] != '\0')
+        buf_printf(&title, "service %s (%s)", compose_base_name(workload), project);
+    else
+        resource_title(kind, field_text(workload, "metadata.name"), &title);
     table_cell(table, TONE_NONE, "%s", field_text(workload, "metadata.namespace"));
     table_cell(table, TONE_BOLD, "%s", buf_text(&title));
     /* There is no status if the workload is quarantined or the agent is in safe mode. */

@@ -5,6 +5,7 @@
 #include "model/encoding/json_field.h"
 #include "src/cli/client/resource.h"
 #include "src/cli/output/table.h"
+#include "src/cli/project/context.h"
 #include "src/cli/status/queue.h"
 
 static const struct cli_option options[] = {
@@ -127,13 +128,14 @@ const struct cli_command command_why = {
     .synopsis = "NAME | KIND NAME | KIND/NAME",
     .summary = "Explain where pods are placed and why they are pending",
     .description =
-        "Accepts a pod or a workload. Shows each node's verdict for the first pending pod, and\n"
-        "what happens next. If pods wait for capacity, it also shows their position in the queue,\n"
-        "and the reservations up to that position.",
+        "Accepts a pod, a workload, or a service of this directory's Compose project. Shows each\n"
+        "node's verdict for the first pending pod, and what happens next. If pods wait for\n"
+        "capacity, it also shows their position in the queue, and the reservations up to there.",
     .examples = "shoal why web\n"
                 "shoal why pod web-7d4b9c6f5-x8k2p",
     .options = options,
     .operands = CLI_OPERANDS_KINDS,
     .remote = true,
+    .resolve = context_resolve_workload,
     .run = run_why,
 };

@@ -14,7 +14,7 @@ test('cli/hints',
   suite: 'unit', timeout: 60)
 cli_cluster_lib = static_library('cli_cluster', 'cluster.c', 'cluster_shell.c',
   dependencies: [cli_dep, api_test_dep], c_args: gnu_source)
-foreach name : ['objects', 'placement', 'reads', 'revocations', 'rollback', 'watches']
+foreach name : ['objects', 'placement', 'project', 'reads', 'revocations', 'rollback', 'watches']
   test('cli/cluster_' + name,
     executable('test_cli_cluster_' + name, 'test_cluster_' + name + '.c', link_with: [cli_cluster_lib, cli_test_lib],
       link_args: ['-Wl,--wrap=client_sleep,--wrap=client_now_ms'] + (name == 'rollback' ? ['-Wl,--wrap=core_new'] : []),

@@ -689,7 +689,7 @@ START_TEST(down_keeps_volumes_and_owned_objects)
     };
     struct fake_run run = FAKE_RUN(script, "down", "-f", project_file());
     ck_assert_int_eq(run.code, 0);
-    EXPECT_HAS(run.out, "persistentvolumeclaim/data kept; `shoal down --volumes`");
+    EXPECT_HAS(run.out, "volume data kept; `shoal down --volumes`");
     fake_run_fini(&run);
 }
 END_TEST
@@ -763,7 +763,7 @@ START_TEST(down_deletes_only_the_volumes_in_the_file)
     };
     struct fake_run run = FAKE_RUN(script, "down", "-f", project_file(), "--volumes");
     ck_assert_int_eq(run.code, 0);
-    EXPECT_HAS(run.out, "persistentvolumeclaim/old kept");
+    EXPECT_HAS(run.out, "volume old kept");
     fake_run_fini(&run);
 }
 END_TEST
@@ -787,7 +787,7 @@ START_TEST(down_keeps_a_volume_that_a_workload_without_pods_needs)
     };
     struct fake_run run = FAKE_RUN(script, "down", "-f", project_file(), "--volumes");
     ck_assert_int_eq(run.code, 0);
-    EXPECT_HAS(run.out, "persistentvolumeclaim/data kept: cronjob report");
+    EXPECT_HAS(run.out, "volume data kept: cronjob report");
     fake_run_fini(&run);
 }
 END_TEST
@@ -802,7 +802,7 @@ START_TEST(up_refuses_a_volume_that_is_being_deleted)
     };
     struct fake_run run = FAKE_RUN(script, "up", "-f", project_file());
     ck_assert_int_eq(run.code, 1);
-    EXPECT_HAS(run.err, "persistentvolumeclaim/data: it is being deleted");
+    EXPECT_HAS(run.err, "volume data: it is being deleted");
     fake_run_fini(&run);
 }
 END_TEST

@@ -185,6 +185,8 @@ void compose_service_set_image(struct compose_service *service, const char *refe
 /* Returns a new map from "KIND/NAME" to entries, each of which has the manifest as "object". It
  * omits PVCs, ConfigMaps and Secrets. Entries of several snapshots can be mixed. */
 json_t *compose_project_snapshot(const struct compose_project *project);
+/* Returns the key of an object's entry as a new string. */
+json_t *compose_snapshot_key(const json_t *object);
 /* Returns a new, converted project with the label `label`, or NULL if `snapshot` is malformed. It
  * has no model, directory or builds. Other users may have written the snapshot. */
 struct compose_project *compose_project_restore(const char *label, const json_t *snapshot);
