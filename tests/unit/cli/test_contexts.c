@@ -58,11 +58,11 @@ static const char *environment(const char *name)
 }
 
 /* Writes what `shoal up` would; tests/cluster/13-local.sh checks that it does. */
-static void deploy(const char *id)
+static void deploy(const char *name, const char *id)
 {
     buf_auto_t path = BUF_INIT, record = BUF_INIT;
     ck_assert(local_records_directory_path(environment, "clusters", ".", &path));
-    buf_printf(&record, "[{\"id\":\"%s\",\"name\":\"the first\"}]", id);
+    buf_printf(&record, "[{\"id\":\"%s\",\"name\":\"%s (https://%s)\"}]", id, name, name);
     ck_assert_int_eq(local_records_write(buf_text(&path), buf_text(&record)), 0);
 }
 
@@ -121,12 +121,12 @@ static const char *const changes[][4] = {
 
 START_TEST(a_deployed_directory_does_not_go_to_another_cluster)
 {
-    deploy("local");
+    deploy("local", "local");
     use("prod");
     struct fake_run run = fake_run_list(NULL, 0, changes[_i]);
     ck_assert_int_ne(run.code, 0);
     ck_assert_msg(string_has_prefix(run.err, "Cluster: prod (https://prod)\n"), "%s", run.err);
-    EXPECT_HAS(run.err, "was deployed to the first");
+    EXPECT_HAS(run.err, "was deployed to local (https://local)");
     EXPECT_HAS(run.err, "add --context prod");
     fake_run_fini(&run);
 }
@@ -135,7 +135,7 @@ END_TEST
 START_TEST(the_record_belongs_to_the_directory_of_the_file)
 {
     char file[256];
-    deploy("local");
+    deploy("local", "local");
     use("prod");
     ck_assert(symlink(".", "link") == 0 && chdir("/") == 0);
     TEXT_FORMAT(file, "%s/link/compose.yaml", fake_directory());
@@ -145,10 +145,10 @@ END_TEST
 
 START_TEST(consent_is_needed_once)
 {
-    deploy("local");
+    deploy("local", "local");
     use("prod");
     expect_err(FAKE_RUN(reached, "down", "--context", "prod"), "reached");
-    expect_err(FAKE_RUN(reached, "down", "--dry-run"), "which is another cluster");
+    expect_err(FAKE_RUN(reached, "down", "--dry-run"), "but not to this cluster");
     expect_err(FAKE_RUN(reached, "rollback", "--list"), "reached");
     fake_input_terminal = true;
     fake_input = "n\n";
@@ -166,21 +166,21 @@ END_TEST
 
 START_TEST(a_new_local_cluster_is_the_same_but_a_reused_name_is_not)
 {
-    deploy("local");
+    deploy("local", "local");
     (void)fake_file("config", CONFIG("second"));
     expect_err(FAKE_RUN(reached, "down"), "reached");
-    deploy("p");
+    deploy("prod", "p");
     (void)fake_file("config", "clusters:\n" CLUSTER("prod", "new", "") "contexts:\n" CONTEXT(
                                   "prod", "prod") "users: [{name: prod, user: {token: a}}]\n"
                                                   "current-context: prod\n");
-    expect_err(FAKE_RUN_ALONE("down"), "add --context prod");
+    expect_err(FAKE_RUN_ALONE("down"), "has been created again");
 }
 END_TEST
 
 START_TEST(a_node_is_asked_for_its_cluster)
 {
     static const struct fake_exchange same[] = {SERVERS("p"), REACHED}, other[] = {SERVERS("s")};
-    deploy("p");
+    deploy("prod", "p");
     fake_kubeconfig_variable = NULL;
     expect_err(FAKE_RUN(same, "down"), "(this node)");
     expect_err(FAKE_RUN(other, "down"), "add --server " CLI_SERVER_DEFAULT);

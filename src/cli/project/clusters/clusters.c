@@ -76,9 +76,14 @@ static int confirm_other(const struct project *project, const json_t *clusters, 
 {
     struct cli *cli = project->cli;
     buf_auto_t text = BUF_INIT;
-    buf_printf(&text, "this directory was deployed to ");
-    json_list_join(clusters, "name", " and ", &text);
-    buf_printf(&text, ", which is another cluster");
+    buf_append_text(&text, "this directory was deployed to ");
+    if (field_find(clusters, "name", cli_cluster_name(cli)) != NULL) {
+        buf_append_text(&text,
+                        "an earlier cluster with this name, which has been created again since");
+    } else {
+        json_list_join(clusters, "name", " and ", &text);
+        buf_append_text(&text, ", but not to this cluster");
+    }
     output_warning(cli, buf_text(&text));
     if (project->is_dry_run)
         return 0;
