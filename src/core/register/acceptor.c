@@ -1,11 +1,13 @@
-/* The acceptor role of CASPaxos (2.2). Every promise and acceptance is persisted before it is sent.
- * Section numbers refer to proto/registers.md. */
+/* The acceptor role of CASPaxos (section 2.2 of the paper; register.c has an overview). Every
+ * promise and acceptance is on disk before it is reported. Only the extension of a lease is kept in
+ * memory. Other section numbers refer to proto/registers.md. */
 #include "base/assert.h"
 #include "base/minmax.h"
 #include "src/core/register/register_internal.h"
 
-/* When a ballot is below the floor, the rejection suggests one this far above all known ballots.
- * The floor then cannot overtake the proposer again before it retries. */
+/* The floor rises whenever a register is freed. If a proposer retried just above it, the next freed
+ * register could get it rejected again, indefinitely. A rejection therefore suggests a ballot this
+ * far above all known ballots. */
 #define FLOOR_HEADROOM 1024
 
 /* ---- Rejections */
@@ -39,8 +41,10 @@ static bool votes(const struct registers *registers, uint64_t epoch)
            register_roster_has(&registers->roster, registers->config.node);
 }
 
-/* Rejects a ballot at or below the floor, and returns true if it did. The floor stands in for the
- * promises of freed records (6.2). */
+/* Rejects a ballot at or below the floor, and returns true if it did. This applies to keys without
+ * a record. Such a key may have had a record that was freed, and a delayed message with an old
+ * ballot would bring its value back. The floor is at least as high as every promise of a freed
+ * record (6.2). */
 static bool rejects_below_floor(struct registers *registers, uint64_t to, uint64_t operation,
                                 const struct wire_ballot *ballot)
 {
@@ -81,7 +85,10 @@ static void promise(struct registers *registers, uint64_t to,
         promise.age_ms = wire.has_value ? registers->now.boot_ms - record->since_boot_ms : 0;
         sequence = max_u64(sequence, record->sequence);
     }
-    /* In a joint roster, the old voters alone know of every extension (5.6). */
+    /* A node that is only about to become a voter has seen none of the earlier extensions. If it
+     * reported that it cannot rule one out, every change of the voters would prolong all leases. It
+     * reports nothing instead. That is safe because each quorum of a joint roster includes a
+     * majority of the old voters, which overlaps the quorum of every extension (5.6). */
     promise.is_extensible = register_pool_of(prepare->key) == REGISTER_POOL_SYSTEM &&
                             register_roster_is_voter(&registers->roster, registers->config.node);
     if (promise.is_extensible)
@@ -99,6 +106,8 @@ void acceptor_prepare(struct registers *registers, uint64_t from,
         reject(registers, from, prepare->operation, WIRE_REGISTER_REJECTION_EPOCH, requested, NULL);
         return;
     }
+    /* A prepare without a ballot is a read, which promises nothing. One with a ballot needs a disk
+     * write, and is dropped while too many responses are waiting for the disk. */
     if (requested == NULL || registers->waiting_count >= WAITING_MAX) {
         if (requested == NULL)
             promise(registers, from, prepare, record);
@@ -107,7 +116,9 @@ void acceptor_prepare(struct registers *registers, uint64_t from,
     struct ballot ballot = ballot_of(requested);
     if (ballot.counter >> EPOCH_SHIFT != prepare->epoch)
         return; /* The ballot is from another epoch (3.1). */
-    /* Reject an equal ballot too, because its proposer may reuse it after a crash. */
+    /* A proposer that restarts forgets its ballots, and may use one again for a different value.
+     * Two values at one ballot would break Paxos, so a ballot equal to the promised one is rejected
+     * too. Only one of the two uses can then get a quorum of promises. */
     if (record != NULL && ballot_compare(&ballot, &record->promised) <= 0) {
         reject(registers, from, prepare->operation, WIRE_REGISTER_REJECTION_PROMISED, requested,
                &record->promised);
@@ -123,6 +134,9 @@ void acceptor_prepare(struct registers *registers, uint64_t from,
         return;
     }
     raise_promise(registers, record, ballot);
+    /* This proposer may take the lease from its holder, based on the age in this promise. A later
+     * extension would make that age wrong, so acceptor_extend() refuses those of lower ballots from
+     * now on (5.5). */
     if (prepare->intent != WIRE_REGISTER_INTENT_PRESERVES)
         record->contended = ballot;
     record->promised_boot_ms = registers->now.boot_ms;
@@ -153,8 +167,14 @@ static void confirm(struct registers *registers, uint64_t to,
                         max_u64(sequence, registers->roster_sequence), &payload);
 }
 
-/* Takes over the age of a copied value, so that a change of the voters prolongs no lease (5.6). A
- * node that has restarted in this epoch may have forgotten an extension that followed the copy. */
+/* Adopts the age of a value that is being copied to new voters. A new voter would otherwise count
+ * the age from now, so replacing a dead voter would restart that very node's leases just as they
+ * expire (5.6).
+ *
+ * The age was measured in the copy's prepare phase, and this acceptor may have confirmed an
+ * extension since then. It normally remembers that in `extended_boot_ms`. If it has restarted in
+ * this epoch, and so has adopted no roster since its start, it may have forgotten, and ignores the
+ * age. */
 static void inherit_age(struct registers *registers, struct record *record, uint64_t age_ms)
 {
     const boot_ms_t then_boot_ms = registers->now.boot_ms - min_u64(age_ms, registers->now.boot_ms);
@@ -193,7 +213,8 @@ void acceptor_accept(struct registers *registers, uint64_t from,
         return;
     }
     raise_promise(registers, record, ballot);
-    /* Accepting the same value at a new ballot does not reset its age. */
+    /* Reads and copies may write the current value again at a new ballot. That is no renewal, so it
+     * must not reset the age, or readers could keep a dead holder's lease alive. */
     if (!is_same_value(registers, record, &accept->value))
         record->since_boot_ms = registers->now.boot_ms;
     inherit_age(registers, record, accept->age_ms);
@@ -203,7 +224,10 @@ void acceptor_accept(struct registers *registers, uint64_t from,
     confirm(registers, from, accept, record->sequence);
 }
 
-/* Needs no disk write, because an acceptor that restarts assumes a recent extension (5.5). */
+/* Confirms the extension of a lease, unless a proposer with a higher ballot may be taking it over
+ * (5.5). The time is noted only in memory, so that a slow disk cannot cost a holder its lease. A
+ * crash loses that note. An acceptor therefore treats its own start as an extension of every lease:
+ * see record_extended_age_ms(). */
 void acceptor_extend(struct registers *registers, uint64_t from,
                      const struct wire_register_extend *extend)
 {
@@ -218,7 +242,9 @@ void acceptor_extend(struct registers *registers, uint64_t from,
                NULL);
         return;
     }
-    /* A voter that has missed the value can still uphold the lease. */
+    /* This voter may have been down when the lease was granted, and the holder may now need it for
+     * a quorum. It does not need the value to confirm an extension, only a record in which to note
+     * the time. A ballot above the floor shows that it has not freed a later promise. */
     if (record == NULL && ballot.counter > registers->floor &&
         records_have_capacity(registers, extend->key)) {
         record = acceptor_add(registers, extend->key);
@@ -235,8 +261,9 @@ void acceptor_extend(struct registers *registers, uint64_t from,
     send_now(registers, from, &payload);
 }
 
-/* Frees a record, unless it has seen a newer ballot. That means that the register is in use again,
- * or that another collection has begun (6.2). */
+/* Frees a tombstone that all voters have accepted at the given ballot (6.2). If the record has seen
+ * a newer ballot since, the register is in use again or another collection has begun, so the record
+ * stays. */
 void acceptor_forget(struct registers *registers, const struct wire_register_forget *forget)
 {
     struct record *record = acceptor_find(registers, forget->key);

@@ -8,7 +8,10 @@
 #include "base/bytes.h"
 #include "src/core/register/register_internal.h"
 
-/* Each clock may drift by up to 1% from true time. Another 2 ms cover rounding to milliseconds. */
+/* The holder measures a lease on its own clock, and the acceptors measure it on theirs. Each clock
+ * may drift by up to 1% from true time. The holder therefore gives up 1% early, and others wait 1%
+ * longer, so that the two never overlap (proto/registers.md 5.2). Another 2 ms cover rounding to
+ * milliseconds. */
 #define DRIFT_DIVISOR 100
 #define ROUNDING_MS   2
 
@@ -41,6 +44,8 @@ static enum change acquire(const struct operation *operation,
     bool same = old != NULL && bytes_equal(old->holder, operation->holder);
     if (!free && !same)
         return CHANGE_CONFLICT;
+    /* The ballot's counter becomes the fencing token. A higher ballot can have the same counter and
+     * only a higher node ID, but the token must strictly increase. */
     if (old != NULL && operation->ballot.counter <= old->token)
         return CHANGE_BALLOT;
     *lease =
@@ -50,8 +55,11 @@ static enum change acquire(const struct operation *operation,
                             .transitions = old == NULL ? 0 : old->transitions + (same ? 0U : 1U),
                             .acquired_wall_ms = wall_ms,
                             .renewed_wall_ms = wall_ms};
-    /* Never shorten the lease. If this response is lost, the holder still relies on the old
-     * duration. After a join, it may even extend an expired lease by that duration. */
+    /* The holder may be asking for a shorter lease than it has. If the response is lost, it keeps
+     * relying on the old duration, while other nodes would wait only for the new one. The longer
+     * duration therefore stays. For a joined lease, that holds even after expiry: a join does not
+     * end the extensions of earlier ballots, so a node may still extend the lease by the old
+     * duration. */
     if ((!free || change_joins_holder(operation, seen)) && old->duration_ms > lease->duration_ms)
         lease->duration_ms = old->duration_ms;
     return CHANGE_WRITE;
@@ -70,12 +78,19 @@ static size_t find_user(struct bytes users, uint64_t node)
     return users.size_bytes;
 }
 
-/* A full list stands for all nodes, and so never shrinks. */
+/* Returns true if the list is full. Nodes that join from then on are not recorded, so it is no
+ * longer known when the last one leaves. A full list therefore stands for all nodes and never
+ * shrinks, and the lease can only expire. */
 static bool lists_everyone(struct bytes users)
 {
     return users.size_bytes + NODE_BYTES > REGISTER_BODY_BYTES_MAX;
 }
 
+/* Acquires the lease, and adds this node to the list of those that rely on it.
+ *
+ * If the node is already listed and the lease is long enough, it needs only a ballot with which to
+ * extend the lease, and nothing is written. That ballot must be later than the one that the node
+ * knows, whose extension may just have been refused. */
 static enum change join_lease(struct operation *operation, const struct wire_register_value *seen,
                               uint64_t age_ms, wall_ms_t wall_ms, struct wire_register_value *value)
 {
@@ -95,6 +110,8 @@ static enum change join_lease(struct operation *operation, const struct wire_reg
     return acquire(operation, seen, age_ms, wall_ms, &value->lease);
 }
 
+/* Removes this node from the list. The lease is released only when the list is empty, because other
+ * nodes may still run pods under it. */
 static enum change leave_lease(struct operation *operation, const struct wire_register_value *seen,
                                struct wire_register_value *value)
 {
@@ -114,6 +131,7 @@ static enum change leave_lease(struct operation *operation, const struct wire_re
 
 /* ---- Other changes */
 
+/* Renews or releases the lease if the operation has its current token. */
 static enum change with_token(const struct operation *operation,
                               const struct wire_register_value *seen, uint64_t age_ms,
                               wall_ms_t wall_ms, struct wire_lease *lease)
@@ -142,6 +160,8 @@ static struct wire_lease vacant(const struct operation *operation, wall_ms_t wal
                                .renewed_wall_ms = wall_ms};
 }
 
+/* Applies a write of a Lease object, which renews, releases or acquires the lease
+ * (proto/registers.md 5.4). */
 static enum change replace(const struct operation *operation,
                            const struct wire_register_value *seen, uint64_t age_ms,
                            wall_ms_t wall_ms, struct wire_lease *lease)
@@ -172,16 +192,19 @@ static enum change delete_value(const struct operation *operation,
                                 const struct wire_register_value *seen, uint64_t age_ms,
                                 struct wire_register_value *value)
 {
-    /* Compare the operation ID too, because a committed and an uncommitted value can have the same
-     * sequence. */
+    /* The collector chose this value from its own record, which may hold a proposal that was never
+     * chosen. The chosen value can have the same sequence number and still be in use. The collector
+     * therefore also passes the ID of the operation that wrote its value, in `token`. */
     if (seen == NULL || (operation->verb == VERB_EXPIRE && seen->operation != operation->token))
         return CHANGE_CONFLICT;
-    /* The collecting voter may have missed the lease's extensions. */
+    /* The collector judged the lease by its own record, and may have missed the extensions. Check
+     * the expiry again with the age that a quorum has proven. */
     if (operation->verb == VERB_EXPIRE && seen->has_lease && !seen->lease.released &&
         age_ms < lease_expired_ms(seen->lease.duration_ms))
         return CHANGE_CONFLICT;
-    /* Raise the tombstone's sequence number, so that no earlier sequence number or token exceeds it
-     * (proto/registers.md 6.3). */
+    /* A deletion discards the lease's token, but the next token of this key must still be higher.
+     * The tombstone's sequence number carries that bound: it is at least this ballot's counter, and
+     * so at least every earlier token (proto/registers.md 6.3). */
     if (value->sequence < operation->ballot.counter)
         value->sequence = operation->ballot.counter;
     value->unknown = (struct bytes){.data = NULL};
@@ -253,11 +276,15 @@ enum change change_decide(struct operation *operation, const struct wire_registe
     bool deleted = seen != NULL && is_tombstone(seen);
     enum change change =
         change_value(operation, deleted ? NULL : seen, age_ms, writer, wall_ms, ret_value);
-    /* To replace or free a tombstone, the ballot counter must exceed the tombstone's sequence
-     * number (proto/registers.md 6.3). */
+    /* The key's next sequence number and token come from a ballot's counter, and must exceed those
+     * from before the deletion. A ballot that replaces the tombstone must therefore be above its
+     * sequence number. So must one that frees it, because that ballot becomes the floor, which is
+     * all that remains of the key (proto/registers.md 6.3). */
     if (deleted && (change == CHANGE_WRITE || operation->verb == VERB_COLLECT) &&
         operation->ballot.counter <= seen->sequence)
         return CHANGE_BALLOT;
+    /* The key had, or may have had, earlier values. If its sequence started at 1 again, a
+     * compare-and-set from before the deletion could match the new value. */
     if (change == CHANGE_WRITE && (deleted || (seen == NULL && operation->has_floor)))
         ret_value->sequence = operation->ballot.counter;
     return change;

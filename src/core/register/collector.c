@@ -1,6 +1,14 @@
-/* Garbage collection of registers (proto/registers.md 6, CASPaxos 3.1). Each voter scans its
- * records in small steps. It deletes the values that `is_obsolete` selects, and commits tombstones
- * to all voters, which may then forget them. After a crash, the next pass finds any leftovers. */
+/* Garbage collection of registers (proto/registers.md 6, CASPaxos 3.1).
+ *
+ * A voter cannot simply drop a deleted register. Another voter may have missed the deletion, and
+ * its old value would then be the newest one that a proposer finds. A deletion therefore writes a
+ * tombstone. The collector has all voters accept that tombstone, not just a majority, and only then
+ * lets them forget it. Each voter first raises its ballot floor, so that a delayed message cannot
+ * recreate the record.
+ *
+ * Each voter scans its records in small steps. It deletes the values that `is_obsolete` selects,
+ * and collects the tombstones that it finds. No progress is stored: after a crash, the next pass
+ * finds any leftovers. */
 #include "base/assert.h"
 #include "base/minmax.h"
 #include "src/core/register/register_internal.h"
@@ -17,7 +25,8 @@
 /* Maximum garbage collections in progress, including those that a client's deletion starts. */
 #define OPERATIONS_MAX 32
 #define TIMEOUT_MS     2000
-/* A younger tombstone is probably being collected by its writer. */
+/* The node that writes a tombstone collects it at once. A scan leaves a tombstone alone for this
+ * long, so that the two do not compete. */
 #define LEFT_OVER_MS REGISTER_TIMEOUT_MS_DEFAULT
 
 /* Returns true if registers may be freed, which requires all voters to be alive. */
@@ -94,14 +103,18 @@ static bool is_obsolete(struct registers *registers, struct bytes key,
     return output->is_obsolete(output->context, &idle);
 }
 
-/* A holder that has not extended its lease for this long is not competing with the collector. */
+/* A holder extends its lease about every second. One that has not done so for this long has
+ * stopped, so the collector no longer has to stay out of its way. */
 #define EXTENDING_MS 15000
 
-/* Returns true if a lease is being extended, or an operation may be under way. On slow disks, a
- * collector that kept competing with it would keep it from ever finishing. */
+/* Returns true if the collector must leave the record alone, because its lease is being extended or
+ * another operation may be under way. The collector's ballot would abort that operation. On slow
+ * disks, the next pass could abort the retry too, and the operation would never finish. */
 static bool is_busy(const struct registers *registers, const struct record *record)
 {
-    /* A record without a value exists only to remember the extension, until that has expired. */
+    /* A voter that missed a lease's value has a record only to remember its extensions. Freeing
+     * that record would erase the evidence that the lease is held, so it stays until the extension
+     * has expired. */
     const bool is_extended = registers->now.boot_ms < record->extended_until_boot_ms &&
                              (record->value_bytes == 0 ||
                               registers->now.boot_ms < record->extended_boot_ms + EXTENDING_MS);
@@ -125,7 +138,8 @@ static void visit(struct registers *registers, struct record *record)
     } else if (age_ms >= LEFT_OVER_MS && wire.has_value) {
         begin(registers, VERB_COLLECT, record->key, NULL);
     } else if (!wire.has_value) {
-        /* The record holds only a promise, which the floor preserves. */
+        /* The record holds only a promise whose proposer never sent a value. The floor keeps that
+         * promise, so the other voters need not be involved. */
         record_forget(registers, record);
     }
 }

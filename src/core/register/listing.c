@@ -1,4 +1,6 @@
-/* Lists the keys on a majority of the voters, each with the newest value that any of them has. */
+/* Lists the keys on a majority of the voters, each with the newest value that any of them has.
+ * Every chosen value is on at least one of them, so no key is missed. A listing takes no ballot and
+ * writes nothing back, so it may also show a value that was proposed but never chosen. */
 #include <string.h>
 
 #include "base/assert.h"

@@ -1,7 +1,20 @@
-/* The proposer role of CASPaxos (2.2). An operation reads the newest value from a quorum, applies
- * its change, and has a quorum accept the result. If a quorum already accepted the value at one
- * ballot, an operation that changes nothing ends after the first round. Section numbers refer to
- * proto/registers.md. */
+/* The proposer role of CASPaxos (section 2.2 of the paper; register.c has an overview). Other
+ * section numbers refer to proto/registers.md.
+ *
+ * An operation makes attempts until one succeeds or its time runs out. An attempt has up to three
+ * rounds, each of which waits for a quorum:
+ *
+ *   READING     Optional, and without a ballot. read_quorum() finishes the operation if it
+ *               changes nothing and a quorum already has the newest value.
+ *   PREPARING   Collects promises. decide() then applies the operation to the newest value.
+ *   ACCEPTING   Has the result accepted. Skipped if nothing changes and a quorum has the value.
+ *
+ * An attempt that is rejected or times out is repeated after a random delay, so that two proposers
+ * do not keep aborting each other.
+ *
+ * Once an operation has sent its own value to any acceptor, it is `uncertain`. Even if the round
+ * fails, another proposer may find that value and get it chosen. From then on, the operation must
+ * never report that it had no effect: it ends as done or as unknown (3.4). */
 #include <string.h>
 
 #include "base/assert.h"
@@ -11,7 +24,9 @@
 #include "base/state_table.h"
 #include "src/core/register/register_internal.h"
 
-/* A lower age is not worth a write, which would compete with the lease's holder. */
+/* To pass a value's age on to new voters, a copy must write the value even if they already have it
+ * (5.6). A lower age than this means that the lease is in use and gains little from that, while the
+ * write would compete with its holder. */
 #define COPIED_AGE_MS_MIN 2000
 
 /* An attempt can start over at any time, but only promises lead to the accept phase (3.3). */
@@ -210,7 +225,8 @@ void operation_begin(struct registers *registers, struct operation *operation)
         STATE_SET(operation_phases, operation->phase, PHASE_PREPARING);
         operation->ballot = next_ballot(registers);
     }
-    /* Needs every voter (6.2); no roster change is in progress. */
+    /* A voter that missed the tombstone would bring the old value back once the others have freed
+     * the key, so a collection needs every voter (6.2). It never runs under a joint roster. */
     if (operation->verb == VERB_COLLECT)
         operation->quorum.voters_needed = operation->quorum.targets_count;
     send_all(registers, operation);
@@ -226,24 +242,33 @@ static void prolong(struct operation *operation, boot_ms_t boot_ms)
 
 static void try_again(struct registers *registers, struct operation *operation)
 {
-    if (operation->verb == VERB_COLLECT) { /* Give up: a client is using the key again. */
+    /* A collection fails if a client uses the key again or a voter does not respond. It is not
+     * urgent, so it yields, and a later pass of the collector tries again. */
+    if (operation->verb == VERB_COLLECT) {
         operation_finish(registers, operation, REGISTER_UNAVAILABLE);
         return;
     }
     if (operation->verb == REGISTER_EXTEND) {
-        /* One voter may refuse what a quorum grants, so wait a while for the rest. */
+        /* A voter refuses an extension if it has promised a contending ballot, even one that never
+         * reached a quorum. The other voters may still confirm it, so one refusal is not final. But
+         * they may also be down, so after a third of the timeout, report a conflict. The holder
+         * then still has time to renew with a write. */
         if (register_quorum_is_lost(&operation->quorum, operation->rejected) ||
             (operation->rejected != 0 &&
              registers->now.boot_ms > operation->start_boot_ms + operation->timeout_ms / 3))
             operation_finish(registers, operation, REGISTER_CONFLICT);
-        else /* An extension has no ballot, so earlier responses still count. */
+        else /* Every round uses the same ballot, so earlier responses still count. */
             begin_round(registers, operation);
         return;
     }
     operation->attempts++;
+    /* The competing proposer may have changed the value, so that this operation's condition now
+     * fails. Start with a read again, which finds that out without disturbing the new holder. */
     if (operation->verb != REGISTER_READ)
         operation->needs_ballot = operation->contends = false;
-    /* On slow disks, a competing proposer needs as long for its round as this one did. */
+    /* The delay must let a competing proposer finish both of its rounds. On slow disks, each of
+     * them takes about as long as this operation's last round did, which can be far more than the
+     * usual backoff. */
     const uint64_t most_ms = max_u64(backoff_ms(operation->attempts, BACKOFF_MS, BACKOFF_MS_MAX),
                                      2 * operation->slow_ms);
     wait(registers, operation, prng_between(&registers->prng, 1, most_ms));
@@ -289,8 +314,9 @@ static void write_value(struct registers *registers, struct operation *operation
     accept_value(registers, operation, REGISTER_DONE);
 }
 
-/* Finishes an operation that changes nothing. If no quorum has accepted the current value yet,
- * commits it first. */
+/* Finishes an operation that changes nothing. The newest value may be on a minority of the
+ * acceptors, where a later quorum could miss it. Reporting it would then reveal a value that never
+ * takes effect. Unless a quorum already has it, it is therefore written back first. */
 static void report_value(struct registers *registers, struct operation *operation,
                          enum register_outcome outcome)
 {
@@ -307,7 +333,9 @@ static void decide(struct registers *registers, struct operation *operation)
     const struct wire_register_value *seen = attempt_best_value(registers, operation, &decoded);
     if (seen != NULL && is_tombstone(seen))
         note_counter(registers, seen->sequence);
-    if (attempt_finds_own(registers, operation, seen)) { /* An earlier attempt won (3.4). */
+    /* An earlier attempt's value has survived. Applying the operation again would apply it twice,
+     * so only make sure that a quorum has that value (3.4). */
+    if (attempt_finds_own(registers, operation, seen)) {
         report_value(registers, operation, REGISTER_DONE);
         return;
     }
@@ -324,8 +352,9 @@ static void decide(struct registers *registers, struct operation *operation)
             write_value(registers, operation, &value, seen != NULL ? seen->sequence : 0);
         return;
     case CHANGE_NOTHING:
-        /* A collection writes the value again, so that freeing it raises the floor to this ballot.
-         */
+        /* Two operations write the value even if a quorum already has it. A collection does,
+         * because acceptors free a tombstone only at the ballot at which they accepted it. A copy
+         * does, because the accept message carries the value's age to the new voters. */
         if (seen != NULL && (operation->verb == VERB_COLLECT || copied_age_ms(operation) != 0))
             accept_value(registers, operation, REGISTER_DONE);
         else
@@ -361,7 +390,9 @@ static void read_quorum(struct registers *registers, struct operation *operation
         operation_finish(registers, operation, REGISTER_UNKNOWN);
     else if (change == CHANGE_WRITE || change == CHANGE_BALLOT)
         begin_with_ballot(registers, operation, attempt_must_contend(operation, seen));
-    /* A node that only waits for a lease loses nothing if the holder's value was never chosen. */
+    /* A value that no quorum has must normally be written back before it is reported. A node that
+     * finds a pod's lease taken is exempt. It asks again soon, so a conflict with a value that is
+     * never chosen only delays it, while its ballot could abort the holder's write. */
     else if (!is_chosen && !(operation->joins && change == CHANGE_CONFLICT))
         begin_with_ballot(registers, operation, false);
     else if (change == CHANGE_NOTHING)
@@ -423,7 +454,10 @@ void proposer_promise(struct registers *registers, uint64_t from,
         decide(registers, operation);
     else if (!attempt_may_become_uniform(operation))
         read_quorum(registers, operation);
-    else /* A lost message would cost two rounds on disk, which a lease may not outlast (3.3). */
+    /* The responses differ, but the remaining voters may still settle the read. If a message to or
+     * from them was lost, the round would time out and fall back to two rounds of disk writes,
+     * during which a lease could expire. Ask them again now (3.3). */
+    else
         send_rest(registers, operation);
 }
 
@@ -472,9 +506,12 @@ void proposer_rejected(struct registers *registers, uint64_t from,
             send_roster(registers, operation, from, bit);
         return; /* If the acceptor sends a newer roster, the operation restarts. */
     }
+    /* An acceptor promises a ballot only once, so it rejects a duplicate of this attempt's own
+     * prepare. Its promise for the first copy may still arrive, so this does not count as a
+     * rejection. */
     if (reject->reason == WIRE_REGISTER_REJECTION_PROMISED && reject->has_promised &&
         is_ballot(operation, &reject->promised))
-        return; /* A duplicate of this operation's own request was rejected. */
+        return;
     operation->rejected |= bit;
     operation->full = operation->full || reject->reason == WIRE_REGISTER_REJECTION_FULL;
     if (!register_quorum_is_lost(&operation->quorum, operation->rejected))
@@ -499,7 +536,9 @@ void proposer_pending(struct registers *registers, uint64_t from,
     if (!register_quorum_is_met(&operation->quorum,
                                 (operation->responded | operation->pending) & ~operation->rejected))
         return;
-    /* A retry would only queue up behind the writes of this round. */
+    /* Enough acceptors for a quorum have responded or are only waiting for their disks. A retry
+     * would queue its writes behind those of this round and be slower still, so give the round more
+     * time. */
     operation->pending = 0;
     operation->slow_ms = registers->now.boot_ms - operation->sent_boot_ms;
     operation->due_boot_ms = registers->now.boot_ms + PENDING_WAIT_MS;
@@ -528,6 +567,8 @@ static void time_out_round(struct registers *registers, struct operation *operat
 
 void proposer_timer(struct registers *registers)
 {
+    /* A round that is due although it has a quorum was waiting for better responses (see
+     * proposer_promise()). It now continues with those that it has. */
     for (size_t i = registers->operations_count; i-- > 0;) {
         if (i >= registers->operations_count)
             continue; /* Earlier iterations may have removed several operations. */

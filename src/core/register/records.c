@@ -60,6 +60,8 @@ struct record *acceptor_add(struct registers *registers, struct bytes key)
     struct record *record = MEM_NEW(struct record);
     record->key = bytes_copy(key);
     record->since_boot_ms = record->promised_boot_ms = registers->now.boot_ms;
+    /* A freed record of this key may have promised a contending ballot as high as the floor, so
+     * extensions up to there must stay refused. */
     record->contended = (struct ballot){.counter = registers->floor, .node = UINT64_MAX};
     ASSERT(RB_INSERT(records, &registers->records, record) == NULL);
     registers->records_count++;
@@ -99,6 +101,10 @@ struct wire_register_record record_to_wire(const struct record *record, struct w
     return wire;
 }
 
+/* An acceptor knows nothing of the extensions from before it started, or from before the voters
+ * changed. It must assume that one happened at that very moment, which is `roster_boot_ms`. The
+ * exception is a record whose age was passed on by the last change of the voters
+ * (proto/registers.md 5.6). */
 uint64_t record_extended_age_ms(const struct registers *registers, const struct record *record)
 {
     const bool is_copied = record != NULL && record->copied_epoch != 0 &&
@@ -207,7 +213,9 @@ static uint64_t put(struct registers *registers, struct bytes name,
 void record_persist(struct registers *registers, struct record *record)
 {
     struct wire_register_record wire = record_to_wire(record, &registers->arena);
-    /* A counter of 0 cannot be encoded, and no real one is as low as 1. */
+    /* A record without this field is restored as if its promised ballot had contended, so the field
+     * is always written. The format cannot encode a counter of 0 for "none". A counter of 1 has the
+     * same effect, because all real ballots are higher. */
     wire.has_contended = true;
     wire.contended = (struct wire_ballot){.counter = max_u64(record->contended.counter, 1),
                                           .node = record->contended.node};

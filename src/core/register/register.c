@@ -1,5 +1,61 @@
-/* The module's entry points: lifecycle, message dispatch, and the validation and limits of
- * requests. Responses that promise something are held here until the promise is on disk. */
+/* Linearizable registers and leases. This file has the module's entry points: lifecycle, message
+ * dispatch, and the validation and limits of requests. Section numbers refer to proto/registers.md.
+ *
+ * Most of Shoal's state stays writable on both sides of a partition, and is merged afterward. That
+ * cannot work for a lease or a volume's binding, where a second winner means two writers on the
+ * same data. Each of those is a register, which changes only with the consent of a majority of a
+ * few nodes, the voters.
+ *
+ * THE ALGORITHM
+ *
+ * Each key is an independent instance of CASPaxos (Rystsov 2018, arXiv 1802.07000). There is no
+ * leader and no log. Any node is the proposer of its own operations (proposer.c), and every voter
+ * is an acceptor (acceptor.c). An operation takes two rounds:
+ *
+ * 1. Prepare. The proposer sends a new ballot to all voters. An acceptor that has seen no ballot as
+ *    high promises to reject lower ones, and returns the value that it accepted last.
+ * 2. Accept. Once a quorum has promised, the proposer takes the returned value with the highest
+ *    ballot, applies the operation to it (change.c), and sends the result to all voters. The result
+ *    is chosen once a quorum has accepted it.
+ *
+ * Any two quorums share an acceptor, so the first round of an operation sees every value that was
+ * chosen before, and stops every slower proposer with a lower ballot.
+ *
+ * INVARIANTS
+ *
+ * - An acceptor's promised ballot never decreases, and its accepted ballot is never above it.
+ * - A promise, a value and the roster are on disk before a response reveals them. Responses wait
+ *   for that in send_when_persisted().
+ * - A ballot carries at most one value.
+ * - A quorum is counted over the roster, never over the nodes that appear alive, and consists of
+ *   votes from one epoch.
+ * - An operation takes effect at most once, however often it is retried.
+ * - The sequence numbers and fencing tokens of a key never decrease, even across a deletion.
+ * - A holder stops relying on its lease before another node can take it because of its age,
+ *   provided that no clock drifts by more than 1% (change.c).
+ *
+ * DEPARTURES FROM THE PAPER
+ *
+ * - Reads. The paper reads by writing the value back unchanged, which costs two disk writes and
+ *   aborts concurrent writers. Here a read first queries the acceptors without a ballot. If a
+ *   quorum reports the same accepted ballot, that value is chosen and the read is complete (3.3).
+ * - Retries. A value names the operation that wrote it. A proposer whose accept round failed can
+ *   therefore recognize its own value later, instead of applying the change twice (3.4).
+ * - Ballots. Proposers keep nothing on disk, and may repeat a ballot after a restart. In return, an
+ *   acceptor promises each ballot only once (3.1). The paper's optimization that sends the next
+ *   prepare along with an accept is not used.
+ * - Membership. The paper has an administrator add or remove one acceptor at a time. Here the
+ *   voters replace themselves, any number at once, through a joint roster as in Raft. Each roster
+ *   has an epoch, which is also the high part of its ballots (4.2, roster_driver.c).
+ * - Deletion. Before it frees a register, the paper's collector must reach every proposer. Here any
+ *   node is a proposer, and some are usually down. Each acceptor instead keeps one ballot floor for
+ *   all the keys that it has freed (6.2, collector.c).
+ * - Leases are not in the paper. Acceptors report how long they have had a value, and the change
+ *   function uses that age to decide whether a lease has expired (5.2). A holder can also extend
+ *   its lease in one round without a disk write (5.5, attempt.c).
+ * - The paper assumes that a majority survives, with its disks. Here a voter whose disk was damaged
+ *   abstains until the others have copied all registers (4.8). After the loss of a majority, an
+ *   administrator can reset the voters, which may lose chosen values (4.6). */
 #include "register/register.h"
 
 #include <string.h>
@@ -58,9 +114,11 @@ void registers_free(struct registers *registers)
     mem_free(registers);
 }
 
+/* Records a ballot counter, so that this node's next ballot is higher. */
 void note_counter(struct registers *registers, uint64_t counter)
 {
-    /* Ignore counters from future epochs, which no correct node issues. */
+    /* This node's next ballot must belong to its own epoch, or acceptors would drop it. A counter
+     * from a later epoch is therefore ignored. */
     if (counter > registers->counter_seen && counter >> EPOCH_SHIFT <= registers->roster.epoch)
         registers->counter_seen = counter;
 }
@@ -76,6 +134,9 @@ void send_now(struct registers *registers, uint64_t to, const struct buf *payloa
         registers->output->send(registers->output->context, to, bytes);
 }
 
+/* Sends a response once the disk write `sequence` is durable. An acceptor that responded earlier
+ * could crash and forget a vote that a proposer has already counted. If too many responses are
+ * waiting, this one is dropped, which the proposer treats like a lost packet. */
 void send_when_persisted(struct registers *registers, uint64_t to, uint64_t operation,
                          uint64_t sequence, struct buf *payload)
 {
@@ -109,7 +170,10 @@ bool registers_has_lost_votes(const struct registers *registers)
     return registers->has_lost_votes;
 }
 
-/* Lets proposers tell a slow disk from a lost message (proto/registers.md 3.3). */
+/* Notifies the proposers whose responses are waiting for this node's disk (3.3). Without that, they
+ * would assume a lost message and retry, and each retry would add another write to the disk's
+ * queue. A faulty disk may never finish, so its node stays silent and lets the proposers time
+ * out. */
 static void report_pending(struct registers *registers)
 {
     if (registers->now.boot_ms < registers->pending_due_boot_ms)
@@ -126,6 +190,7 @@ static void report_pending(struct registers *registers)
     }
 }
 
+/* Sends the waiting responses whose disk writes have become durable. */
 static void release(struct registers *registers)
 {
     size_t kept_count = 0;
@@ -166,6 +231,9 @@ static bool requests_vote(const struct wire_message *message)
 
 static bool take(struct registers *registers, uint64_t from, const struct wire_message *message)
 {
+    /* An acceptor that may have forgotten its votes (4.8), or that may have been replaced while it
+     * was off (4.6), must not count toward any quorum. It behaves as if it were down. The node can
+     * still propose. */
     if ((registers->abstains || registers->has_lost_votes) && requests_vote(message))
         return true;
     switch (message->type) {
@@ -330,9 +398,9 @@ static void reject_request(struct registers *registers, uint64_t id, enum regist
     registers->output->reply(registers->output->context, &result);
 }
 
-/* Limits for Lease API requests, which any tenant can send. They must leave room for the renewals
- * that keep pods running. Lists have a lower limit, because each can hold all registers in
- * memory. */
+/* Any tenant can send Lease API requests. They may use only part of the operation slots, so that a
+ * flood of them cannot block the renewals that keep pods running. Lists have a lower limit, because
+ * each can hold all registers in memory. */
 #define LEASE_OPERATIONS_MAX (REGISTER_OPERATIONS_MAX * 3 / 4)
 #define LEASE_LISTS_MAX      16
 
@@ -347,6 +415,10 @@ static bool has_capacity(const struct registers *registers, const struct registe
            (request->verb != REGISTER_LIST || lists_count < LEASE_LISTS_MAX);
 }
 
+/* Returns true if `ballot` was obtained under the current roster, which an extension requires
+ * (5.5). The epoch alone does not show that, because the roster of a concurrent reset or of another
+ * cluster can have the same epoch. The ballot therefore also records how many rosters this node had
+ * adopted. */
 static bool is_current(const struct registers *registers, const struct wire_chosen_ballot *ballot)
 {
     return ballot->counter != 0 && ballot->counter >> EPOCH_SHIFT == registers->roster.epoch &&

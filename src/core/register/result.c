@@ -135,7 +135,9 @@ static boot_ms_t holds_until(const struct operation *operation, const struct wir
                   (operation->verb == REGISTER_REPLACE && operation->holder.size_bytes > 0);
     if (operation->verb == REGISTER_EXTEND)
         return operation->start_boot_ms + lease_held_ms(operation->duration_ms);
-    return grants && operation->uncertain /* A join without a write gains no time. */
+    /* A join can succeed without writing a value, in which case `uncertain` is false. The lease's
+     * age on the voters was then not reset, so the holder gains no time. */
+    return grants && operation->uncertain
                ? operation->start_boot_ms + lease_held_ms(lease->duration_ms)
                : 0;
 }

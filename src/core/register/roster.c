@@ -75,8 +75,10 @@ static int compare_voters(const uint64_t *a, size_t a_count, const uint64_t *b, 
     return (int)a_count - (int)b_count;
 }
 
-/* Only concurrent resets lead to different rosters in one epoch. A query lists no voters, so it
- * loses and gets a response. */
+/* Orders two rosters of the same epoch. Paxos decides one roster per epoch, so they can differ only
+ * if two nodes reset the voters concurrently. Any order will do, as long as all nodes use the same.
+ * The roster in a query lists no voters, so it always loses, and the querying node gets the full
+ * roster to compare. */
 static bool wins_tie(const struct register_roster *a, const struct register_roster *b)
 {
     const int order = compare_voters(a->voters, a->voters_count, b->voters, b->voters_count);
@@ -240,7 +242,10 @@ static void sort(uint64_t *nodes, size_t count)
         }
 }
 
-/* An absent voter keeps the roster from shrinking, but does not help it grow. */
+/* Returns the number of voters to aim for: the largest odd number that the voters and the eligible
+ * members can fill. A voter that has long been down counts only toward the current size. It may
+ * return, so the roster does not shrink for it. But the roster must not grow on its account, which
+ * would enlarge the quorum without enough live voters to match. */
 static size_t planned_size(const struct roster_plan *plan, size_t current_size)
 {
     size_t count = plan->count, absent_count = 0;
@@ -260,7 +265,10 @@ static void drop_weakest(struct roster_plan *plan)
     plan->voters[worst] = plan->voters[--plan->count];
 }
 
-/* A vote does not move back, so maintenance must not concentrate the voters in one zone. */
+/* Hands a voter's vote to a member with a lower handicap, if there is one. The vote does not return
+ * when the handicap ends. Cordoning nodes one after another could thus gather a majority in one
+ * zone, whose failure would then stop all leases. Unless the voter is absent, its vote therefore
+ * never moves to a zone that has more of the other votes. */
 static void replace_voter(struct roster_plan *plan, struct register_member *voter)
 {
     const struct register_member old = *voter;

@@ -1,6 +1,21 @@
-/* Creates and changes the roster (proto/registers.md 4; section numbers below refer to that file).
- * The voters of epoch e decide the next roster in the Paxos register "roster#e". The driver keeps
- * no essential state, so another voter can take over at any time. */
+/* Creates and changes the roster, the set of voters (proto/registers.md 4; section numbers below
+ * refer to that file).
+ *
+ * The voters cannot simply be swapped, because a majority of the new ones might know nothing of a
+ * value that the old ones chose. A change from epoch e therefore has three steps, like the joint
+ * consensus of Raft (Ongaro and Ousterhout 2014, section 6):
+ *
+ * 1. Decide epoch e + 1, a joint roster whose quorums need a majority of both the old and the new
+ *    voters. Acceptors vote only in their current epoch, so nothing more can be chosen in e once
+ *    most old voters have adopted it.
+ * 2. List the keys of the old voters, and copy each value to a joint quorum. This corresponds to
+ *    the identity transition that CASPaxos 2.3 runs for each key.
+ * 3. Decide epoch e + 2, which has only the new voters. If the copy cannot finish, it has the old
+ *    voters instead.
+ *
+ * The voters of each epoch e decide the next roster in the write-once register "roster#e", so an
+ * epoch has only one successor. The node that performs these steps is the driver. It keeps no
+ * essential state, and step 2 can be repeated, so another voter can take over at any time. */
 #include <stdio.h>
 #include <string.h>
 
@@ -12,7 +27,9 @@
 #include "base/state_table.h"
 #include "src/core/register/register_internal.h"
 
-/* Keeps the ballots and fencing tokens of concurrent resets apart in most cases. */
+/* Two nodes that are cut off from each other may both reset the voters. In the same epoch, they
+ * would issue the same ballot counters and fencing tokens. Each therefore skips a further number of
+ * epochs below this limit, derived from its node ID, which usually keeps them apart. */
 #define RESET_SPREAD_EPOCHS 1024
 
 bool roster_is_durable(const struct registers *registers)
@@ -76,6 +93,9 @@ static void enter_roster(struct registers *registers, const struct register_rost
     register_roster_validate(roster);
     registers->roster_foreign =
         registers->roster_foreign || (registers->roster.origin != 0 && first);
+    /* Under the previous voters, a quorum without this node may have confirmed extensions that no
+     * quorum of the new voters knows of. Assume that one has just happened. Entering or reverting a
+     * joint roster keeps the old voters in every quorum, and so restarts no age (5.6). */
     if (has_stale_records(registers, roster) || roster->copied != registers->roster.copied)
         registers->roster_boot_ms = registers->now.boot_ms;
     registers->roster = *roster;
@@ -95,6 +115,8 @@ static void enter_roster(struct registers *registers, const struct register_rost
         registers->driver.due_boot_ms = registers->now.boot_ms + DRIVER_PERIOD_MS;
 }
 
+/* Ends the abstention of a node whose disk had lost votes (4.8). Its responses wait until the mark
+ * of the loss is off the disk. */
 static void resume_voting(struct registers *registers)
 {
     registers->has_lost_votes = false;
@@ -128,7 +150,8 @@ void roster_bootstrap(struct registers *registers)
         .epoch = 1, .voters = {registers->config.node}, .voters_count = 1};
     while (roster.origin == 0)
         roster.origin = prng_next(&registers->prng);
-    /* A disk that has lost its roster still has records, and a floor from a later epoch. */
+    /* The disk is not necessarily empty: it may have lost only its roster. Its records and its
+     * floor then come from a later epoch, and would reject every ballot of epoch 1. */
     records_erase(registers, false);
     if (registers->floor != 0)
         records_set_floor(registers, roster.epoch << EPOCH_SHIFT);
@@ -151,9 +174,11 @@ void roster_reset(struct registers *registers)
     roster.voters[0] = registers->config.node;
     roster.voters_count = 1;
     roster.next_count = 0;
+    /* The lost voters may have extended any lease without this node, so discard the ages that
+     * copies have passed on. All leases then start again. */
     for (struct record *record = acceptor_after(registers, (struct bytes){.data = NULL});
          record != NULL; record = acceptor_next(record))
-        record->copied_epoch = 0; /* The lost voters may have extended any lease. */
+        record->copied_epoch = 0;
     /* Raise the ballot floor, because the lost voters may have used higher ballots. */
     records_set_floor(registers, roster.epoch << EPOCH_SHIFT);
     enter_roster(registers, &roster);
@@ -345,6 +370,8 @@ static void take_decision(struct registers *registers, const struct operation *o
         register_roster_of_wire(&wire, &roster) &&
         register_roster_supersedes(&roster, &registers->roster)) {
         struct register_roster before = registers->roster;
+        /* This process proposed the joint epoch itself, so the epoch began after any loss on this
+         * node's disk, and none of the lost votes was cast in it (4.8). */
         if (roster.next_count > 0 && attempt_finds_own(registers, operation, &value))
             registers->fresh_epoch = roster.epoch;
         roster_adopt(registers, &roster);
@@ -457,8 +484,10 @@ static bool drive(struct registers *registers, const struct register_member *mem
     return changes;
 }
 
-/* Has the other voters copy the registers among themselves, which replaces this node's lost votes
- * (4.8). If there are no others, only a reset helps. */
+/* Works toward voting again after this node's disk has lost votes (4.8). A chosen value may now be
+ * on less than a majority. The node proposes a change to the same voters and abstains from it, so
+ * that the copy puts every value on a majority of the others. If there are no others, only a reset
+ * helps. */
 static void replace_lost_votes(struct registers *registers)
 {
     const struct register_roster *roster = &registers->roster;
@@ -470,7 +499,9 @@ static void replace_lost_votes(struct registers *registers)
     } else if (roster->next_count == 0) {
         propose_joint(registers, roster->voters, roster->voters_count);
     } else if (roster->next_count == 1 && roster->next[0] == registers->config.node) {
-        propose_voters(registers, false); /* Nothing would be decided until the change times out. */
+        /* This node was to become the only voter, but it abstains. The joint roster has no quorum,
+         * so revert it now instead of waiting for the timeout. */
+        propose_voters(registers, false);
     }
 }
 
@@ -488,7 +519,9 @@ void roster_timer(struct registers *registers)
     struct registers *r = registers;
     boot_ms_t now_ms = r->now.boot_ms;
     if (now_ms >= r->query_due_boot_ms) {
-        /* Only voters are told of a change, but any node may be waiting for one (4.8). */
+        /* A node that has lost its votes is waiting for a roster change, but the driver notifies
+         * only the voters, and this node may not be one. It queries as often as a node without a
+         * roster (4.8). */
         uint64_t period_ms =
             r->roster.epoch == 0 || r->has_lost_votes ? QUERY_FAST_MS : QUERY_SLOW_MS;
         r->query_due_boot_ms =

@@ -16,7 +16,9 @@ bool core_outlived_namespace(const struct core *core, struct bytes namespace_nam
     TEXT_FORMAT(key, "namespaces//%.*s", BYTES_ARGS(namespace_name));
     uint64_t deleted_hlc = store_last_deletion(core->store, key);
     const struct store_object *current = store_raw_object(core->store, key);
-    /* A late deletion of an earlier Namespace can be newer than the current one. */
+    /* The name may have been used again, and an earlier Namespace may be deleted late, for example
+     * after a partition. Its tombstone is then newer than Leases that belong to the current
+     * Namespace. If there is a current one, the Lease must therefore also predate its creation. */
     return deleted_hlc != 0 && (current == NULL || (hlc_wall_ms(deleted_hlc) >= written_wall_ms &&
                                                     current->created_wall_ms >= written_wall_ms));
 }

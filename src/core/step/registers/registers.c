@@ -1,4 +1,6 @@
-/* Connects the register module (strong registers and leases) to the rest of the core. */
+/* Connects the register module to the rest of the core. The module decides what the voters agree on
+ * (core/register/register.c explains how). This file supplies its network, disk and view of the
+ * members, and routes each result to the client or controller that asked for it. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -36,7 +38,9 @@ struct registers *strong_new(const struct core_config *config)
 
 /* ---- Callbacks of the register module */
 
-/* The messages of one step share datagrams, so many leases cost a busy node few more steps. */
+/* Queues a message in the outbox, where the messages of one step to the same node share datagrams.
+ * A node extends all of its leases at once, and a voter would otherwise have to handle a packet for
+ * each of them. */
 static void send(void *context, uint64_t node, struct bytes payload)
 {
     struct core *core = context;
@@ -67,7 +71,8 @@ static void roster_changed(void *context, const struct register_roster *roster, 
                                                 .key = ROSTER_GOSSIP_KEY,
                                                 .origin = core->node,
                                                 .message = {payload.data, payload.size_bytes}});
-    core->candidates_stale = true; /* A voter counts as permanent. */
+    /* Which nodes count as permanent depends on who votes, so compute that again. */
+    core->candidates_stale = true;
     control_roster_changed(core->control);
     majority_voters_changed(core);
     effects_trace(core->effects, "roster: epoch %llu, %zu voters%s%s",
@@ -183,8 +188,9 @@ static void leaving_roster_confirmed(struct core *core, bool confirmed)
 {
     struct leave *leave = &core->leave;
     leave->querying = false;
-    /* A node that never was a voter needs no majority; it queries only to learn the current
-     * roster. */
+    /* A former voter may leave only once a majority of the new voters has the new roster on disk,
+     * which a successful read proves. A node that never voted has read only to learn of a roster
+     * that might include it, and may leave even if the read failed. */
     leave->confirmed = confirmed || !leave->voted;
     if (leave->confirmed)
         leave->check_boot_ms = core->now.boot_ms;
@@ -213,8 +219,9 @@ static void reply(void *context, const struct register_result *result)
                   result->text, buf_text(&advice));
 }
 
-/* Idle time before a register is garbage collected (proto/registers.md 6.5). It is short, because
- * the ballot floor preserves the token. */
+/* How long a lease must have been expired or released before its register is deleted
+ * (proto/registers.md 6.5). This can be short, because nothing is lost: the ballot floor keeps the
+ * key's next fencing token above the last one. */
 #define IDLE_MS 60000
 
 static bool is_obsolete(void *context, const struct register_idle *idle)

@@ -33,8 +33,9 @@ static bool names_voter(struct bytes list, const char *name)
     return false;
 }
 
-/* Appends the voter's name if it may miss the reset and return. One that is up hears of it, and one
- * that was reinstalled has lost its state. */
+/* Appends the node's name if it could miss the reset and later return with the old roster. That
+ * excludes a node that is up, which learns of the reset, and one that was reinstalled, which has
+ * lost its state. */
 static void name_if_absent(const struct core *core, uint64_t voter, struct buf *name)
 {
     struct member_view view;
@@ -48,13 +49,16 @@ static void name_if_absent(const struct core *core, uint64_t voter, struct buf *
         buf_printf(name, "%016" PRIx64, voter);
 }
 
+/* Returns true if a node that went silent at `since_boot_ms` may still rely on a lease of the
+ * greatest possible length. */
 static bool may_lease_last(const struct core *core, boot_ms_t since_boot_ms)
 {
     return core->now.boot_ms <
            max_u64(since_boot_ms, core->start_boot_ms) + lease_expired_ms(REGISTER_LEASE_MS_MAX);
 }
 
-/* Appends the absent nodes without a vote. Returns true if `off` has all of them. */
+/* Appends the absent nodes that are not voters. They matter because they may hold a lease that the
+ * reset forgets. Returns true if `off` names all of them. */
 static bool name_holders(const struct core *core, struct bytes off, struct buf *names)
 {
     bool are_off = true;
@@ -74,9 +78,9 @@ static bool name_holders(const struct core *core, struct bytes off, struct buf *
     return are_off;
 }
 
-/* Appends the names of the absent nodes that matter. Returns true if `off` lacks one of them.
- * However long they have been silent, they may have extended leases behind a partition until now.
- */
+/* Appends the names of the nodes that must be off for a reset to be safe. Returns true if `off`
+ * lacks one of them. No length of silence replaces that confirmation, because the nodes may have
+ * been granting and extending leases behind a partition all along. */
 static bool needs_confirmation(const struct core *core, struct bytes off, struct buf *names)
 {
     const struct register_roster *roster = registers_roster(core->registers);
@@ -98,8 +102,9 @@ static bool needs_confirmation(const struct core *core, struct bytes off, struct
     return !name_holders(core, off, names) || !are_off;
 }
 
-/* The others may also be behind a partition that this node has noticed only in part. A node that is
- * the only voter takes nothing from anyone. */
+/* Returns true if most voters appear to be running, which rules out a reset. They may be working,
+ * or be behind a partition that this node has only begun to notice. A node that is the only voter
+ * does not count itself, because its reset discards no other node's votes. */
 static bool are_most_voters_running(const struct core *core)
 {
     const struct register_roster *roster = registers_roster(core->registers);
@@ -146,7 +151,9 @@ static void name_replaced(const struct core *core, struct buf *names)
     }
 }
 
-/* A voter that has lost only its votes still confirms writes, but grants no lease. */
+/* Returns true if the cluster needs a reset to work again. Usually writes then fail too. But a
+ * voter whose disk has lost only its votes can still confirm writes, although it grants no lease,
+ * so that case is checked separately. */
 static bool lacks_majority(const struct core *core)
 {
     const struct register_roster *roster = registers_roster(core->registers);

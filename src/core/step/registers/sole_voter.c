@@ -1,5 +1,10 @@
-/* Keeps the only voter from voting after a start, until it knows that no peer has taken over. Two
- * voters that each believe they are the only one could grant the same lease. */
+/* Keeps the only voter from voting after a start, until it knows that no peer has taken over.
+ *
+ * A cluster of two nodes has one voter. If that node fails, an administrator resets the voters on
+ * the other one. The first node may later start again with its old roster, in which its own vote is
+ * a majority. Both nodes could then grant the same lease. A node that starts as the only voter
+ * therefore abstains until a peer has sent it the current roster, or an administrator confirms that
+ * the peers are off. */
 #include "src/core/step/registers/sole_voter.h"
 
 #include "base/big_endian.h"
@@ -14,7 +19,9 @@
 #define ROSTER_QUERY_MS  100
 #define ALONE_REFRESH_MS 5000
 #define BRIEF_WAIT_MS    1000
-/* Covers the refresh period and the longest restart that pods with the shortest lease survive. */
+/* A voter that was voting while its peers were down resumes without waiting if it restarts within
+ * this time. Its pods would otherwise lose their leases in every restart of the agent. The value
+ * covers ALONE_REFRESH_MS plus the longest restart that a pod with the shortest lease survives. */
 #define ALONE_VALID_MS 20000
 
 static void set_state(struct core *core, enum sole_voter_state state)
@@ -67,7 +74,9 @@ static size_t count_possible_voters(const struct core *core, uint64_t *ret_only)
     return count;
 }
 
-/* A query without an origin gets a response even if the rosters are equal. */
+/* Asks a peer for its roster. A peer normally responds only if its roster is newer, but silence
+ * proves nothing here. The query therefore names no origin, as if this node had no roster at
+ * all. */
 static void query_possible_voter(struct core *core)
 {
     struct member_view live[MEMBER_PICK_MAX];
@@ -78,7 +87,9 @@ static void query_possible_voter(struct core *core)
     core->sole_voter.query_boot_ms = core->now.boot_ms + ROSTER_QUERY_MS;
 }
 
-/* Either clock alone can repeat after a boot. */
+/* Returns true if the previous agent was voting alone until a moment ago. After a reboot, the boot
+ * clock starts over, and the wall clock may resume from a saved time. Either could then hide a long
+ * outage, so both must show that little time has passed. */
 static bool was_just_voting(const struct core *core)
 {
     const struct instant then = core->sole_voter.stored_at, now = core->now;
@@ -87,7 +98,9 @@ static bool was_just_voting(const struct core *core)
            now.wall_ms - then.wall_ms < ALONE_VALID_MS;
 }
 
-/* A damaged disk may have lost the records of the members. --join may name former nodes. */
+/* Returns true if this node may have peers that it no longer knows of, because its disk was
+ * damaged. Having seeds is not enough by itself, because --join may still name nodes that have long
+ * been removed. */
 static bool may_have_lost_members(const struct core *core)
 {
     return core->damage.has_lost_objects && !core->damage.had_no_peers &&
@@ -154,13 +167,15 @@ void sole_voter_peer_returned(struct core *core)
         query_possible_voter(core);
 }
 
-/* A node that has joined since the start would only repeat this node's own roster. */
+/* Ends the wait if the sender would know of a takeover. If this node waits for a particular peer,
+ * only that peer would. A node that has joined since the start may have its roster from this very
+ * node. */
 void sole_voter_heard(struct core *core, uint64_t node)
 {
     const uint64_t peer = core->sole_voter.peer;
     struct member_view sender;
     const bool is_temporary = member_find(core->members, node, &sender) && sender.record->temporary;
-    /* A temporary node may have slept through a takeover. */
+    /* A temporary node may have been off during a takeover, so its roster proves nothing. */
     const bool may_know =
         peer == node || (!is_temporary && (peer == 0 || member_is_superseded(core->members, peer)));
     if (core->sole_voter.state == SOLE_VOTER_WAITING && (may_know || !is_sole_voter(core)))

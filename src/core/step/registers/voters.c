@@ -17,7 +17,10 @@
  */
 #define VOTER_CATCH_UP_MS 30000
 
-/* A voter whose runtime is stuck still votes. The only voter cannot hand over without its disk. */
+/* Returns how unsuitable the member is as a voter. An unhealthy node is the last choice for a new
+ * vote. A voter with a failed disk hands its vote over, unless it is the only voter, which could
+ * not record the change. A stuck container runtime does not keep a voter from voting, so it counts
+ * only as much as a cordon. */
 static enum register_handicap handicap_of(const struct core *core, const struct member_view *view,
                                           bool votes)
 {
@@ -54,8 +57,13 @@ static struct register_member describe_member(const struct core *core,
     };
 }
 
-/* The only voter may have the only copy of a write. And no lease is renewed while its vote moves to
- * a node that cannot write to its disk, so a mere cordon does not risk that. */
+/* Applies stricter conditions to the second node of a two-node cluster before it gets the only
+ * vote.
+ *
+ * The current voter may have the only copy of an acknowledged write, so the other node must have
+ * caught up first. Also, the change needs the votes of both nodes. If the other one cannot write to
+ * its disk, no lease is renewed until the change is reverted. A node that reports resource pressure
+ * therefore ranks no better than a cordoned voter. */
 static void check_sole_successor(const struct core *core, const struct member_view *view,
                                  struct register_member *member)
 {
@@ -116,8 +124,8 @@ bool voters_depend_on(const struct core *core, uint64_t node)
            !has_majority_without(core, node);
 }
 
-/* Anticipates the cordon, which gossip may not have delivered, and that live nodes become stable.
- */
+/* Predicts whether the voter would hand over its vote if it were cordoned. A cordon may not have
+ * arrived by gossip yet, and live nodes will soon be stable, so the plan assumes both. */
 bool voters_can_replace(const struct core *core, uint64_t node)
 {
     const struct register_roster *roster = registers_roster(core->registers);
