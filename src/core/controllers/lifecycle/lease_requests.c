@@ -1,3 +1,11 @@
+/* Sends the requests that acquire, extend and release the leases of pods. leases.c decides what a
+ * lease permits.
+ *
+ * A lease has at most one outstanding request. An acquisition returns a ballot, with which the node
+ * then extends the lease every second, without a disk write. If an extension is refused, for
+ * example because the voters have changed, the node acquires the lease again. That needs no write
+ * either, if the register already has a later ballot (proto/registers.md 5.7). A lease outlives its
+ * pod until its release is decided. */
 #include "src/core/controllers/lifecycle/lease_requests.h"
 
 #include <inttypes.h>
@@ -16,7 +24,8 @@
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/volumes/replication.h"
 
-/* Releases that get no response must leave capacity for the leases of running pods. */
+/* Limits the outstanding releases. If the voters do not respond, they could otherwise take up all
+ * register operations, and block the extensions that keep pods running. */
 #define RELEASES_MAX 32
 
 /* ---- Lease requests */
@@ -122,15 +131,19 @@ static void note_grant(struct control_lease *lease, const struct control_lease_r
                        boot_ms_t now_boot_ms)
 {
     boot_ms_t until_boot_ms = response->until_boot_ms;
-    /* The lease's previous holder may have completed the Job. Delay the start until that result can
-     * arrive. */
+    /* This node had to wait for a CronJob's lease, so the previous holder may just have completed
+     * the very run that this pod would start. Delay the start until gossip can deliver that
+     * result. */
     if (lease->again_ms != 0 && lease->pod != NULL && lease->pod->workload->cron_lease != NULL)
         lease->start_boot_ms = now_boot_ms + LEASE_RENEW_MS;
     if (!lease->is_extending) {
         lease->token = response->token;
         lease->duration_ms = response->duration_ms;
     }
-    /* A pod that started on a nearly used-up grant would soon be stopped. */
+    /* A lease counts from the start of its request, so a slow response grants little time, and a
+     * join without a write grants none. A pod that started on such a grant might have to stop again
+     * at once. A pod that has not started therefore waits for an extension, which is requested
+     * immediately. */
     bool is_stale =
         until_boot_ms + LEASE_RENEW_MS < now_boot_ms + LEASE_HELD_MS(lease->duration_ms);
     bool awaits_extension = is_stale && response->ballot.counter != 0 && lease->pod != NULL &&
@@ -141,9 +154,10 @@ static void note_grant(struct control_lease *lease, const struct control_lease_r
     }
     lease->ballot = response->ballot;
     lease->again_ms = 0;
+    /* Extensions are aligned to the clock, so that all leases of a node share one wakeup. */
     if (is_stale)
         lease->next_request_boot_ms = now_boot_ms;
-    else if (lease->ballot.counter != 0) /* All extensions of a node share a wakeup. */
+    else if (lease->ballot.counter != 0)
         lease->next_request_boot_ms = now_boot_ms - now_boot_ms % LEASE_EXTEND_MS + LEASE_EXTEND_MS;
     else
         lease->next_request_boot_ms = now_boot_ms + LEASE_RENEW_MS;
@@ -187,9 +201,13 @@ static bool is_same_holder(const struct control_lease *a, const struct control_l
     return ARRAY_EQUAL(a->pod_uid, b->pod_uid);
 }
 
-/* Returns true if another lease of this node has the name, and the voters cannot settle that. A
- * release would end the new lease of the same holder, and a single node's pods outlive their
- * leases. */
+/* Returns true if the acquisition must wait for another lease of the same name on this node. There
+ * are two cases that the voters would get wrong:
+ *
+ * - The same holder is releasing the lease. That release could take effect after the acquisition,
+ *   and end the new lease.
+ * - Another local pod of that name is still running. On a single node, a pod keeps running after
+ *   its lease has expired, so the voters might grant the lease nevertheless. */
 static bool awaits_namesake(const struct reconcile_context *ctx, const struct control_lease *lease)
 {
     const struct control_lease *other = NULL;
@@ -208,7 +226,10 @@ static bool awaits_namesake(const struct reconcile_context *ctx, const struct co
 static enum control_lease_verb next_verb(const struct control_lease *lease, boot_ms_t now_boot_ms)
 {
     bool is_granted = lease->outcome == CONTROL_LEASE_GRANTED;
-    /* The retries end with the lease, because the voters may hear a node that cannot hear them. */
+    /* A request without a response is followed by an extension, but only until the lease ends. The
+     * voters may be receiving this node's requests while their responses are lost. Further
+     * extensions would then keep the lease from expiring, although its pod has already been
+     * stopped. */
     bool retries = (lease->is_extending || lease->is_lengthening) &&
                    lease->outcome == CONTROL_LEASE_UNDECIDED && now_boot_ms < lease->until_boot_ms;
     if (lease->ballot.counter != 0 && (is_granted || retries))
@@ -234,11 +255,15 @@ static void send_next(const struct reconcile_context *ctx, struct control_lease 
         own.outcome = CONTROL_LEASE_TAKEN;
         own.holder = node_find(ctx->view, ctx->control->config.node).name;
     } else {
-        /* Attempts alternate with extensions, which keep the lease if the voters cannot write. */
+        /* Making the lease longer takes a disk write, which may fail for as long as the voters'
+         * disks are slow. Such a request is therefore sent only after a success. A failed one is
+         * followed by an extension, which keeps the lease at its current length. */
         lease->is_lengthening = lease->outcome == CONTROL_LEASE_GRANTED && !lease->is_assumed &&
                                 lease->duration_ms < wanted_ms;
         verb = lease->is_lengthening ? CONTROL_LEASE_ACQUIRE : verb;
-        /* An adopted pod first resumes the recorded lease, which needs no write. */
+        /* The real lease of an adopted pod may be about to end, with no time for a disk write. The
+         * first request therefore asks for the minimum length, which the recorded lease satisfies
+         * without one. */
         send_request(ctx, lease, verb,
                      verb != CONTROL_LEASE_ACQUIRE ? lease->duration_ms
                      : lease->is_assumed           ? LEASE_MS_MIN
@@ -281,8 +306,9 @@ static bool is_still_used(const struct control *control, const struct control_le
     return false;
 }
 
-/* Repeats the release until it is decided or pointless, because the next pod would otherwise wait
- * for minutes. Returns true if it has sent a request. */
+/* Releases the lease of a pod that is gone. If a release were lost, the next pod would have to wait
+ * for the lease to expire, which can take minutes. It is therefore repeated until the voters decide
+ * it, or any lease would have expired. Returns true if a request was sent. */
 static bool release_lease(const struct reconcile_context *ctx, struct control_lease *lease,
                           bool may_send)
 {

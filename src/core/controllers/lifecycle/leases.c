@@ -1,16 +1,46 @@
 /* Leases for pods with stable names (StatefulSets). Two pods of one name must never run at once,
- * even during a partition. Such a pod starts only after a majority of the voters grants this node a
- * lease on its name (proto/registers.md 5), and stops before the lease expires.
+ * even during a partition, when no node can tell whether the other pod has stopped.
  *
- * The lease is extended every second, which waits for no disk (docs/adr/0189). It lasts as long as
- * other nodes wait for the pod (docs/adr/0307). The shim, which runs even without the agent, kills
- * the pod 1 s before another node can get the lease.
+ * THE ALGORITHM
  *
- * On a single node, no pod is stopped for its lease. The node still keeps the lease, so that only
- * the shim's deadline is missing when a second node joins.
+ * This is the lease of Gray and Cheriton (1989): a permission that ends by itself, so that nobody
+ * has to reach its holder to revoke it. A pod starts only after a majority of the voters has
+ * granted this node a lease on the pod's name (proto/registers.md 5). The node then extends the
+ * lease every second (lease_requests.c). If that fails for long enough, the following happens,
+ * where T is the end of the lease by this node's clock:
  *
- * The successor of a dead node assigns the slot as usual and reports that it is waiting for the
- * lease. The lease of a stopped pod is released, so that the next pod starts immediately.
+ *   T - 6 s   The agent asks the pod to stop (LEASE_STOP_MS).
+ *   T - 1 s   The shim kills the pod (KILL_MS). It does so even if the agent has died or hangs.
+ *   after T   The voters let another node take the lease.
+ *
+ * The node that replaces the pod assigns the slot as usual, and reports that it is waiting for the
+ * lease. A pod that stops in the normal way has its lease released, so that the next one starts
+ * immediately.
+ *
+ * INVARIANTS
+ *
+ * - A pod starts only with more than LEASE_STOP_MS of its lease left.
+ * - The shim's deadline for a pod is before the end of each of its leases, including those of its
+ *   volumes. It survives a restart of the agent, and the new agent does not postpone it for
+ *   a lease that it has only assumed.
+ * - This node releases a lease only after its pod has exited.
+ *
+ * DEPARTURES FROM THE PAPER
+ *
+ * - The paper has a single server that grants leases. Here that is a majority of the voters.
+ * - The paper uses synchronized clocks, and notes that a bounded drift would be enough. Only that
+ *   is assumed here: each side measures a duration on its own clock (core/register/change.c).
+ * - The paper recommends short leases, to limit the delay after a failure. Here other nodes wait
+ *   for a silent node anyway (state/silence.c), so a lease lasts as long as that wait
+ *   (docs/adr/0307). A shorter one would stop pods during an outage of the voters, and speed up no
+ *   failover.
+ * - Like the paper's server, a voter keeps extensions only in memory, and assumes a recent one
+ *   after a restart (docs/adr/0189).
+ *
+ * SPECIAL CASES
+ *
+ * On a single node, no pod is stopped for its lease, because no other node could run it. The node
+ * still keeps the lease, so that only the shim's deadline is missing when a second node joins.
  *
  * A pod needs no lease if one of its PersistentVolumeClaims binds it to a node, because it cannot
  * run elsewhere. If that volume fails over automatically, it has a lease of its own
@@ -34,7 +64,9 @@
 
 /* A pod is killed this long before its lease expires. */
 #define KILL_MS 1000
-/* A lease grows with its pod's age in steps, because each one is a write on the voters' disks. */
+/* The older a pod is, the longer other nodes wait for it, and so the longer its lease. Each change
+ * of the length is a write on the voters' disks, so the age is rounded down to a multiple of
+ * this. */
 #define GROWTH_MS 30000
 
 static uint32_t length_of(const struct reconcile_context *ctx, const struct control_pod *pod,
@@ -105,7 +137,10 @@ static bool was_leased(const struct reconcile_context *ctx, struct control_workl
     return leased;
 }
 
-/* Assumes a full lease. Until it is renewed, only the shim knows the adopted pod's real expiry. */
+/* The new agent does not know when the previous one last extended the lease, but the shim still
+ * enforces the real deadline. Assuming the worst would stop every such pod in each restart of the
+ * agent. The agent therefore assumes a full lease, and `is_assumed` keeps that guess from
+ * postponing the shim's deadline. */
 void lease_adopt(const struct reconcile_context *ctx, struct control_pod *pod,
                  const struct wire_assignment *assignment)
 {
@@ -191,8 +226,10 @@ static boot_ms_t first_expiry(const struct reconcile_context *ctx, const struct 
         min_u64(replicated_boot_ms, attachments_until(ctx->control, pod));
     if (pod->lease == NULL)
         return volumes_boot_ms;
+    /* The end of a volume's lease is unknown, which normally means that the shim keeps its current
+     * deadline. But this pod has no deadline at all, so give it at least that of its own lease. */
     if (pod->limit_boot_ms == BOOT_MS_NEVER && volumes_boot_ms == 0)
-        return until_of(pod); /* The shim knows nothing. */
+        return until_of(pod);
     const bool is_assumed =
         pod->lease->is_assumed || (pod->run_lease != NULL && pod->run_lease->is_assumed);
     return is_assumed ? 0 : min_u64(volumes_boot_ms, until_of(pod));
@@ -230,15 +267,17 @@ static void reconcile_pod(const struct reconcile_context *ctx, struct control_po
     if (assignment == NULL)
         return;
     bool started = pod->state != POD_ASSIGNED;
-    if (started) /* The pod may have started before its workload required leases. */
+    /* A running pod has no lease if it started before its workload required one. */
+    if (started)
         lease_adopt(ctx, pod, assignment);
     if (pod->lease == NULL)
         leases_new(ctx, pod->workload, pod, assignment);
     struct control_lease *lease = pod->lease;
     if (pod->run_lease != NULL)
         lease_request_if_due(ctx, pod->run_lease, lease_length_ms(ctx, pod));
-    /* Acquire the lease that the Job's pods share before the pod's own, so that two Jobs cannot
-     * deadlock. */
+    /* A parallel pod needs the lease that its Job's pods share, and one on its slot. If two Jobs
+     * each got one of the two, neither could start. The shared lease is therefore always acquired
+     * first. */
     if (started || pod->run_lease == NULL || pod->run_lease->outcome == CONTROL_LEASE_GRANTED)
         lease_request_if_due(ctx, lease, lease_length_ms(ctx, pod));
     if (!started) {
