@@ -1,5 +1,16 @@
-/* Decides whether this node is on the side of most voters, and chooses the *term* of its writes. A
- * write of a later term prevails over one of an earlier term when a partition heals. */
+/* Decides whether this node is on the side of most voters, and chooses the *term* of its writes
+ * (proto/commits.md 8).
+ *
+ * During a partition, each side has its own coordinator for a key. A node on the smaller side keeps
+ * accepting writes until it notices, and the clock alone would let those replace the writes of the
+ * majority. Each coordinated write therefore carries a term, and the later term prevails when the
+ * partition heals.
+ *
+ * As in Raft, a term is valid once a quorum of the voters knows it, and a node that is cut off
+ * cannot get a new one. Unlike in Raft, a term elects nobody: each origin obtains its own whenever
+ * a coordinator may have changed, and many are in use at once. The voters also keep terms only in
+ * memory. A new term is at least the wall clock, which stands in for what a restarted voter has
+ * forgotten. */
 #include "src/core/step/members/majority.h"
 
 #include "base/bytes.h"
@@ -20,7 +31,9 @@
 #define BUSY_RESEND_MS_MAX  4000
 /* With a fixed interval, the timer would never be late on a node whose steps divide it evenly. */
 #define RESEND_JITTER_MS 4
-/* Planned intervals are counted instead of time, which also passes while this process is paused. */
+/* The majority is lost once a poll has gone unanswered for this long. What counts is the sum of the
+ * planned intervals between transmissions, not the elapsed time. A process that was merely paused
+ * would otherwise conclude that the voters have failed. */
 #define LOST_MS 2500
 /* The period of polls while the majority is lost, or this node's probes are slowed down. */
 #define SLOW_PERIOD_MS 1000
@@ -66,14 +79,16 @@ bool majority_is_lost(const struct core *core)
     return !are_most_voters_live(core) || core->commits->majority.waited_ms > LOST_MS;
 }
 
-/* A new node has no roster yet, but a damaged one may have lost the roster of its peers. */
+/* Returns false for a new node, which has no voters yet whose majority it could lack. A node that
+ * has no roster because its disk was damaged is different: if it has peers, they may have one. */
 static bool has_had_voters(const struct core *core)
 {
     return registers_roster(core->registers)->epoch != 0 ||
            (registers_has_lost_votes(core->registers) && member_count(core->members) > 1);
 }
 
-/* Safe mode is for deleting an object that keeps the other agents from running. */
+/* Safe mode is exempt. It is used to delete an object that crashes the other agents, in which case
+ * no majority can be running. */
 bool majority_rejects_writes(const struct core *core)
 {
     return has_had_voters(core) && !core->config.safe_mode && majority_is_lost(core);
@@ -92,8 +107,9 @@ static uint64_t highest_term(const struct core *core)
     return max_u64(core->commits->majority.highest_term, store_precedence_max(core->store));
 }
 
-/* A term takes two polls. The first learns the highest term from a majority, and the second leaves
- * the next one with a majority. The clock replaces what restarted voters have forgotten. */
+/* Starts the next poll. Choosing a term takes two. The first learns the highest term from a quorum.
+ * The second announces a higher one to a quorum, where the first poll of any later term finds
+ * it. */
 static void start_poll(struct core *core)
 {
     struct majority *majority = &core->commits->majority;
@@ -172,8 +188,9 @@ static void send_poll(struct core *core, const struct register_quorum *voters)
     schedule_poll(core);
 }
 
-/* Membership alone takes too long to suspect most voters, in a large cluster or after failures
- * have lowered this node's local health. */
+/* Runs the polls that are wanted, and starts one at any sign that this node may be cut off: a
+ * failed probe, or lowered local health. Waiting for membership to suspect most voters would take
+ * too long in a large cluster, or once failures have slowed this node's probes. */
 void majority_settle(struct core *core)
 {
     struct majority *majority = &core->commits->majority;
@@ -277,6 +294,9 @@ void majority_take_result(struct core *core, const struct wire_commit_result *re
     if (result->round != majority->started || majority->responders_count == ROSTER_TARGETS_MAX)
         return;
     const struct register_quorum voters = voters_of(core);
+    /* A node that has just returned may know only some of the live members, and would choose the
+     * wrong coordinators. It therefore gets a new term only from voters that see the same members,
+     * until DISAGREEMENT_MS has passed. */
     const bool agrees = majority->announced_term == 0 || majority->waited_ms > DISAGREEMENT_MS ||
                         result->view == coordinators_hash(core);
     majority->highest_term = max_u64(majority->highest_term, result->term);

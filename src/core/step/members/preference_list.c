@@ -1,4 +1,7 @@
-/* Orders the live members for a key. The first is the key's coordinator. */
+/* Orders the live members for a key by rendezvous hashing (proto/commits.md 2). The first is the
+ * key's coordinator. Nodes that agree on the members compute the same order without exchanging a
+ * message, and a node that joins or fails changes the coordinator only of its own share of the
+ * keys. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -36,8 +39,10 @@ static uint64_t seed_of(const char *key, const char *companion_key)
 
 #define SCORE_PERMANENT (UINT64_C(1) << 63)
 
-/* Temporary nodes come last, and before them those behind NAT. The record alone decides that,
- * because the view hash covers it. */
+/* Returns the member's score for a key; the highest comes first. Temporary nodes may vanish and
+ * nodes behind NAT are harder to reach, so they come last and second to last. Both properties are
+ * taken from the member's record rather than from this node's observations, so that nodes with the
+ * same view hash compute the same order. */
 static uint64_t score_of(uint64_t seed, const struct member_view *view)
 {
     return (view->record->temporary ? 0 : SCORE_PERMANENT) |
@@ -83,7 +88,8 @@ struct preference_list coordinator_list(const struct core *core, const char *key
         }
     }
     ASSERT(list.count > 0);
-    /* A write waits for the nodes in its list, and a temporary node may vanish at any time. */
+    /* A write waits for the nodes in its list, and a temporary node may vanish at any time. Drop
+     * the temporary nodes, unless there are no others. */
     while ((scores[list.count - 1] & SCORE_PERMANENT) != (scores[0] & SCORE_PERMANENT))
         list.count--;
     list.preferred_count = list.count;

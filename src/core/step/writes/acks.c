@@ -117,8 +117,11 @@ bool acks_full(const struct core *core)
     return core->acks_count >= ACKS_MAX;
 }
 
-/* A peer takes later versions of the same term for descendants. That holds only for a version that
- * was decided in the term, not for one that shares its precedence with its competitors. */
+/* Builds the query that peers confirm. A peer may have a later version, and too little history to
+ * tell whether that descends from this one. It assumes so if both are of the same term, in which
+ * one coordinator ordered the writes. That is valid only if this version was decided in its term. A
+ * version that merely inherited its precedence shares it with its competitors, so its query names
+ * no term. */
 static void put_query(struct ack *ack, const struct wire_object *object, bool is_decided)
 {
     const bool has_term = is_decided || ack->object_key == NULL;
@@ -209,6 +212,9 @@ static uint32_t acks_known_count(const struct core *core)
     return known;
 }
 
+/* Counts the holders, including this node, for which the write is on a majority of the members that
+ * they themselves know. A node that has met only one of five members would otherwise mistake two
+ * copies for a majority (proto/state.md 9). */
 static uint32_t sure_count(const struct core *core, const struct ack *ack,
                            const struct tally *tally)
 {
@@ -242,8 +248,10 @@ static struct tally tally_of(const struct core *core, const struct ack *ack)
     return tally;
 }
 
-/* A voter that has the write may have let a new coordinator fetch the key just before. It counts
- * only once the coordinator that it names has the write too, and so has accepted no competitor. */
+/* Returns true if `coordinator`, which a confirming voter has named, is known to have the write. A
+ * new coordinator may have fetched the key from that voter just before the write arrived there, and
+ * accepted a competing one. The voter's confirmation therefore counts only once that coordinator
+ * has confirmed the write too. */
 static bool is_known_to(const struct core *core, const struct ack *ack, uint64_t coordinator)
 {
     size_t at = 0;
@@ -251,7 +259,9 @@ static bool is_known_to(const struct core *core, const struct ack *ack, uint64_t
            coordinator == core->node || find_holder(ack, coordinator, &at) != NULL;
 }
 
-/* Most members can be on one side of a partition, and most voters on the other. */
+/* Returns true if a quorum of the voters has the write. A majority of the members is not enough:
+ * they can be on one side of a partition and most voters on the other, where writes continue and
+ * later prevail. */
 static bool includes_most_voters(const struct core *core, const struct ack *ack)
 {
     struct register_quorum voters;
@@ -430,7 +440,9 @@ static void confirm(struct core *core, const struct confirmation *confirmation, 
     datagram_outbox_add(core, confirmation->node, bytes_of_buf(&packet));
 }
 
-/* A node that is dead in this node's view may have lost its keys to another coordinator. */
+/* Returns true if this node has the write but must not confirm it, because a concurrent write may
+ * prevail. If the writer is dead in this node's view, another coordinator may have taken over its
+ * keys. If this node's disk was damaged, it may have forgotten the competing write. */
 static bool is_in_doubt(const struct core *core, uint64_t node, const char *key,
                         const struct wire_stored_query *query)
 {
@@ -490,11 +502,16 @@ static bool ack_settle(struct core *core, struct ack *ack)
 {
     if (!ack->own_stored && ack->sequence <= core->persisted_sequence)
         ack->own_stored = ack->changed = true;
+    /* This node was paused or accused, so its peers may have declared it dead, and a new
+     * coordinator may be accepting a concurrent write. Discard the confirmations, and collect new
+     * ones once the peers know that this node is back. */
     if (ack->absences != core->commits->absences && ack->level != CORE_ACK_SHOWN) {
         ack->absences = core->commits->absences;
         ack->holders_count = 0;
         ack->query_boot_ms = core->now.boot_ms + REJOIN_MS;
-        if (ack->is_status) /* Its versions do not show whether its object was deleted. */
+        /* The object of a status may have been deleted in the meantime. New confirmations would not
+         * reveal that, because the status is a separate key, so the write times out now. */
+        if (ack->is_status)
             ack->deadline_boot_ms = core->now.boot_ms;
     }
     bool late = ack->deadline_boot_ms <= core->now.boot_ms && !waits_for_own_disk(ack);

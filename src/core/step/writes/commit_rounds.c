@@ -44,6 +44,8 @@ static struct register_quorum current_voters(const struct core *core)
     return voters;
 }
 
+/* Computes whose responses the round still needs. If it needs a quorum, and the required nodes do
+ * not form one, it asks all live voters until enough of them have responded. */
 static void update_waiting(const struct core *core, struct commit *commit)
 {
     const struct register_quorum voters = current_voters(core);
@@ -73,11 +75,15 @@ void commit_begin_round(struct core *core, struct commit *commit, enum commit_ph
     update_waiting(core, commit);
 }
 
-/* The round needs the response of `node` too, which may be 0. */
+/* Adds `node`, which may be 0, to the nodes that must respond to a fetch. It has been named as the
+ * key's incumbent: the node that was the coordinator before the latest arrivals, and may still be
+ * accepting writes. */
 static void require_incumbent(struct core *core, struct commit *commit, uint64_t node)
 {
+    /* Such a node has withdrawn as a coordinator. The responder that named it does not know that
+     * yet. */
     if (peer_lacks_streams(core, node))
-        return; /* The responder has not yet learned that it has stopped coordinating. */
+        return;
     coordinator_add_node(core, &commit->list, node);
     const unsigned int position = coordinator_position(&commit->list, node);
     if ((position & ~(commit->required | commit->answered | commit->waiting)) != 0)
@@ -85,8 +91,9 @@ static void require_incumbent(struct core *core, struct commit *commit, uint64_t
     commit->required |= position;
 }
 
-/* All preferred nodes may just have returned from a minority. The voters' majority has their
- * predecessor's writes, or at least knows who that is. */
+/* Asking the first nodes of the list is not enough. All of them may just have returned from a
+ * minority, while another node was the coordinator. The fetch therefore also asks a quorum of the
+ * voters, which either has that node's writes or names it as the incumbent. */
 void commit_begin_handover(struct core *core, struct commit *commit)
 {
     commit->fetched = true;
@@ -97,8 +104,10 @@ void commit_begin_handover(struct core *core, struct commit *commit)
     update_waiting(core, commit);
 }
 
-/* A coordinator that lacks the origin's version of the companion rejects the proposal only until
- * that version arrives, so it may accept another transmission (7). */
+/* Returns true if a rejection must be ignored because it may not be final (7). The coordinator has
+ * rejected the proposal for lack of the origin's version of the companion. That version may arrive
+ * before another copy of the proposal does, which would then be accepted after the origin has
+ * reported a conflict. */
 static bool is_provisional(const struct commit *commit, const struct wire_commit_result *result)
 {
     return result->verdict == WIRE_COMMIT_VERDICT_REJECTED && commit->sends_count > 1 &&
@@ -120,13 +129,18 @@ void commit_take_result(struct core *core, struct commit *commit,
         commit->waiting = 0;
         return;
     }
+    /* The responder has sent the tombstone of this node's object instead of the key's newest
+     * version (see take_fetch()). It stays in `waiting`, and so is asked again. */
     if (commit->phase == COMMIT_FETCHING && result->verdict == WIRE_COMMIT_VERDICT_REJECTED)
-        return; /* The response was a tombstone, and the newest version is still missing. */
+        return;
     if (result->verdict != WIRE_COMMIT_VERDICT_ACCEPTED &&
         commit->verdict != WIRE_COMMIT_VERDICT_REJECTED)
         commit->verdict = result->verdict;
     if (commit->phase == COMMIT_FETCHING && commit->fetched)
         require_incumbent(core, commit, result->incumbent);
+    /* A responder that names another coordinator suggests that this other node is still accepting
+     * writes, which the round would miss. Such a response does not count, and the node is asked
+     * again, for up to DISAGREEMENT_MS. */
     const bool disagrees = commit->needs_quorum && commit->phase != COMMIT_REPLICATING &&
                            position != POSITION_COORDINATOR &&
                            result->coordinator != commit->list.nodes[0].node;

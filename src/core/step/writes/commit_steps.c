@@ -1,5 +1,17 @@
 /* Takes a coordinated write through its steps on the origin: fetch, announce, propose and
- * replicate. Section numbers refer to proto/commits.md, and steps to its section 3. */
+ * replicate. commits.c has an overview. Section numbers refer to proto/commits.md, and steps to its
+ * section 3.
+ *
+ * The difficult case is a coordinator that fails before its verdict arrives. It may or may not have
+ * accepted the proposal. If the origin simply evaluated the request again, the write could take
+ * effect twice, or conflict with itself. The origin therefore remembers each version under which it
+ * has sent the proposal, its "stamps", and fetches the key. after_fetch() then distinguishes these
+ * cases:
+ *
+ * - One of the stamps is in the key's history. The write has succeeded.
+ * - The proposal's parent is still the newest version. The origin proposes it again.
+ * - Another write has won for good. The origin evaluates the request against that version.
+ * - Otherwise the origin cannot tell, and reports that the outcome is unknown. */
 #include <string.h>
 
 #include "base/array.h"
@@ -26,7 +38,8 @@ static void finish(struct core *core, struct commit *commit, const struct error 
                   "%s", error->message);
 }
 
-/* Fails a write that a node cannot store. The voters may still carry out an announced deletion. */
+/* Fails a write that a node cannot store. If it is a deletion that was already announced, the
+ * voters may still carry it out, so the client is told that the outcome is unknown. */
 static void fail_to_store(struct core *core, struct commit *commit, struct error *error)
 {
     if (commit->announced_boot_ms != BOOT_MS_NEVER) {
@@ -106,7 +119,9 @@ static void accept(struct core *core, struct commit *commit, uint64_t holder)
     if (!object->deleted)
         wire_object_encode(object, &payload);
     wire_put_object(&record, object);
-    if (change.verdict == STORE_DUPLICATE) { /* Gossip has overtaken the verdict. */
+    /* Gossip delivered the accepted version before the verdict did, so it was handled as a peer's
+     * write. Notify the controllers again, this time of a write that this node has taken. */
+    if (change.verdict == STORE_DUPLICATE) {
         core->takes_write = true;
         records_mark_object(core, commit->key);
         core->takes_write = false;
@@ -120,8 +135,8 @@ static void accept(struct core *core, struct commit *commit, uint64_t holder)
     buf_fini(&record);
 }
 
-/* Accepts the proposal as its coordinator has. The reply then waits for the first two nodes of the
- * list to have the write, so the acknowledgment need not send it to them again. */
+/* Stores a proposal that its coordinator has accepted. The replication step already waits for the
+ * first two nodes of the list to have the write, so acks.c need not query them too. */
 static void accept_decided(struct core *core, struct commit *commit, uint64_t holder)
 {
     accept(core, commit, holder);
@@ -160,7 +175,9 @@ static bool adopt(struct core *core, struct commit *commit)
     wire_arena_reset(&core->arena);
     if (wire_object_decode(commit->request.body, &core->arena, record) != WIRE_OK)
         return false;
-    /* The failed nodes may have had the only copies of the status that the deletion had seen. */
+    /* The deletion names the version of the object's status that its origin had seen. That version
+     * may have been lost along with the origin, and the deletion could then never match. An older
+     * status therefore counts as unchanged. */
     struct wire_version held = {.hlc = 0};
     if (commit->companion_key != NULL)
         (void)store_newest_version(core->store, commit->companion_key, &held);
@@ -271,7 +288,9 @@ static bool may_still_win(const struct core *core, const struct commit *commit)
                             commit->base_precedence);
 }
 
-/* Returns true if only a change of the companion prevents the proposal (7). */
+/* Returns true if the proposal could still follow the key's newest version, but its companion has
+ * changed. An object and its status are separate keys with one resourceVersion, so a write of
+ * either must conflict with a concurrent write of the other (7). */
 static bool has_lost_to_companion(const struct core *core, const struct commit *commit)
 {
     return may_still_win(core, commit) && request_has_old_companion(core, &commit->request);
@@ -299,8 +318,13 @@ static bool may_overrule(const struct core *core, const struct commit *commit, u
     return store_may_overrule(core->store, commit->key, commit->proposal.record.uid, precedence);
 }
 
-/* A failed coordinator may have accepted the proposal, and may return with it. A plain apply does
- * no harm if it takes effect twice. */
+/* Handles a proposal whose parent is no longer the newest version. Normally it has lost, and the
+ * request is evaluated again.
+ *
+ * That is wrong if the proposal can still take effect: a voter may have carried out the announced
+ * deletion, or a failed coordinator may have accepted the proposal and return with a precedence
+ * that overrules the newest version. The outcome is then unknown. A plain apply is evaluated again
+ * in the second case too, because it does no harm if it takes effect twice. */
 static void yield_to_newest(struct core *core, struct commit *commit)
 {
     if (may_be_resumed(core, commit) || (commit->request.commit != CORE_COMMIT_PREFER_COORDINATED &&
@@ -328,7 +352,9 @@ static void after_fetch(struct core *core, struct commit *commit)
     } else if (has_lost_to_companion(core, commit)) {
         yield_to_companion(core, commit);
     } else if (may_still_win(core, commit)) {
-        /* The write must also prevail over whatever the previous coordinator accepted last. */
+        /* The failed coordinator may have accepted a competing write that no other node has. That
+         * write was never acknowledged, so this one must win if it reappears. A new version, later
+         * than the failure, helps to ensure that. */
         store_restamp(core->store, core->now, &commit->proposal);
         propose(core, commit);
     } else {
@@ -336,7 +362,8 @@ static void after_fetch(struct core *core, struct commit *commit)
     }
 }
 
-/* This node may be the coordinator, and may have accepted other writes in the meantime. */
+/* Continues a deletion once a quorum of the voters knows of it. The key may have changed in the
+ * meantime. If this node is the coordinator, no other node will check that, so check it here. */
 static void after_announcement(struct core *core, struct commit *commit)
 {
     if (recognize(core, commit))
@@ -358,7 +385,8 @@ static void after_rejection(struct core *core, struct commit *commit)
     if (has_lost_to_companion(core, commit))
         yield_to_companion(core, commit);
     else if (may_still_win(core, commit))
-        /* This node did not merge the coordinator's version. Retransmit until the two agree. */
+        /* The coordinator has a version that this node could not merge, so a new proposal would be
+         * the same as this one. Retransmit until the two nodes agree. */
         commit->waiting = POSITION_COORDINATOR;
     else
         yield_to_newest(core, commit);
@@ -377,14 +405,18 @@ static void after_verdict(struct core *core, struct commit *commit)
         after_rejection(core, commit);
         return;
     case WIRE_COMMIT_VERDICT_UNKNOWN:
-        /* Only an earlier transmission can have been accepted. */
+        /* The coordinator has newer versions, and its history is too short to show whether this
+         * proposal is among their ancestors. If the proposal was sent only once, this was the first
+         * that the coordinator saw of it, so it was not accepted. */
         if (commit->sends_count == 1)
             after_rejection(core, commit);
         else if (!recognize(core, commit))
             commit_give_up(core, commit);
         return;
     case WIRE_COMMIT_VERDICT_FETCH_FIRST:
-        majority_expire_term(core); /* The coordinator has seen a change that this node has not. */
+        /* The coordinator has seen a change of the members that this node has not, so this node's
+         * term may be outdated too. */
+        majority_expire_term(core);
         commit_begin_handover(core, commit);
         return;
     case WIRE_COMMIT_VERDICT_NOT_STORED:
@@ -402,8 +434,11 @@ static bool awaits_term(struct core *core)
     return !majority_is_lost(core) && majority_term(core) == 0;
 }
 
-/* Learns the outcome of a proposal from gossip, while the history still shows it. A version with a
- * lower precedence decides nothing: a coordinator that has accepted the proposal reissues it. */
+/* Looks for the outcome of a proposal in this node's store, in case the verdict is lost. The
+ * history of a busy key is soon overwritten, so this cannot wait for a retransmission.
+ *
+ * A newer version with a lower precedence does not mean that the proposal has lost. If the
+ * coordinator has accepted the proposal, it will reissue it on top of that version. */
 static void watch_proposal(struct core *core, struct commit *commit)
 {
     uint64_t hlc = commit->proposal.record.version.hlc;
@@ -415,8 +450,12 @@ static void watch_proposal(struct core *core, struct commit *commit)
         after_rejection(core, commit);
 }
 
-/* The write yields to every write of the majority (8). It keeps its version, so that a slow
- * coordinator's copy cannot overrule the writes that follow it. */
+/* Stores a plain apply without a verdict, on a node that has lost the majority (6). The write gets
+ * only the precedence of its parent, so that it loses to every write of the majority (8).
+ *
+ * The coordinator may have accepted the same proposal, with the higher precedence. The write keeps
+ * its version, which lets precedence_overrules() recognize that copy. It would otherwise undo the
+ * writes that follow on this node. */
 static void accept_undecided(struct core *core, struct commit *commit)
 {
     commit->proposal.record.precedence = commit->base_precedence;
@@ -480,8 +519,10 @@ static void start(struct core *core, struct commit *commit)
         evaluate(core, commit);
 }
 
-/* A write is confirmed only if this node knows of no concurrent one that has replaced it. A
- * deletion cannot be replaced. */
+/* Ends step 3. If nodes disagreed about the coordinator, two of them may have accepted concurrent
+ * writes, which the replicas can reveal. The client then gets a conflict if this write has lost, or
+ * an unknown outcome if it may have. A deletion cannot lose, because a tombstone wins every
+ * merge. */
 static void confirm(struct core *core, struct commit *commit)
 {
     ASSERT(commit->phase == COMMIT_REPLICATING && commit->waiting == 0);
@@ -493,7 +534,9 @@ static void confirm(struct core *core, struct commit *commit)
                        store_may_have_lost(core->store, commit->key, record->uid, record->version,
                                            record->precedence);
     const struct store_object *current = store_raw_object(core->store, commit->key);
-    /* A controller can complete a deletion before the nodes have confirmed its first step. */
+    /* Deleting an object with finalizers only marks it, and a controller may remove the object
+     * before the replicas have responded. The client has then got what it asked for, whatever
+     * became of the mark. */
     const bool is_gone =
         record->deleted || (commit->request.verb == CORE_DELETE &&
                             (current == NULL || !ARRAY_EQUAL(record->uid, current->uid)));
@@ -507,16 +550,18 @@ static void confirm(struct core *core, struct commit *commit)
     commit_enter(commit, COMMIT_DECIDED);
 }
 
-/* A tombstone wins every merge, so a write that may lead to one must not rely on an earlier
- * poll. */
+/* Returns true if the write may result in a tombstone. A node can take a few seconds to notice that
+ * it has lost the majority. Its other writes of that time lose to the majority's, but a tombstone
+ * would win. Such a write therefore waits for a new poll of the voters. */
 static bool may_delete(const struct core *core, const struct commit *commit)
 {
     return commit->request.verb == CORE_DELETE ||
            store_last_mark(core->store, commit->key) != WIRE_DELETION_MARK_NONE;
 }
 
-/* Returns true if the next step has to wait for the voters (8). A verdict never does, unless it
- * leads to another proposal. */
+/* Returns true if the next step has to wait for the voters: for a term or a poll (8), or for the
+ * outcome of an announced deletion (9). An accepted proposal is stored without waiting. Any other
+ * verdict may lead to a new proposal, which needs a current term. */
 static bool awaits_voters(struct core *core, struct commit *commit)
 {
     if (commit->request.verb == CORE_FETCH || majority_is_lost(core) ||
@@ -537,8 +582,10 @@ void commit_advance(struct core *core, struct commit *commit)
         follow_members(core, commit);
     if (commit->phase == COMMIT_PROPOSING && commit->waiting != 0)
         watch_proposal(core, commit);
+    /* A write that needs the majority has already been rejected by now, so this one may proceed
+     * without the announcement. */
     if (commit->phase == COMMIT_ANNOUNCING && majority_is_lost(core))
-        commit->waiting = 0; /* The write is one that may proceed without the voters. */
+        commit->waiting = 0;
     while (commit->phase < COMMIT_DECIDED && commit->waiting == 0 && !awaits_voters(core, commit)) {
         if (commit->phase == COMMIT_NEW)
             start(core, commit);

@@ -1,5 +1,60 @@
-/* Tracks the writes of this node's clients that wait for other nodes to decide them: limits,
- * timeouts, retransmission and replies (proto/commits.md 3 and 6). */
+/* Coordinated writes (proto/commits.md, to which section numbers refer). This file tracks the
+ * writes of this node's clients that wait for other nodes: limits, timeouts, retransmission and
+ * replies.
+ *
+ * The store merges concurrent versions of an object by keeping one of them. Kubernetes clients
+ * expect more: of two updates with the same resourceVersion, one must fail with a conflict. This
+ * protocol provides that without a leader, and normally without a quorum for each write.
+ *
+ * THE ALGORITHM
+ *
+ * Rendezvous hashing (Thaler and Ravishankar 1998) orders the live nodes for each key. As in Dynamo
+ * (DeCandia et al. 2007), that order is the key's preference list, and the first node is its
+ * coordinator (members/preference_list.c). The node that received the request is the origin. It
+ * takes the write through these steps (commit_steps.c):
+ *
+ * 1. Fetch, only if the coordinator may be new. The origin collects the key's versions from the
+ *    first three nodes of the list and from a quorum of the voters, because the new coordinator may
+ *    lack the last writes of its predecessor.
+ * 2. Propose. The origin builds the next version, which names the current one as its parent. The
+ *    coordinator stores it unless it has a version that the origin had not seen (coordinator.c).
+ *    Otherwise it returns that version, and the origin evaluates the request again.
+ * 3. Replicate. The origin stores the accepted version. It replies once the first two nodes of the
+ *    list have it, and the disks that the client asked for (acks.c).
+ *
+ * The failure detector decides who is live, so each side of a partition has its own coordinator.
+ * Two more mechanisms make the side with most voters prevail:
+ *
+ * - A node that cannot reach most voters rejects most writes. Each write of the majority carries a
+ *   term, which is chosen anew whenever a coordinator may have changed. When versions meet, the
+ *   content of the later term wins (8, members/majority.c).
+ * - A tombstone wins against any term. A deletion is therefore announced to a quorum of the voters
+ *   first, who complete it if its origin fails (9, announcements.h).
+ *
+ * THE GUARANTEE
+ *
+ * Of the coordinated writes with the same parent, at most one is acknowledged, and no write that
+ * had not seen it replaces it. This is weaker than consensus. It holds only if no running node is
+ * considered dead, the coordinator and its successor do not both fail before the write has spread,
+ * and the key is not also written without coordination (1). Reads are not coordinated.
+ *
+ * INVARIANTS
+ *
+ * - The origin does not store its proposal before a coordinator has accepted it. The exception is a
+ *   plain apply on a node without a majority, whose client gets a warning (6).
+ * - A proposal is identified by its version, so a retransmission is never applied twice.
+ * - A write without a majority never has a higher precedence than its parent.
+ * - A request gets at most one reply. If the origin cannot find out whether a proposal took effect,
+ *   the reply says so.
+ *
+ * DEPARTURES FROM DYNAMO
+ *
+ * - Every node stores every object. The preference list only selects who decides a write.
+ * - Dynamo accepts all writes, and has the reader reconcile them with vector clocks. Here the
+ *   coordinator rejects a write with an outdated parent, and a version names only that parent.
+ * - Dynamo lets any of the first nodes coordinate, and skips one that is slow. Here a coordinator
+ *   is replaced only when membership declares it dead or it withdraws, because a timeout would
+ *   create two coordinators whenever one is slow. */
 #include "src/core/step/writes/commits.h"
 
 #include <stdio.h>
@@ -94,7 +149,9 @@ bool commits_are_starting(const struct core *core)
             core->now.boot_ms < core->start_boot_ms + START_WAIT_MS);
 }
 
-/* Dead peers and forgotten voters count, because they may be writing behind a partition. */
+/* Returns true if another node could be writing the key. That includes peers that seem dead, and
+ * voters that membership has forgotten, because they may be running behind a partition. A malformed
+ * key cannot be sent to a peer, and is left to the local store to reject. */
 static bool involves_peers(const struct core *core, const char *key)
 {
     size_t key_bytes = strlen(key);
@@ -296,6 +353,8 @@ static void reply_if_ready(struct core *core, struct commit *commit)
     const struct error *result = fails || commit->acknowledgment.code == ERROR_NONE
                                      ? &commit->decision
                                      : &commit->acknowledgment;
+    /* Only a write that had a term raises the precedence. Any other was accepted without the
+     * majority, and may still lose. */
     if (!fails && commit->proposal.record.precedence == commit->base_precedence &&
         registers_roster(core->registers)->epoch != 0)
         snprintf(commit->decision.message, ERROR_MESSAGE_BYTES_MAX, "%s", MINORITY_WARNING);
@@ -358,7 +417,9 @@ static void expire(struct core *core, struct commit *commit)
 
 static bool lacks_majority(const struct core *core, const struct commit *commit)
 {
-    if (commit->is_resumed) /* A resumed deletion may have been rejected long ago. */
+    /* A deletion that this voter resumes may have lost long ago, to a write that this node has
+     * missed. Only the majority can show that, so none of the exemptions below applies. */
+    if (commit->is_resumed)
         return majority_is_lost(core);
     return !commit_is_optional(commit) && !commit->request.allows_minority &&
            majority_rejects_writes(core);
@@ -387,6 +448,9 @@ void commits_settle(struct core *core)
     size_t kept_count = 0;
     coordinator_note_absences(core);
     majority_settle(core);
+    /* A node without a majority may hold versions that will lose when the partition heals. That
+     * doubt lasts until the node has had time to catch up, and for as long as it is still receiving
+     * the state. */
     if (majority_rejects_writes(core) ||
         (core->transfer.is_behind && core->now.boot_ms < commits->doubt_boot_ms))
         commits->doubt_boot_ms = core->now.boot_ms + CATCH_UP_MS;

@@ -51,7 +51,9 @@ static bool origin_lacks_newest(const struct core *core, const char *key,
             commit->known.node != newest.node);
 }
 
-/* The reissue of a status can have the same clock as the next status (7). */
+/* Returns true if this node's version of the companion is not the one that the write has seen. The
+ * request names that version only by its clock. A reissued status can have the same clock as a
+ * different status from another node, so the bodies are compared too (7). */
 static bool origin_lacks_companion(const struct core *core, const struct commit_keys *keys,
                                    const struct wire_commit *commit)
 {
@@ -137,8 +139,13 @@ static enum wire_commit_verdict accept(struct core *core, const char *key,
     return WIRE_COMMIT_VERDICT_ACCEPTED;
 }
 
-/* Any node may recognize a retransmission or reject an outdated base. Only the coordinator accepts
- * a new version, so another node passes the proposal on. */
+/* Decides a proposal by the rules of proto/commits.md 4, whose order matters.
+ *
+ * A retransmission of an accepted proposal has an outdated parent by now, so it must be recognized
+ * before the parent is checked. Any node may do both. Only the coordinator accepts a new version,
+ * so a node that does not consider itself the coordinator passes the proposal on, at most once.
+ * Only the coordinator checks the companion, too: on another node, the companion may have changed
+ * after an acceptance that this node has missed. */
 static void take_proposal(struct core *core, uint64_t sender, const struct commit_keys *keys,
                           const struct wire_commit *commit)
 {
@@ -184,8 +191,14 @@ static void take_replica(struct core *core, uint64_t sender, const struct commit
     respond(core, sender, keys, commit, verdict);
 }
 
-/* If the origin's object was deleted and the name was used again, the newest version alone does not
- * show that. The origin gets the tombstone first, and asks again. */
+/* Responds to a fetch with the key's newest version.
+ *
+ * The origin's object may have been deleted, and its name used again. The newest version then
+ * belongs to another UID and does not show the deletion, so the origin gets the tombstone first,
+ * and asks again.
+ *
+ * While a deletion of the object is announced and undecided, only the fetch of a deletion gets a
+ * response. Any other write could be acknowledged and then be destroyed by the tombstone (9). */
 static void take_fetch(struct core *core, uint64_t sender, const struct commit_keys *keys,
                        const struct wire_commit *fetch)
 {
@@ -234,7 +247,9 @@ void coordinator_take(struct core *core, uint64_t sender, const struct wire_comm
         core->stats.messages_rejected++;
         return;
     }
-    /* A restart may have lost writes, so the origin has to fetch the key again. */
+    /* The message may be addressed to an earlier run of this agent. The restart may have lost
+     * writes that were only in memory, so this run must not decide in its place. The origin fetches
+     * the key again when it learns of the restart. */
     if (commit->target != core->node || commit->target_generation != core->config.self.generation)
         return;
     if (damage_abstains(core))

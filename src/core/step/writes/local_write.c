@@ -200,7 +200,9 @@ bool request_is_outdated(const struct core *core, const struct core_request *req
            (request->has_base && request->base_hlc != (current != NULL ? current->version.hlc : 0));
 }
 
-/* The agent and the API have controllers too, whose kinds users cannot write. */
+/* Returns true if no user made the request. The core's controllers use their own range of request
+ * IDs. The controllers in the agent and the API server do not, but they write kinds that users
+ * cannot. */
 static bool is_by_controller(const struct core_request *request)
 {
     const struct model_kind_info *kind = model_key_kind(request->key);

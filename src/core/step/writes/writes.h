@@ -48,10 +48,10 @@ bool acks_full(const struct core *core);
  * `is_decided` means that it is known to have been written in a term (proto/commits.md 8). */
 void acks_add(struct core *core, const struct core_request *request, struct buf *payload,
               const struct buf *record, bool is_decided);
-/* Sends due queries and replies, and handles timeouts. Runs after every step. */
 /* Omits the query to `node` if the request needs only its memory. The caller must hold back the
  * reply until that node has the write. */
 void acks_skip_query(struct core *core, uint64_t request, uint64_t node);
+/* Sends due queries and replies, and handles timeouts. Runs after every step. */
 void acks_settle(struct core *core);
 boot_ms_t acks_deadline(const struct core *core);
 void acks_take_query(struct core *core, uint64_t node, const struct wire_stored_query *query);
