@@ -1,3 +1,10 @@
+/* Decides what happens to the pods of a node that has become unreachable. There are two separate
+ * questions. The first is whether a pod is *awaited*, which keeps its slot from being filled
+ * (unreachable.h). The second is what the network *presumes* about it: whether Services may still
+ * send it traffic, and whether NetworkPolicies still know its address (docs/adr/0309).
+ *
+ * Both are this node's own opinion, and are not replicated. Only a user's deletion of such a pod is
+ * recorded for all nodes, so that the pod's node stops it if it returns. */
 #include "src/core/controllers/pods/unreachable.h"
 
 #include "base/text.h"
@@ -165,7 +172,9 @@ static void update_awaited(const struct reconcile_context *ctx, struct control_w
 
 /* ---- Pods that may still get traffic (docs/adr/0309) */
 
-/* A spare takes over once it is Ready. Any other replacement excludes the pod from its start. */
+/* Returns true if a replacement has taken over the slot's traffic. A spare replica may run
+ * alongside the unreachable pod, so it takes over only once it is Ready. Any other replacement must
+ * be the only pod of its slot, so it takes over as soon as it starts. */
 static bool is_relieved(const struct store *store, const struct control_workload *workload,
                         uint32_t ordinal)
 {
@@ -190,7 +199,9 @@ static bool may_serve(const struct control_view *view, const struct control_work
         unreachable_was_deleted(view->store, workload, pod->ordinal, pod->pod_uid) ||
         !version_of_template(view, workload, pod->template_hash, &version))
         return false;
-    /* A failover discards the writes that the pod has accepted since its node fell silent. */
+    /* If the pod's volume fails over, everything that the pod has written since its node fell
+     * silent is discarded. Clients must not be sent to a pod whose acknowledged writes may be lost,
+     * or whose volume is already elsewhere. */
     volume_constraints(view, version.spec, pod->ordinal, &place);
     return !place.fails_over && (place.node == 0 || place.node == pod->node);
 }
@@ -209,7 +220,9 @@ static enum store_presumption presume(const struct reconcile_context *ctx,
                                                                     : STORE_PRESUMED_RUNNING;
 }
 
-/* A presumption only weakens during one silence, so that a dead pod never returns to a Service. */
+/* Updates what the network presumes about the pods of unreachable nodes. While a node stays silent,
+ * a presumption only moves from serving to running to gone. Otherwise a pod that is probably dead
+ * would return to its Service whenever its replacement became unready. */
 static void update_presumed(const struct reconcile_context *ctx, struct control_workload *workload,
                             struct scope scope)
 {
@@ -252,8 +265,10 @@ static void lose_slot(void *context, const uint8_t workload_uid[static 16], uint
     struct control_workload *workload = workload_find(loss->ctx->control, workload_uid);
     if (workload == NULL || workload->is_finished)
         return;
+    /* Count the node's death now rather than when the wait ends, so that any backoff runs during
+     * the wait instead of adding to it. */
     if (workload != loss->previous && workload->on_silence == SILENCE_RESTART)
-        deaths_note(loss->ctx, workload); /* Back off during the wait. */
+        deaths_note(loss->ctx, workload);
     loss->previous = workload;
     const struct wire_slot slot = workload_slot(workload, ordinal);
     const struct scope scope = {.lost_node = loss->node, .slot = &slot};

@@ -1,7 +1,32 @@
-/* Decides what the silence of a node permits, and when. A silent node may be alive and still
- * running its pods, so each action waits according to what a mistake would cost. An extra pod for a
- * Deployment is harmless and starts at once. Restarting a Job loses its work, so that waits
- * longer. */
+/* Decides what the silence of a node permits, and when (docs/adr/0306). A silent node may be alive
+ * and still running its pods, so each action waits according to what a mistake would cost. An extra
+ * pod for a Deployment is harmless and starts at once. Restarting a Job loses its work, so that
+ * waits longer.
+ *
+ *   Action                          Cost if the node is alive     Default wait
+ *   Start a spare replica           Some unused capacity          None
+ *   Preempt pods for that replica   Their work                    1 minute
+ *   Fail over a volume              Its latest writes             1 minute
+ *   Restart a pod that has state    Its work so far               Its age, from 1 to 5 minutes
+ *   Fail a pod that runs only once  The whole run                 5 minutes
+ *
+ * Kubernetes has one wait for all pods: the toleration of the taint node.kubernetes.io/unreachable,
+ * which is 5 minutes by default. Here a toleration that the user has written overrides the default
+ * in the same way. Kubernetes also slows or stops evictions when most nodes are unreachable,
+ * because the control plane may be the one that is cut off. Here each node applies that reasoning
+ * to itself.
+ *
+ * INVARIANTS
+ *
+ * - A wait only limits the cost of a mistake. It never proves that a pod has stopped. Where two
+ *   copies must not run, a lease provides that proof (lifecycle/leases.c, volumes/fencing.c), and
+ *   no result of this file shortens one.
+ * - Time counts only while this node could have heard the silent one. On a node in a minority,
+ *   silence therefore permits nothing but a spare replica.
+ * - A node that was removed or forgotten is not waited for.
+ *
+ * workload/waits.c applies these rules to pods, and pods/unreachable.c keeps their slots occupied
+ * in the meantime. */
 #include "src/core/controllers/state/silence.h"
 
 #include "base/assert.h"
@@ -65,15 +90,20 @@ boot_ms_t silence_deadline(const struct control_view *view, const struct control
         return 0;
     if (wait_ms == UINT64_MAX)
         return BOOT_MS_NEVER;
-    /* The last survivor must serve, but a node that has lost most peers is more likely cut off. */
+    /* A node that has lost most of its peers is more likely cut off than the last survivor, so it
+     * does not start all their replicas at once. But it may be the survivor, and then the service
+     * depends on it. It therefore starts them after a short wait. */
     if (cost.action == SILENCE_START_SPARE) {
         const bool is_delayed = view->is_minority && cost.toleration_s == TOLERATION_UNSET;
         return max_u64(node->since_boot_ms + (is_delayed ? SILENCE_SHORT_MS : wait_ms), 1);
     }
-    /* The node may be running on the other side, so time in a minority pauses the wait. */
+    /* This node is in a minority, so the silent node may be running normally with the majority. The
+     * wait is paused, and `waited_ms` does not include this time. */
     if (view->is_minority)
         return BOOT_MS_NEVER;
-    /* An end in the past stays where it is, because nodes take turns from then on. */
+    /* A deadline that has passed is returned as it is, not as the current time. The candidates for
+     * a slot count their turns from it, and a deadline that kept moving would keep postponing them.
+     * The result is at least 1, because 0 means that the node is known to be gone. */
     const boot_ms_t total_ms = view->now.boot_ms + wait_ms;
     return total_ms > node->waited_ms ? total_ms - node->waited_ms : 1;
 }
