@@ -1,4 +1,4 @@
-/* The states of a tracked volume (replication.h). states.c has the legal transitions. */
+/* The states of a tracked volume (replication.h). volume_states.c has the legal transitions. */
 #ifndef SHOAL_CONTROLLERS_STATE_VOLUME_STATES_H
 #define SHOAL_CONTROLLERS_STATE_VOLUME_STATES_H
 

@@ -81,7 +81,9 @@ static void stop_extending(struct attachment_lease *lease)
     lease->ticket = 0;
 }
 
-/* A lease gets shorter only while nothing uses the volume. */
+/* Returns the length to record. Pods that use the volume have deadlines from the recorded length,
+ * and would outlast a shorter lease. The lease therefore gets shorter only while nothing uses the
+ * volume. */
 static uint32_t next_attachment_lease_ms(const struct control *control,
                                          const struct attachment *attachment)
 {
@@ -100,18 +102,23 @@ void attachment_lease_write(const struct reconcile_context *ctx, struct attachme
     struct control_register_write write = {.sequence = lease->sequence};
     if (!lease->is_known || lease->request != 0)
         return;
-    /* An extension leaves the sequence as it is, so the voters must check the age again. */
+    /* The holder may have extended its lease since this node read the register. An extension does
+     * not change the sequence, so a write that takes the lease has the voters check its age
+     * again. */
     if (lease->record.holder == self)
         write.preserves_lease = record->holder == self;
     else if (lease->record.holder != 0)
         write.age_ms_min = LEASE_EXPIRED_MS(lease->record.lease_ms);
-    if (record->holder != self) { /* The release may succeed even if no response arrives. */
+    /* A release may take effect even if no response arrives, so stop relying on the lease before
+     * sending it. */
+    if (record->holder != self) {
         lease->until_boot_ms = 0;
         stop_extending(lease);
     }
     struct attachment_record next = *record;
     next.lease_ms = next_attachment_lease_ms(ctx->control, attachment);
-    if (next.lease_ms < lease->record.lease_ms) { /* So may a shorter lease. */
+    /* For the same reason, rely on a shorter length before the write that records it is sent. */
+    if (next.lease_ms < lease->record.lease_ms) {
         lease->until_boot_ms =
             min_u64(lease->until_boot_ms, ctx->view->now.boot_ms + LEASE_HELD_MS(next.lease_ms));
         stop_extending(lease);
@@ -211,8 +218,9 @@ void attachment_lease_keep(const struct reconcile_context *ctx, struct attachmen
             attachment_lease_write(ctx, attachment, &record);
     } else if (lease->is_known && takes && is_free && ctx->view->is_synced &&
                !attachment_lease_awaits_unmount(ctx, attachment)) {
+        /* This waits for `is_synced`, because a former voter that has missed a reset could
+         * otherwise take the lease by its own outdated vote (docs/adr/0190). */
         record.is_pinned = false;
-        /* A voter that returns after a reset would confirm an old value (docs/adr/0190). */
         attachment_lease_write(ctx, attachment, &record);
     } else if (lease->sent_boot_ms == 0 || now_boot_ms >= lease->sent_boot_ms + READ_AGAIN_MS) {
         send_record(ctx, attachment, &record,

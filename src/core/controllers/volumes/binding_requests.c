@@ -55,7 +55,9 @@ void binding_request_send(const struct reconcile_context *ctx, struct binding_re
     json_auto_t *json = model_binding_encode(binding);
     if (idle_id != 0)
         json_object_set_new(json, "idle", json_integer(idle_id));
-    /* Voters forget a value's age when they restart. A value with a move has no space for this. */
+    /* Voters forget a value's age when they restart. After an outage of all nodes, only this
+     * timestamp shows until when the pods ran (failover_loss.c). It is omitted during a move,
+     * because the value would exceed the size of a register. */
     if (binding->leased && binding->node == ctx->control->config.node && !binding->promoting &&
         binding->moving_to == 0)
         json_object_set_new(json, "renewed", json_integer((json_int_t)ctx->view->now.wall_ms));
@@ -152,7 +154,10 @@ void binding_request_write(const struct reconcile_context *ctx, struct tracked_v
 {
     const struct model_binding *stored = &volume->claim.binding;
     struct control_register_write write = {.sequence = volume->sequence};
-    /* An extension leaves the sequence as it is, so the voters must check the age again. */
+    /* The holder may have extended its lease since this node read the register. An extension does
+     * not change the sequence, so the compare-and-set would not notice. A write that takes the
+     * lease therefore has the voters check its age again. The holder's own writes are marked, so
+     * that they do not interrupt its extensions. */
     if (is_held_here(ctx, stored))
         write.preserves_lease = is_held_here(ctx, binding);
     else if (stored->leased && !stored->promoting)
@@ -184,12 +189,14 @@ bool binding_request_finish(const struct reconcile_context *ctx, struct tracked_
         volume->renewed_wall_ms = request.renewed_wall_ms;
         if (is_held_here(ctx, binding))
             volume->extension.ballot = request.ballot;
-        /* Only a write rules out that an earlier, undecided one still takes effect. */
+        /* An earlier write of an idle period may have ended without a result, and could still take
+         * effect after a read. Only a successful write without an idle period rules that out. */
         volume->may_store_idle = request.idle_id != 0 || (volume->may_store_idle && !has_written);
         return has_written;
     }
-    /* The register lost writes in a reset of the voters (proto/registers.md 4.6). Restore it, but
-     * only with the knowledge of this node's peers. */
+    /* The register is empty or behind the VolumeBinding, so it has lost writes in a reset of the
+     * voters (proto/registers.md 4.6). Restore it from the VolumeBinding, but only once this node
+     * has synchronized with its peers, because its own copy could be outdated too. */
     if (!request.is_write && volume->claim_state == CLAIM_BOUND && ctx->view->may_heal &&
         !binding_request_is_superseded(ctx->view->store, &volume->claim, &request))
         send(ctx, volume, binding, (struct control_register_write){.sequence = request.sequence});

@@ -1,11 +1,43 @@
-/* Takes over a group of volumes whose node is down or unhealthy, by promoting this node's replicas.
+/* Takes over a group of volumes whose node is down or unhealthy, by promoting this node's replicas
+ * (proto/volumes.md 3). A group consists of the volumes that pods mount together.
  *
- * A volume's binding is kept in a register, a value that a majority of the voters changes by
- * compare-and-set. The VolumeBinding object is its gossiped copy.
+ * THE ALGORITHM
  *
- * For each volume in key order, a compare-and-set binds the PVC to this node with a higher epoch
- * and the flag `promoting`. The register thus decides between nodes that disagree on whose turn it
- * is. The replica then becomes the volume, and a second write clears the flag. */
+ * This is primary-backup replication with a lease. As in Vertical Paxos (Lamport, Malkhi and Zhou
+ * 2009), consensus only decides which node is the primary, and the data does not pass through it.
+ * That decision, the volume's binding, is kept in a register: a value that a majority of the voters
+ * changes by compare-and-set. The VolumeBinding object is its gossiped copy.
+ *
+ * The volume's node holds a lease in that register, and stops its pods before the lease ends
+ * (fencing.c). Each node with a replica runs these steps by itself:
+ *
+ * 1. Choose. Once the volume's node is down, the node with the newest replicas on which the pods
+ *    can run considers itself the successor.
+ * 2. Prepare. It verifies its replicas, and reads the registers until they show that the leases
+ *    have expired. Unless an administrator asked for the failover, it also gives the old node its
+ *    time to return, and checks that the loss of writes is acceptable (failover_loss.c).
+ * 3. Take. For each volume in key order, a compare-and-set binds the PVC to this node, with a
+ *    higher epoch and the flag `promoting`. Nodes may disagree in step 1, and the register then
+ *    decides between them.
+ * 4. Promote. The replica becomes the volume, and a second write clears the flag. Only then may
+ *    pods start.
+ *
+ * INVARIANTS
+ *
+ * - A volume is taken only if no pod can be using it: its lease has expired, it is still
+ *   `promoting`, or an administrator has confirmed that its node is off. The voters check the
+ *   lease's age again in the write that takes it.
+ * - No pod uses a volume that is `promoting`. If the successor fails during step 4, another node
+ *   can therefore take over without waiting for a lease.
+ * - Only a verified replica is taken over, and every takeover raises the epoch.
+ *
+ * DEPARTURES FROM THE USUAL SCHEME
+ *
+ * - Replication is asynchronous, so a failover can lose acknowledged writes. An automatic one is
+ *   withheld if the replica is too old, and each one reports what it may have lost.
+ * - No master chooses the successor. All nodes apply the same rule to replicated state.
+ * - Each volume has its own register, so a group does not fail over atomically. A node that has
+ *   taken one volume commits to taking the rest, and the old node lets their leases expire. */
 #include "base/assert.h"
 #include "model/object/volume_copy.h"
 #include "src/core/controllers/claims/constraints.h"
@@ -127,7 +159,8 @@ static bool awaits_handover(const struct control_view *view, const struct tracke
     const struct place_health health = node_health(view, binding->node);
     const bool is_complete =
         volume->replica.idle_id != 0 && volume->replica.idle_id == volume->plan.idle_id;
-    /* A node that flaps can finish its promotion, and may have the newest data. */
+    /* The volume's node was itself taking over the volume. If it is being evacuated only because it
+     * flaps, it can still finish, and its data may be the newest, so leave the volume to it. */
     if (binding->promoting)
         return health.evacuates && health.fault == NODE_HEALTHY;
     return health.evacuates &&
@@ -170,7 +203,8 @@ static const char *prepare_takeover(const struct reconcile_context *ctx,
 {
     const struct control_view *view = ctx->view;
     const struct local_replica *replica = &volume->replica;
-    /* A move may have brought the volume to a node that is up since the request. */
+    /* The administrator has confirmed that one particular node is off. A move may have completed
+     * since then, so the confirmation counts only if the volume is still on that node. */
     bool is_off = volume->off_node == volume->claim.binding.node && !volume->claim.binding.leased;
     bool is_fenced = fencing_has_expired(volume) || (is_off && knows_register(volume));
     if (!replica->exists || replica->is_damaged)
@@ -347,7 +381,9 @@ bool failover_reconcile(const struct reconcile_context *ctx, struct tracked_volu
     if (previous != FAILOVER_NONE && volume->failover == FAILOVER_NONE &&
         volume->claim.binding.node != ctx->control->config.node) {
         volume->withheld[0] = '\0';
-        volume->sequence = 0; /* The next attempt must not judge the replica by an old lease. */
+        /* The volume's node has probably returned and renewed its lease. Forget the register's
+         * value, or the next attempt would measure the replica's age against the old lease. */
+        volume->sequence = 0;
     }
     return volume->failover != FAILOVER_NONE;
 }

@@ -18,6 +18,8 @@ static bool has_replaced_data(const struct tracked_volume *volume)
     return model_binding_has_replaced(&volume->claim.binding, volume->replica.epoch);
 }
 
+/* Returns true if a failover loses nothing: the register says that no pod has used the volume since
+ * an idle period began, and the replica was captured in that same period. */
 static bool has_every_write(const struct tracked_volume *volume)
 {
     return volume->stored_idle_id != 0 && volume->stored_idle_id == volume->replica.idle_id &&
@@ -34,8 +36,10 @@ static bool may_lack_writes_elsewhere(const struct tracked_volume *volume)
            !(binding->promoting && binding->revision == volume->replica.source.revision + 1);
 }
 
-/* Returns the replica's age at the last renewal by the clock of the volume's node, or AGE_UNKNOWN.
- * A replica from after the end of that lease shows that the time in the register is wrong. */
+/* Returns the replica's age at the last renewal by the wall clock of the volume's node, or
+ * AGE_UNKNOWN. Extensions leave no time in the register, so the last one may be up to a rewrite
+ * interval after the recorded time. If the replica appears to be from after the end of even that
+ * lease, the recorded time is wrong and proves nothing. */
 static int64_t age_by_wall_clock(const struct tracked_volume *volume)
 {
     const wall_ms_t instant_wall_ms = volume->replica.instant_wall_ms;
@@ -57,9 +61,14 @@ static int64_t age_at_last_renewal(const struct control_view *view,
     const struct control_node node = node_find(view, volume->claim.binding.node);
     if (node.presence == CONTROL_NODE_PRESENT || node.presence == CONTROL_NODE_FORGOTTEN)
         return by_voters_ms;
-    /* A voter reports its start or a change of the roster as a renewal. It is overruled if both the
-     * time in the register and gossip show an earlier failure. Neither is enough: the clock may
-     * have been set back, and a node that seems down may be running. */
+    /* A voter that has restarted, or whose roster has changed, reports that moment as the last
+     * renewal. The replica then seems older than it is, and the failover could be withheld for no
+     * reason.
+     *
+     * There are two other estimates of when the node failed: the time in the register, and when
+     * this node saw it go down. Neither is safe by itself, because the node's clock may have been
+     * set back, and a node that seems down may be running. The later of the two is used, if that is
+     * earlier than the voters' time. */
     const int64_t by_gossip_ms = (int64_t)node.since_boot_ms - replica->captured_boot_ms;
     const int64_t by_both_ms = by_clock_ms > by_gossip_ms ? by_clock_ms : by_gossip_ms;
     return by_both_ms < by_voters_ms ? by_both_ms : by_voters_ms;
@@ -89,7 +98,9 @@ static bool must_wait(const struct reconcile_context *ctx, const struct volume_g
 {
     const int64_t age_ms = age_at_last_renewal(ctx->view, volume);
     const char *name = model_key_name(volume->claim.key), *defect = find_defect(volume, age_ms);
-    /* A node that gives the volume up has already returned. */
+    /* After an outage of several nodes, the volume's node gets extra time to return with the newest
+     * data. That is pointless if it is already back and is giving up the volume because it is
+     * unhealthy. */
     const boot_ms_t outage_boot_ms = node_health(ctx->view, volume->claim.binding.node).evacuates
                                          ? 0
                                          : volume->replica.outage_boot_ms;
@@ -182,7 +193,8 @@ static uint64_t bound_loss(const struct control_view *view, const struct tracked
         if (age_ms != AGE_UNKNOWN && age_ms + binding->lease_ms > lost_ms)
             lost_ms = age_ms + binding->lease_ms;
     }
-    /* Two clocks may each drift by 1%. */
+    /* The result must be an upper bound, and it derives from two clocks that may each drift by
+     * 1%. */
     return lost_ms > 0 ? (uint64_t)(lost_ms + lost_ms / 50) : MODEL_LOST_UNKNOWN;
 }
 
@@ -203,7 +215,9 @@ struct model_failover failover_measure(const struct reconcile_context *ctx,
     failover.lost_ms = !replica->exists || may_lack_writes_elsewhere(volume)
                            ? MODEL_LOST_UNKNOWN
                            : bound_loss(ctx->view, volume);
-    /* The instant is too late if the clock of the volume's node was ahead. */
+    /* The report says since when writes are lost. The replica's timestamp comes from the volume's
+     * node, and would understate the loss if that clock was ahead. If this node's own measurement
+     * is earlier, report that instead. */
     const wall_ms_t captured_wall_ms =
         now.wall_ms - (uint64_t)((int64_t)now.boot_ms - replica->captured_boot_ms);
     failover.since_wall_ms = replica->knows_age && captured_wall_ms < replica->instant_wall_ms

@@ -25,8 +25,9 @@ static struct volume_group *find_group(struct control *control, const struct con
     return group;
 }
 
-/* A node that is up may lose a volume only if it has failed to promote its own replica, or
- * lets the lease expire because it is unhealthy. */
+/* Rejects a failover away from a node that is up, because a move would lose no data. There are two
+ * exceptions: the node has not finished promoting its own replica, or it is unhealthy and lets its
+ * lease expire. */
 static int check_nodes(const struct control_view *view, const struct volume_group *group,
                        uint64_t to, struct error *error)
 {
@@ -48,7 +49,8 @@ static int check_nodes(const struct control_view *view, const struct volume_grou
     return 0;
 }
 
-/* No replica is promoted while a node has later data that can be adopted. */
+/* Rejects a failover while some node has an orphaned copy of the volume from a later revision than
+ * the binding. Adopting that copy keeps writes that any replica would lose. */
 static int check_orphans(const struct control_view *view, const struct volume_group *group,
                          struct error *error)
 {

@@ -45,6 +45,9 @@ const char *fencing_obstacle(const struct reconcile_context *ctx, const struct s
     struct tracked_volume *volume = tracked_find(ctx->control, pvc->key, pvc->uid);
     if (volume == NULL)
         return NULL;
+    /* A pod is about to write, so the idle period ends. While the register may still name that
+     * period, a failover would consider its replicas complete. The pod therefore waits until a
+     * write has removed it (`may_store_idle`). */
     if (volume->idle_id != 0)
         tracked_schedule(ctx->control, volume, 0);
     volume->idle_id = 0;
@@ -121,8 +124,10 @@ static bool may_be_written(const struct reconcile_context *ctx, const struct tra
     return false;
 }
 
-/* Begins an idle period once the last pod is gone. A node that is not ready to heal may still get
- * pods back, unless it is leaving. No replica could get the last writes from a failed disk. */
+/* Begins an idle period once the last pod is gone. A replica from that period counts as complete,
+ * so none begins in two cases. A node that has just started, and is not yet ready to heal, may
+ * still get pods back, unless it is leaving. And a disk that is stuck or has failed cannot pass its
+ * last writes to any replica. */
 static void update_idle_period(const struct reconcile_context *ctx, struct tracked_volume *volume)
 {
     const struct control_config *config = &ctx->control->config;
@@ -188,7 +193,9 @@ static bool wants_lease(const struct reconcile_context *ctx, const struct tracke
     return volume->claim_state != CLAIM_BOUND && tenure_is_fenced(volume);
 }
 
-/* A node that gives the volume up after its pods have stopped need not be waited for. */
+/* Returns the length that the lease should have. That is normally the volume's failover delay,
+ * which gives a silent node time to return. A node that is stopping or unhealthy, and whose pods
+ * have stopped, wants the volume to be taken over soon, and so uses the minimum. */
 static uint32_t wanted_length_ms(const struct reconcile_context *ctx,
                                  const struct tracked_volume *volume)
 {
@@ -245,15 +252,19 @@ static void note_write(const struct reconcile_context *ctx, struct tracked_volum
     bool is_leased = volume->claim.binding.leased || wants_lease(ctx, volume);
     tenure_set(volume, is_leased ? TENURE_LEASED : TENURE_HELD);
     volume->relied_ms = next_relied_ms(ctx, volume);
-    /* A lease that gets shorter may count from now, because the write that records it is yet to
-     * begin. */
+    /* The lease counts from the start of the request, and a renewal normally moves its end only
+     * forward. If this node now relies on a shorter length, the end moves back, to at most that
+     * length from now. That is early enough: the register still has the longer length, and the
+     * write that shortens it has not begun. */
     const uint32_t held_ms = LEASE_HELD_MS(volume->relied_ms);
     volume->until_boot_ms = min_u64(max_u64(volume->until_boot_ms, volume->read_boot_ms + held_ms),
                                     ctx->view->now.boot_ms + held_ms);
 }
 
-/* Pods get deadlines before `leased` is set, and the previous agent may have died in between. They
- * cannot wait for a write on slow disks, so the first extension resumes the lease. */
+/* Resumes a lease that the binding does not show. Pods get their deadlines before `leased` is set,
+ * and the previous agent may have died between the two. The shim would then kill those pods unless
+ * their deadlines move. Confirming the binding takes a write, which can be too slow for that, so
+ * the first successful extension is enough to move them. */
 static void resume_if_extended(const struct reconcile_context *ctx, struct tracked_volume *volume)
 {
     if (volume->tenure != TENURE_UNCONFIRMED || !ctx->view->is_synced ||
@@ -278,8 +289,10 @@ static void note_plan(const struct reconcile_context *ctx, struct tracked_volume
         tracked_schedule(ctx->control, volume, now_boot_ms + 1);
 }
 
-/* Without pods, any version of the VolumeReplication on disk is enough: a new pod first waits for
- * the disk, and after a restart for a confirmation. */
+/* Setting `leased` normally waits for this node's recent disk writes, which an unhealthy disk may
+ * never complete. If the volume has no pods, it is enough that some version of the
+ * VolumeReplication is on disk. No pod can then start without a lease: a new one first waits for
+ * the disk, and after a restart, that object makes this node confirm the binding. */
 bool fencing_can_yield(const struct control_view *view, const struct tracked_volume *volume)
 {
     return volume->claim.binding.leased ||

@@ -328,7 +328,7 @@ struct tracked_volume *tracked_ensure(struct control *control, const char *key,
 /* Schedules a reconciliation no later than `boot_ms`. */
 void tracked_schedule(struct control *control, struct tracked_volume *volume, boot_ms_t boot_ms);
 void tracked_remove(struct replication *replication, struct tracked_volume *volume);
-/* Records which PVCs a pod pod_mounts, when it is started or adopted. */
+/* Records which PVCs a pod mounts, when it is started or adopted. */
 void fencing_note_claims(struct control_pod *pod, const struct model_workload *spec);
 /* Reports that a pod no longer uses its volumes, so that their replicas are refreshed at once. */
 void fencing_note_stop(struct control *control, const struct control_pod *pod);
