@@ -1,5 +1,18 @@
-/* Issues and observes the timestamps that order versions. It also decides which timestamps are
- * implausible, because one from the far future would otherwise win every conflict. */
+/* Issues and observes the timestamps that order versions: a hybrid logical clock (Kulkarni et al.
+ * 2014; proto/state.md 2). A new timestamp is the wall clock, or one more than the largest
+ * timestamp seen if that is later. A write thus always wins against the versions that its writer
+ * has seen, and concurrent writes are ordered roughly by real time.
+ *
+ * This differs from the paper in three ways:
+ *
+ * - The time and the counter are one integer, so a counter that overflows carries into the time.
+ *   Receiving a timestamp does not increment the counter, because only writes need timestamps.
+ * - The paper ignores a timestamp that is too far ahead. Here it belongs to a write that may have
+ *   been acknowledged, so the store accepts it unless no working clock could show that time. Until
+ *   the wall clock catches up, time then runs on from that version at a slightly slower rate
+ *   (`hlc_time_ms`), rather than standing still.
+ * - A node that restarts skips ahead, because it may have sent timestamps that never reached its
+ *   disk (`hlc_resume`). */
 #include "store/hlc.h"
 
 #include "base/assert.h"

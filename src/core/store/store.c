@@ -1,5 +1,47 @@
-/* Creates the store, and passes each record from a peer or the disk to the merge of its type
- * (`store_apply`). */
+/* A node's replica of the cluster state (proto/state.md, to which section numbers refer). This file
+ * creates the store, and passes each record from a peer or the disk to the merge of its type
+ * (`store_apply`).
+ *
+ * THE ALGORITHM
+ *
+ * The store is a state-based CRDT (Shapiro et al. 2011): a map of last-writer-wins registers, which
+ * are unrelated to the linearizable ones of core/register. Each register keeps the largest record
+ * that it has seen, in a total order. Taking a maximum is commutative, associative and idempotent,
+ * so records may arrive in any order, by any route and any number of times. There are two tiers of
+ * records:
+ *
+ * - T1 holds the API objects, which any node may write. Each UID of a key is a register. A
+ *   tombstone is larger than every live version, and otherwise a hybrid logical clock decides
+ *   (objects/object_merge.c, hlc.c).
+ * - T2 holds what a node publishes about itself: assignments, declines and its status. Each has one
+ *   writer, so that node's generation and sequence number decide (records/record_merge.c).
+ *
+ * Records spread as in Demers et al. (1987). Gossip delivers most of them quickly, and anti-entropy
+ * repairs what gossip has missed, by comparing a digest with a random peer (sync/sync.c).
+ *
+ * INVARIANTS
+ *
+ * - The state depends only on the set of records that were merged. The exceptions are records that
+ *   a node rejects at one of its limits, or for an implausible clock (3.3).
+ * - A deleted object never returns, unless even the set of deleted serials overflows (7).
+ * - An object is never removed because a peer lacks it. Only a tombstone proves a deletion.
+ * - The digest depends only on the stored records. This node's clock and its opinion of which peers
+ *   are alive never affect it. Nodes with the same records would otherwise keep finding differences
+ *   that no exchange can repair.
+ * - A local write is larger than every version that this node has seen.
+ *
+ * DEPARTURES FROM THE PAPERS
+ *
+ * - A last-writer-wins register discards a concurrent write silently. Here each version names its
+ *   parent, so the loss is detected and reported, and the loser stays in the history (3.4).
+ * - The later clock does not always win. A write on the majority's side of a partition must prevail
+ *   over a later one on the other side. The merge still keeps the larger version, and then writes
+ *   the content that should have won again, as a new version (3.12, objects/precedence.c).
+ * - Demers et al. drop a death certificate after a fixed time, and keep dormant copies on a few
+ *   nodes. Here a tombstone's age is measured against the newest stored version instead of a clock
+ *   (objects/tombstones.c). When one is dropped, every node keeps the object's serial number in a
+ *   compact set, which still rejects the object if a node returns with it years later (4.2,
+ *   objects/serials.c). */
 #include "store/store.h"
 
 #include "base/assert.h"

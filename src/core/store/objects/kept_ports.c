@@ -12,7 +12,8 @@
 
 #define KEPT_PORT_MS   ((uint64_t)15 * 60000)
 #define KEPT_PORTS_MAX 4096
-/* Otherwise a tenant could reserve every port by creating and deleting Services. */
+/* Limits the ports kept for one namespace. A tenant could otherwise reserve every port by creating
+ * and deleting Services. */
 #define KEPT_PORTS_PER_NAMESPACE 32
 #define KEPT_PORT_BYTES          15 /* See proto/state.md 3.1. */
 
@@ -95,7 +96,9 @@ void kept_ports_note(struct store *store, const struct version *version, struct 
         const char *slash = strchr(version->view.key, '/');
         const struct entry *newest = entry_at(store, index_last(&store->entries_by_version));
         struct kept_port port = decode_kept_port(ports.data + at);
-        /* A start or a join brings many old versions. The margin is for a clock that was ahead. */
+        /* A start or a join loads many old versions, whose long expired ports would fill the table.
+         * No clock is available here, so compare with the newest version. That may come from a
+         * clock that was ahead, so allow a day rather than KEPT_PORT_MS. */
         if (slash == NULL || port.released_wall_ms + TOMBSTONE_YOUNG_MS <
                                  hlc_wall_ms(newest->head->view.version.hlc))
             return;

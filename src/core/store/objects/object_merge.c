@@ -34,7 +34,9 @@ static bool is_well_formed(const struct wire_object *object)
         return false;
     if (object->other_serials.size_bytes % SERIAL_BYTES != 0)
         return false;
-    /* A larger original would let a version overrule its own children. */
+    /* `original` names the ancestor whose content a reissue repeats, and determines its rank. If it
+     * could be later than the parent, a version could outrank its own children, and each edit would
+     * be undone by another reissue. */
     if (object->has_original && (object->deleted || !object->has_parent ||
                                  object_stamp_compare(object->original, object->parent) > 0))
         return false;
@@ -48,7 +50,8 @@ static bool unseen_by(const struct version *newer, const struct version *version
     return object_stamp_compare(object_version_parent(newer), object_version_original(version)) < 0;
 }
 
-/* Returns true if a user would miss `loser`. A controller repeats a write that it still needs. */
+/* Returns true if the lost write is worth reporting. It is not if the winner has the same body, or
+ * if a controller wrote it, because a controller repeats any write that it still needs. */
 static bool is_loss(const struct version *winner, const struct version *loser)
 {
     return !loser->by_controller &&
@@ -132,8 +135,9 @@ static enum store_verdict merge_tombstone(struct merge *merge, uint32_t id)
 {
     struct store *store = merge->store;
     enum store_verdict verdict = STORE_REPLACED;
-    /* Ignore a tombstone that was already dropped. Controllers derive UIDs from names, so it could
-     * delete a later object with the same UID. */
+    /* A peer may send a tombstone that this node has already dropped. Controllers derive UIDs from
+     * names, so the same UID may belong to a later object by now, which the tombstone would delete.
+     * Ignore it: the deleted serials still keep out the object that it was meant for. */
     if (merge->origin == STORE_REMOTE && tombstone_was_dropped(store, merge->version))
         return STORE_STALE;
     if (id == INDEX_NONE) {
@@ -157,8 +161,10 @@ void store_limit_history(struct store *store,
     store->needs_body = needs_body;
 }
 
-/* Returns true if a user may have to recover the body of the version that follows `newer`. If the
- * versions in between are missing, nobody can tell, and only its writer keeps it. */
+/* Returns true if the version after `newer` in the history may be a lost write, whose body a user
+ * might want to recover. It is not if a stored version names it as its parent. If the versions in
+ * between are missing, this node cannot tell. Keeping all such bodies everywhere would take too
+ * much memory, so only the version's writer keeps it. */
 static bool may_be_missed(const struct store *store, const struct version *head,
                           const struct version *newer)
 {
@@ -171,8 +177,9 @@ static bool may_be_missed(const struct store *store, const struct version *head,
 }
 
 /* Trims the history to the newest versions, at most `history_max` of them and `HISTORY_BYTES_MAX`
- * in total. The status of an object has no history (proto/state.md 3.8). No version may need a
- * newer agent than the head does, or the disk would (3.13). */
+ * in total. The status of an object has no history (proto/state.md 3.8). The history also ends at a
+ * version that needs a newer schema than the head does. That version would keep an older agent from
+ * reading the disk, even after the user has stopped using the new feature (3.13). */
 static void trim(struct store *store, uint32_t id)
 {
     struct version *head = entry_at(store, id)->head, *newer = head;
@@ -291,8 +298,10 @@ static enum store_verdict merge_version(struct merge *merge)
     return merge->version->deleted ? merge_tombstone(merge, id) : merge_live(merge, id);
 }
 
-/* Writes the loser of the merge again if it overrules the winner. `before` was the current version.
- * Returns true if the change now refers to that write. */
+/* The merge has kept the version with the later clock, but the other one may rank higher, for
+ * example because the majority wrote it. In that case, writes the loser's content again as a new
+ * version, which then wins on every node (precedence.c). `before` was the current version. Returns
+ * true if the change now refers to that write. */
 static bool reissue_loser(struct merge *merge, const struct version *before)
 {
     struct store *store = merge->store;
@@ -321,7 +330,9 @@ static bool observe(struct store *store, struct instant now, uint64_t hlc, enum 
                     struct store_change *change)
 {
     uint64_t ahead_ms = 0;
-    /* To accept a version that is far ahead, pass hlc_observe a wall time of 0. */
+    /* A version from a clock that was days ahead may still be an acknowledged write, and rejecting
+     * it would keep the replicas different until that time arrives. It is accepted if its time is
+     * plausible at all. A wall time of 0 disables the check in hlc_observe(). */
     bool is_far = hlc_wall_ms(hlc) > now.wall_ms + HLC_AHEAD_MAX_MS;
     bool follows = is_far && hlc_is_plausible(hlc_wall_ms(hlc));
     if (origin == STORE_DISK)

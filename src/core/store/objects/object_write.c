@@ -102,7 +102,9 @@ static void stamp_namespace(const struct store *store, const struct store_reques
         (struct bytes){proposal->namespace_uid, sizeof(proposal->namespace_uid)};
 }
 
-/* A version that only repeats `current` must not prevail over the writes that replace that one. */
+/* Marks the record as a reissue of `current`. It has the same content under a later clock, and
+ * would otherwise undo a concurrent write that really changed the object. A reissue ranks only as
+ * high as its original, so that write still prevails (proto/state.md 3.12). */
 static void stamp_reissue(const struct version *current, struct wire_object *record)
 {
     record->has_original = true;
@@ -110,7 +112,9 @@ static void stamp_reissue(const struct version *current, struct wire_object *rec
     record->by_controller = current->by_controller;
 }
 
-/* A mark lasts until the object is gone. Once a deletion orphans, later ones do too. */
+/* Returns the deletion mark of the next version. Deleting an object with finalizers only marks it,
+ * and every later version of that UID repeats the mark. A mark that orphans the dependents is never
+ * weakened, so that a second, ordinary deletion cannot remove them after all. */
 static enum wire_deletion_mark next_mark(const struct store_request *request,
                                          const struct version *before)
 {

@@ -1,5 +1,14 @@
-/* Lets a version prevail over a later one whose content ranks lower (proto/state.md 3.12). It is
- * written again under a new clock, so that the version of a key never decreases. */
+/* Lets a version prevail over a later one whose content ranks lower (proto/state.md 3.12).
+ *
+ * A node that is cut off can write an object later than the majority did, and would win by its
+ * clock. The merge cannot simply keep the older version instead. Anti-entropy and clients rely on
+ * the version of a key never decreasing. A node that sees both versions therefore *reissues* the
+ * one that ranks higher: it writes the same content again under a new clock.
+ *
+ * Versions rank by their precedence, and then by their original, which is the version that first
+ * had their content. A reissue thus ranks the same as the version that it repeats. Several nodes
+ * may reissue one version without causing further reissues, and a real edit of it outranks them
+ * all. */
 #include "store/precedence.h"
 
 #include <string.h>
@@ -47,9 +56,15 @@ int precedence_compare(const struct version *a, const struct version *b)
     return object_stamp_compare(object_version_original(a), object_version_original(b));
 }
 
-/* An origin that gives up on its coordinator stores the proposal with the precedence of its parent.
- * The coordinator's copy must not overrule the writes that followed it there. A reissue counts as
- * its original, because the origin may reissue an earlier write while it waits for the verdict. */
+/* Returns true if `later` builds on the same proposal as `version`, despite its lower precedence.
+ *
+ * An origin that gives up on its coordinator stores its proposal with the precedence of the parent,
+ * and clients may then write on top of that. The coordinator may have accepted the same proposal
+ * with a higher precedence. When that copy arrives, it must not undo the writes that followed it.
+ *
+ * Such a write is a child of the proposal, or was made by the origin no earlier than the proposal.
+ * A reissue counts as made at the time of its original, because the origin may reissue an earlier
+ * write while it waits for the verdict. */
 static bool is_continued_by(const struct version *version, const struct version *later)
 {
     const struct wire_version proposal = version->view.version,

@@ -23,6 +23,9 @@ bool store_may_follow(const struct store *store, const char *key, const struct w
         return true;
     if (store_has_tombstone(store, key, record->uid))
         return false;
+    /* The origin may be ahead of this node, so a parent that is newer than the newest version is
+     * fine. The exception is an older version with a higher precedence, which is going to replace
+     * that parent. */
     if (record->has_parent) {
         int order = object_stamp_compare(newest->view.version, record->parent);
         return order == 0 || (order < 0 && newest->precedence <= base_precedence);
@@ -37,6 +40,8 @@ bool store_may_overrule(const struct store *store, const char *key, const uint8_
     const struct version *newest = persist_primary(store, key);
     if (newest == NULL || store_has_tombstone(store, key, uid))
         return false;
+    /* With equal precedence, the original versions decide. The proposal can outrank a later version
+     * only if that is a reissue of something older. */
     if (newest->precedence == precedence)
         return precedence != 0 && newest->is_reissue;
     /* A version never overrules a later write of its own node (see `precedence_overrules`). */
@@ -67,7 +72,8 @@ static const struct version *descend(const struct store *store, const char *key,
 {
     const struct version *last = persist_primary(store, key), *parent;
     uint32_t tombstone = entry_newest_tombstone(store, key);
-    /* An older UID can outlive a deletion. */
+    /* The key's current version may belong to an older UID, which became current when the UID of
+     * `wanted` was deleted. The descendants of `wanted` then end in the newest tombstone. */
     if (tombstone != INDEX_NONE && object_stamp_compare(last->view.version, wanted) < 0)
         last = entry_at(store, tombstone)->head;
     if (last == NULL || object_stamp_compare(last->view.version, wanted) < 0)
@@ -101,6 +107,7 @@ enum store_outcome store_outcome_of(const struct store *store, const char *key,
 bool store_has_bypassed(const struct store *store, const char *key,
                         const struct wire_object *record, uint64_t base_precedence)
 {
+    /* A descendant would have inherited at least the record's precedence. */
     const struct version *last = descend(store, key, record->version);
     return last != NULL && !last->deleted && memcmp(last->view.uid, record->uid, 16) == 0 &&
            last->precedence <= base_precedence && base_precedence < record->precedence;
@@ -117,8 +124,10 @@ bool store_lost_to_collection(const struct store *store, const char *key,
 bool store_may_have_lost(const struct store *store, const char *key, const uint8_t uid[static 16],
                          struct wire_version version, uint64_t precedence)
 {
-    /* A tombstone wins even if it is older, or is no longer the key's newest version. That of a
-     * duplicate descends from the version, but only because the version had lost. */
+    /* Check the UID's tombstone first. It wins even if its clock is earlier, and the key's newest
+     * version does not show it if the name was used again. The tombstone of a duplicate names the
+     * version as its parent, but was written only because that UID had lost the key to a concurrent
+     * creation. */
     const struct version *tombstone = entry_tombstone(store, key, uid);
     if (outcome_after(tombstone, version) == STORE_OUTCOME_LOST ||
         (tombstone != NULL && tombstone->scope == WIRE_TOMBSTONE_SCOPE_DUPLICATE))

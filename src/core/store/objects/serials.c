@@ -1,6 +1,11 @@
-/* Each agent run gives consecutive serial numbers to the objects that it creates. When a tombstone
- * is dropped, its object's serial is added to a grow-only set. The set is stored as ranges, so a
- * million deleted Jobs can fit in a single range. See docs/adr/0066. */
+/* Remembers deleted objects after their tombstones are gone (proto/state.md 4.1 and 4.2,
+ * docs/adr/0066).
+ *
+ * Tombstones cannot be kept forever. But a node that returns after one was dropped still has the
+ * object, and its peers would take that for a creation that they have missed. Each agent run
+ * therefore gives consecutive serial numbers to the objects that it creates. When a tombstone is
+ * dropped, its object's serial is added to a grow-only set, and a version with such a serial is
+ * rejected. The set is stored as ranges, so a million deleted Jobs can fit in a single range. */
 #include "src/core/store/objects/serials.h"
 
 #include "base/assert.h"

@@ -71,7 +71,8 @@ bool set_aside_load(struct store *store, struct bytes payload)
     wire_arena_init(&arena, 1);
     bool decoded = wire_object_decode(payload, &arena, &object) == WIRE_OK;
     if (decoded) {
-        /* No node acts on a copy, so it must not keep an older agent from reading the disk. */
+        /* An older agent refuses to start from a disk that has an object of a newer schema. No node
+         * acts on a copy, so clear its schema rather than let it block a downgrade. */
         buf_auto_t encoded = BUF_INIT;
         object.schema = 0;
         wire_object_encode(&object, &encoded);

@@ -1,6 +1,13 @@
-/* Decides which tombstones are in the digest and which are dropped (proto/state.md 4). The
- * decisions depend only on the stored versions, not on this node's clock, so nodes with the same
- * records have the same digest. */
+/* Decides which tombstones are in the digest and which are dropped (proto/state.md 4).
+ *
+ * A tombstone is young at first, and is compared and exchanged like any other record. It then
+ * becomes old, which the code calls `settled`: it leaves the digest, but still rejects the versions
+ * that it has deleted. Finally it is dropped, and only its serial remains (serials.c). Nodes may
+ * drop a tombstone at different moments. If it were still in the digest, they would keep sending it
+ * back to each other.
+ *
+ * The decisions depend only on the stored versions, not on this node's clock, so nodes with the
+ * same records have the same digest. */
 #include "src/core/store/objects/entries.h"
 
 #include "base/assert.h"

@@ -175,6 +175,9 @@ static enum store_verdict merge_assignment(struct incoming *incoming, struct byt
     if (verdict_so_far != STORE_NEW)
         return verdict_so_far;
     uint32_t id = record_find(incoming->store, &incoming->key);
+    /* A peer has an assignment in this node's name that this node does not have, for example one
+     * from before a crash. Accepting it would keep the slot occupied by a pod that does not run, so
+     * the caller publishes its release instead (proto/state.md 5.5). */
     if (id == INDEX_NONE && incoming_is_own_from_others(incoming))
         return incoming->tombstone ? STORE_STALE : incoming_foreign_own(incoming);
     if (id == INDEX_NONE)

@@ -335,8 +335,10 @@ static enum wire_pod_phase shared_phase_of(const struct store *store, const stru
         else
             wire_peek_skip(&peek);
     }
-    /* Clients may have seen a separate pod run under this UID. That outlasts its end, because the
-     * pod that keeps the UID may still be Pending, and the phase must not go back. */
+    /* If two nodes start a pod with the same UID, the loser continues under a separate UID
+     * (docs/adr/0181), and its end does not end the shared one. But clients may have seen it run
+     * under the shared UID, whose phase must not go back even if the winner is still Pending. Once
+     * it has run, it therefore counts as Running. */
     return is_separate && phase != WIRE_POD_PHASE_PENDING ? WIRE_POD_PHASE_RUNNING : phase;
 }
 

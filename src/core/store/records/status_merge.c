@@ -1,6 +1,13 @@
-/* Merges node statuses (proto/state.md 5). The newest status wins. If it lacks
- * `assignments_complete`, the last status that had it is kept as a separate record. That record's
- * generation decides which assignments and declines are valid. */
+/* Merges node statuses (proto/state.md 5). The newest status wins.
+ *
+ * A restarted agent adopts its pods and publishes their assignments again. Until it is done, peers
+ * must keep the assignments of its previous generation, or they would replace pods that are still
+ * running. A status with `assignments_complete` says that it is done, and makes the assignments and
+ * declines of earlier generations obsolete.
+ *
+ * If the node restarts once more, its newest status lacks that flag again. The last status that had
+ * it is then kept and exchanged as a separate record, so that all nodes agree on which generations
+ * are obsolete, whichever statuses they happened to see. */
 #include "src/core/store/records/incoming.h"
 
 /* Breaks ties deterministically, so that peers converge even if a faulty node reuses a version. */

@@ -32,7 +32,9 @@ void compare_put_reply(const struct store *store, struct wire_digest digest, str
     wire_put_digest(out, &digest);
 }
 
-/* A page has no gaps. Other responses skip a large object, so that it does not delay small ones. */
+/* Returns true if the response is full. A page ends at the first record that does not fit, because
+ * the next page resumes there. Any other response skips that record and continues until it is half
+ * full, so that one large object does not hold back the small ones after it. */
 static bool is_finished(const struct comparison *comparison)
 {
     return comparison->end.more &&
@@ -120,7 +122,9 @@ static void compare_key(struct comparison *comparison, struct span ours, struct 
         want(comparison, their_newest);
     if (order <= 0)
         return;
-    /* A tombstone outside the digest is sent only to a peer that has an older version. */
+    /* A peer that lists no version of the key may have dropped the tombstone already, and sending
+     * it would bring it back again and again. A tombstone outside the digest is therefore sent only
+     * to a peer that has an older version (proto/state.md 5.4). */
     for (size_t i = 0; i < ours.count; i++) {
         if (their_newest == NULL && !ours.items[i].counted)
             continue;

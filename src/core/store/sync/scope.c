@@ -6,7 +6,8 @@
 #include "base/minmax.h"
 #include "src/core/store/sync/exchange.h"
 
-/* An interruption loses at most two pages, so each is a small part of the state. */
+/* A page is at most this fraction of the state, within the limits on its size. An interrupted
+ * transfer has to repeat up to two pages, which should be a small part of the work. */
 #define PAGES_PER_STATE 32
 
 struct sync_scope sync_scope_of(uint64_t buckets)

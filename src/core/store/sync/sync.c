@@ -1,4 +1,15 @@
-/* The anti-entropy exchange (proto/state.md 6): finds the part of the key space that differs. */
+/* The anti-entropy exchange (proto/state.md 6): finds the part of the key space that differs.
+ *
+ * This is the push-pull anti-entropy of Demers et al. (1987), with a hash tree as in Dynamo so that
+ * the cost depends on the difference rather than on the size of the state. Two peers compare the
+ * root, then the 64 buckets, and in a large store the 64 leaves of each bucket that differs. One
+ * then lists its versions in those ranges, and the other sends what is newer and requests what it
+ * lacks (compare.c). store/sync.h shows the messages.
+ *
+ * Unlike in a Merkle tree, a bucket or leaf is the sum of the hashes of its records, so a write
+ * updates it in constant time (digest.c). The responder keeps no state, and every message is
+ * bounded. A lost message only ends the exchange, and the next one starts over. A difference that
+ * is too large for one response becomes a transfer, which proceeds page by page (transfer.c). */
 #include "base/bytes.h"
 #include "src/core/store/sync/exchange.h"
 #include "src/core/store/sync/hints.h"

@@ -10,7 +10,9 @@
 #define LISTED_MIN   32
 #define LISTED_FIRST 256
 #define LISTED_MOST  8192
-/* Keeps two nodes that reject each other's records from starting transfers in turn. */
+/* The pause after a transfer that changed nothing. Two nodes that reject each other's records, for
+ * example at a limit, never reach the same digest, and would otherwise start transfers without
+ * end. */
 #define FRUITLESS_PAUSE_MS 100
 
 void sync_transfer_begin(struct store *store, struct instant now, const struct sync_scope *scope,
@@ -61,8 +63,10 @@ static bool pass_page(struct store *store, const struct wire_digest *digest)
     const bool is_fruitless = store->updates_count == transfer->updates_at_request;
     if (digest->more ? digest->next <= transfer->scope.first : transfer->page_last == UINT64_MAX)
         return false;
+    /* A full page has changed nothing, so this node rejects its records, probably because it is at
+     * a limit. The transfer ends. The next one starts after this page, or the node would never
+     * reach the later records, such as the deletions that would make room. */
     if (is_fruitless && digest->more)
-        /* This node rejects these records, but may accept later ones, such as deletions. */
         store->transfer_first = digest->next;
     transfer->page = 0;
     transfer->scope.first = digest->more ? digest->next : transfer->page_last + 1;
