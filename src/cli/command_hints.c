@@ -17,6 +17,7 @@ static const struct {
     {"context", "ls", "context"},
     {"cordon", NULL, "node cordon"},
     {"drain", NULL, "node drain"},
+    {"image", "build", "build --directory"},
     {"image", "ls", "image list"},
     {"image", "remove", "image rm"},
     {"images", NULL, "image list"},
@@ -85,15 +86,6 @@ const char *cli_command_hint(const char *word)
     return NULL;
 }
 
-/* `docker build` has a tag, and `docker compose build` has none. */
-static bool is_image_build(char *const *words, size_t count)
-{
-    for (size_t i = 1; i < count && string_equal(words[0], "build"); i++)
-        if (string_has_prefix(words[i], "-t") || string_has_prefix(words[i], "--tag"))
-            return true;
-    return false;
-}
-
 const char *cli_command_alias(char *const *words, size_t count, bool is_compose, size_t *ret_count)
 {
     for (size_t i = 0; i < ARRAY_LENGTH(aliases); i++) {
@@ -106,5 +98,5 @@ const char *cli_command_alias(char *const *words, size_t count, bool is_compose,
     if (!is_compose && count > 1 && string_equal(words[0], "pull") &&
         !STRING_IS_ONE_OF(words[1], "--help", "-h"))
         return "image pull";
-    return is_image_build(words, count) ? "image build" : NULL;
+    return NULL;
 }

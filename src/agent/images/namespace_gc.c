@@ -103,14 +103,20 @@ static void on_deleted(void *user, enum error_code code, const char *message, st
         agent_warn("cannot delete an unused image: %s", message);
 }
 
+bool namespace_gc_is_needed(struct agent *agent, const char *namespace_name, const char *digest,
+                            const char *removed_tag)
+{
+    struct search search = {.agent = agent, .digest = digest, .removed_tag = removed_tag};
+    return has_tag(&search, namespace_name) || is_used(&search, namespace_name);
+}
+
 void namespace_gc_release(struct agent *agent, const char *namespace_name, const char *digest,
                           const char *removed_tag)
 {
     char name[IMAGE_REFERENCE_BYTES_MAX];
     struct image_reference reference;
     struct error ignored = ERROR_INIT;
-    struct search search = {.agent = agent, .digest = digest, .removed_tag = removed_tag};
-    if (!has_tag(&search, namespace_name) && !is_used(&search, namespace_name) &&
+    if (!namespace_gc_is_needed(agent, namespace_name, digest, removed_tag) &&
         image_reference_parse(image_namespace_name(namespace_name, digest, name), &reference,
                               &ignored) == 0)
         loaded_forget(agent, &reference, on_deleted, NULL);

@@ -8,6 +8,7 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "image/digest.h"
 #include "image/sharing.h"
 #include "model/pod/build_pod.h"
 #include "model/pod/local_image.h"
@@ -297,6 +298,16 @@ void namespace_images_remove(void *context, const char *namespace_name, const ch
         namespace_gc_release(agent, namespace_name, tagged.digest, tagged.name);
         loaded_forget(agent, &tag, reply, user);
         return;
+    }
+    if (image_digest_is_valid(name) && find_named(agent, namespace_name, name, "", &tagged)) {
+        if (namespace_gc_is_needed(agent, namespace_name, name, ""))
+            error_set(&error, ERROR_CONFLICT,
+                      "image %s has a name, or a workload or revision of namespace %s uses it",
+                      name, namespace_name);
+        else if (image_reference_parse(tagged.name, &tag, &error) == 0) {
+            loaded_forget(agent, &tag, reply, user);
+            return;
+        }
     }
     if (error.code == ERROR_NONE)
         error_set(&error, ERROR_NOT_FOUND, "namespace %s has no image named \"%s\"", namespace_name,

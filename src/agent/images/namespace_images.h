@@ -53,7 +53,10 @@ void namespace_images_remove(void *context, const char *namespace_name, const ch
  * node's copies of images that have no object. Restores the object of a copy that is still needed.
  * Call it every few seconds. */
 void namespace_gc_run(struct agent *agent);
-/* Deletes the image's object unless a workload or a tag other than `removed_tag` refers to it. */
+/* Returns true if a workload, a revision or a tag other than `removed_tag` refers to the image. */
+bool namespace_gc_is_needed(struct agent *agent, const char *namespace_name, const char *digest,
+                            const char *removed_tag);
+/* Deletes the image's object unless it is needed. */
 void namespace_gc_release(struct agent *agent, const char *namespace_name, const char *digest,
                           const char *removed_tag);
 

@@ -3,6 +3,7 @@
 
 #include "api/host/images.h"
 #include "base/text.h"
+#include "model/pod/build_pod.h"
 #include "shoal/majority.h"
 #include "src/api/admin/admin.h"
 #include "src/api/lookup/lookup.h"
@@ -40,8 +41,10 @@ void images_list_namespace(struct api_request *request)
     api->host.images->each_in_namespace(api->host.context, images_namespace(request), add_image,
                                         items);
     respond_json(request, 200,
-                 json_pack("{s:s, s:s, s:o}", "kind", "ImageList", "node", api->host.node_name,
-                           "items", items));
+                 json_pack("{s:s, s:s, s:b, s:o}", "kind", "ImageList", "node", api->host.node_name,
+                           "buildersAsk",
+                           (int)core_all_support(api->host.core, MODEL_BUILD_ASKS_SCHEMA), "items",
+                           items));
 }
 
 struct load {

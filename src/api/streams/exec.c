@@ -175,6 +175,7 @@ void exec_begin(struct exec_session *session)
         .argv = argv,
         .terminal = request_flag(request, "tty"),
         .cluster_wide = request_flag(request, "clusterWide"),
+        .reads_cluster_cache = request_flag(request, "clusterCache"),
     };
     if (session->kind == API_EXEC_RUN && exec_has_settings(request))
         exec_read_settings(request, env, &options);

@@ -26,6 +26,15 @@ struct images_scope {
 int images_scope_open(struct cli *cli, const struct cli_arguments *arguments, const char *verb,
                       struct images_scope *ret_scope, struct error *error);
 
+/* Finds out whether the user may do `verb` to the images of the whole cluster. */
+int images_may_use_cluster(const struct cli *cli, struct client *client, const char *verb,
+                           bool *ret_allowed, struct error *error);
+
+/* Gets a new reference to the list of images. */
+int images_list_scope(const struct images_scope *scope, json_t **ret_list, struct error *error);
+/* Removes a name, and prints nothing. */
+int images_remove_quietly(const struct images_scope *scope, const char *image, struct error *error);
+
 /* Appends the path of a resource of the namespace, such as "namespacedimages". */
 void images_namespace_path(const char *namespace_name, const char *resource, struct buf *path);
 /* Appends the path that lists, loads and removes images. */

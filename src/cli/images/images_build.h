@@ -1,4 +1,4 @@
-/* Builds an image in the cluster, for `shoal image build` and `shoal up`.
+/* Builds an image in the cluster, for `shoal build` and `shoal up`.
  *
  * An image that is built in a namespace belongs to it (docs/adr/0095). In that namespace, and in no
  * other, each of its names takes precedence over a cluster-wide or registry image of that name. */
@@ -29,5 +29,16 @@ struct build_request {
     bool pulls; /* Ask the registries for newer base images. */
     bool quiet; /* Print only the image ID. */
 };
+
+/* Sets what the command line says about every build: the limits, the network, the cache and the
+ * progress. Options that the command does not have keep their defaults. */
+void build_request_read_options(struct build_request *request,
+                                const struct cli_arguments *arguments);
+/* Runs the build. See `build_image` in hooks.h. */
+int images_build(struct cli *cli, const struct cli_arguments *arguments,
+                 const struct build_request *request, struct buf *ret_reference,
+                 struct error *error);
+/* Implements `shoal build DIRECTORY`, and returns the exit code. */
+int images_build_directory(struct cli *cli, const struct cli_arguments *arguments);
 
 #endif

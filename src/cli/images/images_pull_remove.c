@@ -103,12 +103,12 @@ static int pull_image(const struct images_scope *scope, const char *image, struc
     return result;
 }
 
-static int remove_images(const struct images_scope *scope, const char *image, struct error *error)
+/* Without an image, removes the unused ones of the node. */
+static int request_removal(const struct images_scope *scope, const char *image, json_t **ret_json,
+                           struct error *error)
 {
-    const struct cli *cli = scope->cli;
     struct client_response response;
     buf_auto_t path = BUF_INIT;
-    char freed[MODEL_AMOUNT_TEXT_BYTES_MAX];
     images_path(scope, &path);
     buf_append_text(&path, image != NULL ? "?image=" : "/unused");
     if (image != NULL)
@@ -116,16 +116,53 @@ static int remove_images(const struct images_scope *scope, const char *image, st
     const struct client_request request = {.method = "DELETE", .path = buf_text(&path)};
     if (client_fetch(scope->client, &request, &response, error) < 0)
         return -1;
-    json_auto_t *json = json_parse_buf(&response.body);
-    const json_t *names = field_at(json, "references");
+    *ret_json = json_parse_buf(&response.body);
+    client_response_fini(&response);
+    return 0;
+}
+
+int images_remove_quietly(const struct images_scope *scope, const char *image, struct error *error)
+{
+    json_auto_t *json = NULL;
+    return request_removal(scope, image, &json, error);
+}
+
+static int remove_images(const struct images_scope *scope, const char *image, struct error *error)
+{
+    const struct cli *cli = scope->cli;
+    char freed[MODEL_AMOUNT_TEXT_BYTES_MAX];
+    json_auto_t *json = NULL;
+    if (request_removal(scope, image, &json, error) < 0)
+        return -1;
     int64_t freed_bytes = field_number(json, "freedBytes", 0);
-    JSON_ARRAY_FOREACH (name, names)
+    JSON_ARRAY_FOREACH (name, field_at(json, "references"))
         fprintf(cli->io.out, "%s removed\n", json_text(name));
     if (scope->namespace_name == NULL)
         fprintf(cli->io.out, "%s freed on %s\n",
                 model_amount_bytes(freed_bytes > 0 ? (uint64_t)freed_bytes : 0, freed),
                 field_text(json, "node"));
-    client_response_fini(&response);
+    return 0;
+}
+
+/* Sends a request for each image, because the node reads all workloads of the namespace for each.
+ */
+static int prune_namespace(const struct images_scope *scope, struct error *error)
+{
+    json_auto_t *list = NULL;
+    size_t removed_count = 0;
+    if (images_list_scope(scope, &list, error) < 0)
+        return -1;
+    JSON_ARRAY_FOREACH (image, field_at(list, "items")) {
+        if (field_text(image, "references")[0] != '\0')
+            continue;
+        if (remove_images(scope, field_text(image, "manifest"), error) == 0)
+            removed_count++;
+        else if (error->code != ERROR_CONFLICT && error->code != ERROR_NOT_FOUND)
+            return -1;
+        *error = ERROR_INIT;
+    }
+    fprintf(scope->cli->io.out, "Removed %zu of the %zu images of namespace %s\n", removed_count,
+            json_array_size(field_at(list, "items")), scope->namespace_name);
     return 0;
 }
 
@@ -158,9 +195,10 @@ static int run_remove(struct cli *cli, const struct cli_arguments *arguments)
 static int run_prune(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
-    struct images_scope scope = {.cli = cli};
-    if (cli_connect(cli, arguments, &scope.client, &error) < 0 ||
-        remove_images(&scope, NULL, &error) < 0)
+    struct images_scope scope;
+    if (images_scope_open(cli, arguments, "post", &scope, &error) < 0 ||
+        (scope.namespace_name != NULL ? prune_namespace(&scope, &error)
+                                      : remove_images(&scope, NULL, &error)) < 0)
         return cli_fail(cli, &error);
     return CLI_OK;
 }
@@ -197,12 +235,15 @@ const struct cli_command command_image_rm = {
 const struct cli_command command_image_prune = {
     .name = "image prune",
     .synopsis = "",
-    .summary = "Remove unused images from a node",
+    .summary = "Remove unused images from a node or a namespace",
     .description =
         "Removes images that no workload or earlier revision references, that were not loaded\n"
         "manually, and that no container uses. Nodes prune automatically when their disk\n"
-        "is almost full.",
-    .examples = "shoal image prune",
+        "is almost full. In a namespace, removes the unused images that have no name. Their\n"
+        "layers stay in the build cache.",
+    .examples = "shoal image prune\n"
+                "shoal image prune -n shop",
+    .options = images_options_namespace,
     .remote = true,
     .run = run_prune,
 };

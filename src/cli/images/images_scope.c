@@ -10,9 +10,13 @@
 
 const struct cli_option images_options_namespace[] = {IMAGES_OPTION_NAMESPACE, {.name = NULL}};
 
-static int may_use_cluster(struct client *client, const char *verb, bool *ret_allowed,
-                           struct error *error)
+int images_may_use_cluster(const struct cli *cli, struct client *client, const char *verb,
+                           bool *ret_allowed, struct error *error)
 {
+    if (cli_target_is_local(cli)) {
+        *ret_allowed = true;
+        return 0;
+    }
     json_auto_t *review = NULL;
     json_t *body = json_pack("{s:s, s:s, s:{s:{s:s, s:s}}}", "apiVersion",
                              "authorization.k8s.io/v1", "kind", "SelfSubjectAccessReview", "spec",
@@ -31,8 +35,7 @@ int images_scope_open(struct cli *cli, const struct cli_arguments *arguments, co
     bool is_cluster = cli_value(arguments, "namespace") == NULL &&
                       string_equal(scope.namespace_name, MODEL_NAMESPACE_DEFAULT);
     if (cli_connect(cli, arguments, &scope.client, error) < 0 ||
-        (is_cluster && !cli_target_is_local(cli) &&
-         may_use_cluster(scope.client, verb, &is_cluster, error) < 0))
+        (is_cluster && images_may_use_cluster(cli, scope.client, verb, &is_cluster, error) < 0))
         return -1;
     if (is_cluster)
         scope.namespace_name = NULL;
@@ -52,6 +55,13 @@ void images_path(const struct images_scope *scope, struct buf *path)
         images_namespace_path(scope->namespace_name, "namespacedimages", path);
     else
         buf_append_text(path, "/shoal/v1/images");
+}
+
+int images_list_scope(const struct images_scope *scope, json_t **ret_list, struct error *error)
+{
+    buf_auto_t path = BUF_INIT;
+    images_path(scope, &path);
+    return client_get(scope->client, buf_text(&path), ret_list, error);
 }
 
 static void blobs_path(const struct images_scope *scope, struct buf *path)

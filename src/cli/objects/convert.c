@@ -103,8 +103,7 @@ static void print_build_command(struct cli *cli, const struct compose_service *s
         buf_printf(&command, " --build-arg %s=...", name);
     buf_printf(&command, " %s", build->context);
     output_plain(&plain, buf_text(&command));
-    fprintf(cli->io.err,
-            "note: services.%s.build: use `shoal up`, or first run: shoal image build %s\n",
+    fprintf(cli->io.err, "note: services.%s.build: use `shoal up`, or first run: shoal build %s\n",
             service->name, buf_text(&plain));
 }
 

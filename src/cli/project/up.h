@@ -32,6 +32,7 @@ struct up_service {
     bool lacks_pull;      /* A dry run has not looked for the newer image that it would get. */
     bool is_new;          /* There was none before this run. */
     bool is_replaced;     /* This run replaces its pods. */
+    bool may_be_replaced; /* That depends on a build, which a dry run has left out. */
     json_t *old_pods; /* Maps the UIDs of the pods that this run replaces to whether they ran. */
     json_t *routes;   /* Its Services and Ingresses that exist, and are updated once it is ready. */
 
@@ -168,6 +169,12 @@ int up_apply_service(struct up *up, struct up_service *service, bool restarts, s
 int up_build(struct up *up, struct error *error);
 /* Returns false if the service has no `build`, or runs its `image` for lack of a Dockerfile. */
 bool up_is_built(const struct up *up, const struct compose_service *service);
+/* Returns what a dry run reports for a service whose manifest is unchanged, if a build that it has
+ * left out may still replace the service, and otherwise NULL. Sets `may_be_replaced`. */
+const char *up_explain_unbuilt(const struct up *up, struct up_service *service);
+/* Returns the name of a privileged service's image, which belongs to the cluster, as a new string.
+ */
+json_t *up_cluster_image(const struct project *project, const struct compose_service *service);
 /* Only builds, and fails if there is nothing to build. */
 int up_build_selected(struct up *up, struct error *error);
 /* Returns true if only a cluster administrator may create its pods. `workload` may be NULL. */

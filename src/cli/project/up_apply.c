@@ -402,6 +402,19 @@ static int apply_rollout(struct up *up, const struct up_service *service,
     return apply_own(up, workload, ret_applied, error);
 }
 
+/* A dry run neither builds nor pulls, so an unchanged manifest does not prove an unchanged service.
+ */
+static const char *describe_result(const struct up *up, struct up_service *service,
+                                   const char *result)
+{
+    if (!string_equal(result, "unchanged"))
+        return result;
+    const char *unbuilt = up_explain_unbuilt(up, service);
+    return unbuilt != NULL       ? unbuilt
+           : service->lacks_pull ? "may change: a newer image was not looked for"
+                                 : result;
+}
+
 int up_apply_service(struct up *up, struct up_service *service, bool restarts, struct error *error)
 {
     const struct project *project = &up->project;
@@ -433,10 +446,7 @@ int up_apply_service(struct up *up, struct up_service *service, bool restarts, s
         result = restart(project, &applied, error);
     }
     if (result == 0)
-        project_print(project, manifest,
-                      service->lacks_pull && string_equal(applied.result, "unchanged")
-                          ? "may change: a newer image was not looked for"
-                          : applied.result);
+        project_print(project, manifest, describe_result(up, service, applied.result));
     json_decref(applied.object);
     return result < 0 ? project_prefix_error(&up->project, manifest, error) : 0;
 }

@@ -16,7 +16,6 @@
 #include "model/encoding/json_field.h"
 #include "os/file.h"
 #include "os/platform.h"
-#include "src/cli/hooks.h"
 #include "src/cli/images/images_build.h"
 #include "src/cli/project/up.h"
 
@@ -97,22 +96,6 @@ static int fill_request(const struct cli_arguments *arguments, const struct comp
     return request->file != NULL ? 0 : -1;
 }
 
-static int submit_build(struct up *up, const struct build_request *request,
-                        struct buf *ret_reference, struct error *error)
-{
-    HOOKS_FOREACH (table, features_cli, build_image)
-        return (*table)->build_image(up->project.cli, up->arguments, request, ret_reference, error);
-    return error_set(error, ERROR_UNSUPPORTED, "this binary cannot build images");
-}
-
-/* The option is a flag for `shoal build`, and has a value for the other commands. */
-static bool pulls_bases(const struct cli_arguments *arguments)
-{
-    return string_equal(arguments->command->name, "build")
-               ? cli_flag(arguments, "pull", false)
-               : string_equal(string_or_empty(cli_value(arguments, "pull")), "always");
-}
-
 static int build_image(struct up *up, const struct compose_build *build, const char *namespace_name,
                        struct buf *ret_reference, struct error *error)
 {
@@ -126,18 +109,18 @@ static int build_image(struct up *up, const struct compose_build *build, const c
             json_object_size(build->args) + cli_values_count(up->arguments, "build-arg"),
         .labels_count = json_object_size(build->labels),
         .secrets_count = json_object_size(build->secrets),
-        .no_cache = build->no_cache || (arguments_accepts(up->arguments, "no-cache") &&
-                                        cli_flag(up->arguments, "no-cache", false)),
-        .pulls = build->pulls || pulls_bases(up->arguments),
-        .quiet = cli_flag(up->arguments, "quiet-build", false),
+        .no_cache = build->no_cache,
+        .pulls = build->pulls,
     };
+    build_request_read_options(&request, up->arguments);
     struct inputs inputs = {
         .strings = json_array(),
         .pointers = MEM_NEW_ARRAY(const char *, request.tags_count + request.arguments_count +
                                                     request.labels_count + request.secrets_count),
         .fds = MEM_NEW_ARRAY(int, request.secrets_count + 1)};
-    bool has_failed = fill_request(up->arguments, build, &inputs, &request, error) < 0 ||
-                      submit_build(up, &request, ret_reference, error) < 0;
+    bool has_failed =
+        fill_request(up->arguments, build, &inputs, &request, error) < 0 ||
+        images_build(up->project.cli, up->arguments, &request, ret_reference, error) < 0;
     for (size_t i = 0; i < inputs.fds_count; i++)
         fd_close(inputs.fds[i]);
     mem_free(inputs.fds);
@@ -169,10 +152,10 @@ static const struct up_service *find_privileged(const struct up *up,
     return NULL;
 }
 
-static json_t *cluster_image_of(const struct up *up, const struct up_service *service)
+json_t *up_cluster_image(const struct project *project, const struct compose_service *service)
 {
-    return json_sprintf(CLUSTER_IMAGE_FORMAT, up->project.namespace_name,
-                        compose_base_name(service->compose->workload), up->project.compose->label);
+    return json_sprintf(CLUSTER_IMAGE_FORMAT, project->namespace_name,
+                        compose_base_name(service->workload), project->compose->label);
 }
 
 /* Keeps the image that the service runs now, so that skipping the build does not restart it. A
@@ -184,7 +167,7 @@ static void keep_image(const struct up *up, const struct up_service *service)
     const json_t *live = privileged != NULL ? privileged->live : service->live;
     const json_t *containers = field_at(compose_pod_template(live), "spec.containers");
     const char *image = field_text(json_array_get(containers, 0), "image");
-    json_auto_t *cluster_image = cluster_image_of(up, service);
+    json_auto_t *cluster_image = up_cluster_image(&up->project, service->compose);
     if (privileged != NULL && !up_needs_administrator(live))
         image = json_text(cluster_image);
     if (image[0] != '\0')
@@ -197,8 +180,9 @@ static int build_service(struct up *up, const struct up_service *service, struct
     buf_auto_t reference = BUF_INIT;
     bool is_cluster_wide = find_privileged(up, service) != NULL;
     /* The file's own names would replace images in every namespace. */
-    build.tags =
-        is_cluster_wide ? json_pack("[o]", cluster_image_of(up, service)) : json_incref(build.tags);
+    build.tags = is_cluster_wide
+                     ? json_pack("[o]", up_cluster_image(&up->project, service->compose))
+                     : json_incref(build.tags);
     fprintf(up->project.cli->io.out, "Building %s%s\n", service->compose->name,
             is_cluster_wide ? " for the whole cluster, because it runs with privileges" : "");
     int result = build_image(up, &build, is_cluster_wide ? NULL : up->project.namespace_name,
@@ -248,6 +232,31 @@ bool up_is_built(const struct up *up, const struct compose_service *service)
     return service->build != NULL &&
            (json_object_get(model, "image") == NULL || service->build->always ||
             has_option(up, "build", true) || skips_builds(up) || has_dockerfile(service->build));
+}
+
+static bool lacks_build(const struct up *up, const struct up_service *service)
+{
+    for (size_t i = 0; i < up->services_count && up->project.is_dry_run && !skips_builds(up); i++) {
+        const struct up_service *builder = &up->services[i];
+        if (builder->stage != UP_SKIPPED && up_is_built(up, builder->compose) &&
+            compose_service_runs_image_of(service->compose, builder->compose))
+            return true;
+    }
+    return false;
+}
+
+const char *up_explain_unbuilt(const struct up *up, struct up_service *service)
+{
+    service->may_be_replaced = lacks_build(up, service);
+    if (service->may_be_replaced)
+        return "may change: its image was not built";
+    for (size_t i = 0; i < service->compose->dependencies_count; i++) {
+        const struct compose_dependency *dependency = &service->compose->dependencies[i];
+        service->may_be_replaced |=
+            dependency->restart && up->services[dependency->service].may_be_replaced;
+    }
+    return service->may_be_replaced ? "may change: it restarts with a service that was not built"
+                                    : NULL;
 }
 
 int up_build(struct up *up, struct error *error)

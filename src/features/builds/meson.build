@@ -13,6 +13,7 @@ parts = {
     'agent/builder/build.c',
     'agent/builder/cache.c',
     'agent/builder/cache_key.c',
+    'agent/builder/context.c',
     'agent/builder/copy.c',
     'agent/builder/copy_step.c',
     'agent/builder/download.c',
@@ -40,5 +41,6 @@ parts = {
     'cli/build_inputs.c',
     'cli/build_pod.c',
     'cli/image_build.c',
+    'cli/selection.c',
   ),
 }

@@ -7,10 +7,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/bytes.h"
 #include "base/json_text.h"
 #include "base/text.h"
 #include "builder/builder.h"
 #include "image/user_overlay.h"
+#include "model/pod/build_pod.h"
 #include "os/file.h"
 #include "runtime/join.h"
 #include "src/agent/agent_internal.h"
@@ -45,6 +47,7 @@ static json_t *setup_of(const struct agent_build *build, const struct runtime_jo
                   array_of(security->capabilities->drop.items, security->capabilities->drop.count),
                   "noCache", (int)build->excludes_tenants, "needsUserNamespace",
                   !build->podspec->spec.fields.host_users));
+    json_object_set_new(setup, "clusterCache", json_boolean(build->reads_cluster_cache));
     return setup;
 }
 
@@ -99,6 +102,34 @@ static json_t *report_sandbox(struct agent_build *build, const char *why_root)
         jobs_call(build->agent->jobs, set_root_problem, message);
     }
     build->has_reported_sandbox = true;
+    return json_object();
+}
+
+/* ---- The sources that the builder needs from the client */
+
+struct sources_piece {
+    struct agent_build *build;
+    struct bytes text;
+};
+
+/* Runs on the event loop. */
+static void write_sources(void *owner, void *context)
+{
+    const struct sources_piece *piece = context;
+    const struct agent_build *build = piece->build;
+    if (build->has_client && !build->agent->closing)
+        build->callbacks.on_output(build->callbacks.user, false, piece->text);
+}
+
+static json_t *forward_sources(struct agent_build *build, const char *text, struct error *error)
+{
+    struct sources_piece piece = {.build = build, .text = bytes_of_string(text)};
+    build->sources_bytes += piece.text.size_bytes;
+    if (build->sources_bytes > MODEL_BUILD_SOURCES_BYTES_MAX) {
+        error_set(error, ERROR_LIMIT, "the list of the build's sources is too long");
+        return NULL;
+    }
+    jobs_call(build->agent->jobs, write_sources, &piece);
     return json_object();
 }
 
@@ -281,6 +312,8 @@ static json_t *reply_to(struct agent_build *build, const json_t *request, struct
     const json_t *why_root = json_object_get(request, "whyRoot");
     if (why_root != NULL)
         return report_sandbox(build, json_text(why_root));
+    if (json_object_get(request, "sources") != NULL)
+        return forward_sources(build, json_text(json_object_get(request, "sources")), error);
     if (name != NULL)
         return resolve(build, json_text(name), json_is_true(json_object_get(request, "pull")),
                        error);

@@ -322,6 +322,7 @@ static int host_build_open(void *context, const uint8_t pod_uid[static 16],
     build->excludes_tenants =
         !options->cluster_wide &&
         tenant_tags_are_barred(agent, agent_pod_find(agent, pod_uid), &podspec->spec);
+    build->reads_cluster_cache = options->reads_cluster_cache;
     build->callbacks = *callbacks;
     build->has_client = true;
     build->builder_fd = fds[1];

@@ -31,6 +31,7 @@ struct agent_build {
     struct buf pull_secrets;
     /* The namespace's users may not create the pod, so it uses neither their tags nor caches. */
     bool excludes_tenants;
+    bool reads_cluster_cache;
 
     /* The client. */
     struct api_exec_callbacks callbacks;
@@ -51,6 +52,7 @@ struct agent_build {
     struct image_progress progress;
     bool has_reported_sandbox;
     size_t pins_count;
+    size_t sources_bytes; /* Forwarded to the client so far. */
     int wait_status;
     struct error builder_error;
     char digest[IMAGE_DIGEST_BYTES_MAX];

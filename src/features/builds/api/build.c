@@ -10,7 +10,8 @@ static void serve_build(struct api_request *request, const struct wire_assignmen
     exec_serve(request, assignment, API_EXEC_BUILD);
 }
 
-/* A build also needs the permission to load its result. */
+/* A build also needs the permission to load its result. Only those who may build for the whole
+ * cluster may use its cache. */
 static void build_handle(struct api_request *request, const struct resource_path *path)
 {
     struct access_attrs load = {.verb = "create",
@@ -19,7 +20,7 @@ static void build_handle(struct api_request *request, const struct resource_path
                                 .subresource = "",
                                 .namespace_name = path->namespace_name,
                                 .name = ""};
-    if (request_flag(request, "clusterWide")) {
+    if (request_flag(request, "clusterWide") || request_flag(request, "clusterCache")) {
         load.path = "/shoal/v1/images";
         load.rule = RULE_OWNER;
     }

@@ -10,14 +10,18 @@
 #include "base/array.h"
 #include "base/assert.h"
 #include "base/json/dump.h"
+#include "base/json/parse.h"
+#include "base/memory.h"
 #include "base/text.h"
 #include "dockerfile/dockerfile.h"
 #include "model/pod/build_pod.h"
 #include "os/file.h"
 #include "os/platform.h"
 #include "os/thread.h"
+#include "src/cli/output/output.h"
 #include "src/cli/pods/session.h"
 #include "src/features/builds/cli/build_inputs.h"
+#include "src/features/builds/cli/selection.h"
 #include "tar/tarball.h"
 
 #define IGNORE_BYTES_MAX ((size_t)1 << 20)
@@ -118,11 +122,9 @@ int build_context_read(struct build_context *context, const struct cli *cli,
         add_options(request, message, error) < 0)
         return -1;
     add_proxies(cli, request->host_network, json_object_get(message, "arguments"));
-    char *text = json_dump_text(message, JSON_COMPACT);
-    size_t size_bytes = strlen(text);
-    buf_printf(&context->request, "%0*zx%s", MODEL_BUILD_SIZE_CHARS, size_bytes, text);
-    free(text);
-    if (size_bytes > MODEL_BUILD_REQUEST_BYTES_MAX)
+    json_object_set_new(message, "selects", json_false());
+    context->request = json_incref(message);
+    if (json_dumpb(message, NULL, 0, JSON_COMPACT) > MODEL_BUILD_REQUEST_BYTES_MAX)
         return error_set(error, ERROR_LIMIT,
                          "the Dockerfile, the arguments and the secrets exceed %u MiB",
                          MODEL_BUILD_REQUEST_BYTES_MAX >> 20);
@@ -131,16 +133,23 @@ int build_context_read(struct build_context *context, const struct cli *cli,
 
 void build_context_fini(struct build_context *context)
 {
-    buf_fini(&context->request);
+    json_decref(context->request);
     arena_fini(&context->arena);
 }
 
 /* ---- The files. A thread packs them, so that the event loop stays free for the stream. */
 
+#define DIGEST_BYTES_MAX 128
+
 struct packing {
     const struct build_context *context;
-    FILE *err;
-    int fd;
+    struct cli *cli;
+    bool builder_asks;
+    int to_builder_fd; /* The thread closes both. */
+    FILE *from_builder;
+    struct selection selection;
+    struct buf unnamed_variables; /* The first such file that was sent, for a warning. */
+    struct buf digest;
     bool failed;
     struct error error;
 };
@@ -148,53 +157,124 @@ struct packing {
 static void warn(void *user, const char *text)
 {
     const struct packing *packing = user;
-    fprintf(packing->err, "shoal: build context: %s\n", text);
+    fprintf(packing->cli->io.err, "shoal: build context: %s\n", text);
 }
 
-/* An exception can match something in an ignored directory, so that directory is sent without its
- * ignored files. The builder applies the patterns again. */
-static bool is_ignored(void *user, const char *path, bool is_directory)
+/* Recognizes the files that usually hold passwords, but not the templates for them. */
+static bool is_variables_file(const char *path)
 {
-    const struct packing *packing = user;
-    const struct dockerfile_ignore *ignore = &packing->context->ignore;
-    return dockerfile_ignores(ignore, path) &&
-           !(is_directory && dockerfile_may_except_below(ignore, path));
+    const char *name = strrchr(path, '/') != NULL ? strrchr(path, '/') + 1 : path;
+    return string_equal(name, ".env") ||
+           (string_has_prefix(name, ".env.") &&
+            !STRING_IS_ONE_OF(strrchr(name, '.'), ".example", ".sample", ".template", ".dist"));
+}
+
+static bool is_left_out(void *user, const char *path, bool is_directory)
+{
+    struct packing *packing = user;
+    if (!selection_has(&packing->selection, path, is_directory))
+        return true;
+    if (!is_directory && packing->unnamed_variables.size_bytes == 0 && is_variables_file(path) &&
+        !selection_names(&packing->selection, path))
+        buf_append_text(&packing->unnamed_variables, path);
+    return false;
+}
+
+/* Reads up to a newline or the end of the stream, and keeps at most `size_bytes_max` of that. */
+static void read_line(FILE *in, size_t size_bytes_max, struct buf *line)
+{
+    for (int c = 0; (c = getc(in)) != EOF && c != '\n';)
+        if (line->size_bytes < size_bytes_max)
+            buf_append_byte(line, (uint8_t)c);
+}
+
+/* Returns a new array, or NULL if the builder has failed, which the session then reports. */
+static json_t *exchange_request(const struct packing *packing)
+{
+    buf_auto_t framed = BUF_INIT, line = BUF_INIT;
+    MEM_AUTO char *text = json_dump_text(packing->context->request, JSON_COMPACT);
+    buf_printf(&framed, "%0*zx%s", MODEL_BUILD_SIZE_CHARS, strlen(text), text);
+    if (fd_write_all(packing->to_builder_fd, framed.data, framed.size_bytes) < 0)
+        return NULL;
+    if (packing->builder_asks)
+        read_line(packing->from_builder, MODEL_BUILD_SOURCES_BYTES_MAX, &line);
+    else
+        buf_append_text(&line, MODEL_BUILD_ALL_SOURCES);
+    return json_parse_buf(&line);
+}
+
+static int send_files(struct packing *packing, const json_t *sources, struct error *error)
+{
+    const struct build_context *context = packing->context;
+    const struct tarball_notes notes = {packing, warn};
+    int result =
+        selection_init(&packing->selection, context->directory, &context->ignore, sources, error);
+    if (result == 0)
+        result = tarball_pack_all(packing->to_builder_fd, context->directory, is_left_out, &notes,
+                                  error);
+    selection_fini(&packing->selection);
+    return result;
 }
 
 static void *pack(void *user)
 {
     struct packing *packing = user;
-    const struct build_context *context = packing->context;
-    const struct tarball_notes notes = {packing, warn};
-    packing->failed =
-        fd_write_all(packing->fd, context->request.data, context->request.size_bytes) == 0 &&
-        tarball_pack_all(packing->fd, context->directory, is_ignored, &notes, &packing->error) <
-            0 &&
-        packing->error.errnum != EPIPE;
-    close(packing->fd);
+    json_auto_t *sources = exchange_request(packing);
+    packing->failed = sources != NULL && send_files(packing, sources, &packing->error) < 0 &&
+                      packing->error.errnum != EPIPE;
+    close(packing->to_builder_fd);
+    read_line(packing->from_builder, DIGEST_BYTES_MAX, &packing->digest);
+    (void)fclose(packing->from_builder);
     return NULL;
 }
 
-int build_context_send(const struct build_context *context, struct cli *cli, struct client *client,
-                       const char *path, struct buf *ret_digest, struct error *error)
+/* Docker copies such a file too, so leaving it out would build another image. */
+static void warn_of_variables(const struct packing *packing)
 {
-    int fds[2];
+    buf_auto_t text = BUF_INIT;
+    if (packing->unnamed_variables.size_bytes == 0)
+        return;
+    const char *path = buf_text(&packing->unnamed_variables);
+    buf_printf(&text,
+               "the build was sent %s, so whoever can run the image may be able to read it; add it "
+               "to .dockerignore, or COPY it by name if that is intended",
+               path);
+    output_warning(packing->cli, buf_text(&text));
+}
+
+int build_context_send(const struct build_context *context, struct cli *cli, struct client *client,
+                       const char *path, bool builder_asks, struct buf *ret_digest,
+                       struct error *error)
+{
+    int to_builder[2] = {-1, -1}, from_builder[2];
     pthread_t thread;
-    char digest[128] = "";
-    if (pipe_open(fds) < 0)
-        return error_set_errno(error, errno, "cannot create a pipe for the build context");
+    if (pipe_open(to_builder) < 0 || pipe_open(from_builder) < 0) {
+        error_set_errno(error, errno, "cannot create a pipe for the build context");
+        fd_close(to_builder[0]);
+        fd_close(to_builder[1]);
+        return -1;
+    }
     signal(SIGPIPE, SIG_IGN); /* The builder may fail before it has read everything. */
-    struct packing packing = {.context = context, .err = cli->io.err, .fd = fds[1]};
-    FILE *in = fdopen(fds[0], "r"), *out = fmemopen(digest, sizeof(digest) - 1, "w");
-    ASSERT(in != NULL && out != NULL && thread_start(&thread, 0, pack, &packing, &ERROR_INIT) == 0);
+    json_object_set_new(context->request, "selects", json_boolean(builder_asks));
+    struct packing packing = {.context = context,
+                              .cli = cli,
+                              .builder_asks = builder_asks,
+                              .to_builder_fd = to_builder[1],
+                              .from_builder = fdopen(from_builder[0], "r")};
+    FILE *in = fdopen(to_builder[0], "r"), *out = fdopen(from_builder[1], "w");
+    ASSERT(in != NULL && out != NULL && packing.from_builder != NULL &&
+           thread_start(&thread, 0, pack, &packing, &ERROR_INIT) == 0);
     int result = session_call(cli, client, path, in, out, cli->io.out, error);
     (void)fclose(in);
     (void)fclose(out);
     pthread_join(thread, NULL);
     if (packing.failed)
-        return error_set(error, packing.error.code,
-                         "%s: %s; list what the build does not need in .dockerignore",
-                         context->directory, packing.error.message);
-    buf_append_text(ret_digest, digest);
+        result = error_set(error, packing.error.code,
+                           "%s: %s; list what the build does not need in .dockerignore",
+                           context->directory, packing.error.message);
+    warn_of_variables(&packing);
+    buf_append_text(ret_digest, buf_text(&packing.digest));
+    buf_fini(&packing.digest);
+    buf_fini(&packing.unnamed_variables);
     return result;
 }

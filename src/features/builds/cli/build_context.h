@@ -9,7 +9,7 @@
 
 struct build_context {
     const char *directory;
-    struct buf request; /* With its size before it. */
+    json_t *request;
     struct arena arena;
     struct dockerfile_ignore ignore;
 };
@@ -19,8 +19,10 @@ int build_context_read(struct build_context *context, const struct cli *cli,
                        const struct build_request *request, struct error *error);
 void build_context_fini(struct build_context *context);
 
-/* Runs the build session at `path`, prints its progress, and appends the image's digest. */
+/* Runs the build session at `path`, prints its progress, and appends the image's digest. Sends
+ * the whole context unless `builder_asks`, and otherwise the files that the builder asks for. */
 int build_context_send(const struct build_context *context, struct cli *cli, struct client *client,
-                       const char *path, struct buf *ret_digest, struct error *error);
+                       const char *path, bool builder_asks, struct buf *ret_digest,
+                       struct error *error);
 
 #endif

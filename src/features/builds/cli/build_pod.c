@@ -7,7 +7,6 @@
 #include "model/encoding/json_field.h"
 #include "model/pod/build_pod.h"
 #include "src/cli/client/resource.h"
-#include "src/cli/images/images.h"
 
 #define START_MS_MAX  (5 * 60 * 1000)
 #define REMOVE_MS_MAX 10000
@@ -37,13 +36,8 @@ static json_t *resources_of(const struct own_pod *pod, const struct build_reques
 
 /* The build cache is on one node. Use the node that responds, which rarely changes: always if the
  * command runs on that node, even a cordoned one, and otherwise if the pod fits there. */
-static int choose_node(const struct own_pod *pod, json_t *spec, struct error *error)
+static void choose_node(const struct own_pod *pod, const char *node, json_t *spec)
 {
-    buf_auto_t path = BUF_INIT;
-    json_auto_t *list = NULL;
-    images_namespace_path(pod->namespace_name, "namespacedimages", &path);
-    int result = client_get(pod->client, buf_text(&path), &list, error);
-    const char *node = field_text(list, "node");
     if (cli_target_is_local(pod->cli))
         json_object_update_new(spec, json_pack("{s:s, s:[{s:s}]}", "nodeName", node, "tolerations",
                                                "operator", "Exists"));
@@ -53,7 +47,6 @@ static int choose_node(const struct own_pod *pod, json_t *spec, struct error *er
                                       "preferredDuringSchedulingIgnoredDuringExecution", "weight",
                                       100, "preference", "matchExpressions", "key",
                                       "kubernetes.io/hostname", "operator", "In", "values", node));
-    return result;
 }
 
 static json_t *manifest_of(const struct own_pod *pod, const struct build_request *request)
@@ -92,16 +85,17 @@ static int create(struct own_pod *pod, json_t *manifest, struct error *error)
     const struct error cause = *error;
     const bool is_quota = strstr(cause.message, ERROR_TEXT_QUOTA_EXCEEDED) != NULL ||
                           strstr(cause.message, ERROR_TEXT_QUOTA_FAILED) != NULL;
-    return error_set(
-        error, cause.code, "cannot create the build's pod: %s%s", cause.message,
-        is_quota ? "; `shoal image build` sets its limits with --cpus, --memory and --disk" : "");
+    return error_set(error, cause.code, "cannot create the build's pod: %s%s", cause.message,
+                     is_quota ? "; `shoal build` sets its limits with --cpus, --memory and --disk"
+                              : "");
 }
 
-int build_pod_start(struct own_pod *pod, const struct build_request *request, struct error *error)
+int build_pod_start(struct own_pod *pod, const struct build_request *request, const char *node,
+                    struct error *error)
 {
     json_auto_t *manifest = manifest_of(pod, request);
-    bool created = choose_node(pod, json_object_get(manifest, "spec"), error) == 0 &&
-                   create(pod, manifest, error) == 0;
+    choose_node(pod, node, json_object_get(manifest, "spec"));
+    bool created = create(pod, manifest, error) == 0;
     if (created && own_pod_await_start(pod, START_MS_MAX, error) < 0)
         return error_prefix(error, "the build's pod did not start");
     return created ? 0 : -1;

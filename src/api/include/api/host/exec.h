@@ -23,8 +23,9 @@ struct api_exec_options {
     const char *const *env; /* "NAME=VALUE" */
     size_t env_count;
     bool terminal;
-    bool input;        /* With API_EXEC_ATTACH, forwards writes to the process's stdin. */
-    bool cluster_wide; /* With API_EXEC_BUILD, the image belongs to no namespace. */
+    bool input;               /* With API_EXEC_ATTACH, forwards writes to the process's stdin. */
+    bool cluster_wide;        /* With API_EXEC_BUILD, the image belongs to no namespace. */
+    bool reads_cluster_cache; /* With API_EXEC_BUILD, for the image of a namespace. */
 };
 
 /* These callbacks run from the event loop, never from inside a function of `struct api_host_exec`.

@@ -92,29 +92,18 @@ static int read_ignore(struct build *build, struct error *error)
     return dockerfile_ignore_parse(text, strlen(text), &build->arena, &build->ignore, error);
 }
 
-/* The client chose what kind of file the context is. A link could lead to the image store. */
-static int open_context(struct build *build, struct error *error)
-{
-    const char *directory = build->options->context_dir;
-    build->context.fd = open(directory, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-    if (build->context.fd < 0)
-        return error_set_errno(error, errno, "%s", directory);
-    build->context.ignore = &build->ignore;
-    return 0;
-}
-
 static int prepare(struct build *build, struct error *error)
 {
     struct image_reference ignored;
     for (size_t i = 0; i < build->options->tags_count; i++)
         if (image_reference_parse(build->options->tags[i], &ignored, error) < 0)
             return -1;
-    if (open_context(build, error) < 0 || read_dockerfile(build, error) < 0 ||
-        read_ignore(build, error) < 0 || open_work(build, error) < 0 ||
-        plan_build(build, error) < 0)
+    if (read_dockerfile(build, error) < 0 || read_ignore(build, error) < 0 ||
+        open_work(build, error) < 0 || plan_build(build, error) < 0 ||
+        context_receive(build, error) < 0)
         return -1;
     if (!build->options->without_cache &&
-        cache_open(&build->cache, build->images_dir, build->options->namespace_name, error) < 0)
+        cache_open(&build->cache, build->images_dir, build->options, error) < 0)
         return -1;
     return open_archive(build, error);
 }

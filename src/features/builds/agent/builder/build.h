@@ -18,7 +18,7 @@ struct build_confinement {
 };
 
 struct build_options {
-    const char *context_dir;
+    const char *context_dir;         /* Exists once `receive` has succeeded. */
     const char *dockerfile, *ignore; /* The contents of the Dockerfile and of .dockerignore. */
     const char *directory, *file;    /* The client's paths of the context and the Dockerfile. */
     const char *target;              /* The stage to build; NULL for the last one. */
@@ -27,6 +27,7 @@ struct build_options {
     /* JSON objects of strings, each of which may be NULL. Secrets are encoded in base64. */
     json_t *arguments, *labels, *secrets;
     bool without_cache;
+    bool reads_cluster_cache;   /* A cluster administrator builds for a namespace. */
     bool quiet;                 /* Print only the image ID. */
     const char *namespace_name; /* The owner of the image and the cache; "" for the cluster. */
     struct build_confinement confinement;
@@ -38,6 +39,8 @@ struct build_options {
     /* Gets the manifest digest of an image that the build may use, and has the agent store it. */
     int (*resolve)(void *context, const char *image, char ret_digest[static IMAGE_DIGEST_BYTES_MAX],
                    struct error *error);
+    /* Gets at least the files that `sources` select (model/pod/build_pod.h) from the client. */
+    int (*receive)(void *context, const json_t *sources, struct error *error);
     /* Called for each layer directory of the image store before it is mounted. */
     int (*use_layer)(void *context, const char *directory, struct error *error);
     /* Asks the agent to load the finished archive, BUILDER_ARCHIVE. */

@@ -66,7 +66,7 @@ int source_hash(const struct source *source, const char *path, struct digest *di
 /* ---- layers.c: the layers of an image, or those that a stage has built so far. */
 
 struct tree {
-    struct image_strings directories; /* Layer directories, bottom first. */
+    struct image_strings directories; /* Distinct layer directories, bottom first. */
     json_t *layers;                   /* Manifest descriptors. */
     json_t *diff_ids;
     json_t *history;
@@ -282,12 +282,18 @@ int runner_run(struct runner *runner, const struct step *step,
 bool runner_is_interrupted(struct runner *runner);
 
 /* Defined in cache.c. */
-int cache_open(struct cache *cache, const char *images_dir, const char *namespace_name,
+int cache_open(struct cache *cache, const char *images_dir, const struct build_options *options,
                struct error *error);
 void cache_close(struct cache *cache);
 const struct cached *cache_find(const struct cache *cache, const char *key);
 /* Formats the history comment that records a layer's cache key. */
 void cache_comment(const char *key, char comment[static IMAGE_DIGEST_BYTES_MAX + 16]);
+/* Returns a copy of a base image's history without cache keys. The image that is built on it would
+ * otherwise vouch for keys that the base's author has chosen. */
+json_t *cache_strip_keys(const json_t *history);
+
+/* context.c: receives what the planned steps read, and fails if a source is missing. */
+int context_receive(struct build *build, struct error *error);
 
 /* Defined in stage.c. */
 int stage_run(struct build *build, struct stage *stage, struct error *error);
@@ -306,6 +312,8 @@ void tree_fini(struct tree *tree);
 
 /* progress.c: progress output, one line per step. */
 void print_step(struct build *build, const struct step *step, const struct stage *stage);
+/* Begins a line that print_step_result() completes. */
+void print_phase(struct build *build, const char *text);
 void print_output(struct build *build, const void *text, size_t size_bytes);
 void print_warning(struct build *build, const char *format, ...)
     __attribute__((format(printf, 2, 3)));

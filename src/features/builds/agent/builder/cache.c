@@ -16,6 +16,15 @@ void cache_comment(const char *key, char comment[static IMAGE_DIGEST_BYTES_MAX +
     snprintf(comment, IMAGE_DIGEST_BYTES_MAX + 16, COMMENT "%s", key);
 }
 
+json_t *cache_strip_keys(const json_t *history)
+{
+    json_t *stripped = json_deep_copy(history);
+    JSON_ARRAY_FOREACH (entry, stripped)
+        if (string_has_prefix(json_text(json_object_get(entry, "comment")), COMMENT))
+            json_object_del(entry, "comment");
+    return stripped;
+}
+
 static void add(struct cache *cache, const char *comment, json_t *history, json_t *layer,
                 const char *diff_id)
 {
@@ -49,9 +58,22 @@ static void add_image(struct cache *cache, const json_t *config, const json_t *m
     }
 }
 
-/* Uses only the images that were built or loaded for the same owner. Any other could reveal the
- * layers of another namespace, or claim a key with contents of its author's choice. */
-int cache_open(struct cache *cache, const char *images_dir, const char *namespace_name,
+/* A build trusts the images that were built or loaded for the same owner. Any other could reveal
+ * the layers of another namespace, or claim a key with contents of its author's choice.
+ *
+ * The cluster's images are the exception for an administrator's build. Its result goes to the
+ * namespace, so it uses only those with a name, which the namespace can read anyway. The others are
+ * intermediate stages, which may hold what was meant to stay out of the final image. */
+static bool is_usable(const struct build_options *options, const struct image_summary *image,
+                      const json_t *config)
+{
+    const char *owner = json_text(json_object_get(config, IMAGE_NAMESPACE_MEMBER));
+    return !image->is_pulled &&
+           (string_equal(owner, options->namespace_name) ||
+            (options->reads_cluster_cache && owner[0] == '\0' && image->references.count > 0));
+}
+
+int cache_open(struct cache *cache, const char *images_dir, const struct build_options *options,
                struct error *error)
 {
     struct image_store *store = NULL;
@@ -64,9 +86,7 @@ int cache_open(struct cache *cache, const char *images_dir, const char *namespac
         struct error ignored = ERROR_INIT;
         json_auto_t *config = base_read_document(store, list.items[i].id, &ignored);
         json_auto_t *manifest = base_read_document(store, list.items[i].manifest_digest, &ignored);
-        if (config != NULL && manifest != NULL && !list.items[i].is_pulled &&
-            string_equal(json_text(json_object_get(config, IMAGE_NAMESPACE_MEMBER)),
-                         namespace_name))
+        if (config != NULL && manifest != NULL && is_usable(options, &list.items[i], config))
             add_image(cache, config, manifest);
     }
     image_list_fini(&list);

@@ -37,6 +37,9 @@ static int add_mount(struct digest *digest, const struct build *build,
     add_text(digest, mount->source);
     add_text(digest, mount->id);
     add_text(digest, mount->variable);
+    /* The key omits the secret itself, so only the secret's owner may get this layer. */
+    if (mount->type == MOUNT_SECRET)
+        add_text(digest, build->options->namespace_name);
     if (mount->origin != NULL)
         add_text(digest, mount->origin->chain);
     else if (mount->type == MOUNT_BIND)

@@ -57,6 +57,15 @@ struct input_match {
 };
 typedef int input_visit(void *context, const struct input_match *match, struct error *error);
 
+/* A path of COPY or ADD, split for --parents. The step copies what matches `start`, which is the
+ * directory before "/./", or else the root. Without --parents, it is the whole pattern. */
+struct input_parts {
+    char *start;
+    char *include; /* Selects the files below `start`; NULL selects all. */
+};
+void input_parts_init(struct input_parts *parts, const struct step *step, const char *pattern);
+void input_parts_fini(struct input_parts *parts);
+
 /* Opens a stage or image, or the build context if `origin` is NULL. Only one can be open at a
  * time. */
 int source_open(const struct build *build, const struct tree *origin, struct source *ret_source,

@@ -124,25 +124,36 @@ int inputs_check(const struct build *build, const struct step *step, struct erro
     return 0;
 }
 
-/* With --parents, the source is the directory before "/./", or else the root. The rest of the
- * pattern selects the files in it. */
+void input_parts_init(struct input_parts *parts, const struct step *step, const char *pattern)
+{
+    const char *pivot = strstr(pattern, "/./");
+    const char *rest = !step->keeps_parents ? pattern + strlen(pattern)
+                       : pivot != NULL      ? pivot
+                                            : pattern;
+    MEM_AUTO char *include = mem_alloc(strlen(rest) + 1, 1);
+    (void)dockerfile_clean_path(rest, strlen(rest), include);
+    parts->start = mem_strndup(pattern, (size_t)(rest - pattern));
+    parts->include = include[0] != '\0' ? mem_strdup(include) : NULL;
+}
+
+void input_parts_fini(struct input_parts *parts)
+{
+    mem_free(parts->start);
+    mem_free(parts->include);
+}
+
 static int visit_paths(const struct inputs *inputs, const char *pattern, input_visit *visit,
                        void *context, struct error *error)
 {
     const struct step *step = inputs->step;
     struct image_strings paths = {.items = NULL};
     struct source source = inputs->origin;
-    const char *pivot = strstr(pattern, "/./");
-    const char *rest = !step->keeps_parents ? pattern + strlen(pattern)
-                       : pivot != NULL      ? pivot
-                                            : pattern;
-    MEM_AUTO char *start = mem_strndup(pattern, (size_t)(rest - pattern));
-    MEM_AUTO char *include = mem_alloc(strlen(rest) + 1, 1);
-    (void)dockerfile_clean_path(rest, strlen(rest), include);
+    struct input_parts parts;
+    input_parts_init(&parts, step, pattern);
     int result = check_exists(step, &source, pattern, error) < 0
                      ? -1
-                     : source_find(&source, start, &paths, error);
-    source.include = include[0] != '\0' ? include : NULL;
+                     : source_find(&source, parts.start, &paths, error);
+    source.include = parts.include;
     source.exclude = &step->exclude;
     for (size_t i = 0; result == 0 && i < paths.count; i++) {
         const struct input_match match = {&source, paths.items[i], path_base(paths.items[i]),
@@ -152,6 +163,7 @@ static int visit_paths(const struct inputs *inputs, const char *pattern, input_v
             result = visit(context, &match, error);
     }
     image_strings_fini(&paths);
+    input_parts_fini(&parts);
     return result;
 }
 

@@ -5,6 +5,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "src/features/builds/agent/builder/build_internal.h"
 
 void tree_fini(struct tree *tree)
@@ -41,7 +42,7 @@ static json_t *history_of(const json_t *config, size_t layers_count)
     JSON_ARRAY_FOREACH (item, history)
         count += !json_is_true(json_object_get(item, "empty_layer"));
     if (count == layers_count && json_is_array(history))
-        return json_copy(history);
+        return cache_strip_keys(history);
     history = json_array();
     for (size_t i = 0; i < layers_count; i++)
         json_array_append_new(history, json_pack("{s:s}", "created_by", "base image"));
@@ -87,10 +88,24 @@ void stage_begin(const struct build *build, struct stage *stage)
     }
 }
 
+/* Equal layers share one directory in the store, as those of any two steps that change nothing do.
+ * overlayfs rejects a directory that is listed twice (ELOOP). The upper copy would hide everything
+ * in the lower one, so the lower one is left out. */
+static void put_on_top(struct image_strings *directories, const char *directory)
+{
+    struct image_strings stacked = {};
+    for (size_t i = 0; i < directories->count; i++)
+        if (!string_equal(directories->items[i], directory))
+            image_strings_add(&stacked, directories->items[i]);
+    image_strings_add(&stacked, directory);
+    image_strings_fini(directories);
+    *directories = stacked;
+}
+
 void tree_add_layer(struct tree *tree, const char *directory, json_t *layer, const char *diff_id,
                     json_t *history)
 {
-    image_strings_add(&tree->directories, directory);
+    put_on_top(&tree->directories, directory);
     json_array_append(tree->layers, layer);
     json_array_append_new(tree->diff_ids, json_string(diff_id));
     json_array_append_new(tree->history, history);

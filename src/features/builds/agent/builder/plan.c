@@ -1,4 +1,4 @@
-/* Plans a build. Resolves every needed stage, base image and source before any step runs. */
+/* Plans a build. Resolves every needed stage and base image before any step runs. */
 #include <string.h>
 
 #include "base/json_foreach.h"
@@ -52,7 +52,7 @@ static int plan_stage(struct build *build, size_t index, struct error *error)
                               .stage = index};
     for (size_t i = 0; i < stage->steps_count; i++) {
         struct step *step = &stage->steps[i];
-        if (apply(&applier, step, error) < 0 || inputs_check(build, step, error) < 0)
+        if (apply(&applier, step, error) < 0)
             return prefix_location(build, step->instruction, error);
     }
     build->steps_count += stage->steps_count + 1;

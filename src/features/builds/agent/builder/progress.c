@@ -22,6 +22,16 @@ void print_step(struct build *build, const struct step *step, const struct stage
     build->output_begun = 0;
 }
 
+void print_phase(struct build *build, const char *text)
+{
+    if (build->options->quiet)
+        return;
+    fputs(text, build->options->out);
+    (void)fflush(build->options->out);
+    build->line_open = true;
+    build->output_begun = 0;
+}
+
 void print_output(struct build *build, const void *text, size_t size_bytes)
 {
     FILE *out = build->options->out;

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/json/dump.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
@@ -100,11 +101,31 @@ static json_t *read_request(struct error *error)
 
 static void warn(void *user, const char *text)
 {
-    (void)dprintf(STDOUT_FILENO, "build context: %s\n", text);
+    (void)dprintf(STDOUT_FILENO, "\nbuild context: %s\n", text);
 }
 
-static int receive_context(struct error *error)
+/* Sends the sources as one line, in pieces that fit in a message even when they are escaped. */
+static int ask_for(const json_t *sources, struct error *error)
 {
+    constexpr size_t piece_bytes_max = BUILDER_MESSAGE_BYTES_MAX / 4;
+    MEM_AUTO char *text = json_dump_text(sources, JSON_COMPACT | JSON_ENSURE_ASCII);
+    buf_auto_t line = BUF_INIT;
+    buf_printf(&line, "%s\n",
+               strlen(text) < MODEL_BUILD_SOURCES_BYTES_MAX ? text : MODEL_BUILD_ALL_SOURCES);
+    for (size_t at = 0; at < line.size_bytes; at += piece_bytes_max) {
+        const char *piece = buf_text(&line) + at;
+        if (call_agent(json_pack("{s:s%}", "sources", piece, strnlen(piece, piece_bytes_max)),
+                       error) < 0)
+            return -1;
+    }
+    return 0;
+}
+
+static int receive(void *context, const json_t *sources, struct error *error)
+{
+    const json_t *request = context;
+    if (field_true(request, "selects") && ask_for(sources, error) < 0)
+        return -1;
     const struct tarball_target target = {.path = CONTEXT_DIR, .all_mode_bits = true};
     if (tarball_unpack(STDIN_FILENO, &target, &(struct tarball_notes){.warn = warn}, error) < 0)
         return error_prefix(error, "cannot receive the build context");
@@ -158,6 +179,7 @@ static int build(const json_t *setup, json_t *request, const struct error *why_r
         .secrets = json_object_get(request, "secrets"),
         .without_cache = json_is_true(json_object_get(request, "noCache")) ||
                          json_is_true(json_object_get(setup, "noCache")),
+        .reads_cluster_cache = field_true(setup, "clusterCache"),
         .quiet = json_is_true(json_object_get(request, "quiet")),
         .namespace_name = field_text(setup, "namespace"),
         .confinement = {.must_not_be_root = json_is_true(json_object_get(setup, "nonRoot")),
@@ -168,6 +190,7 @@ static int build(const json_t *setup, json_t *request, const struct error *why_r
         .out = stdout,
         .context = request,
         .resolve = resolve,
+        .receive = receive,
         .use_layer = use_layer,
         .load = load,
     };
@@ -181,7 +204,7 @@ int build_serve(const json_t *setup, const struct error *why_root, struct error 
 {
     json_auto_t *request = NULL;
     if (call_agent(json_pack("{s:s}", "whyRoot", why_root->message), error) < 0 ||
-        (request = read_request(error)) == NULL || receive_context(error) < 0)
+        (request = read_request(error)) == NULL)
         return -1;
     return build(setup, request, why_root, error);
 }

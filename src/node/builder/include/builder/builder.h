@@ -12,12 +12,14 @@
  *   "needsUserNamespace"            true if the builder must fail rather than run as root
  *   "proxies"                       default values for the proxy variables
  *   "noCache"                       true if the build must not use cached layers
+ *   "clusterCache"                  true if it may also use those of the cluster's images
  *
  * The builder then sends:
  *
  *   {"whyRoot": REASON}  First, with "" in a user namespace. The agent replies with {}.
  *   {"resolve": IMAGE}   The agent replies with {"digest"}, after {"pulling": true} if it pulls.
  *                        With "pull": true, it pulls a tag even if the node has it.
+ *   {"sources": TEXT}    The agent sends TEXT to the client's stdout, and replies with {}.
  *   {"layer": DIGEST}    The agent calls image_store_mark_for_users() and replies with {}.
  *   {"load": true}       The agent loads BUILDER_ARCHIVE and replies with {}.
  *   {"error", "code"}    The build has failed. A reply can have this form too.
