@@ -208,8 +208,11 @@ static const struct cli_option list_options[] = {
     {.name = NULL},
 };
 
-/* The node stores a namespace's image under a tag that is its whole digest. The table would shorten
- * only a digest that follows an @. */
+/* A node stores the image of a namespace as "PREFIX/NAMESPACE:DIGEST" (image/namespace.h). */
+#define STORED_PREFIX "namespaces.shoal.dev/"
+
+/* The names of other stored files end in a whole digest as their tag. The table would shorten only
+ * a digest that follows an @. */
 static void add_reference(struct table *table, const char *reference, size_t length)
 {
     enum { DIGITS_COUNT = 64, HIDDEN_COUNT = 52 };
@@ -222,12 +225,37 @@ static void add_reference(struct table *table, const char *reference, size_t len
         table_cell(table, TONE_NONE, "%.*s", (int)length, reference);
 }
 
-static void add_image(const struct images_scope *scope, const json_t *image, struct table *table)
+/* Returns the names by which users know one of a node's images, and appends its namespace, if any.
+ * Only the namespace has those names. `lists` keeps the list of each namespace that was read. */
+static const char *find_names(const struct images_scope *scope, const json_t *image, json_t *lists,
+                              struct buf *owner)
+{
+    const char *references = field_text(image, "references");
+    if (scope->namespace_name != NULL || !string_has_prefix(references, STORED_PREFIX))
+        return references;
+    const char *name = references + strlen(STORED_PREFIX);
+    buf_append(owner, name, strcspn(name, ":"));
+    const struct images_scope inner = {scope->cli, scope->client, buf_text(owner)};
+    json_t *list = json_object_get(lists, inner.namespace_name);
+    if (list == NULL) {
+        if (images_list_scope(&inner, &list, &ERROR_INIT) < 0)
+            return references;
+        json_object_set_new_nocheck(lists, inner.namespace_name, list);
+    }
+    JSON_ARRAY_FOREACH (item, field_at(list, "items"))
+        if (string_equal(field_text(item, "manifest"), field_text(image, "manifest")))
+            return field_text(item, "references");
+    return "";
+}
+
+static void add_image(const struct images_scope *scope, const json_t *image, json_t *lists,
+                      struct table *table)
 {
     const struct cli *cli = scope->cli;
     char age[TIMESTAMP_TEXT_BYTES_MAX];
     char size[MODEL_AMOUNT_TEXT_BYTES_MAX];
-    const char *references = field_text(image, "references");
+    buf_auto_t owner = BUF_INIT;
+    const char *references = find_names(scope, image, lists, &owner);
     const char *id = field_text(image, "id");
     int64_t size_bytes = field_number(image, "sizeBytes", 0);
     if (string_has_prefix(id, "sha256:"))
@@ -242,6 +270,8 @@ static void add_image(const struct images_scope *scope, const json_t *image, str
             table_cell(table, TONE_NONE, "%d", (int)field_number(image, "containers", 0));
         table_cell(table, TONE_NONE, "%s",
                    timestamp_format_age(field_text(image, "loadedAt"), cli->io.now_wall_ms(), age));
+        if (scope->namespace_name == NULL)
+            table_cell(table, TONE_NONE, "%s", owner.size_bytes > 0 ? buf_text(&owner) : "<all>");
         references += length;
         references += strspn(references, " ");
     } while (*references != '\0');
@@ -252,12 +282,13 @@ static void show_list(const struct images_scope *scope, const json_t *list, bool
     struct cli *cli = scope->cli;
     const json_t *items = field_at(list, "items");
     table_auto_t table = TABLE_INIT;
+    json_auto_t *lists = json_object();
     if (scope->namespace_name != NULL)
         TABLE_COLUMNS(&table, "REFERENCE", "DIGEST", "SIZE", "LOADED");
     else
-        TABLE_COLUMNS(&table, "REFERENCE", "ID", "SIZE", "CONTAINERS", "LOADED");
+        TABLE_COLUMNS(&table, "REFERENCE", "ID", "SIZE", "CONTAINERS", "LOADED", "NAMESPACE");
     JSON_ARRAY_FOREACH (item, items)
-        add_image(scope, item, &table);
+        add_image(scope, item, lists, &table);
     if (table_is_empty(&table))
         fprintf(cli->io.err, "No images found %s. To add one: shoal image load FILE\n",
                 scope->namespace_name != NULL ? "in this namespace" : "on this node");
@@ -269,13 +300,9 @@ static int run_list(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
     struct images_scope scope;
-    buf_auto_t path = BUF_INIT;
     json_t *list = NULL;
-    if (images_scope_open(cli, arguments, "get", &scope, &error) < 0)
-        return cli_fail(cli, &error);
-    images_path(&scope, &path);
-    int result = client_get(scope.client, buf_text(&path), &list, &error);
-    if (result < 0)
+    if (images_scope_open(cli, arguments, "get", &scope, &error) < 0 ||
+        images_list_scope(&scope, &list, &error) < 0)
         return cli_fail(cli, &error);
     char *text = cli_value(arguments, "output") != NULL
                      ? json_dump_text(list, JSON_INDENT(2) | JSON_SORT_KEYS)

@@ -11,6 +11,7 @@
 #include "src/cli/objects/convert.h"
 #include "src/cli/project/clusters/clusters.h"
 #include "src/cli/project/home.h"
+#include "src/cli/project/images/removal.h"
 #include "src/cli/project/origin.h"
 #include "src/cli/project/report/messages.h"
 #include "src/cli/project/stopping.h"
@@ -20,7 +21,7 @@ static const struct cli_option options[] = {
     CLI_OPTION_NAMESPACE,
     {.name = "volumes",
      .letter = 'v',
-     .help = "Also delete the volumes that the file declares, with their data"},
+     .help = "Also delete the volumes that the file declares, with their data, and built images"},
     {.name = "remove-orphans",
      .help = "Also remove the services that were deployed from another directory"},
     {.name = "timeout",
@@ -149,15 +150,21 @@ static int remove_project(const struct project *project, const struct cli_argume
                           struct error *error)
 {
     const bool deletes_volumes = cli_flag(arguments, "volumes", false);
-    json_auto_t *objects = NULL;
+    json_auto_t *objects = NULL, *neighbors = NULL;
+    size_t images_count = 0;
+    const bool deletes_images = deletes_volumes && project_has_builds(project);
+    if (deletes_images && project_list_namespace(project, &neighbors, error) < 0)
+        return -1;
     /* NetworkPolicies and configuration stay for as long as the pods run. */
     bool has_failed = project_list(project, &objects, error) < 0 ||
                       origin_check_objects(project, arguments, objects, error) < 0 ||
                       list_one_offs(project, objects, error) < 0 ||
                       project_delete(project, objects, project_is_running_kind, error) < 0 ||
                       project_delete(project, objects, project_is_supporting_kind, error) < 0 ||
-                      remove_volumes(project, objects, deletes_volumes, error) < 0;
-    if (!has_failed && json_array_size(objects) == 0)
+                      remove_volumes(project, objects, deletes_volumes, error) < 0 ||
+                      (deletes_images && project_remove_images(project, neighbors, objects,
+                                                               &images_count, error) < 0);
+    if (!has_failed && json_array_size(objects) + images_count == 0)
         return home_fail_absent(project, error);
     return has_failed ? -1 : 0;
 }
@@ -194,9 +201,8 @@ const struct cli_command command_down = {
     .summary = "Stop and remove the services of a Compose project",
     .description =
         "Deletes what `shoal up` created, including the services of all profiles, and waits for\n"
-        "the pods to terminate. Volumes are kept unless you add --volumes. External volumes, "
-        "built\n"
-        "images and the namespace are always kept.",
+        "the pods to terminate. Volumes and built images are kept unless you add --volumes.\n"
+        "External volumes, images that the file names, and the namespace are always kept.",
     .examples = "shoal down\n"
                 "shoal down --volumes    # also deletes the data",
     .options = options,
