@@ -408,3 +408,41 @@ case_rollback_and_restart_take_one_service() {
     expect_match "a misspelled service" 'did you mean api' "$output"
     compose_run single down
 }
+
+case_the_builds_of_a_project_are_previewed_listed_and_removed() {
+    local directory=$MACHINES_DIR/shared/made version said
+    given_disposable_cluster
+    compose_write made <<'YAML'
+services:
+  api: {build: ., command: sleep 1000, init: true}
+  named: {build: ., image: chosen, command: sleep 1000, init: true}
+  borrower: {image: chosen, command: sleep 1000, init: true}
+  follower: {SLEEPER, depends_on: {api: {condition: service_started, restart: true}}}
+  plain: {SLEEPER}
+YAML
+    printf 'FROM shoal.example/busybox:1\nRUN true\nRUN id\nCOPY version /\n' >"$directory/Dockerfile"
+    for version in 1 2; do
+        echo "$version" >"$directory/version"
+        compose_run made up
+        expect_equal "the deployed version" "$version" "$(compose_run made exec api cat /version)"
+    done
+    said=$(compose_run made up --dry-run)
+    expect_equal "the services that depend on a build" 4 "$(grep -c 'may change' <<<"$said")"
+    expect_match "the other service" 'plain unchanged' "$said"
+    expect_no_match "a dry run without builds" 'may change' "$(compose_run made up --dry-run --no-build)"
+    expect_match "the list" 'made-api:latest .* default' "$(compose_run made images | grep made-api)"
+
+    echo 3 >"$directory/version"
+    compose_run made build api
+    expect_match "pruning while revisions use the images" 'Removed 0 of' "$(compose_run made image prune -n default)"
+    compose_run made build -n default -t loose --label version=1 .
+    compose_run made build -n default -t loose --label version=2 .
+    expect_match "pruning an image that has lost its name" 'Removed 1 of' "$(compose_run made image prune -n default)"
+
+    expect_match "a dry run" 'image made-api:latest deleted .dry run' "$(compose_run made down -v --dry-run)"
+    compose_run made down -v
+    expect_soon 30 "nothing uses the earlier builds" eval \
+        'compose_run made image prune -n default && [[ $(compose_run made image list -n default) != *"<none>"* ]]'
+    expect_equal "the remaining images" $'docker.io/library/chosen:latest\ndocker.io/library/loose:latest' \
+        "$(compose_run made image list -n default --no-headers | cut -d' ' -f1 | sort)"
+}

@@ -301,7 +301,7 @@ YAML
     machine_exec m1 shoal delete namespace red
     expect_soon 30 "the images are deleted with their namespace" eval '[[ -z $(_image_objects) ]]'
     for name in m1 m2 m3; do
-        expect_soon 150 "$name deletes its copy" eval '[[ $(machine_exec "$name" shoal image list) != *namespaces.* ]]'
+        expect_soon 150 "$name deletes its copy" eval '[[ $(machine_exec "$name" shoal image list -o json) != *namespaces.* ]]'
     done
     machine_exec m2 shoal restore --backup latest -n red
     expect_equal "the restored tag" mine "$(machine_exec m1 shoal run --rm -n red localhost/shoal.example/busybox:1 cat /value)"
@@ -344,4 +344,39 @@ YAML
     _as_robot by-digest "localhost/shoal.example/busybox:1@$digest"
     expect_soon 60 "the account rejects the tag" eval '[[ $(_pods_of by-tag) == *"by digest"* ]]'
     expect_soon 60 "it accepts the digest" eval '[[ $(_pods_of by-digest) == *running* ]]'
+}
+
+_cached_count() { grep -c ' cached$' <<<"$1" || true; }
+
+case_only_an_administrator_reuses_the_layers_of_the_cluster() {
+    local context
+    given_cluster
+    _given_tenants red
+    echo "$RANDOM" >"$context/unique"
+    cat >"$context/Dockerfile" <<'END'
+FROM shoal.example/busybox:1 AS hidden
+COPY unique /hidden
+FROM shoal.example/busybox:1
+COPY --from=hidden /hidden /unique
+RUN touch /public
+RUN --mount=type=secret,id=key cat /run/secrets/key >/key || true
+END
+    machine_exec m1 env KEY=private shoal build -t shared:1 --secret id=key,env=KEY "$context"
+    output=$(machine_exec m1 env "KUBECONFIG=$MACHINES_DIR/shared/red.conf" shoal build -t own "$context")
+    expect_equal "the steps that a tenant reuses" 0 "$(_cached_count "$output")"
+
+    machine_exec m1 shoal create namespace blue
+    output=$(machine_exec m1 shoal build -n blue -t own "$context")
+    expect_equal "the steps that an administrator reuses" $'COPY --from=hidden /hidden /unique\nRUN touch /public' \
+        "$(sed -n 's/^[0-9/]* \(.*\)  cached$/\1/p' <<<"$output")"
+    expect_equal "the secret of the cluster's build" "" "$(machine_exec m1 shoal run -n blue --rm own cat /key)"
+    machine_exec m1 shoal delete namespace blue
+
+    _build red 'RUN touch /planted'
+    expect_equal "the steps of a tenant that the cluster reuses" 0 "$(_cached_count "$(machine_exec m1 shoal build "$context")")"
+    _start_build_pod asking
+    expect_match "a tenant's request for the cluster's cache" 403 "$(machine_exec m1 curl -sk -o /dev/null -w '%{http_code}' -X POST \
+        -H "Authorization: Bearer $(awk '/token:/ {print $2}' "$MACHINES_DIR/shared/red.conf")" \
+        "$(awk '/server:/ {print $2; exit}' "$MACHINES_DIR/shared/red.conf")/api/v1/namespaces/red/pods/asking/build?stdin=true&clusterCache=true")"
+    _remove_tenants red
 }

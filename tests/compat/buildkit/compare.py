@@ -18,6 +18,7 @@ import saved_image
 SECRET = "correct-horse"
 ENVIRONMENT = {**os.environ, "TOKEN": SECRET, "FROM_ENVIRONMENT": "inherited"}
 SAVED = "compared:1"
+ADDED = "added-by-the-edit"
 
 
 def shell(script, directory):
@@ -31,6 +32,7 @@ class Builder:
         self.work, self.command, self.save_command = work, command, save_command
         self.output = ""
         self.has_images = False
+        self.last_command = []
 
     def run(self, arguments):
         result = subprocess.run(arguments, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, env=ENVIRONMENT,
@@ -54,11 +56,22 @@ class Builder:
         # BuildKit skips the transfer of a file whose size and time are those that it saw last.
         shell(case["setup"] + "find . -exec touch -h {} +", context)
         options = [word.replace("@", str(context)) for word in shlex.split(case["options"])]
-        command = [*self.command, "-t", "first:1", "-t", SAVED, *options, context]
+        self.last_command = [*self.command, "-t", "first:1", "-t", SAVED, *options, context]
         if case["again"]:
-            assert self.run(command), self.output
+            assert self.run(self.last_command), self.output
             shell(case["again"], context)
-        if not self.run(command):
+        return self.build_and_describe()
+
+    def rebuild(self):
+        """Builds the last case again with one more step, which has to mount the cached layers of all others."""
+        dockerfile = self.work / "context/Dockerfile"
+        edited = self.work / "Dockerfile.edited"  # Outside the context, where a step could copy it.
+        edited.write_bytes(dockerfile.read_bytes() + f"\nCOPY <<END /{ADDED}\nEND\n".encode())
+        self.last_command[-1:-1] = ["--file", edited]
+        return self.build_and_describe()
+
+    def build_and_describe(self):
+        if not self.run(self.last_command):
             return None
         output = self.output
         assert self.run([*self.save_command, "-o", self.work / "saved.tar", SAVED]), self.output
@@ -85,6 +98,18 @@ def check_outcome(name, case, description, output):
         yield from output.splitlines()[-8:]
 
 
+def differences(name, actual, wanted):
+    for key in sorted({*actual, *wanted}):
+        if actual.get(key) != wanted.get(key) and not key.endswith(ADDED):
+            yield f"{key}: {name} has {actual.get(key)}"
+            yield f"{key}: BuildKit has {wanted.get(key)}"
+
+
+def names_dockerfile(case):
+    """Returns true if the case depends on the name of its Dockerfile, which a rebuild changes."""
+    return "Dockerfile.dockerignore" in case["setup"] or bool({"-f", "--file"} & set(case["options"].split()))
+
+
 def problems_of(case, shoal, expected):
     actual = shoal.build(case, case["Dockerfile"])
     yield from check_outcome("Shoal", case, actual, shoal.output)
@@ -95,10 +120,13 @@ def problems_of(case, shoal, expected):
         return
     wanted, output = expected
     yield from check_outcome("BuildKit", case, wanted, output)
-    for key in sorted({*actual, *wanted} if actual and wanted else []):
-        if actual.get(key) != wanted.get(key):
-            yield f"{key}: Shoal has {actual.get(key)}"
-            yield f"{key}: BuildKit has {wanted.get(key)}"
+    if not actual or not wanted:
+        return
+    yield from differences("Shoal", actual, wanted)
+    if not names_dockerfile(case):
+        rebuilt = shoal.rebuild()
+        yield from check_outcome("Shoal's rebuild", case, rebuilt, shoal.output)
+        yield from differences("Shoal's rebuild", rebuilt or wanted, wanted)
 
 
 def main():
@@ -110,7 +138,7 @@ def main():
     work, client = arguments.work, ["chroot", arguments.chroot, "docker"]
     work.mkdir()
     shell((corpus.HERE / "fixture.sh").read_text(), work)
-    shoal = Builder(work, ["shoal", "image", "build"], ["shoal", "image", "save"])
+    shoal = Builder(work, ["shoal", "build"], ["shoal", "image", "save"])
     docker = Builder(work, [*client, "build"], [*client, "save"])
     version = subprocess.check_output([*client, "version", "--format", "{{.Server.Version}}"], text=True)
     cases = [case for case in corpus.read_cases() if any(fnmatch.fnmatch(case.name, p) for p in arguments.patterns)]
