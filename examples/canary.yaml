@@ -1,6 +1,6 @@
 # A canary for site.yaml. It receives 20% of the requests, plus those with this header (docs/how-to/canary.md):
 #   curl -H 'X-Canary: always' http://NODE/
-# Build its image first: shoal image build -t shoal.example/web:2 --build-arg VERSION=2 examples/web
+# Build its image first: shoal build -t shoal.example/web:2 --build-arg VERSION=2 examples/web
 apiVersion: apps/v1
 kind: Deployment
 metadata:

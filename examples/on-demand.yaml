@@ -1,5 +1,5 @@
 # A web server that runs no pod while it is idle. See docs/how-to/autoscaling.md.
-# Build its image first: shoal image build -t shoal.example/web:1 examples/web
+# Build its image first: shoal build -t shoal.example/web:1 examples/web
 apiVersion: apps/v1
 kind: Deployment
 metadata:

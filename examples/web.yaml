@@ -1,5 +1,5 @@
 # A Deployment with ten replicas of a small HTTP server.
-# Build its image first: shoal image build -t shoal.example/web:1 examples/web
+# Build its image first: shoal build -t shoal.example/web:1 examples/web
 apiVersion: apps/v1
 kind: Deployment
 metadata:

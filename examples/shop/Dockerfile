@@ -1,4 +1,4 @@
-# One stage for each component of the shop: shoal image build --target web -t shop-web:1 .
+# One stage for each component of the shop: shoal build --target web -t shop-web:1 .
 ARG BASE=debian:12-slim
 
 FROM $BASE AS web
