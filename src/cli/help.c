@@ -158,6 +158,9 @@ static int run_help(struct cli *cli, const struct cli_arguments *arguments)
         name.size_bytes > 0
             ? cli_command_alias(arguments->operands, arguments->operands_count, true, &words_count)
             : NULL;
+    const char *option = alias != NULL ? strstr(alias, " -") : NULL;
+    if (option != NULL) /* As in "up --watch". */
+        alias = cli_keep(cli, "%.*s", (int)(option - alias), alias);
     const struct cli_command *command =
         alias != NULL ? cli_find_command(cli, alias, &subcommands) : NULL;
     if (command == NULL)

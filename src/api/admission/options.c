@@ -82,7 +82,7 @@ json_t *admit_connect_options(const struct api_request *request, const char *kin
         if (request_flag(request, flags[i]))
             json_object_set_new(options, flags[i], json_true());
     add_text(request, "container", options);
-    /* `shoal cp` and `shoal image build` ignore the command, so it must not admit them. For
+    /* `shoal cp` and `shoal build` ignore the command, so it must not admit them. For
      * "run", see streams/exec_settings.c. */
     if (request_query(request, "copy") == NULL && !string_equal(request->url.subresource, "build"))
         add_list(request, request_query(request, "run") != NULL ? "run" : "command", "command",
