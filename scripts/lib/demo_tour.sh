@@ -74,7 +74,7 @@ result "Ready"
 
 heading "Train a model that identifies languages, in a Kubernetes Job"
 quietly "$work/log" shoal image load "$python_image"
-brief shoal image build -t model:1 --build-arg BASE=shoal.example/python:3 examples/model
+brief shoal build -t model:1 --build-arg BASE=shoal.example/python:3 examples/model
 brief shoal apply -f examples/model/train.yaml
 brief shoal wait job/train --for condition=Complete --timeout 5m
 show shoal logs job/train
