@@ -30,6 +30,10 @@ struct compose_source *source_new(const struct compose_options *options)
                                       .private_texts = json_object(),
                                       .local_paths = json_object(),
                                       .inputs = json_object(),
+                                      .awaits_stored = options->awaits_stored,
+                                      .origins = options->awaits_stored ? json_object() : NULL,
+                                      .deferred = json_object(),
+                                      .env_files = json_object(),
                                       .kept = json_array()};
     return source;
 }
@@ -51,6 +55,9 @@ void source_free(struct compose_source *source)
     json_decref(source->private_texts);
     json_decref(source->local_paths);
     json_decref(source->inputs);
+    json_decref(source->origins);
+    json_decref(source->deferred);
+    json_decref(source->env_files);
     json_decref(source->kept);
     mem_free(source);
 }
@@ -122,6 +129,16 @@ format_message(const struct compose_source *source, const struct model_path *pat
     make_printable(line);
 }
 
+static void print_error(struct compose_source *source, const char *line)
+{
+    if (has_key(source->errors, line) || json_object_size(source->errors) >= MESSAGES_MAX)
+        return;
+    put(source->errors, line, json_null());
+    fprintf(source->err, "%s\n", line);
+    if (json_object_size(source->errors) == MESSAGES_MAX)
+        fputs("further errors are omitted\n", source->err);
+}
+
 json_t *source_error(struct compose_source *source, const struct model_path *path,
                      const char *format, ...)
 {
@@ -133,12 +150,7 @@ json_t *source_error(struct compose_source *source, const struct model_path *pat
     va_start(arguments, format);
     format_message(source, path, "", &line, format, arguments);
     va_end(arguments);
-    if (has_key(source->errors, buf_text(&line)))
-        return NULL;
-    put(source->errors, buf_text(&line), json_null());
-    fprintf(source->err, "%s\n", buf_text(&line));
-    if (json_object_size(source->errors) == MESSAGES_MAX)
-        fputs("further errors are omitted\n", source->err);
+    print_error(source, buf_text(&line));
     return NULL;
 }
 
@@ -182,6 +194,37 @@ void source_detail(struct compose_source *source, const struct model_path *path,
     va_start(arguments, format);
     add_note(source, source->details, path, format, arguments);
     va_end(arguments);
+}
+
+void source_defer(struct compose_source *source, const char *key, bool is_error,
+                  const struct model_path *path, const char *format, ...)
+{
+    json_t *messages = map_at(source->deferred, key);
+    buf_auto_t line = BUF_INIT;
+    va_list arguments;
+    va_start(arguments, format);
+    if (!is_error) {
+        add_note(source, map_at(messages, "notes"), path, format, arguments);
+    } else if (json_object_size(map_at(messages, "errors")) < MESSAGES_MAX) {
+        format_message(source, path, "", &line, format, arguments);
+        put(map_at(messages, "errors"), buf_text(&line), json_null());
+    }
+    va_end(arguments);
+}
+
+void source_release(struct compose_source *source, const json_t *supplied)
+{
+    JSON_OBJECT_FOREACH (key, messages, source->deferred) {
+        if (has_key(supplied, key))
+            continue;
+        JSON_OBJECT_FOREACH (line, note, json_object_get(messages, "notes"))
+            put(map_at(source->notes, field_text(note, "format")), line, json_incref(note));
+        JSON_OBJECT_FOREACH (line, unused, json_object_get(messages, "errors")) {
+            source->errors_count++;
+            print_error(source, line);
+        }
+    }
+    json_object_clear(source->deferred);
 }
 
 /* ---- Files */

@@ -46,6 +46,15 @@ struct compose_source {
     json_t *inactive_services;
     json_t *namespace_objects; /* From compose_project_name_objects(). One of `kept`. */
     json_t *deployed;          /* See compose_project_keep_storage(). NULL, or one of `kept`. */
+
+    /* See compose/stored.h. */
+    bool awaits_stored;
+    json_t *origins;  /* See origins.h. NULL unless the project was loaded with `awaits_stored`. */
+    json_t *deferred; /* The messages of source_defer(). */
+    /* Maps services to a list of their `env_file` entries: {"file": the same on every computer,
+     * "state": "missing" or "present", "key": for source_defer()}. */
+    json_t *env_files;
+    json_t *stored; /* `compose_stored.services`. NULL, or one of `kept`. */
 };
 
 struct compose_source *source_new(const struct compose_options *options);
@@ -65,6 +74,13 @@ void source_note_as(struct compose_source *source, const char *kind, const struc
 /* Records a note that only --verbose shows, because the services do not notice the difference. */
 void source_detail(struct compose_source *source, const struct model_path *path, const char *format,
                    ...) __attribute__((format(printf, 3, 4)));
+
+/* Holds back an error or a note about a missing value, which `key` identifies. */
+void source_defer(struct compose_source *source, const char *key, bool is_error,
+                  const struct model_path *path, const char *format, ...)
+    __attribute__((format(printf, 5, 6)));
+/* Reports those messages, unless the set `supplied` has their key. */
+void source_release(struct compose_source *source, const json_t *supplied);
 
 /* Counts bytes against the limit for the whole project, which bounds whatever multiplies its input:
  * aliases, variables, `include`, `extends` and port ranges. Reports an error and returns false at

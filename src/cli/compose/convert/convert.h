@@ -155,6 +155,9 @@ json_t *environment_exec(struct service *service, const json_t *words, size_t sk
                          const struct model_path *path);
 /* Returns a new command that runs a shell script. */
 json_t *environment_script(struct service *service, const char *script);
+/* Marks the Secret with this base name as a secret value (compose/stored.h). Takes ownership of
+ * `entry`. */
+void environment_describe_secret(struct service *service, const char *name, json_t *entry);
 /* Emits the Secret with the values that came from variables. */
 void environment_finish(struct service *service, const struct model_path *path);
 

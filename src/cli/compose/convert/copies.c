@@ -14,11 +14,13 @@
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "compose/stored.h"
 #include "model/pod/seed_volumes.h"
 #include "os/file.h"
 #include "os/service_files.h"
 #include "src/cli/compose/convert/convert.h"
 #include "src/cli/compose/load/load.h"
+#include "src/cli/compose/origins.h"
 
 #define COPIED_BYTES_MAX ((size_t)512 << 10) /* Half of the limit for an object. */
 #define ENTRIES_MAX      200                 /* Files and directories. */
@@ -319,6 +321,55 @@ bool copies_content(struct compose_source *source, const json_t *resource,
     return source->errors_count == errors_before && source_charge(source, content->size_bytes);
 }
 
+static bool is_missing_here(const json_t *resource)
+{
+    if (has_key(resource, "file"))
+        return access(field_text(resource, "file"), F_OK) < 0 && errno == ENOENT;
+    return has_key(resource, "environment") && !has_key(resource, RESOURCE_VALUE);
+}
+
+/* Appends the stored contents of a declared secret, preferably those that this service has. */
+static bool keep_secret(struct service *service, const char *name, const char *key,
+                        const char *label, struct buf *content)
+{
+    json_auto_t *id = json_sprintf(COMPOSE_VALUE_SECRET "%s", name);
+    json_t *stored = service->source->stored;
+    json_t *own = json_object_get(json_object_get(stored, service->name), json_text(id));
+    json_t *value = own;
+    JSON_OBJECT_FOREACH (other, values, stored)
+        value = value != NULL ? value : json_object_get(values, json_text(id));
+    const json_t *encoded = json_object_get(json_object_get(value, "value"), key);
+    if (encoded == NULL)
+        return service->source->awaits_stored;
+    json_auto_t *origin = json_pack("{s:O, s:b}", "stored", value, "isBorrowed", value != own);
+    environment_describe_secret(service, name, origin_entry(origin, label));
+    base64_decode(json_text(encoded), content);
+    return true;
+}
+
+/* Appends the contents of a config or secret whose object has the base name `name`. A config counts
+ * as a secret value only if it has a variable. */
+static bool read_shared(struct service *service, const json_t *resource, const char *name,
+                        const struct model_path *path, struct buf *content)
+{
+    const bool is_secret = string_equal(path->parent->key, "secrets");
+    const json_t *text = json_object_get(resource, "content");
+    json_auto_t *label = json_sprintf("%s %s", is_secret ? "secret" : "config", path->key);
+    if (is_secret && is_missing_here(resource) &&
+        keep_secret(service, name, path->key, json_text(label), content))
+        return true;
+    if (is_secret || has_key(resource, "environment") || origin_of(service->source, text) != NULL) {
+        json_t *entry = origin_describe(service->source, text, json_text(label));
+        put(entry, "isFile", json_boolean(has_key(resource, "file")));
+        environment_describe_secret(service, name, entry);
+    }
+    if (!copies_content(service->source, resource, path, content))
+        return false;
+    if (has_key(resource, "file"))
+        copies_note_foreign(service, field_text(resource, "file"), path);
+    return true;
+}
+
 static void mount_shared(struct service *service, const char *section, const json_t *reference)
 {
     const char *key = field_text(reference, "source");
@@ -329,11 +380,8 @@ static void mount_shared(struct service *service, const char *section, const jso
     const char *file = field_text(resource, "file");
     buf_auto_t content = BUF_INIT;
     bool is_declared_secret = string_equal(section, "secrets"), is_secret = is_declared_secret;
-    if (!has_key(resource, "external") &&
-        copies_content(service->source, resource, path, &content)) {
+    if (!has_key(resource, "external") && read_shared(service, resource, name, path, &content)) {
         json_auto_t *encoded = copies_encode(bytes_of_buf(&content));
-        if (file[0] != '\0')
-            copies_note_foreign(service, file, path);
         is_secret =
             is_secret || file[0] != '\0' || source_is_private(service->source, buf_text(&content));
         manifest.body = json_object();

@@ -2,7 +2,9 @@
  * password, so it is stored in a Secret, and the workload only refers to it. */
 #include "base/bytes.h"
 #include "base/json_foreach.h"
+#include "compose/stored.h"
 #include "src/cli/compose/convert/convert.h"
+#include "src/cli/compose/origins.h"
 
 #define KEY_CHARS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
 
@@ -40,16 +42,21 @@ static void add_private(struct service *service, const char *variable, const cha
 static void add_argument(struct service *service, const char *value, struct buf *reference)
 {
     size_t start = reference->size_bytes;
-    buf_printf(reference, "COMPOSE_ARG_%zu", json_object_size(service->private_values));
+    buf_printf(reference, COMPOSE_ARGUMENT_PREFIX "%zu", json_object_size(service->private_values));
     add_private(service, buf_text(reference) + start, value);
 }
 
 void container_environment(struct service *service, json_t *value, const struct model_path *path)
 {
     JSON_OBJECT_FOREACH (name, text, value) {
-        if (json_is_null(text))
-            source_detail(service->source, path, "variable %s is not set and is omitted", name);
-        else if (source_is_private_pair(service->source, name, json_text(text)))
+        if (json_is_null(text)) {
+            if (!service->source->awaits_stored)
+                source_detail(service->source, path, "variable %s is not set and is omitted", name);
+            put(service->result->values, name, json_pack("{s:[s]}", "unset", name));
+            continue;
+        }
+        put(service->result->values, name, origin_describe(service->source, text, NULL));
+        if (source_is_private_pair(service->source, name, json_text(text)))
             add_private(service, name, json_text(text));
         else
             push(list_at(service->container, "env"),
@@ -77,6 +84,10 @@ void environment_add_command(struct service *service, const struct model_path *p
     if (is_cleared && json_array_size(command) == 0)
         source_error(service->source, MODEL_PATH_KEY(path, "entrypoint"),
                      "an empty entrypoint requires a `command`");
+    json_auto_t *commands = json_pack("[O*, O*, O*]", entrypoint, command,
+                                      field_at(service->model, "healthcheck.test"));
+    put(service->result->values, COMPOSE_VALUE_COMMAND,
+        origin_describe(service->source, commands, "the command or health check"));
     add_words(service, "command", is_cleared ? command : entrypoint);
     add_words(service, "args", is_cleared ? NULL : command);
 }
@@ -105,6 +116,12 @@ json_t *environment_script(struct service *service, const char *script)
         script = buf_text(&indirect);
     }
     return json_pack("[s, s, s]", "/bin/sh", "-c", script);
+}
+
+void environment_describe_secret(struct service *service, const char *name, json_t *entry)
+{
+    json_auto_t *id = json_sprintf(COMPOSE_VALUE_SECRET "%s", name);
+    put(service->result->values, json_text(id), entry);
 }
 
 void environment_finish(struct service *service, const struct model_path *path)

@@ -321,6 +321,7 @@ void service_convert(struct conversion *conversion, const char *name,
         (struct compose_service){.name = name,
                                  .anonymous_claims = source_keep(conversion->source, json_array()),
                                  .local_mounts = source_keep(conversion->source, json_object()),
+                                 .values = source_keep(conversion->source, json_object()),
                                  .project = conversion->project};
     convert_name(service.name, "%s", name);
     service.is_scheduled = schedule_is_set(&service, path);

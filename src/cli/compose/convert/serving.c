@@ -7,6 +7,7 @@
 #include "model/object/canary.h"
 #include "src/cli/compose/convert/convert.h"
 #include "src/cli/compose/load/load.h"
+#include "src/cli/compose/origins.h"
 
 #define NGINX "nginx.ingress.kubernetes.io/"
 
@@ -64,6 +65,7 @@ static void require_token(struct service *service, const char *token,
         source_note(service->source, path, "the service's `ports` do not require the token");
     json_auto_t *users = json_sprintf("Bearer:{PLAIN}%s\n", token);
     convert_name(name, "%s-token", ingress->name);
+    environment_describe_secret(service, name, origin_entry(NULL, "the token of a route"));
     (void)convert_emit(
         service->conversion,
         &(struct manifest){.kind = "Secret",

@@ -4,6 +4,7 @@
 #include "base/text.h"
 #include "model/validation/suggest.h"
 #include "src/cli/compose/load/load.h"
+#include "src/cli/compose/origins.h"
 
 static json_t *canonical_strings(struct compose_source *source, json_t *list,
                                  const struct model_path *path)
@@ -25,13 +26,15 @@ static json_t *missing_value(const struct spec_field *field)
 }
 
 static void add_pair(struct compose_source *source, const struct spec_field *field, json_t *pairs,
-                     const char *text, const struct model_path *path)
+                     const json_t *item, const struct model_path *path)
 {
-    const char *equals = strchr(text, '=');
+    const char *text = json_text(item), *equals = strchr(text, '=');
     MEM_AUTO char *name = mem_strndup(text, strcspn(text, "="));
     if ((field->flags & SPEC_NULLS) && name[0] != '\0' && name[strlen(name) - 1] == ' ')
         source_error(source, path, "the name '%.80s' ends with a space", name);
     put(pairs, name, equals != NULL ? json_string(equals + 1) : missing_value(field));
+    if (equals != NULL)
+        origin_inherit(source, item, strlen(name) + 1, json_object_get(pairs, name));
 }
 
 static json_t *canonical_pairs(struct compose_source *source, const struct spec_field *field,
@@ -55,7 +58,7 @@ static json_t *canonical_pairs(struct compose_source *source, const struct spec_
     json_array_foreach(value, index, item)
     {
         if (json_is_string(item))
-            add_pair(source, field, pairs, json_text(item), MODEL_PATH_INDEX(path, index));
+            add_pair(source, field, pairs, item, MODEL_PATH_INDEX(path, index));
         else
             source_error(source, MODEL_PATH_INDEX(path, index), "must have the form NAME=VALUE");
     }
@@ -136,6 +139,14 @@ static json_t *canonical_short(struct compose_source *source, const struct spec_
     return result;
 }
 
+static json_t *canonical_command(struct compose_source *source, const json_t *text,
+                                 const struct model_path *path)
+{
+    json_t *words = expand_command(source, json_text(text), path);
+    origin_inherit(source, text, 0, words);
+    return words;
+}
+
 static json_t *canonical_value(struct compose_source *source, const struct spec_field *field,
                                json_t *value, const struct model_path *path)
 {
@@ -149,7 +160,7 @@ static json_t *canonical_value(struct compose_source *source, const struct spec_
     case SPEC_HOSTS:
         return canonical_hosts(source, value, path);
     case SPEC_COMMAND:
-        return json_is_string(value) ? expand_command(source, json_text(value), path)
+        return json_is_string(value) ? canonical_command(source, value, path)
                                      : canonical_strings(source, value, path);
     case SPEC_TEST:
         return json_is_string(value) ? json_pack("[s, O]", "CMD-SHELL", value)

@@ -4,6 +4,7 @@
 #include "base/text.h"
 #include "model/encoding/yaml_modern.h"
 #include "src/cli/compose/load/load.h"
+#include "src/cli/compose/origins.h"
 
 #define NESTING_MAX 32 /* Of `include` and of `extends`. */
 
@@ -118,6 +119,20 @@ static const struct spec_field *service_fields(void)
     return spec_find(spec_project, "services")->fields;
 }
 
+/* Copies the maps and lists, and keeps the origins of all values. */
+static json_t *copy_model(struct compose_source *source, json_t *value)
+{
+    if (!json_is_object(value) && !json_is_array(value))
+        return json_incref(value);
+    json_t *copy = json_is_object(value) ? json_object() : json_array();
+    JSON_OBJECT_FOREACH (key, item, value)
+        put(copy, key, copy_model(source, item));
+    JSON_ARRAY_FOREACH (item, value)
+        push(copy, copy_model(source, item));
+    origin_inherit(source, value, 0, copy);
+    return copy;
+}
+
 static json_t *extended_service(const struct layer *layer, const char *name,
                                 const struct ancestor *parent, const struct model_path *from);
 
@@ -157,7 +172,7 @@ static json_t *extended_service(const struct layer *layer, const char *name,
     if (!may_descend(source, &link, from) || !source_charge_json(source, service))
         return NULL;
     enter(source, layer);
-    service = layer->model != NULL ? json_deep_copy(service)
+    service = layer->model != NULL ? copy_model(source, service)
                                    : canonical_map(source, service_fields(), service, path);
     json_t *extends = json_object_get(service, "extends");
     if (!json_is_object(extends))

@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "src/cli/compose/load/load.h"
+#include "src/cli/compose/origins.h"
 
 static const char *const resource_sections[] = {"configs", "networks", "secrets", "volumes", NULL};
 
@@ -20,6 +21,8 @@ static void inherit_variables(const struct scope *scope, json_t *pairs)
         if (inherited == NULL || !source_charge(scope->source, strlen(inherited)))
             continue;
         put(pairs, name, json_string(inherited));
+        origin_set(scope->source, json_object_get(pairs, name),
+                   origin_for_variable(name, inherited));
         source_mark_private_pair(scope->source, name, inherited);
     }
 }
@@ -118,27 +121,53 @@ static void normalize_lists(json_t *service)
     json_list_sort(json_object_get(service, "extra_hosts"), json_compare_texts);
 }
 
+/* Names a file in the same way on every computer. */
+static const char *portable_name(const char *file, const char *directory)
+{
+    const char *slash = strrchr(file, '/');
+    return path_is_within(file, directory) ? file + strlen(directory)
+                                           : string_or_empty(slash != NULL ? slash + 1 : NULL);
+}
+
+static void read_env_file(const struct scope *scope, const json_t *item,
+                          const struct model_path *path, json_t *variables)
+{
+    struct compose_source *source = scope->source;
+    const char *file = field_text(item, "path"), *service = path->parent->parent->key;
+    const bool is_required = !json_is_false(json_object_get(item, "required"));
+    const bool is_missing = access(file, F_OK) < 0 && errno == ENOENT;
+    json_t *entry =
+        json_pack("{s:s, s:s, s:o}", "file", portable_name(file, scope->directory), "state",
+                  is_missing ? "missing" : "present", "key", json_sprintf("%s:%s", service, file));
+    push(list_at(source->env_files, service), entry);
+    (void)source_find_input(source, file);
+    if (is_missing && is_required && source->awaits_stored)
+        source_defer(source, field_text(entry, "key"), true, path,
+                     "%s does not exist, and the cluster has no values from it", file);
+    else if (is_required || !is_missing)
+        dotenv_read(scope, file, has_key(item, "format"), path, variables);
+    JSON_OBJECT_FOREACH (name, value, variables) {
+        if (origin_of(source, value) == NULL)
+            origin_set(source, value, json_object());
+        put_default(origin_of(source, value), "file", json_incref(json_object_get(entry, "file")));
+    }
+}
+
 static void read_env_files(const struct scope *outer, json_t *service,
                            const struct model_path *path)
 {
     json_t *files = json_object_get(service, "env_file"), *item = NULL;
     const char *name = NULL;
-    size_t index = 0;
     if (files == NULL || !source_charge_json(outer->source, outer->variables))
         return;
     /* The files can also refer to the service's `environment`. */
-    struct scope scope = {.source = outer->source, .variables = json_copy(outer->variables)};
+    struct scope scope = {.source = outer->source,
+                          .directory = outer->directory,
+                          .variables = json_copy(outer->variables)};
     json_t *environment = map_at(service, "environment"), *variables = json_object();
     json_object_update_missing(scope.variables, environment);
-    json_array_foreach(files, index, item)
-    {
-        const char *file = field_text(item, "path");
-        (void)source_find_input(outer->source, file);
-        if (!json_is_false(json_object_get(item, "required")) || access(file, F_OK) == 0 ||
-            errno != ENOENT)
-            dotenv_read(&scope, file, has_key(item, "format"), MODEL_PATH_INDEX(path, index),
-                        variables);
-    }
+    for (size_t i = 0; i < json_array_size(files); i++)
+        read_env_file(&scope, json_array_get(files, i), MODEL_PATH_INDEX(path, i), variables);
     json_object_foreach(variables, name, item)
         source_mark_private_pair(scope.source, name, json_text(item));
     json_object_update_missing(environment, variables);

@@ -46,6 +46,9 @@ struct compose_options {
     const char *project_name;      /* May be NULL. */
     const char *project_directory; /* May be NULL. */
     const char *(*environment)(const char *name);
+    /* A missing value that the cluster may have is reported only by compose_project_keep_stored().
+     */
+    bool awaits_stored;
     FILE *in;
     FILE *err; /* Receives errors and notes. */
 };
@@ -100,6 +103,7 @@ struct compose_service {
      * computer, "isFile", "isMissing", "hasFiles", "isBind", and a "problem" if it cannot be sent}.
      */
     json_t *local_mounts;
+    json_t *values;              /* Where its secret values came from (compose/stored.h). */
     struct compose_build *build; /* NULL if the image is not built. */
     struct compose_dependency *dependencies;
     size_t dependencies_count;
