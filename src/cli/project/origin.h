@@ -1,5 +1,5 @@
 /* Tells apart projects that have the same name only because their directories do (docs/adr/0223).
- * Each workload records the directory from which it was last deployed, and each volume the first.
+ * Each workload records the directories from which it was deployed, and each volume the first.
  * Nothing here applies to a project whose name was chosen. */
 #ifndef SHOAL_CLI_PROJECT_ORIGIN_H
 #define SHOAL_CLI_PROJECT_ORIGIN_H
