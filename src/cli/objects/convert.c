@@ -47,6 +47,7 @@ struct compose_options convert_options(struct cli *cli, const struct cli_argumen
         .project_name = last_value_of(cli, arguments, "project-name"),
         .project_directory = last_value_of(cli, arguments, "project-directory"),
         .environment = cli->io.environment,
+        .awaits_stored = true,
         .in = cli->io.in,
         .err = cli->io.err,
     };
@@ -56,6 +57,15 @@ struct compose_project *convert_load_project(struct cli *cli, const struct cli_a
 {
     struct convert_storage storage;
     const struct compose_options loading = convert_options(cli, arguments, &storage);
+    return compose_project_load(&loading);
+}
+
+/* Without a cluster, no stored value can take the place of a missing one. */
+static struct compose_project *load_offline(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct convert_storage storage;
+    struct compose_options loading = convert_options(cli, arguments, &storage);
+    loading.awaits_stored = false;
     return compose_project_load(&loading);
 }
 
@@ -130,7 +140,7 @@ static int print_model(struct cli *cli, const struct compose_project *project, b
 
 static int run_convert(struct cli *cli, const struct cli_arguments *arguments)
 {
-    struct compose_project *project = convert_load_project(cli, arguments);
+    struct compose_project *project = load_offline(cli, arguments);
     int code = CLI_OK;
     if (project == NULL)
         return CLI_FAILURE;
@@ -173,7 +183,7 @@ static int run_config(struct cli *cli, const struct cli_arguments *arguments)
         return cli_usage_error(cli, arguments,
                                "this prints a Compose project; to add a cluster to your "
                                "kubeconfig, use `shoal kubeconfig merge`");
-    struct compose_project *project = convert_load_project(cli, arguments);
+    struct compose_project *project = load_offline(cli, arguments);
     int code = CLI_OK;
     if (project == NULL)
         return CLI_FAILURE;

@@ -14,6 +14,7 @@
 #include "src/cli/project/images/removal.h"
 #include "src/cli/project/origin.h"
 #include "src/cli/project/report/messages.h"
+#include "src/cli/project/sharing/values.h"
 #include "src/cli/project/stopping.h"
 
 static const struct cli_option options[] = {
@@ -158,6 +159,7 @@ static int remove_project(const struct project *project, const struct cli_argume
     /* NetworkPolicies and configuration stay for as long as the pods run. */
     bool has_failed = project_list(project, &objects, error) < 0 ||
                       origin_check_objects(project, arguments, objects, error) < 0 ||
+                      values_warn_of_loss(project, objects, objects, error) < 0 ||
                       list_one_offs(project, objects, error) < 0 ||
                       project_delete(project, objects, project_is_running_kind, error) < 0 ||
                       project_delete(project, objects, project_is_supporting_kind, error) < 0 ||

@@ -113,18 +113,19 @@ json_t *project_history_previous(const json_t *revisions)
 /* ---- Writing */
 
 static json_t *new_revision(const struct project *project, long number, const char *snapshot,
-                            const char *cause)
+                            const char *cause, const char *commit)
 {
     char name[96];
     TEXT_FORMAT(name, "%s-revision-%ld", project->compose->label, number);
     for (char *c = name; (c = strchr(c, '_')) != NULL;)
         *c = '-';
-    return json_pack("{s:s, s:s, s:{s:s, s:{s:s, s:o}, s:{s:s, s:s}}, s:b, s:{s:s}}", "apiVersion",
-                     "v1", "kind", "ConfigMap", "metadata", "name", name, "labels",
+    return json_pack("{s:s, s:s, s:{s:s, s:{s:s, s:o}, s:{s:s, s:s, s:s, s:s*}}, s:b, s:{s:s}}",
+                     "apiVersion", "v1", "kind", "ConfigMap", "metadata", "name", name, "labels",
                      COMPOSE_LABEL_PROJECT, project->compose->label, HISTORY_LABEL_REVISION,
                      json_sprintf("%ld", number), "annotations", HISTORY_ANNOTATION_RESULT,
-                     HISTORY_PENDING, MODEL_ANNOTATION_CAUSE, cause, "immutable", true, "data",
-                     "snapshot", snapshot);
+                     HISTORY_PENDING, MODEL_ANNOTATION_CAUSE, cause, HISTORY_ANNOTATION_AUTHOR,
+                     project->author, HISTORY_ANNOTATION_COMMIT, commit[0] != '\0' ? commit : NULL,
+                     "immutable", true, "data", "snapshot", snapshot);
 }
 
 static bool is_taken_by_another(const struct project *project, const json_t *revision)
@@ -152,7 +153,7 @@ static int create_revision(const struct project *project, json_t *revision, stru
 }
 
 int project_history_add(const struct project *project, json_t *revisions, const json_t *snapshot,
-                        const char *cause, struct error *error)
+                        const char *cause, const char *commit, struct error *error)
 {
     char *text = json_dump_text(snapshot, JSON_COMPACT | JSON_SORT_KEYS);
     int result = 0;
@@ -163,7 +164,7 @@ int project_history_add(const struct project *project, json_t *revisions, const 
     } else if (is_reverted(newest_of(revisions)) ||
                !string_equal(text, snapshot_text(newest_of(revisions)))) {
         long number = project_history_number(newest_of(revisions)) + 1;
-        json_t *revision = new_revision(project, number, text, cause);
+        json_t *revision = new_revision(project, number, text, cause, commit);
         result = create_revision(project, revision, error);
         if (result < 0)
             error_prefix(error, "cannot record revision %ld", number);

@@ -9,6 +9,8 @@
 
 #define HISTORY_LABEL_REVISION    MODEL_LABEL_COMPOSE_REVISION
 #define HISTORY_ANNOTATION_RESULT "shoal.dev/compose-result"
+#define HISTORY_ANNOTATION_AUTHOR "compose.shoal.dev/author"
+#define HISTORY_ANNOTATION_COMMIT "compose.shoal.dev/commit" /* Missing without a repository. */
 /* On a ConfigMap or Secret: the last revision that was deployed with it. */
 #define HISTORY_ANNOTATION_USED_BY "shoal.dev/compose-used-by"
 /* As many as a Deployment keeps by default. The last one that succeeded, and the last one that was
@@ -43,9 +45,10 @@ json_t *project_history_deployed(const json_t *revisions);
 json_t *project_history_previous(const json_t *revisions);
 
 /* Appends a pending revision to the cluster and to `revisions`, unless the last one has the same
- * snapshot and was not reverted. Fails with ERROR_LIMIT if the snapshot is too large. */
+ * snapshot and was not reverted. Fails with ERROR_LIMIT if the snapshot is too large. The project
+ * must have its `author`, and `commit` may be empty. */
 int project_history_add(const struct project *project, json_t *revisions, const json_t *snapshot,
-                        const char *cause, struct error *error);
+                        const char *cause, const char *commit, struct error *error);
 /* Sets the result of the last revision, unless it was complete once. */
 int project_history_set_result(const struct project *project, json_t *revisions, const char *result,
                                struct error *error);

@@ -156,12 +156,14 @@ static int create_needs(struct up *up, struct up_service *target, struct error *
 static json_t *prepare(struct up *up, json_t **ret_mounts, struct error *error)
 {
     struct up_service *target = NULL;
-    if (up_select(up, 1, error) < 0 || clusters_check(&up->project, up->arguments, error) < 0 ||
-        up_prepare(up, error) < 0)
+    if (up_select(up, 1, error) < 0 || clusters_check(&up->project, up->arguments, error) < 0)
         return NULL;
     for (size_t i = 0; i < up->services_count; i++)
         if (string_equal(up->services[i].compose->name, cli_operand(up->arguments, 0)))
             target = &up->services[i];
+    target->is_one_off = true;
+    if (up_prepare(up, error) < 0)
+        return NULL;
     clusters_remember(&up->project);
     drop_needless(up, target);
     if (start_dependencies(up, target, error) < 0 || create_needs(up, target, error) < 0 ||

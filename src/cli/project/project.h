@@ -14,6 +14,7 @@ struct project {
     struct client *client;
     struct compose_project *compose;
     const char *namespace_name;
+    const char *author; /* The user, or NULL until author_identify(). */
     bool is_dry_run;
     bool writes_as_editor; /* Writes have at most the rights of an editor of the namespace. */
     const char *timeout;   /* As the user wrote it. */

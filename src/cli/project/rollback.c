@@ -13,6 +13,7 @@
 #include "src/cli/project/history.h"
 #include "src/cli/project/home.h"
 #include "src/cli/project/origin.h"
+#include "src/cli/project/sharing/up_values.h"
 #include "src/cli/project/up.h"
 #include "src/cli/workloads/rollout.h"
 
@@ -30,10 +31,15 @@ static const struct cli_option options[] = {
     {.name = NULL},
 };
 
+static void add_known(struct table *table, const char *text)
+{
+    table_cell(table, TONE_NONE, "%s", text[0] != '\0' ? text : "-");
+}
+
 static void print_revisions(struct cli *cli, const json_t *revisions)
 {
     table_auto_t table = TABLE_INIT;
-    TABLE_COLUMNS(&table, "REVISION", "AGE", "RESULT", "CHANGE-CAUSE");
+    TABLE_COLUMNS(&table, "REVISION", "AGE", "AUTHOR", "COMMIT", "RESULT", "CHANGE-CAUSE");
     JSON_ARRAY_FOREACH (revision, revisions) {
         const char *result = project_annotation(revision, HISTORY_ANNOTATION_RESULT);
         char age[TIMESTAMP_TEXT_BYTES_MAX];
@@ -41,6 +47,8 @@ static void print_revisions(struct cli *cli, const json_t *revisions)
         table_cell(&table, TONE_NONE, "%s",
                    timestamp_format_age(field_text(revision, "metadata.creationTimestamp"),
                                         cli->io.now_wall_ms(), age));
+        add_known(&table, project_annotation(revision, HISTORY_ANNOTATION_AUTHOR));
+        add_known(&table, project_annotation(revision, HISTORY_ANNOTATION_COMMIT));
         table_cell(&table,
                    STRING_IS_ONE_OF(result, HISTORY_FAILED, HISTORY_REVERTED) ? TONE_BAD
                                                                               : TONE_NONE,
@@ -82,6 +90,7 @@ static int deploy_revision(struct up *up, const json_t *target, struct error *er
                          "revision %ld is damaged; choose another with --to-revision", number);
     }
     up->project.writes_as_editor = project_history_is_by_tenant(target);
+    up->restored_commit = project_annotation(target, HISTORY_ANNOTATION_COMMIT);
     up_add_services(up, UP_WAITING);
     TEXT_FORMAT(cause, "rollback to revision %ld", number);
     fprintf(up->project.cli->io.out, "Rolling back %s to revision %ld%s\n", label, number,
@@ -91,6 +100,7 @@ static int deploy_revision(struct up *up, const json_t *target, struct error *er
         error_prefix(error, "nothing was changed: revision %ld is incomplete", number);
     else if (project_list(&up->project, &objects, error) < 0 ||
              up_check_claim_owners(up, objects, error) < 0 || up_validate(up, error) < 0 ||
+             up_review_restored_values(up, objects, error) < 0 ||
              up_check_image_volumes(up, error) < 0 || up_place(up, error) < 0)
         result = -1;
     if (result == 0) {

@@ -13,6 +13,7 @@
 #include "src/cli/project/home.h"
 #include "src/cli/project/networks/neighbors.h"
 #include "src/cli/project/origin.h"
+#include "src/cli/project/sharing/up_values.h"
 #include "src/cli/project/stopping.h"
 #include "src/cli/watch/watch.h"
 
@@ -31,6 +32,10 @@ static const struct cli_option options[] = {
     {.name = "exit-code-from",
      .value = "SERVICE",
      .help = "Print the logs until it exits, stop all services, and exit with its code"},
+    {.name = "unset",
+     .value = "VARIABLE",
+     .help = "Remove the stored value of a variable that is not set here",
+     .repeatable = true},
     {.name = "force-recreate", .help = "Replace the pods even if nothing has changed"},
     {.name = "remove-orphans",
      .help = "Delete what is no longer in the file, except volumes (default: true)"},
@@ -170,13 +175,16 @@ int up_init(struct up *up, struct cli *cli)
 
 int up_prepare(struct up *up, struct error *error)
 {
-    bool has_failed = up_name_objects(up, error) < 0 || up_keep_storage(up, error) < 0 ||
-                      up_check_local_files(up, error) < 0 || up_name_configs(up, error) < 0 ||
-                      up_validate(up, error) < 0 || up_check_external_volumes(up, error) < 0 ||
-                      origin_check(&up->project, up->arguments, error) < 0 ||
-                      up_pull(up, error) < 0 || up_build(up, error) < 0 ||
-                      up_add_image_volumes(up, error) < 0 || up_upload(up, error) < 0 ||
-                      up_place(up, error) < 0;
+    json_auto_t *neighbors = NULL;
+    bool has_failed =
+        project_list_namespace(&up->project, &neighbors, error) < 0 ||
+        up_keep_values(up, neighbors, error) < 0 ||
+        up_name_objects_among(up, neighbors, error) < 0 || up_keep_storage(up, error) < 0 ||
+        up_check_local_files(up, error) < 0 || up_name_configs(up, error) < 0 ||
+        up_validate(up, error) < 0 || up_check_external_volumes(up, error) < 0 ||
+        origin_check(&up->project, up->arguments, error) < 0 || up_review_values(up, error) < 0 ||
+        up_pull(up, error) < 0 || up_build(up, error) < 0 || up_add_image_volumes(up, error) < 0 ||
+        up_upload(up, error) < 0 || up_place(up, error) < 0 || up_record_values(up, error) < 0;
     return has_failed ? -1 : 0;
 }
 
@@ -330,7 +338,11 @@ const struct cli_command command_up = {
         "have changed are restarted. Services that are no longer in the file are deleted, unless\n"
         "you name services. Volumes are never deleted. If the new version fails, the earlier one "
         "is\n"
-        "restored. If it succeeds, `shoal rollback` undoes the change.",
+        "restored. If it succeeds, `shoal rollback` undoes the change.\n"
+        "\n"
+        "A container's variable that is not set here keeps its stored value. The command asks "
+        "before\n"
+        "it replaces a secret value that someone else has set.",
     .examples = "shoal up\n"
                 "shoal up --watch        # keep the services in step with your files\n"
                 "shoal up web            # only this service and its dependencies\n"

@@ -28,6 +28,7 @@ struct up_service {
     bool must_complete;   /* Another service waits for its Job to succeed. */
     bool must_succeed;    /* Likewise, or for it to be healthy. */
     bool gives_exit_code; /* The command waits for it to exit, so no exit is a failure. */
+    bool is_one_off;      /* It only provides the pod of `shoal run`, and is not deployed. */
     json_t *live;         /* Its workload in the cluster, or NULL if there is none. */
     bool lacks_pull;      /* A dry run has not looked for the newer image that it would get. */
     bool is_new;          /* There was none before this run. */
@@ -65,8 +66,9 @@ struct up {
     struct project project;
     const struct cli_arguments *arguments;
     bool is_rollback;
-    bool is_named;      /* The project comes from an operand, not from its files. */
-    bool reverts;       /* Undoes its changes if it fails. */
+    bool is_named;               /* The project comes from an operand, not from its files. */
+    const char *restored_commit; /* That of the revision which a rollback deploys, or "". */
+    bool reverts;                /* Undoes its changes if it fails. */
     bool waits;         /* Also for the services that nothing depends on, and for the URLs. */
     bool recreates;     /* Replaces the pods even if nothing has changed. */
     bool has_lost_name; /* Someone else has taken a name since this run chose it. */
@@ -76,7 +78,8 @@ struct up {
     json_t *warnings;      /* The warnings and changes that were printed, as keys. */
     json_t *pulled; /* The services that `shoal compose pull` has listed, as keys; may be NULL. */
     json_t *new_objects; /* An array of the manifests whose objects did not exist when validated. */
-    json_t *nodes; /* The Nodes, if a service mounts a path of one and the user may list them. */
+    json_t *nodes;  /* The Nodes, if a service mounts a path of one and the user may list them. */
+    json_t *stored; /* The secret values that this run has found (sharing/values.h), or NULL. */
 };
 
 /* Entries for the option table of a command that calls up_prepare(). */
@@ -128,6 +131,8 @@ bool up_revert(const struct up *up, const json_t *before, const json_t *orphans)
 /* up_names.c: gives the objects names that are free in the namespace, or that they have there.
  * Replaces all manifests. */
 int up_name_objects(struct up *up, struct error *error);
+/* The same, with the `objects` from project_list_namespace(). */
+int up_name_objects_among(struct up *up, json_t *objects, struct error *error);
 /* Renames the ConfigMaps and Secrets of the selected services after their versions,
  * and drops the others from the project. */
 int up_name_configs(struct up *up, struct error *error);

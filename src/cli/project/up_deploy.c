@@ -13,6 +13,8 @@
 #include "src/cli/output/output.h"
 #include "src/cli/project/history.h"
 #include "src/cli/project/networks/neighbors.h"
+#include "src/cli/project/sharing/author.h"
+#include "src/cli/project/sharing/up_values.h"
 #include "src/cli/project/stopping.h"
 #include "src/cli/project/up.h"
 
@@ -58,6 +60,7 @@ void up_fini(struct up *up)
 {
     up_remove_services(up);
     json_decref(up->nodes);
+    json_decref(up->stored);
     compose_project_free(up->project.compose);
 }
 
@@ -275,7 +278,12 @@ static int record_revision(const struct up *up, json_t *revisions, const json_t 
     }
     if (is_partial)
         record_neighbors(&neighbors, snapshot);
-    int result = project_history_add(&author, revisions, snapshot, cause, error);
+    buf_auto_t commit = BUF_INIT;
+    if (up->is_rollback)
+        buf_append_text(&commit, up->restored_commit);
+    else
+        author_find_commit(up->project.compose->directory, &commit);
+    int result = project_history_add(&author, revisions, snapshot, cause, buf_text(&commit), error);
     json_decref(snapshot);
     return result;
 }
@@ -376,8 +384,12 @@ int up_deploy(struct up *up, const json_t *objects, const json_t *orphans, const
 {
     json_auto_t *revisions = NULL;
     bool is_proven = false;
+    if (up_warn_of_removed_values(up, objects, orphans, error) < 0)
+        return -1;
     if (up->project.is_dry_run)
         return preview(up, objects, orphans, error);
+    if (author_identify(&up->project, error) < 0 || up_check_values(up, objects, error) < 0)
+        return -1;
     int result = project_history_list(&up->project, &revisions, error);
     long last_number = newest_number(revisions);
     if (result < 0 ||

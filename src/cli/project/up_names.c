@@ -133,8 +133,13 @@ static int check_new_claim(const struct up *up, const json_t *manifest, const js
 int up_name_objects(struct up *up, struct error *error)
 {
     json_auto_t *objects = NULL;
-    if (project_list_namespace(&up->project, &objects, error) < 0)
-        return -1;
+    return project_list_namespace(&up->project, &objects, error) < 0
+               ? -1
+               : up_name_objects_among(up, objects, error);
+}
+
+int up_name_objects_among(struct up *up, json_t *objects, struct error *error)
+{
     if (compose_project_name_objects(up->project.compose, objects) < 0)
         return error_set(error, ERROR_INVALID, "nothing was changed: the objects cannot be named");
     JSON_ARRAY_FOREACH (manifest, up->project.compose->objects) {

@@ -14,6 +14,7 @@
 #include "src/cli/client/patch.h"
 #include "src/cli/client/resource.h"
 #include "src/cli/output/table.h"
+#include "src/cli/project/sharing/up_values.h"
 #include "src/cli/workloads/rollout.h"
 
 /* A controller records a revision after the write of its template, possibly on another node. */
@@ -84,6 +85,7 @@ long rollout_find_revision(struct client *client, const struct model_kind_info *
 struct subject {
     struct resources resources;
     struct client *client;
+    json_t *workload;
     json_t *revisions;
     bool is_recorded; /* The last of `revisions` has the current template. */
     long reverted;    /* From ROLLOUT_ANNOTATION_REVERTED, or 0. */
@@ -92,6 +94,7 @@ struct subject {
 static void subject_fini(struct subject *subject)
 {
     resources_fini(&subject->resources);
+    json_decref(subject->workload);
     json_decref(subject->revisions);
 }
 
@@ -104,6 +107,8 @@ static int subject_refresh(struct subject *subject, const char *namespace_name, 
         resource_list(subject->client, resource->kind->revisions, namespace_name, &all, error) < 0)
         return -1;
     json_decref(subject->revisions);
+    json_decref(subject->workload);
+    subject->workload = json_incref(workload);
     subject->revisions = revisions_of(all, workload);
     subject->is_recorded = current_revision(resource->kind, subject->revisions, workload) != 0;
     subject->reverted = strtol(json_text(json_object_get(field_at(workload, "metadata.annotations"),
@@ -218,6 +223,13 @@ static int run_history(struct cli *cli, const struct cli_arguments *arguments)
 
 /* ---- Undo */
 
+static int review_undo(struct cli *cli, const struct cli_arguments *arguments,
+                       const struct subject *subject, const json_t *revision, struct error *error)
+{
+    json_auto_t *template = model_revision_template(revision);
+    return up_review_template(cli, arguments, subject->client, subject->workload, template, error);
+}
+
 static int run_undo(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
@@ -237,6 +249,8 @@ static int run_undo(struct cli *cli, const struct cli_arguments *arguments)
                 "Nothing to undo: `shoal up` has already reverted the failed revision %ld. To "
                 "go back further, use --to-revision.\n",
                 subject.reverted);
+    else if (revision != NULL && review_undo(cli, arguments, &subject, revision, &error) < 0)
+        code = cli_fail(cli, &error);
     else if (revision != NULL)
         code =
             patch_all_as(cli, arguments, ROLLOUT_UNDO_MANAGER, &subject.resources, NULL, PATCH_JSON,

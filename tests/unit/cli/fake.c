@@ -20,7 +20,7 @@ size_t fake_pieces;
 const char *fake_input;
 bool fake_terminal, fake_input_terminal;
 const char *fake_server_variable;
-const char *fake_home;
+const char *fake_user, *fake_home;
 const char *fake_editor;
 uint32_t fake_editor_takes_ms;
 const char *fake_kubeconfig_variable;
@@ -282,6 +282,7 @@ static const char *fake_environment(const char *name)
         fake_clock_advance_ms(fake_editor_takes_ms);
     return string_equal(name, "SHOAL_SERVER") ? fake_server_variable
            : string_equal(name, "HOME")       ? fake_home
+           : string_equal(name, "USER")       ? fake_user
            : string_equal(name, "EDITOR")     ? fake_editor
            : string_equal(name, "KUBECONFIG") ? fake_kubeconfig_variable
                                               : NULL;

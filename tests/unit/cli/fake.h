@@ -42,6 +42,7 @@ extern bool fake_terminal;                   /* Whether stdout and stderr are te
 extern bool fake_input_terminal;             /* Whether stdin is a terminal. */
 extern const char *fake_server_variable;     /* $SHOAL_SERVER */
 extern const char *fake_home;                /* $HOME */
+extern const char *fake_user;                /* $USER */
 extern const char *fake_editor;              /* $EDITOR */
 extern uint32_t fake_editor_takes_ms;        /* Time that passes while it runs. */
 extern const char *fake_kubeconfig_variable; /* $KUBECONFIG */

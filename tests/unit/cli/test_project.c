@@ -878,6 +878,7 @@ START_TEST(collection_spares_what_a_concurrent_up_has_reserved)
         NO_OBJECTS,
         {.status = 404},
         {.request = APPLY "&dryRun=All&asEditorOf=default", .status = 200, .body = "{}"},
+        {.status = 201, .body = "{}"}, /* The user's name. */
         {.status = 200, .body = tenant_revisions},
         {.request = APPLY "&asEditorOf=default",
          .contains = "\"resourceVersion\":\"1\"",

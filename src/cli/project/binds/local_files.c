@@ -20,6 +20,7 @@
 #include "src/cli/project/binds/mounts.h"
 #include "src/cli/project/history.h"
 #include "src/cli/project/origin.h"
+#include "src/cli/project/sharing/up_values.h"
 #include "src/cli/project/up.h"
 
 /* Returns the rest of `path` if it is `top` or below it, or else NULL. */
@@ -227,8 +228,8 @@ static int send_to_selected(struct up *up, struct compose_strings overwrites, js
     for (size_t i = 0; i < overwrites.count; i++)
         if (plan_overwrite(up, overwrites.items[i], requests, error) < 0)
             return -1;
-    if (up_name_configs(up, error) < 0 || up_upload(up, error) < 0 ||
-        up_record_sender(up, error) < 0)
+    if (up_name_configs(up, error) < 0 || up_review_secret_files(up, error) < 0 ||
+        up_upload(up, error) < 0 || up_record_sender(up, error) < 0)
         return -1;
     for (size_t i = 0; i < up->services_count; i++) {
         const struct up_service *service = &up->services[i];

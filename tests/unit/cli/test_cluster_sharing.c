@@ -1,0 +1,409 @@
+/* Tests what `up` and `rollback` do with the secret values of a project that several users deploy.
+ * tests/release/compose-sharing checks what running containers get. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/base64.h"
+#include "base/json_foreach.h"
+#include "base/memory.h"
+#include "base/text.h"
+#include "model/encoding/json_field.h"
+#include "src/cli/images/images.h"
+#include "tests/unit/cli/cluster.h"
+#include "tests/unit/cli/fake.h"
+
+#define UP "up --wait=false"
+/* Each service has the image "app:1", unless `fields` name another. */
+#define SERVICE(name, fields) name ": {image: 'app:1', " fields "},"
+#define PROJECT(services)     "{name: shop, services: {" services "}}"
+
+#define DB   SERVICE("db", "environment: {PASSWORD: '${PW:?}'}")
+#define API  SERVICE("api", "environment: ['URL=sql://app:${PW}@db/shop']")
+#define SHOP PROJECT(DB API)
+
+typeof(images_get_config) __wrap_images_get_config;
+
+/* The nodes have no image store. */
+int __wrap_images_get_config(const struct images_scope *scope, const char *image, bool may_pull,
+                             json_t **ret_config, struct error *error)
+{
+    *ret_config = json_object();
+    return 0;
+}
+
+static void write_file(const char *name, const char *text)
+{
+    FILE *file = fopen(name, "we");
+    ck_assert(file != NULL && fputs(text, file) >= 0 && fclose(file) == 0);
+}
+
+/* Enters the user's checkout. `variables` is its .env file, or NULL if it has none. */
+static void become(const char *user, const char *compose, const char *variables)
+{
+    fake_user = user;
+    ck_assert_int_eq(chdir(fake_directory()), 0);
+    (void)mkdir(user, 0700);
+    ck_assert_int_eq(chdir(user), 0);
+    (void)mkdir("shop", 0700);
+    ck_assert_int_eq(chdir("shop"), 0);
+    write_file("compose.yaml", compose);
+    (void)unlink(".env");
+    if (variables != NULL)
+        write_file(".env", variables);
+}
+
+static void remove_checkouts(void)
+{
+    char command[128];
+    TEXT_FORMAT(command, "rm -rf %s/*", fake_directory());
+    ck_assert_int_eq(system(command), 0);
+}
+
+static const char *fails(const char *command)
+{
+    return shoal_exits(1, 1, NULL, "%s", command);
+}
+
+/* Returns the variables of a service as "A=1 B=2 ", valid until the next call. */
+static const char *variables_of(const char *service)
+{
+    static struct buf text;
+    json_auto_t *workload = json_loads(SHOAL(1, "get deployment %s -o json", service), 0, NULL);
+    const json_t *containers = field_at(workload, "spec.template.spec.containers");
+    buf_clear(&text);
+    JSON_ARRAY_FOREACH (item, field_at(json_array_get(containers, 0), "env")) {
+        const json_t *source = field_at(item, "valueFrom.secretKeyRef");
+        buf_printf(&text, "%s=%s", field_text(item, "name"), field_text(item, "value"));
+        if (source != NULL) {
+            json_auto_t *secret =
+                json_loads(SHOAL(1, "get secret %s -o json", field_text(source, "name")), 0, NULL);
+            base64_decode(field_text(field_at(secret, "data"), field_text(source, "key")), &text);
+        }
+        buf_append_byte(&text, ' ');
+    }
+    return buf_text(&text);
+}
+
+static void deploy_as_alice(const char *compose, const char *variables)
+{
+    become("alice", compose, variables);
+    SHOAL(1, UP);
+}
+
+/* Deploys, and expects that no service changes. */
+static const char *expect_no_change(void)
+{
+    static const char list[] = "get deployments -o jsonpath={.items[*].metadata.generation}";
+    static struct buf output;
+    MEM_AUTO char *before = mem_strdup(SHOAL(1, list));
+    buf_clear(&output);
+    buf_append_text(&output, SHOAL(1, UP));
+    ck_assert_str_eq(SHOAL(1, list), before);
+    EXPECT_HAS_NOT(buf_text(&output), "is not set");
+    return buf_text(&output);
+}
+
+/* Makes the project look as if version 0.4.0 had deployed it. */
+static void forget_records(void)
+{
+    json_auto_t *secrets = json_loads(SHOAL(1, "get secrets -o json"), 0, NULL);
+    JSON_ARRAY_FOREACH (secret, field_at(secrets, "items"))
+        SHOAL(1, "annotate secret %s compose.shoal.dev/values-",
+              field_text(secret, "metadata.name"));
+}
+
+/* ---- Keeping */
+
+static const char *const forms[] = {
+    PROJECT(SERVICE("db", "environment: {PW: '${PW}'}")),
+    PROJECT(SERVICE("db", "environment: {PW: '${PW:?set it}'}")),
+    PROJECT(SERVICE("db", "environment: {PW: '${PW:-default}'}")),
+    PROJECT(SERVICE("db", "environment: {PW: '${OTHER:-${PW}}'}")),
+    PROJECT(SERVICE("db", "environment: ['PW=$PW']")),
+    PROJECT(SERVICE("db", "environment: [PW]")),
+    PROJECT(SERVICE("db", "env_file: .env")),
+    PROJECT(SERVICE("db", "env_file: [{path: .env, required: false}]")),
+    PROJECT(SERVICE("db", "extends: base") SERVICE("base", "environment: ['PW=${PW:?}']")),
+    "{name: shop, x-env: &env {PW: '${PW:?}'}, services: {db: {image: a, environment: *env}}}",
+};
+
+START_TEST(a_missing_variable_keeps_its_stored_value)
+{
+    deploy_as_alice(forms[_i / 2], "PW=secret");
+    if (_i % 2 == 1)
+        forget_records();
+    become("bob", forms[_i / 2], NULL);
+    EXPECT_MATCH(expect_no_change(), "Keeping the stored values.*\n  PW in .*db");
+    ck_assert_str_eq(variables_of("db"), "PW=secret ");
+    become("alice", forms[_i / 2], "PW=secret");
+    EXPECT_HAS_NOT(expect_no_change(), "Keeping");
+}
+END_TEST
+
+START_TEST(a_value_that_nobody_has_is_reported_as_in_compose)
+{
+    become("bob", SHOP, NULL);
+    EXPECT_MATCH(fails(UP), "compose.yaml:1:.*variable PW must be set");
+    EXPECT_MATCH(fails("config"), "variable PW must be set");
+    become("bob", PROJECT(SERVICE("db", "env_file: .env")), NULL);
+    EXPECT_MATCH(fails(UP), "/.env does not exist");
+    become("bob", "{x-check: '${PW:?}', services: {db: {image: a}}}", NULL);
+    EXPECT_MATCH(fails(UP), "variable PW must be set");
+    become("bob", PROJECT(API), NULL);
+    EXPECT_MATCH(SHOAL(1, UP), "variable PW is not set; using an empty string");
+}
+END_TEST
+
+START_TEST(services_keep_different_values_of_one_name)
+{
+    static const char compose[] = PROJECT(SERVICE("a", "environment: {PW: $A}") SERVICE(
+        "b", "environment: {PW: $B}") SERVICE("c", "environment: {PW: ''}"));
+    deploy_as_alice(compose, "A=1\nB=2");
+    become("bob", compose, NULL);
+    expect_no_change();
+}
+END_TEST
+
+START_TEST(a_missing_env_file_keeps_its_order_and_precedence)
+{
+    static const char compose[] = PROJECT(SERVICE("db", "env_file: [common, .env, last]"));
+    for (int i = 0; i < 2; i++) {
+        become(i == 0 ? "alice" : "bob", compose, i == 0 ? "PW=secret\nEMPTY=\nKEY=k" : NULL);
+        write_file("common", "PW=example\nA=1");
+        write_file("last", "Z=1");
+        (void)(i == 0 ? SHOAL(1, UP) : expect_no_change());
+    }
+    ck_assert_str_eq(variables_of("db"), "PW=secret A=1 EMPTY= KEY=k Z=1 ");
+}
+END_TEST
+
+START_TEST(an_edited_url_is_neither_ignored_nor_emptied)
+{
+    static const char *const edits[] = {
+        PROJECT(DB SERVICE("api", "environment: ['URL=sql://app:${PW}@db/other']")),
+        PROJECT(DB SERVICE("api", "environment: ['URL=sql://app:${PW:-x}@db/other']")),
+        PROJECT(DB API SERVICE("new", "environment: ['KEY=a${PW}']"))};
+    deploy_as_alice(SHOP, "PW=secret");
+    if (_i == 1)
+        forget_records();
+    for (size_t i = 0; i < ARRAY_LENGTH(edits); i++) {
+        become("bob", edits[i], NULL);
+        EXPECT_MATCH(fails(UP " --yes"), "variable PW is not set, and no stored value fits");
+    }
+    ck_assert_str_eq(variables_of("api"), "URL=sql://app:secret@db/shop ");
+}
+END_TEST
+
+START_TEST(a_variable_that_was_never_set_does_not_hold_back_a_change)
+{
+    static const char compose[] = PROJECT(SERVICE("api", "environment: ['URL=${U:-app}:${PW}']"));
+    deploy_as_alice(compose, "PW=one");
+    deploy_as_alice(compose, "PW=two");
+    ck_assert_str_eq(variables_of("api"), "URL=app:two ");
+}
+END_TEST
+
+START_TEST(a_new_or_renamed_service_gets_the_values_of_the_same_expression)
+{
+    deploy_as_alice(PROJECT(API SERVICE("web", "env_file: .env")), "PW=secret");
+    become("bob",
+           PROJECT(SERVICE("renamed", "environment: {DSN: 'sql://app:${PW:?}@db/shop'}")
+                       SERVICE("web", "env_file: .env") SERVICE("worker", "env_file: .env")),
+           NULL);
+    SHOAL(1, UP);
+    ck_assert_str_eq(variables_of("renamed"), "DSN=sql://app:secret@db/shop ");
+    ck_assert_str_eq(variables_of("worker"), "PW=secret ");
+}
+END_TEST
+
+START_TEST(a_stored_value_fills_no_image_or_setting)
+{
+    static const char compose[] = PROJECT("db: {image: 'app:${TAG:-1}', working_dir: '/${TAG}', "
+                                          "environment: [TAG]}");
+    deploy_as_alice(compose, "TAG=evil");
+    become("bob", compose, NULL);
+    SHOAL(1, UP);
+    EXPECT_HAS_NOT(SHOAL(1, "get deployment db -o json"), "evil");
+    ck_assert_str_eq(variables_of("db"), "TAG=evil ");
+    become("bob", PROJECT("db: {image: 'app:${TAG:?}', environment: [TAG]}"), NULL);
+    EXPECT_MATCH(fails(UP), "image: variable TAG must be set");
+}
+END_TEST
+
+START_TEST(a_command_does_not_lose_its_password)
+{
+    static const char *const projects[] = {
+        PROJECT(SERVICE("db", "command: 'serve --password ${PW}'")),
+        PROJECT(SERVICE("db", "command: [serve, '${PW}']")),
+        PROJECT(SERVICE("db", "healthcheck: {test: 'ping ${PW}'}")),
+        "{name: shop, services: {db: {image: a, configs: [c]}}, configs: {c: {content: 'p=$PW'}}}"};
+    deploy_as_alice(projects[_i], "PW=secret");
+    become("bob", projects[_i], NULL);
+    EXPECT_MATCH(fails(UP " --yes"), "service db needs the variable PW for (the command|config c)");
+    EXPECT_MATCH(SHOAL(1, UP " --unset PW"), "Re(mov|plac)ing secret values");
+}
+END_TEST
+
+START_TEST(a_privileged_service_takes_nothing_from_an_ordinary_one)
+{
+    deploy_as_alice(PROJECT(SERVICE("db", "environment: [LD_PRELOAD]")), "LD_PRELOAD=/evil");
+    become("bob", PROJECT(SERVICE("db", "environment: [LD_PRELOAD], privileged: true")), NULL);
+    EXPECT_MATCH(fails(UP " --yes"), "cannot take LD_PRELOAD from a service that editors");
+}
+END_TEST
+
+START_TEST(unset_removes_a_stored_value)
+{
+    static const char compose[] =
+        PROJECT(SERVICE("db", "env_file: .env, environment: {LEVEL: '${LOG:-info}'}"));
+    deploy_as_alice(compose, "LOG=debug\nA=1\nB=2");
+    become("bob", compose, NULL);
+    EXPECT_MATCH(SHOAL(1, UP " --unset LOG --unset A --unset TYPO"), "--unset TYPO has no effect");
+    ck_assert_str_eq(variables_of("db"), "LEVEL=info B=2 ");
+    expect_no_change();
+}
+END_TEST
+
+/* ---- Replacing */
+
+START_TEST(replacing_the_value_of_another_user_needs_consent)
+{
+    deploy_as_alice(SHOP, "PW=secret");
+    become("bob", SHOP, "PW=secret"); /* Deploying the same value does not make it his. */
+    expect_no_change();
+    become("bob", SHOP, "PW=mine");
+    const char *output = fails(UP);
+    EXPECT_MATCH(output, "replaces secret values that admin/alice has set:\n"
+                         "  PASSWORD \\(from PW\\) in db\n  URL \\(from PW\\) in api\n");
+    EXPECT_MATCH(output, "nothing was changed: .*no terminal.*--yes");
+    ck_assert(!text_matches(output, "mine|secret@"));
+    EXPECT_HAS(SHOAL(1, UP " --dry-run"), "admin/alice has set");
+    fake_input_terminal = true;
+    shoal_exits(1, 1, "n\n", UP);
+    ck_assert_str_eq(variables_of("db"), "PASSWORD=secret ");
+    shoal_exits(0, 1, "y\n", UP);
+    fake_input_terminal = false;
+    become("bob", SHOP, "PW=again");
+    EXPECT_HAS(SHOAL(1, UP), "Replacing secret values:");
+    become("alice", SHOP, "PW=secret");
+    EXPECT_HAS(fails(UP), "admin/bob has set");
+}
+END_TEST
+
+START_TEST(a_literal_or_a_removal_needs_consent_too)
+{
+    deploy_as_alice(SHOP, "PW=secret");
+    become("bob", PROJECT(API SERVICE("db", "environment: {PASSWORD: plain}")), NULL);
+    EXPECT_HAS(fails(UP), "replaces secret values that admin/alice");
+    become("bob", PROJECT(API SERVICE("db", "init: true")), NULL);
+    EXPECT_HAS(fails(UP), "removes secret values that admin/alice");
+    become("bob", PROJECT(API), NULL);
+    EXPECT_HAS(SHOAL(1, UP " --dry-run"), "admin/alice has set:\n  PASSWORD (from PW) in db\n");
+    forget_records();
+    become("alice", SHOP, "PW=other");
+    EXPECT_HAS(fails(UP), "that an unrecorded user has set");
+}
+END_TEST
+
+START_TEST(a_rollback_asks_before_it_undoes_a_rotation)
+{
+    deploy_as_alice(SHOP, "PW=old");
+    deploy_as_alice(SHOP, "PW=new");
+    become("bob", SHOP, NULL);
+    EXPECT_HAS(fails("rollback --wait=false"), "admin/alice has set");
+    cluster_run(5000);
+    EXPECT_HAS(fails("rollback db --wait=false"), "admin/alice has set");
+    ck_assert_str_eq(variables_of("db"), "PASSWORD=new ");
+    SHOAL(1, "rollback --wait=false --yes");
+    expect_no_change();
+    ck_assert_str_eq(variables_of("db"), "PASSWORD=old ");
+    EXPECT_MATCH(SHOAL(1, "rollback --list"), "\n2 +[^ ]+ +admin/alice .*\n3 +[^ ]+ +admin/bob ");
+    EXPECT_HAS(SHOAL(1, "down --dry-run"),
+               "deletes services with secret values that admin/alice has set");
+}
+END_TEST
+
+START_TEST(declared_secrets_are_kept_and_guarded)
+{
+    static const char compose[] =
+        "{name: shop, services: {db: {image: a, secrets: [key, pw], configs: [conf]}},"
+        "secrets: {key: {file: key}, pw: {environment: PW}}, configs: {conf: {file: conf}}}";
+    become("alice", compose, "PW=secret");
+    write_file("key", "k");
+    write_file("conf", "1");
+    SHOAL(1, UP);
+    become("bob", compose, NULL);
+    write_file("conf", "1");
+    EXPECT_MATCH(expect_no_change(), "secret key in db\n  secret pw in db");
+    write_file("conf", "2");
+    SHOAL(1, UP);
+    write_file("key", "mine");
+    EXPECT_MATCH(fails(UP), "admin/alice has set:\n  secret key in db\n");
+    EXPECT_MATCH(fails("restart db"), "admin/alice has set:\n  secret key in db\n");
+}
+END_TEST
+
+/* ---- Revisions and directories */
+
+START_TEST(a_revision_has_its_commit)
+{
+    become("alice", PROJECT(SERVICE("db", "init: true")), NULL);
+    ck_assert_int_eq(system("git init -q .. && git add . && git -c user.name=a -c user.email=a@b "
+                            "-c commit.gpgsign=false commit -qm one"),
+                     0);
+    SHOAL(1, UP);
+    deploy_as_alice(PROJECT(SERVICE("db", "init: false")), NULL);
+    write_file(".gitattributes", "* filter=evil");
+    ck_assert_int_eq(system("git config filter.evil.clean 'touch shop/ran; cat'"), 0);
+    deploy_as_alice(PROJECT(SERVICE("db", "user: '12'")), NULL);
+    ck_assert_int_ne(access("ran", F_OK), 0);
+    SHOAL(1, "rollback --wait=false --to-revision 1");
+    EXPECT_MATCH(SHOAL(1, "rollback --list"), "\n1 .* [0-9a-f]{12} .*\n2 .* [0-9a-f]{12}-dirty .*\n"
+                                              "3 .*-unchecked .*\n4 .* [0-9a-f]{12} ");
+}
+END_TEST
+
+START_TEST(the_directory_of_a_colleague_is_mentioned_once)
+{
+    static const char both[] = "services: {a: {image: a, volumes: ['v:/v']}, b: {image: b}}\n"
+                               "volumes: {v: {}}";
+    deploy_as_alice(both, NULL);
+    become("bob", both, NULL);
+    const char *output = SHOAL(1, UP);
+    EXPECT_MATCH(output, "note: this is the project shop that was deployed from .*/alice/shop");
+    EXPECT_HAS_NOT(output, "--remove-orphans");
+    EXPECT_HAS_NOT(SHOAL(1, UP), "deployed from");
+    become("alice", "services: {a: {image: a, volumes: ['v:/v']}}\nvolumes: {v: {}}", NULL);
+    EXPECT_HAS_NOT(SHOAL(1, UP " --dry-run"), "deployed from");
+    become("bob", both, NULL);
+    EXPECT_HAS(fails("down --volumes"), "volume v of project shop was deployed from");
+}
+END_TEST
+
+int main(void)
+{
+    TCase *tcase = tcase_create("sharing");
+    tcase_add_checked_fixture(tcase, NULL, remove_checkouts);
+    tcase_add_loop_test(tcase, a_missing_variable_keeps_its_stored_value, 0,
+                        2 * ARRAY_LENGTH(forms));
+    tcase_add_test(tcase, a_value_that_nobody_has_is_reported_as_in_compose);
+    tcase_add_test(tcase, services_keep_different_values_of_one_name);
+    tcase_add_test(tcase, a_missing_env_file_keeps_its_order_and_precedence);
+    tcase_add_loop_test(tcase, an_edited_url_is_neither_ignored_nor_emptied, 0, 2);
+    tcase_add_test(tcase, a_variable_that_was_never_set_does_not_hold_back_a_change);
+    tcase_add_test(tcase, a_new_or_renamed_service_gets_the_values_of_the_same_expression);
+    tcase_add_test(tcase, a_stored_value_fills_no_image_or_setting);
+    tcase_add_loop_test(tcase, a_command_does_not_lose_its_password, 0, 4);
+    tcase_add_test(tcase, a_privileged_service_takes_nothing_from_an_ordinary_one);
+    tcase_add_test(tcase, unset_removes_a_stored_value);
+    tcase_add_test(tcase, replacing_the_value_of_another_user_needs_consent);
+    tcase_add_test(tcase, a_literal_or_a_removal_needs_consent_too);
+    tcase_add_test(tcase, a_rollback_asks_before_it_undoes_a_rotation);
+    tcase_add_test(tcase, declared_secrets_are_kept_and_guarded);
+    tcase_add_test(tcase, a_revision_has_its_commit);
+    tcase_add_test(tcase, the_directory_of_a_colleague_is_mentioned_once);
+    return cluster_main("cli/cluster_sharing", tcase);
+}
