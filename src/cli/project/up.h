@@ -222,7 +222,7 @@ void up_print_outcome(const struct up *up, const struct up_service *service);
 /* Appends the arguments by which a command such as `shoal logs` finds the service. */
 void up_append_operand(const struct up *up, const struct up_service *service, struct buf *command);
 
-/* up_progress.c: shows the state of the unfinished services. Hide it before other output. */
+/* report/up_progress.c: shows the state of the unfinished services. Hide it before other output. */
 void up_progress_show(const struct up *up, struct up_progress *progress);
 void up_progress_hide(const struct up *up, struct up_progress *progress);
 /* Appends the names of the services in that stage, and returns their number. */
@@ -266,7 +266,7 @@ void up_warn_kept_files(const struct project *project, const json_t *workload);
 /* Prints the nodes' warnings about VOLUMEs without a mount, and files that were not updated. */
 void up_warn_volumes(const struct up *up);
 
-/* up_urls.c: whether any selected service has a URL. */
+/* report/up_urls.c: whether any selected service has a URL. */
 bool up_has_urls(const struct up *up);
 /* Prints how to reach the selected services. Fails if a URL does not work in time. */
 int up_print_urls(const struct up *up, struct error *error);

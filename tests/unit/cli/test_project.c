@@ -8,7 +8,7 @@
 #include "model/encoding/json_field.h"
 #include "src/cli/project/binds/mounts.h"
 #include "src/cli/project/networks/neighbors.h"
-#include "src/cli/project/up_reach.h"
+#include "src/cli/project/report/up_reach.h"
 #include "tests/unit/cli/fake.h"
 
 #define CORE     "/api/v1/namespaces/default/"

@@ -8,8 +8,8 @@
 #include "model/pod/identity.h"
 #include "src/cli/output/output.h"
 #include "src/cli/output/table.h"
+#include "src/cli/project/report/up_reach.h"
 #include "src/cli/project/up.h"
-#include "src/cli/project/up_reach.h"
 
 #define CHECK_INTERVAL_MS 500
 /* An order that has no problem is awaited longer, because DNS-01 takes more than this. */

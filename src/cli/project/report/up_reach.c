@@ -11,7 +11,7 @@
 #include "model/decode/ingress.h"
 #include "model/encoding/json_field.h"
 #include "model/object/local_ports.h"
-#include "src/cli/project/up_reach.h"
+#include "src/cli/project/report/up_reach.h"
 
 #define PROBE_TIMEOUT_MS 3000
 
