@@ -6,6 +6,7 @@
 #include "model/encoding/json_field.h"
 #include "model/object/revision.h"
 #include "model/units/timestamp.h"
+#include "src/cli/client/patch.h"
 #include "src/cli/objects/convert.h"
 #include "src/cli/output/table.h"
 #include "src/cli/project/clusters/clusters.h"
@@ -14,6 +15,7 @@
 #include "src/cli/project/home.h"
 #include "src/cli/project/origin.h"
 #include "src/cli/project/sharing/up_values.h"
+#include "src/cli/project/stopping.h"
 #include "src/cli/project/up.h"
 #include "src/cli/workloads/rollout.h"
 
@@ -152,6 +154,28 @@ static int check_cluster(struct project *project, const struct cli_arguments *ar
 
 /* ---- One service or workload */
 
+/* The operand of `arguments` is the workload. */
+static int undo_and_await(const struct project *project, const struct cli_arguments *arguments,
+                          const json_t *workload, struct error *error)
+{
+    const struct project scope = stopping_scope(project, workload);
+    json_auto_t *patch = NULL, *old_pods = json_array(), *workloads = json_pack("[O]", workload);
+    if (rollout_plan_undo(project->cli, arguments, &patch, error) < 0)
+        return -1;
+    const bool replaces_pods =
+        patch != NULL && !json_equal(field_at(json_array_get(patch, 0), "value"), field_at(workload, "spec.template"));
+    if (replaces_pods && up_await_note_pods(project, workload, old_pods, error) < 0)
+        return -1;
+    if (patch != NULL && project_write_as(&scope, "fieldManager=" ROLLOUT_UNDO_MANAGER, "PATCH", workload, PATCH_JSON, patch, error) < 0)
+        return project_prefix_error(project, workload, error);
+    if (patch != NULL)
+        project_print(project, workload, "rolled back");
+    if (cli_flag(arguments, "wait", true))
+        return up_await(project, arguments, workloads, old_pods, error);
+    project_print_unchecked(project, "its start, because the command did not wait");
+    return 0;
+}
+
 /* Returns an exit code. */
 static int undo_rollout(const struct project *project, const struct cli_arguments *given,
                         const json_t *workload)
@@ -172,12 +196,7 @@ static int undo_rollout(const struct project *project, const struct cli_argument
     arguments_register(&arguments, unset);
     if (cli_flag(given, "list", false))
         return command_rollout_history.run(project->cli, &arguments);
-    const int code = command_rollout_undo.run(project->cli, &arguments);
-    if (code == CLI_OK && cli_flag(given, "wait", true) &&
-        rollout_follow(project->cli, project->client, &resource, arguments.context_namespace,
-                       project->timeout_ms, true, &error) < 0)
-        return cli_fail(project->cli, &error);
-    return code;
+    return undo_and_await(project, &arguments, workload, &error) < 0 ? cli_fail(project->cli, &error) : CLI_OK;
 }
 
 /* `not_a_project` is reported if the operand is not a service either. It is NULL for KIND/NAME.

@@ -1,18 +1,12 @@
 /* shoal stop, start, restart and rm: act on the services of a project, or on pods and workloads by
  * name, as the commands of Docker do. */
 #include "base/json_foreach.h"
-#include "base/json_text.h"
-#include "base/text.h"
-#include "compose/groups.h"
 #include "model/encoding/json_field.h"
-#include "model/pod/identity.h"
 #include "src/cli/project/binds/local_files.h"
 #include "src/cli/project/clusters/clusters.h"
 #include "src/cli/project/context.h"
-#include "src/cli/project/history.h"
 #include "src/cli/project/stopping.h"
 #include "src/cli/project/up.h"
-#include "src/cli/workloads/rollout.h"
 
 #define OPTION_TIMEOUT                                                                             \
     {.name = "timeout", .value = "DURATION", .help = "Time to wait (default: 10m)"}
@@ -100,113 +94,15 @@ static int fail_finished(const struct project *project, const json_t *object, st
                      project_service_name(project, object), project_service_name(project, object));
 }
 
-static bool is_long_running_service(const json_t *object)
-{
-    return project_kind(object)->has_rollouts && compose_is_workload(project_kind(object)) &&
-           project_label(object, COMPOSE_LABEL_PROJECT)[0] != '\0';
-}
-
-/* Appends the present pods of those `objects` that are about to get new ones. */
-static int list_old_pods(const struct project *project, const json_t *objects, bool restarts,
-                         json_t *old_pods, struct error *error)
-{
-    JSON_ARRAY_FOREACH (object, objects) {
-        const struct project scope = stopping_scope(project, object);
-        json_auto_t *pods = NULL;
-        if (!is_long_running_service(object) || !gets_new_pods(object, restarts))
-            continue;
-        if (project_list_pods(&scope, &pods, error) < 0)
-            return -1;
-        JSON_ARRAY_FOREACH (pod, pods)
-            if (model_pod_belongs_to(pod, field_text(object, "metadata.uid")))
-                json_array_append(old_pods, pod);
-    }
-    return 0;
-}
-
-/* Returns a new project that has only the `workloads`, or NULL. Their URLs come from the deployed
- * revision, because the file may have changed since. */
-static struct compose_project *restore_services(const struct project *project,
-                                                const json_t *workloads, const json_t *revisions)
-{
-    json_auto_t *recorded = project_history_snapshot(project_history_deployed(revisions));
-    json_auto_t *snapshot = json_object();
-    JSON_ARRAY_FOREACH (workload, workloads) {
-        json_auto_t *key = compose_snapshot_key(workload);
-        json_object_set_new(
-            snapshot, json_text(key),
-            json_pack("{s:s, s:O*, s:O}", "service", project_service_name(project, workload),
-                      "endpoints", field_at(json_object_get(recorded, json_text(key)), "endpoints"),
-                      "object", workload));
-    }
-    return compose_project_restore(
-        project_label(json_array_get(workloads, 0), COMPOSE_LABEL_PROJECT), snapshot);
-}
-
-/* Waits for the `workloads` of one project as `shoal up` does. A complete rollout is not enough: a
- * service without a health check counts as ready before it listens. */
-static int await_services(const struct project *project, const struct cli_arguments *arguments,
-                          const json_t *workloads, const json_t *old_pods, struct error *error)
-{
-    const json_t *first = json_array_get(workloads, 0);
-    struct compose_project named = {.label = project_label(first, COMPOSE_LABEL_PROJECT)};
-    struct up up = {.project = stopping_scope(project, first),
-                    .arguments = arguments,
-                    .is_named = project->compose == NULL ||
-                                !string_equal(project->compose->label, named.label),
-                    .waits = true};
-    json_auto_t *revisions = NULL;
-    up.project.compose = &named;
-    if (project_history_list(&up.project, &revisions, error) < 0)
-        return -1;
-    up.project.compose = restore_services(project, workloads, revisions);
-    if (up.project.compose == NULL)
-        return error_set(error, ERROR_INVALID, "cannot wait for the services; see `shoal ps`");
-    up_add_services(&up, UP_APPLIED);
-    for (size_t i = 0; i < up.services_count; i++) {
-        struct up_service *service = &up.services[i];
-        service->live = json_incref(service->compose->workload);
-        service->is_replaced = true;
-        service->applied_ms = client_now_ms(project->client);
-        up_note_old_pods(service, old_pods);
-    }
-    const int result = up_start(&up, error);
-    up_fini(&up);
-    return result;
-}
-
-/* Services may need each other to become ready, so those of a project are awaited together. */
-static int await_started(const struct project *project, const struct cli_arguments *arguments,
-                         const json_t *started, const json_t *old_pods, struct error *error)
-{
-    json_auto_t *projects = json_object();
-    JSON_ARRAY_FOREACH (object, started) {
-        const struct resource resource = {project_kind(object), project_name(object)};
-        const char *namespace_name = stopping_scope(project, object).namespace_name;
-        if (is_long_running_service(object))
-            json_append_to(projects,
-                           cli_keep(project->cli, "%s/%s", namespace_name,
-                                    project_label(object, COMPOSE_LABEL_PROJECT)),
-                           json_incref(object));
-        else if (!resource.kind->has_rollouts)
-            project_print(project, object, "resumed");
-        else if (rollout_follow(project->cli, project->client, &resource, namespace_name,
-                                project->timeout_ms, true, error) < 0)
-            return -1;
-    }
-    JSON_OBJECT_FOREACH (key, workloads, projects)
-        if (await_services(project, arguments, workloads, old_pods, error) < 0)
-            return -1;
-    return 0;
-}
-
 /* Skips what runs to completion, unless the user has named it or there is nothing else. */
 static int start_or_restart(const struct project *project, const struct cli_arguments *arguments,
                             const json_t *objects, bool restarts, struct error *error)
 {
     json_auto_t *started = json_array(), *changed = json_array(), *old_pods = json_array();
-    if (list_old_pods(project, objects, restarts, old_pods, error) < 0 ||
-        send_files(project, arguments, objects, restarts, changed, error) < 0)
+    JSON_ARRAY_FOREACH (object, objects)
+        if (gets_new_pods(object, restarts) && up_await_note_pods(project, object, old_pods, error) < 0)
+            return -1;
+    if (send_files(project, arguments, objects, restarts, changed, error) < 0)
         return -1;
     JSON_ARRAY_FOREACH (object, objects) {
         const bool replaces_pods =
@@ -217,7 +113,10 @@ static int start_or_restart(const struct project *project, const struct cli_argu
         if (result < 0 || (result > 0 && json_array_append(started, object) < 0))
             return -1;
     }
-    if (await_started(project, arguments, started, old_pods, error) < 0)
+    JSON_ARRAY_FOREACH (object, started)
+        if (!project_kind(object)->has_rollouts)
+            project_print(project, object, "resumed");
+    if (up_await(project, arguments, started, old_pods, error) < 0)
         return -1;
     JSON_ARRAY_FOREACH (object, started)
         if (project_annotation(object, COMPOSE_ANNOTATION_LOCAL_PATHS)[0] != '\0')

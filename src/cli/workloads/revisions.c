@@ -223,11 +223,44 @@ static int run_history(struct cli *cli, const struct cli_arguments *arguments)
 
 /* ---- Undo */
 
-static int review_undo(struct cli *cli, const struct cli_arguments *arguments,
-                       const struct subject *subject, const json_t *revision, struct error *error)
+/* Gets a new patch for the subject, or NULL after printing that there is nothing to undo. */
+static int plan_undo(struct cli *cli, const struct cli_arguments *arguments,
+                     const struct subject *subject, json_t **ret_patch, struct error *error)
 {
+    const char *number = cli_value(arguments, "to-revision");
+    if (!subject->is_recorded && number == NULL)
+        return error_set(error, ERROR_UNAVAILABLE,
+                         "the current template has no revision yet, so the previous one is "
+                         "unknown; try again, or use --to-revision");
+    const json_t *revision = find(subject->revisions, number, error);
+    if (revision == NULL)
+        return -1;
+    if (number == NULL && subject->reverted > 0 &&
+        model_revision_of(revision) == subject->reverted) {
+        fprintf(cli->io.out,
+                "Nothing to undo: `shoal up` has already reverted the failed revision %ld. To "
+                "go back further, use --to-revision.\n",
+                subject->reverted);
+        return 0;
+    }
     json_auto_t *template = model_revision_template(revision);
-    return up_review_template(cli, arguments, subject->client, subject->workload, template, error);
+    if (up_review_template(cli, arguments, subject->client, subject->workload, template, error) < 0)
+        return -1;
+    *ret_patch = json_pack("[{s:s, s:s, s:O}]", "op", "replace", "path", "/spec/template", "value",
+                           template);
+    return 0;
+}
+
+int rollout_plan_undo(struct cli *cli, const struct cli_arguments *arguments, json_t **ret_patch,
+                      struct error *error)
+{
+    struct subject subject;
+    *ret_patch = NULL;
+    int result = subject_read(cli, arguments, &subject, error);
+    if (result == 0)
+        result = plan_undo(cli, arguments, &subject, ret_patch, error);
+    subject_fini(&subject);
+    return result;
 }
 
 static int run_undo(struct cli *cli, const struct cli_arguments *arguments)
@@ -235,32 +268,15 @@ static int run_undo(struct cli *cli, const struct cli_arguments *arguments)
     struct error error = ERROR_INIT;
     struct subject subject;
     int code = CLI_OK;
-    const json_t *revision = NULL;
-    int result = subject_read(cli, arguments, &subject, &error);
-    if (result == 0 && !subject.is_recorded && cli_value(arguments, "to-revision") == NULL)
-        result = error_set(&error, ERROR_UNAVAILABLE,
-                           "the current template has no revision yet, so the previous one is "
-                           "unknown; try again, or use --to-revision");
-    if (result == 0)
-        revision = find(subject.revisions, cli_value(arguments, "to-revision"), &error);
-    if (revision != NULL && cli_value(arguments, "to-revision") == NULL && subject.reverted > 0 &&
-        model_revision_of(revision) == subject.reverted)
-        fprintf(cli->io.out,
-                "Nothing to undo: `shoal up` has already reverted the failed revision %ld. To "
-                "go back further, use --to-revision.\n",
-                subject.reverted);
-    else if (revision != NULL && review_undo(cli, arguments, &subject, revision, &error) < 0)
+    json_t *patch = NULL;
+    if (subject_read(cli, arguments, &subject, &error) < 0)
+        code = error.code == ERROR_INVALID ? cli_usage_error(cli, arguments, "%s", error.message)
+                                           : cli_fail(cli, &error);
+    else if (plan_undo(cli, arguments, &subject, &patch, &error) < 0)
         code = cli_fail(cli, &error);
-    else if (revision != NULL)
-        code =
-            patch_all_as(cli, arguments, ROLLOUT_UNDO_MANAGER, &subject.resources, NULL, PATCH_JSON,
-                         json_pack("[{s:s, s:s, s:o}]", "op", "replace", "path", "/spec/template",
-                                   "value", model_revision_template(revision)),
-                         "rolled back");
-    else if (error.code == ERROR_INVALID)
-        code = cli_usage_error(cli, arguments, "%s", error.message);
-    else
-        code = cli_fail(cli, &error);
+    else if (patch != NULL)
+        code = patch_all_as(cli, arguments, ROLLOUT_UNDO_MANAGER, &subject.resources, NULL,
+                            PATCH_JSON, patch, "rolled back");
     subject_fini(&subject);
     return code;
 }

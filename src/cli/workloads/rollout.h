@@ -15,6 +15,11 @@
 long rollout_find_revision(struct client *client, const struct model_kind_info *kind,
                            const char *namespace_name, const json_t *workload);
 
+/* Gets a new JSON patch that does what `rollout undo` would with these arguments, or NULL after
+ * printing that there is nothing to undo. */
+int rollout_plan_undo(struct cli *cli, const struct cli_arguments *arguments, json_t **ret_patch,
+                      struct error *error);
+
 /* Prints the workload's progress until all its pods run the current template, or fails with
  * ERROR_TIMEOUT. Without `wait`, prints the status once. */
 int rollout_follow(struct cli *cli, struct client *client, const struct resource *resource,

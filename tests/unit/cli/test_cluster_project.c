@@ -207,6 +207,24 @@ START_TEST(restart_waits_until_the_service_listens)
 }
 END_TEST
 
+START_TEST(the_rollback_of_one_service_waits_until_it_listens)
+{
+    static const char file[] =
+        "services: {api: {image: 'img/api:%d', ports: ['8081:80'], volumes: ['data:/d']}}\n"
+        "volumes: {data: {}}";
+    for (int version = 1; version <= 2; version++) {
+        write_project(file, version);
+        SHOAL(1, "up");
+    }
+    listens_boot_ms = cluster_boot_ms + 20000;
+    EXPECT_MATCH(SHOAL(1, "rollback api"), "service api rolled back\nservice api ready");
+    ck_assert_uint_ge(cluster_boot_ms, listens_boot_ms);
+    EXPECT_MATCH(SHOAL(1, "get pods -o yaml"), "img/api:1");
+    /* The present revision replaces no pod, so the old one must count. */
+    EXPECT_MATCH(SHOAL(1, "rollback api --to-revision 3"), "service api ready");
+}
+END_TEST
+
 START_TEST(what_was_not_observed_is_not_checked)
 {
     write_project("services: {db: {image: 'img/db:1', ports: ['5432:5432']}, "
@@ -249,6 +267,7 @@ int main(void)
     tcase_add_test(tcase, a_reversal_names_the_migration_that_it_does_not_undo);
     tcase_add_test(tcase, a_rollback_succeeds_if_only_the_earlier_migration_fails);
     tcase_add_test(tcase, restart_waits_until_the_service_listens);
+    tcase_add_test(tcase, the_rollback_of_one_service_waits_until_it_listens);
     tcase_add_test(tcase, what_was_not_observed_is_not_checked);
     tcase_add_loop_test(tcase, a_revision_of_one_service_has_the_policies_of_its_neighbors, 0, 2);
     return cluster_main("cli/cluster_project", tcase);
