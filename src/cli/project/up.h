@@ -42,7 +42,7 @@ struct up_service {
     /* What the polls have found. */
     enum up_health health;
     bool has_started;
-    bool has_run;       /* A container that this run does not replace has started. */
+    bool has_run;       /* A container of the new version has started. */
     bool has_completed; /* Its Job has succeeded, or a replica has exited with 0. */
     bool has_old_exit;  /* A replica that this run replaces has exited for good by itself. */
     bool is_assessed;

@@ -24,7 +24,8 @@ struct census {
     size_t count, started_count, ready_count;
     size_t sound_count; /* Those that have become ready without a restart. */
     bool has_old, has_terminating;
-    bool has_old_exit; /* An old pod has finished, although nothing has stopped it. */
+    bool has_surviving; /* An old pod is not being terminated. */
+    bool has_old_exit;  /* An old pod has finished, although nothing has stopped it. */
     int64_t restarts_count;
     const json_t *crashed;   /* A pod that is down after its container has exited, or NULL. */
     const json_t *completed; /* A replica that has exited with 0, or NULL. */
@@ -79,6 +80,8 @@ static struct census take_census(const struct up *up, const struct up_service *s
         if (!model_pod_belongs_to(pod, field_text(service->live, "metadata.uid")))
             continue;
         census.has_old |= is_old(service, pod);
+        census.has_surviving |= is_old(service, pod) && !project_pod_has_finished(pod) &&
+                                field_at(pod, "metadata.deletionTimestamp") == NULL;
         if (field_at(pod, "metadata.deletionTimestamp") != NULL)
             census.has_terminating = true;
         else if (!is_old(service, pod))
@@ -222,8 +225,9 @@ static void assess_rollout(const struct up *up, struct up_service *service, cons
     service->has_started |= census->count > 0 && census->started_count == census->count;
     service->has_completed = has_completed_replica(service) ||
                              string_equal(field_condition(service->live, "Complete"), "True");
-    service->has_run |=
-        census->started_count > 0 || census->failed != NULL || service->has_completed;
+    /* An old pod stays if its template is restored. A complete rollout vouches for its version. */
+    service->has_run |= census->started_count > 0 || census->failed != NULL ||
+                        service->has_completed || (is_complete && census->has_surviving);
     if (census->sound_count > service->sound_count_max) {
         service->sound_count_max = census->sound_count;
         service->has_failed = false;

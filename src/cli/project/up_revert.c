@@ -258,6 +258,8 @@ static bool has_only_old_failures(const struct up *up)
         const struct up_service *service = &up->services[i];
         if (service->stage == UP_APPLIED || service->stage == UP_WAITING)
             return false;
+        if (project_kind(service->compose->workload)->has_indirect_pods)
+            continue; /* A schedule fails only because another service has. */
         if (service->stage == UP_FAILED && (service->is_replaced || !service->was_failing))
             return false;
         has_any |= service->stage == UP_FAILED;

@@ -52,7 +52,7 @@ static bool check_schedule(const struct up *up, struct up_service *service)
         if (is_scheduled(other))
             continue;
         is_due &= other->stage != UP_WAITING && other->stage != UP_APPLIED;
-        if (other->stage == UP_FAILED && other->is_replaced) {
+        if (other->stage == UP_FAILED) {
             warn(up, service, "was left as it is, because", other);
             service->stage = UP_FAILED;
             return false;

@@ -124,19 +124,29 @@ END_TEST
 
 #define WITH_SCHEDULE                                                                              \
     "services:\n"                                                                                  \
-    "  api: {image: 'img/api:%d', restart: 'no', ports: ['8081:80']}\n"                            \
+    "  api: {image: 'img/api:%d', mem_reservation: %dg}\n"                                         \
     "  nightly: {image: 'img/api:%d', volumes: ['data:/data'], x-shoal: {schedule: '0 0 29 2 "     \
     "*'}}\n"                                                                                       \
     "volumes: {data: {}}"
 
+START_TEST(a_container_that_has_run_throughout_counts_after_a_reversal)
+{
+    write_project("services: {api: {image: 'img/api:1'}}");
+    SHOAL(1, "up");
+    write_project("services: {api: {image: 'img/api:1', mem_reservation: 100g}}");
+    EXPECT_MATCH(FAILS("up"), "service api configured\nservice api ready.*Reverting");
+}
+END_TEST
+
+/* The second time, the service that fails is unchanged. */
 START_TEST(a_failed_up_leaves_the_schedule_alone)
 {
-    write_project(WITH_SCHEDULE, 1, 1);
-    EXPECT_MATCH(SHOAL(1, "up"), "service nightly scheduled; this version has not run yet");
-    write_project(WITH_SCHEDULE, 2, 2);
-    failing_image = "img/api:2";
+    write_project(WITH_SCHEDULE, 1, 1, 1);
+    EXPECT_MATCH(SHOAL(1, "up"), "service nightly scheduled; not checked until it runs");
+    write_project(WITH_SCHEDULE, 2, 100, 2);
     EXPECT_MATCH(FAILS(_i == 0 ? "up" : "up --keep-failed"),
                  "nightly was left as it is, because api failed.*not ready: api;");
+    EXPECT_MATCH(FAILS("up"), "nightly was left as it is");
     EXPECT_NO_MATCH(SHOAL(1, "get cronjob nightly -o yaml"), "img/api:2");
 }
 END_TEST
@@ -262,6 +272,7 @@ int main(void)
     TCase *tcase = tcase_create("all");
     tcase_add_test(tcase, messages_name_what_the_file_names);
     tcase_add_test(tcase, a_problem_names_the_service_and_its_setting);
+    tcase_add_test(tcase, a_container_that_has_run_throughout_counts_after_a_reversal);
     tcase_add_loop_test(tcase, a_failed_up_leaves_the_schedule_alone, 0, 2);
     tcase_add_loop_test(tcase, an_image_that_has_not_run_is_reverted, 0, 3);
     tcase_add_test(tcase, a_reversal_names_the_migration_that_it_does_not_undo);

@@ -34,7 +34,7 @@ static const char *outcome_of(const struct up_service *service)
 {
     const struct model_kind_info *kind = project_kind(service->compose->workload);
     if (kind->has_indirect_pods)
-        return "scheduled; this version has not run yet";
+        return "scheduled; not checked until it runs";
     if (service->has_completed)
         return "completed";
     if (!service->has_run)
