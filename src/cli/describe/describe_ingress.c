@@ -151,6 +151,12 @@ static size_t add_others(struct table *table, const json_t *list, const struct m
     return count;
 }
 
+static bool are_different_models(const struct model_ingress *a, const struct model_ingress *b)
+{
+    return a->served_model[0] != '\0' && b->served_model[0] != '\0' &&
+           !string_equal(a->served_model, b->served_model);
+}
+
 static void print_route_conflicts(const struct describe *describe, const json_t *list,
                                   const struct model_ingress *own)
 {
@@ -159,7 +165,7 @@ static void print_route_conflicts(const struct describe *describe, const json_t 
         if (!decode(json_array_get(list, i), &other))
             continue;
         if (other.canary.weight_total == 0 && !string_equal(other.name, own->name) &&
-            share_a_route(own, &other))
+            share_a_route(own, &other) && !are_different_models(own, &other))
             describe_format(describe, "Problem",
                             "the Ingress %s has one of the same routes; the older Ingress receives "
                             "the requests",

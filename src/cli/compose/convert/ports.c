@@ -222,7 +222,8 @@ static void emit_ingress(struct service *service, const json_t *route, const cha
     /* A canary has the URL and the certificate of the primary route. */
     const bool is_canary = has_key(route, "canary");
     json_t *annotations = json_object(), *tls = is_canary ? NULL : tls_of(route, annotations);
-    json_auto_t *origin = json_sprintf("%s%s of %s", host, prefix, service->result->name);
+    json_auto_t *origin = json_sprintf("%s%s%s%s of %s", host, prefix, model != NULL ? " for " : "",
+                                       string_or_empty(model), service->result->name);
     json_t *rule = json_pack("{s:s, s:{s:[{s:s, s:s, s:{s:{s:s, s:{s:I}}}}]}}", "host", host,
                              "http", "paths", "path", prefix, "pathType", "Prefix", "backend",
                              "service", "name", backend, "port", "number", (json_int_t)port);

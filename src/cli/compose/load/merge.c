@@ -56,7 +56,8 @@ void identify_port(const json_t *item, struct buf *identity)
 
 void identify_route(const json_t *item, struct buf *identity)
 {
-    buf_printf(identity, "%s %s", field_text(item, "host"), field_text(item, "path"));
+    buf_printf(identity, "%s %s %s", field_text(item, "host"), field_text(item, "path"),
+               field_text(item, "model"));
 }
 
 static bool deduplicate_field(void *context, const struct spec_field *field, json_t *object,

@@ -168,6 +168,18 @@ static void add_tip(const struct up *up, const struct up_service *service,
     buf_printf(tips, " %u:%u\n", endpoint->port, endpoint->container_port);
 }
 
+/* A service with several model names has a route for each, at one URL. */
+static bool repeats_url(const struct compose_service *service, size_t index)
+{
+    const struct compose_endpoint *endpoint = &service->endpoints[index];
+    for (size_t i = 0; i < index && endpoint->host != NULL; i++)
+        if (service->endpoints[i].host != NULL &&
+            string_equal(service->endpoints[i].host, endpoint->host) &&
+            string_equal(service->endpoints[i].path, endpoint->path))
+            return true;
+    return false;
+}
+
 static void survey_service(const struct up *up, const struct reach_view *view,
                            const struct up_service *service, struct survey *survey)
 {
@@ -176,6 +188,8 @@ static void survey_service(const struct up *up, const struct reach_view *view,
         buf_auto_t url = BUF_INIT;
         struct reach reach;
         check_endpoint(up, view, service, endpoint, &reach);
+        if (reach.state == REACH_OK && repeats_url(service->compose, i))
+            continue;
         if (reach.state == REACH_OK) {
             const bool is_local = reach_is_on_localhost(view->nodes, endpoint, &survey->tips);
             if (is_local)
