@@ -28,6 +28,10 @@ static const struct ingress_limit_info infos[INGRESS_LIMITS_COUNT] = {
     [INGRESS_LIMIT_DNS_CONNECTIONS] =
         {"dns_connections", "DNSLimitReached",
          "The DNS server closed idle TCP connections, because a namespace had too many"},
+    [INGRESS_LIMIT_DISK] =
+        {"disk", "IngressLimitReached",
+         "The ingress proxy rejected requests for models, because it had no disk space left for "
+         "their bodies. Free some space on the node, or spread the clients over more nodes"},
 };
 
 static _Atomic uint64_t counts[INGRESS_LIMITS_COUNT];

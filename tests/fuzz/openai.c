@@ -21,7 +21,11 @@ static void compare_with_jansson(struct bytes body, const struct openai_request 
         memchr(body.data, 0, body.size_bytes) != NULL)
         return;
     const json_t *model = json_object_get(root, "model");
-    ASSERT(is_valid == (model == NULL || json_is_string(model)));
+    if (!is_valid) { /* Valid JSON is rejected only for a key that resembles "model". */
+        ASSERT(strstr(request->problem, "one model") != NULL);
+        return;
+    }
+    ASSERT(model == NULL || json_is_string(model));
     ASSERT(request->has_name == json_is_string(model));
     if (request->has_name && strchr(request->name, ' ') == NULL)
         ASSERT(string_equal(request->name, json_string_value(model)));
@@ -56,7 +60,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes)
     ASSERT(is_valid == are_pieces_valid && whole.has_name == split.has_name &&
            string_equal(whole.name, split.name));
     check_response(whole.name);
-    if (!fields_find(&head, "content-type", &type))
+    if (!fields_find(&head, "content-type", &type) &&
+        !fields_find(&head, "content-encoding", &type) &&
+        memchr(head.target.data, '?', head.target.size_bytes) == NULL)
         compare_with_jansson(body, &whole, is_valid);
     return 0;
 }

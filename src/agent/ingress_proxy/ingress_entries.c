@@ -80,6 +80,8 @@ static void put_access(struct agent *agent, const struct model_ingress *ingress,
     put_ranges(access->denied, value);
     ingress_put_u8(value, needs_password);
     ingress_put_bytes(value, bytes_of_buf(&users));
+    buf_printf(value, "%d/", (int)access->secret_format);
+    ingress_put_string(value, access->secret);
     ingress_put_string(value, access->realm);
     put_forward_auth(ingress, value);
     ingress_put_u8(value, access->satisfy_any);
@@ -165,6 +167,7 @@ static void put_routes(struct agent *agent, const struct services *services,
     ingress_put_string(&value, ingress->canary.header_value);
     ingress_put_string(&value, ingress->canary.cookie);
     ingress_put_string(&value, ingress->served_model);
+    ingress_put_string(&value, ingress->model_paths);
     ingress_put_string(&value, ingress->affinity.cookie);
     ingress_put_string(&value, ingress->affinity.path);
     ingress_put_string(&value, ingress->affinity.attributes);

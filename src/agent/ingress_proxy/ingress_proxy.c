@@ -38,6 +38,7 @@
 #include "src/agent/ingress_proxy/network_entries.h"
 #include "src/agent/ingress_proxy/request_rates.h"
 #include "src/agent/ingress_proxy/service_entries.h"
+#include "src/agent/ingress_proxy/settings.h"
 #include "src/agent/ingress_proxy/table_cache.h"
 #include "src/agent/keys/keys.h"
 #include "src/agent/network/services.h"
@@ -237,20 +238,6 @@ static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
     schedule(ingress_proxy, CONNECT_AGAIN_MS);
 }
 
-static void put_settings(const struct agent_options *options, struct buf *frames)
-{
-    buf_auto_t value = BUF_INIT;
-    ingress_put_string(&value, CLUSTER_DOMAIN);
-    ingress_put_frame(frames, INGRESS_DOMAIN, (struct bytes){0}, bytes_of_buf(&value));
-    table_entries_of_zone(frames);
-    ingress_put_frame(frames, INGRESS_PROXY_PROTOCOL, (struct bytes){0},
-                      (struct bytes){(const uint8_t *)options->proxy_protocol.items,
-                                     options->proxy_protocol.count * sizeof(struct cidr)});
-    ingress_put_frame(frames, INGRESS_TRUSTED_PROXIES, (struct bytes){0},
-                      (struct bytes){(const uint8_t *)options->trusted_proxies.items,
-                                     options->trusted_proxies.count * sizeof(struct cidr)});
-}
-
 /* Appends the node's resolver configuration if it has changed or `always` is set. */
 static void put_resolver(struct ingress_proxy *ingress_proxy, bool always, struct buf *frames)
 {
@@ -282,8 +269,7 @@ static bool connect_ingress_proxy(struct ingress_proxy *ingress_proxy)
     ASSERT(uv_pipe_open(ingress_proxy->pipe, fd) == 0);
     ASSERT(uv_read_start((uv_stream_t *)ingress_proxy->pipe, on_alloc, on_read) == 0);
     request_counts_clear(ingress_proxy->counts);
-    ingress_put_frame(&frames, INGRESS_BEGIN, (struct bytes){0}, (struct bytes){0});
-    put_settings(ingress_proxy->agent->options, &frames);
+    ingress_settings_begin(ingress_proxy->agent->options, fd, &frames);
     put_resolver(ingress_proxy, true, &frames);
     uv_timer_start(&ingress_proxy->resolver_check, on_resolver_check, RESOLVER_MS, RESOLVER_MS);
     table_cache_rewind(ingress_proxy->mirror);

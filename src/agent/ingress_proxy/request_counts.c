@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "base/tree.h"
 #include "effect/canary_errors.h"
@@ -24,6 +25,7 @@ struct entry {
     /* If true, the next two fields hold the totals at the start of the canary check. */
     bool is_checked;
     uint64_t checked_count, checked_failed_count;
+    struct buf keys;                   /* The value of the last INGRESS_KEY_COUNTS. */
     const char *host, *path, *service; /* These point into `key`. */
     char key[];                        /* Four NUL-terminated strings. */
 };
@@ -54,13 +56,17 @@ struct request_counts *request_counts_new(void)
     return counts;
 }
 
+static void remove_entry(struct request_counts *counts, struct entry *entry)
+{
+    RB_REMOVE(entries, &counts->entries, entry);
+    buf_fini(&entry->keys);
+    mem_free(entry);
+}
+
 void request_counts_clear(struct request_counts *counts)
 {
-    while (!RB_EMPTY(&counts->entries)) {
-        struct entry *entry = RB_ROOT(&counts->entries);
-        RB_REMOVE(entries, &counts->entries, entry);
-        mem_free(entry);
-    }
+    while (!RB_EMPTY(&counts->entries))
+        remove_entry(counts, RB_ROOT(&counts->entries));
     buf_fini(&counts->input);
 }
 
@@ -133,12 +139,17 @@ static bool apply_frame(struct request_counts *counts, const struct ingress_fram
             counts->reached_counts[i] += ingress_take_number(&reader, 8);
         return !reader.bad;
     }
-    struct entry *entry = frame->kind == INGRESS_COUNTS ? find_or_add(counts, frame->key) : NULL;
+    const bool is_of_route = frame->kind == INGRESS_COUNTS || frame->kind == INGRESS_KEY_COUNTS;
+    struct entry *entry = is_of_route ? find_or_add(counts, frame->key) : NULL;
     if (entry == NULL)
         return false;
+    if (frame->kind == INGRESS_KEY_COUNTS) {
+        buf_clear(&entry->keys);
+        buf_append_bytes(&entry->keys, frame->value);
+        return true;
+    }
     if (frame->value.size_bytes == 0) {
-        RB_REMOVE(entries, &counts->entries, entry);
-        mem_free(entry);
+        remove_entry(counts, entry);
         return true;
     }
     for (size_t i = 0; i < INGRESS_CODES_COUNT; i++)
@@ -186,11 +197,39 @@ bool request_counts_take_limit(struct request_counts *counts, enum ingress_limit
     return was_reached;
 }
 
+/* The proxy may have been compromised, so a name that is not printable ASCII is replaced. */
+static const char *take_name(struct ingress_reader *reader)
+{
+    const char *name = ingress_take_string(reader);
+    for (const char *at = name; *at != '\0'; at++)
+        if (*at < ' ' || *at > '~')
+            return "?";
+    return name;
+}
+
+/* Fills in the model and the keys, and returns the array of those for the caller to free. */
+static struct api_key_requests *read_keys(const struct entry *entry, struct api_requests *requests)
+{
+    const uint8_t *data = (const uint8_t *)buf_text(&entry->keys);
+    struct ingress_reader reader = {data, data + entry->keys.size_bytes, false};
+    struct api_key_requests *keys = NULL;
+    size_t capacity = 0;
+    requests->model = take_name(&reader);
+    requests->wrong_keys_count = ingress_take_number(&reader, 8);
+    while (ingress_has_more(&reader)) {
+        MEM_GROW(keys, requests->keys_count, capacity);
+        keys[requests->keys_count].name = take_name(&reader);
+        keys[requests->keys_count++].count = ingress_take_number(&reader, 8);
+    }
+    requests->keys = keys;
+    return keys;
+}
+
 void request_counts_each(const struct request_counts *counts, api_requests_visit visit, void *user)
 {
     struct entry *entry;
     RB_FOREACH (entry, entries, (struct entries *)(uintptr_t)&counts->entries) {
-        const struct api_requests requests = {
+        struct api_requests requests = {
             .ingress = entry->key,
             .host = entry->host,
             .path = entry->path,
@@ -202,6 +241,7 @@ void request_counts_each(const struct request_counts *counts, api_requests_visit
             .open_count = entry->open_count,
             .waiting_count = entry->waiting_count + entry->queued_count,
         };
+        MEM_AUTO struct api_key_requests *keys = read_keys(entry, &requests);
         visit(user, &requests);
     }
 }

@@ -291,19 +291,44 @@ static void check_tls_hosts(const struct services *services, const struct model_
 
 /* ---- Access control */
 
-static int take_users(const json_t *secret, bool is_map, struct buf *users, struct error *error)
+/* Appends the line for an API key, or returns false if it is not valid. The trailing line break
+ * of a file is not part of the key. */
+static bool take_api_key(const json_t *secret, const char *name, struct buf *users)
 {
+    buf_auto_t key = BUF_INIT;
+    take_value(secret, name, &key);
+    while (key.size_bytes > 0 && memchr("\r\n", key.data[key.size_bytes - 1], 2) != NULL)
+        key.data[--key.size_bytes] = '\0';
+    if (strlen(buf_text(&key)) != key.size_bytes || !model_is_api_key(buf_text(&key)))
+        return false;
+    buf_printf(users, HTPASSWD_KEY_USER ":" HTPASSWD_KEY_SCHEME "%s:%s\n", buf_text(&key), name);
+    return true;
+}
+
+/* An invalid API key is left out and added to `faults`, which may be NULL. */
+static int take_users(const json_t *secret, const struct model_ingress_access *access,
+                      struct buf *users, struct ingress_faults *faults, struct error *error)
+{
+    const enum model_auth_secret format = access->secret_format;
     json_t *data = json_object_get(secret, "data");
-    if (!is_map && json_object_get(data, "auth") == NULL)
+    if (format == MODEL_AUTH_SECRET_FILE && json_object_get(data, "auth") == NULL)
         return error_set(error, ERROR_NOT_FOUND, "it has no key named auth");
-    if (!is_map)
+    if (format == MODEL_AUTH_SECRET_FILE)
         take_value(secret, "auth", users);
-    for (void *at = is_map ? json_object_iter(data) : NULL;
+    for (void *at = format != MODEL_AUTH_SECRET_FILE ? json_object_iter(data) : NULL;
          at != NULL && users->size_bytes <= INGRESS_USERS_BYTES_MAX;
          at = json_object_iter_next(data, at)) {
-        buf_printf(users, "%s:", json_object_iter_key(at));
-        take_value(secret, json_object_iter_key(at), users);
-        buf_append_byte(users, '\n');
+        const char *name = json_object_iter_key(at);
+        if (format == MODEL_AUTH_SECRET_USERS) {
+            buf_printf(users, "%s:", name);
+            take_value(secret, name, users);
+            buf_append_byte(users, '\n');
+        } else if (!take_api_key(secret, name, users) && faults != NULL) {
+            ingress_fault_add(faults, INGRESS_FAULT_USERS, access->secret,
+                              "Secret %s: the API key %s must have 1 to %d ASCII characters, "
+                              "without spaces and colons",
+                              access->secret, name, MODEL_API_KEY_CHARS_MAX);
+        }
     }
     if (users->size_bytes <= INGRESS_USERS_BYTES_MAX)
         return 0;
@@ -312,33 +337,45 @@ static int take_users(const json_t *secret, bool is_map, struct buf *users, stru
                      INGRESS_USERS_BYTES_MAX >> 10);
 }
 
-int ingress_users_read(const struct api_host *host, const struct model_ingress *ingress,
-                       struct buf *users, struct error *error)
+static int read_users(const struct api_host *host, const struct model_ingress *ingress,
+                      struct buf *users, struct ingress_faults *faults, struct error *error)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
     const struct store_object *object = NULL;
     if (!model_key_set(&key, MODEL_KIND_SECRET, ingress->namespace_name, ingress->access.secret) ||
         (object = core_get(host->core, model_key_format(&key, text))) == NULL)
-        return error_set(error, ERROR_NOT_FOUND, "it does not exist");
+        return ingress->access.secret_format == MODEL_AUTH_SECRET_KEYS
+                   ? error_set(error, ERROR_NOT_FOUND,
+                               "it does not exist; run: shoal access key %s --add NAME -n %s",
+                               ingress->access.secret, ingress->namespace_name)
+                   : error_set(error, ERROR_NOT_FOUND, "it does not exist");
     json_auto_t *secret = model_stored_parse(object->body.data, object->body.size_bytes);
     int result = vault_open(host, text, secret, error);
     if (result == 0)
-        result = take_users(secret, ingress->access.secret_is_map, users, error);
+        result = take_users(secret, &ingress->access, users, faults, error);
     return result;
 }
 
+int ingress_users_read(const struct api_host *host, const struct model_ingress *ingress,
+                       struct buf *users, struct error *error)
+{
+    return read_users(host, ingress, users, NULL, error);
+}
+
+/* Having no API keys is not a fault, because the last one may have been revoked on purpose. */
 static void check_users(struct api *api, const struct model_ingress *ingress,
                         struct ingress_faults *faults)
 {
     buf_auto_t users = BUF_INIT;
     struct error error = ERROR_INIT;
-    if (ingress_users_read(&api->host, ingress, &users, &error) < 0)
+    const bool has_keys = ingress->access.secret_format == MODEL_AUTH_SECRET_KEYS;
+    if (read_users(&api->host, ingress, &users, faults, &error) < 0)
         ingress_fault_add(
             faults, INGRESS_FAULT_USERS, ingress->access.secret,
-            "all requests are rejected, because the users in Secret %s cannot be read: %s",
-            ingress->access.secret, error.message);
-    else if (htpasswd_check(bytes_of_buf(&users), &error) < 0)
+            "all requests are rejected, because the %s in Secret %s cannot be read: %s",
+            has_keys ? "API keys" : "users", ingress->access.secret, error.message);
+    else if (!has_keys && htpasswd_check(bytes_of_buf(&users), &error) < 0)
         ingress_fault_add(faults, INGRESS_FAULT_USERS, ingress->access.secret, "Secret %s: %s",
                           ingress->access.secret, error.message);
 }

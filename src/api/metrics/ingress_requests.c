@@ -8,6 +8,19 @@
 
 /* ---- This node */
 
+static void add_keys(const struct api_requests *requests, json_t *route)
+{
+    if (requests->keys_count == 0 && requests->wrong_keys_count == 0)
+        return;
+    json_t *keys = json_object();
+    for (size_t i = 0; i < requests->keys_count; i++)
+        json_object_set_new(keys, requests->keys[i].name,
+                            json_integer((json_int_t)requests->keys[i].count));
+    json_object_update_new(route,
+                           json_pack("{s:s, s:o, s:I}", "model", requests->model, "keys", keys,
+                                     "wrongKeys", (json_int_t)requests->wrong_keys_count));
+}
+
 static void add_route(void *user, const struct api_requests *requests)
 {
     uint64_t count = 0;
@@ -17,13 +30,14 @@ static void add_route(void *user, const struct api_requests *requests)
     for (size_t i = 0; i < API_DURATIONS_COUNT; i++)
         json_array_append_new(buckets, json_pack("[I, I]", (json_int_t)requests->durations_ms[i],
                                                  (json_int_t)requests->by_duration[i]));
-    json_array_append_new(
-        user, json_pack("{s:s, s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:I, s:o}", "ingress",
-                        requests->ingress, "host", requests->host, "path", requests->path,
-                        "service", requests->service, "count", (json_int_t)count, "failed",
-                        (json_int_t)(requests->by_code[0] + requests->by_code[5]), "durationMs",
-                        (json_int_t)requests->duration_ms, "open", (json_int_t)requests->open_count,
-                        "waiting", (json_int_t)requests->waiting_count, "buckets", buckets));
+    json_t *route = json_pack(
+        "{s:s, s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:I, s:o}", "ingress", requests->ingress, "host",
+        requests->host, "path", requests->path, "service", requests->service, "count",
+        (json_int_t)count, "failed", (json_int_t)(requests->by_code[0] + requests->by_code[5]),
+        "durationMs", (json_int_t)requests->duration_ms, "open", (json_int_t)requests->open_count,
+        "waiting", (json_int_t)requests->waiting_count, "buckets", buckets);
+    add_keys(requests, route);
+    json_array_append_new(user, route);
 }
 
 static json_t *local_requests(const struct api_host *host)

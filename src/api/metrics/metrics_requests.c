@@ -46,6 +46,26 @@ static void put_durations(void *user, const struct api_requests *requests)
     buf_printf(user, "} %" PRIu64 "\n", count);
 }
 
+static void put_keys(void *user, const struct api_requests *requests)
+{
+    for (size_t i = 0; i < requests->keys_count; i++) {
+        put_route(user, "key_requests_total", requests);
+        buf_append_text(user, ",model=");
+        metrics_quote(user, requests->model);
+        buf_append_text(user, ",key=");
+        metrics_quote(user, requests->keys[i].name);
+        buf_printf(user, "} %" PRIu64 "\n", requests->keys[i].count);
+    }
+}
+
+static void put_wrong_keys(void *user, const struct api_requests *requests)
+{
+    if (requests->wrong_keys_count == 0)
+        return;
+    put_route(user, "wrong_keys_total", requests);
+    buf_printf(user, "} %" PRIu64 "\n", requests->wrong_keys_count);
+}
+
 static void put_limit(void *user, const char *name, uint64_t reached_count)
 {
     buf_printf(user, "shoal_ingress_limit_reached_total{limit=\"%s\"} %" PRIu64 "\n", name,
@@ -63,6 +83,15 @@ void metrics_put_requests(const struct api_host *host, struct buf *out)
                     "# HELP shoal_ingress_request_duration_seconds Time to complete a response.\n"
                     "# TYPE shoal_ingress_request_duration_seconds histogram\n");
     host->ingress->each_route(host->context, put_durations, out);
+    buf_append_text(out, "# HELP shoal_ingress_key_requests_total Requests that were admitted, by "
+                         "model and API key.\n"
+                         "# TYPE shoal_ingress_key_requests_total counter\n");
+    host->ingress->each_route(host->context, put_keys, out);
+    buf_append_text(out,
+                    "# HELP shoal_ingress_wrong_keys_total Requests that were rejected because "
+                    "their API key was not valid.\n"
+                    "# TYPE shoal_ingress_wrong_keys_total counter\n");
+    host->ingress->each_route(host->context, put_wrong_keys, out);
     buf_append_text(out, "# HELP shoal_ingress_limit_reached_total Connections, requests and DNS "
                          "queries that were dropped at a fixed limit.\n"
                          "# TYPE shoal_ingress_limit_reached_total counter\n");

@@ -186,15 +186,20 @@ static struct bytes take_until(struct bytes *text, uint8_t end)
     return part;
 }
 
+struct entry {
+    struct bytes user, hash, comment;
+};
+
 /* Takes the next line. Returns false if it is empty or a comment. */
-static bool take_line(struct bytes *file, struct bytes *ret_user, struct bytes *ret_hash)
+static bool take_line(struct bytes *file, struct entry *ret_entry)
 {
     struct bytes line = take_until(file, '\n');
     line = take_until(&line, '\r');
     if (line.size_bytes == 0 || line.data[0] == '#')
         return false;
-    *ret_user = take_until(&line, ':');
-    *ret_hash = take_until(&line, ':');
+    ret_entry->user = take_until(&line, ':');
+    ret_entry->hash = take_until(&line, ':');
+    ret_entry->comment = line;
     return true;
 }
 
@@ -212,22 +217,42 @@ static const char *copy_hash(struct bytes hash, char ret_hash[static HTPASSWD_HA
 bool htpasswd_find(struct bytes file, struct bytes user,
                    char ret_hash[static HTPASSWD_HASH_BYTES_MAX])
 {
-    struct bytes name, hash;
+    struct entry entry;
     while (file.size_bytes > 0 && user.size_bytes > 0)
-        if (take_line(&file, &name, &hash) && bytes_equal(name, user))
-            return copy_hash(hash, ret_hash) == NULL;
+        if (take_line(&file, &entry) && bytes_equal(entry.user, user))
+            return copy_hash(entry.hash, ret_hash) == NULL;
+    return false;
+}
+
+bool htpasswd_find_key(struct bytes file, struct bytes key, struct bytes *ret_name)
+{
+    const size_t scheme_bytes = strlen(HTPASSWD_KEY_SCHEME);
+    struct entry entry;
+    while (file.size_bytes > 0 && key.size_bytes > 0)
+        if (take_line(&file, &entry) && bytes_equal_string(entry.user, HTPASSWD_KEY_USER) &&
+            bytes_have_prefix(entry.hash, HTPASSWD_KEY_SCHEME) &&
+            entry.hash.size_bytes == scheme_bytes + key.size_bytes &&
+            CRYPTO_memcmp(entry.hash.data + scheme_bytes, key.data, key.size_bytes) == 0) {
+            *ret_name = entry.comment;
+            return true;
+        }
     return false;
 }
 
 int htpasswd_check(struct bytes file, struct error *error)
 {
-    struct bytes name, hash;
+    struct entry entry;
     char text[HTPASSWD_HASH_BYTES_MAX];
-    bool has_user = false;
+    bool has_user = false, has_key = false;
     for (size_t number = 1; file.size_bytes > 0; number++) {
-        if (!take_line(&file, &name, &hash))
+        if (!take_line(&file, &entry))
             continue;
-        const char *problem = copy_hash(hash, text);
+        const bool is_key = bytes_equal_string(entry.user, HTPASSWD_KEY_USER);
+        const char *problem = copy_hash(entry.hash, text);
+        if (is_key && has_key && !string_has_prefix(text, HTPASSWD_KEY_SCHEME))
+            problem =
+                "only the first API key can be hashed; write it as " HTPASSWD_KEY_SCHEME "KEY";
+        has_key = has_key || is_key;
         if (problem != NULL)
             return error_set(error, ERROR_INVALID, "no password matches the hash in line %zu: %s",
                              number, problem);

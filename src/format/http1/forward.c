@@ -161,7 +161,7 @@ void http1_forward_request(const struct http1_head *head, const struct http1_cli
         put_upgrade(head, out);
     if (head->body == HTTP1_BODY_CHUNKED)
         buf_append_text(out, "Transfer-Encoding: chunked\r\n");
-    else if (find_field(head, "content-length") != NULL)
+    else if (head->body_bytes > 0 || find_field(head, "content-length") != NULL)
         buf_printf(out, "Content-Length: %llu\r\n", (unsigned long long)head->body_bytes);
     buf_append_text(out, "\r\n");
 }

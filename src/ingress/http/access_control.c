@@ -2,13 +2,20 @@
  * order and with its status codes (docs/adr/0089). */
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/memory.h"
+#include "base/minmax.h"
+#include "base/text.h"
 #include "ingress/limits_reached.h"
+#include "routing/fields.h"
 #include "src/ingress/http/http_internal.h"
 #include "src/ingress/http/logins.h"
 
 /* How long a request may wait for its credentials to be verified. */
 #define LOGIN_MS 20000
+/* Names of keys become labels of metrics. */
+#define KEY_NAME_CHARS_MAX 63
+#define UNNAMED_KEY        "token"
 
 /* `realm` must need no escapes (RFC 7617). */
 static void ask_for_password(struct downstream *client, const char *realm)
@@ -17,6 +24,18 @@ static void ask_for_password(struct downstream *client, const char *realm)
     buf_printf(&field, "WWW-Authenticate: Basic realm=\"%s\"\r\n", realm);
     downstream_respond_with(client, 401, "A valid user name and password are required.",
                             buf_text(&field));
+}
+
+/* A browser would show its password dialog for a challenge of the Basic scheme. */
+static void deny(struct downstream *client, const char *realm, bool has_key)
+{
+    client->target->keys.wrong_count += has_key;
+    client->target->reported = false;
+    if (realm != NULL)
+        ask_for_password(client, realm);
+    else
+        downstream_respond_with(client, 401, "A valid API key is required.",
+                                "WWW-Authenticate: Bearer\r\n");
 }
 
 static void await_login(struct downstream *client)
@@ -45,7 +64,7 @@ void access_control_conclude(struct downstream *client)
         return;
     }
     exchange_choose(client, client->target); /* A canary must not count this request. */
-    ask_for_password(client, client->realm);
+    deny(client, client->realm, client->clearance.key_name != NULL);
 }
 
 void http_enable_passwords(struct http *http, struct password_worker *worker, uint64_t seed)
@@ -64,34 +83,55 @@ void access_control_give_up(struct downstream *client)
     downstream_respond(client, 503, "Too many passwords are waiting to be verified.");
 }
 
-/* Returns false unless the request has the name of a user and a password. */
-static bool read_attempt(const struct access_policy *policy, const struct http1_head *head,
-                         struct password_attempt *ret_attempt)
+/* An empty name removes it. */
+static void set_key_name(struct downstream *client, struct bytes name)
 {
-    buf_auto_t credentials = BUF_INIT;
-    struct bytes user;
-    const char *password = NULL;
-    bool found = access_read_credentials(head, &credentials, &user, &password) &&
-                 strlen(password) < sizeof(ret_attempt->password) &&
-                 htpasswd_find(policy->users, user, ret_attempt->hash);
-    if (found)
-        memcpy(ret_attempt->password, password, strlen(password) + 1);
-    return found;
+    char text[KEY_NAME_CHARS_MAX + 1] = "";
+    for (size_t i = 0; i < min_u64(name.size_bytes, KEY_NAME_CHARS_MAX); i++)
+        text[i] = name.data[i] >= ' ' && name.data[i] <= '~' ? (char)name.data[i] : '?';
+    mem_free(client->clearance.key_name);
+    client->clearance.key_name = text[0] != '\0' ? mem_strdup(text) : NULL;
+}
+
+/* Keys are compared at once, so that no number of wrong ones makes a valid one wait. Some of
+ * Anthropic's clients send both a bearer token and a key, of which one is a placeholder. */
+static bool has_valid_key(struct downstream *client, const struct access_policy *policy,
+                          const struct http1_head *head, const char *token)
+{
+    struct bytes key, name;
+    if (!htpasswd_find_key(policy->users, bytes_of_string(token), &name) &&
+        !(fields_find(head, ACCESS_KEY_FIELD, &key) &&
+          htpasswd_find_key(policy->users, key, &name)))
+        return false;
+    set_key_name(client, name.size_bytes > 0 ? name : bytes_of_string(UNNAMED_KEY));
+    return true;
 }
 
 static bool authenticate(struct downstream *client, const struct route *route,
                          const struct http1_head *head, const uint8_t ip[static 16])
 {
-    struct logins *logins = client->http->logins;
+    const struct access_policy *policy = route->access;
+    const char *realm = policy->takes_keys && route->model != NULL ? NULL : policy->realm;
     struct password_attempt attempt = {.hash = ""};
-    if (!read_attempt(route->access, head, &attempt)) {
-        ask_for_password(client, route->access->realm);
+    buf_auto_t credentials = BUF_INIT;
+    struct bytes user = {0};
+    const char *password = "";
+    (void)access_read_credentials(head, &credentials, &user, &password);
+    const bool has_key = policy->takes_keys && bytes_equal_string(user, HTPASSWD_KEY_USER);
+    if (policy->takes_keys && has_valid_key(client, policy, head, has_key ? password : ""))
+        return true;
+    if (strlen(password) >= sizeof(attempt.password) ||
+        !htpasswd_find(policy->users, user, attempt.hash) ||
+        (has_key && string_has_prefix(attempt.hash, HTPASSWD_KEY_SCHEME))) {
+        deny(client, realm, has_key);
         return false;
     }
-    if (logins_is_known(logins, &attempt))
+    TEXT_COPY(attempt.password, password);
+    set_key_name(client, bytes_of_string(has_key ? UNNAMED_KEY : ""));
+    if (logins_is_known(client->http->logins, &attempt))
         return true;
-    client->login = logins_add(logins, &attempt, client->charge->account, ip, client);
-    client->realm = mem_strdup(route->access->realm);
+    client->login = logins_add(client->http->logins, &attempt, client->charge->account, ip, client);
+    client->realm = realm != NULL ? mem_strdup(realm) : NULL;
     await_login(client);
     return true;
 }
@@ -135,7 +175,7 @@ bool access_control_begin(struct downstream *client, const struct route *route,
     const struct access_policy *policy = route->access;
     struct address peer;
     struct error ignored = ERROR_INIT;
-    end_login(client); /* That of the endpoint, if this is the route of a model. */
+    end_login(client); /* A request for a model is routed twice. */
     shedding_note_request(client);
     if (policy == NULL)
         return true;
@@ -144,6 +184,10 @@ bool access_control_begin(struct downstream *client, const struct route *route,
     access_find_client(head, client->http->trusted.ranges, peer.ip);
     if (!is_within_limits(client, policy, peer.ip))
         return reject(client, 503, "This address has exceeded a rate limit of the Ingress.");
+    if (client->clearance.revision == policy->revision)
+        return true; /* It passed these rules before its model was known. */
+    client->clearance.revision = policy->revision;
+    set_key_name(client, (struct bytes){0});
     enum access_verdict verdict = access_decide(policy, peer.ip);
     if (verdict == ACCESS_FORBIDDEN)
         return reject(client, 403, "This address is not allowed.");
@@ -158,6 +202,8 @@ bool access_control_begin(struct downstream *client, const struct route *route,
 void access_control_end(struct downstream *client)
 {
     end_login(client);
+    client->clearance.revision = 0;
+    set_key_name(client, (struct bytes){0});
     buf_fini(&client->clearance.hidden_fields);
     buf_fini(&client->clearance.identity);
     buf_fini(&client->clearance.cookies);

@@ -115,7 +115,7 @@ void downstream_respond_with(struct downstream *client, unsigned status, const c
                              const char *fields)
 {
     struct buf response = BUF_INIT;
-    if (client->target != NULL && client->target->speaks_openai) {
+    if (client->target != NULL && client->target->model != NULL) {
         buf_auto_t json = BUF_INIT;
         openai_write_error(status, text, status == 401 ? "invalid_api_key" : NULL, &json);
         respond_json(client, status, buf_text(&json), fields);
@@ -169,17 +169,33 @@ static bool is_idempotent(struct bytes method)
     return false;
 }
 
-/* Prepares the request for forwarding. `normal` is the normalized target; pods get the original
- * target unless it is rewritten. */
-static void note_request(struct downstream *client, const struct http1_head *head,
-                         struct http1_client from, const struct route *route, struct bytes normal)
+/* Writes the head for the pod. `normal` is the normalized target. Pods get the original one, unless
+ * it is rewritten or they serve a model, whose path was checked in its normalized form. */
+static void write_request(struct downstream *client, const struct http1_head *head,
+                          struct http1_client from, const struct route *route, struct bytes normal)
 {
-    buf_auto_t target = BUF_INIT;
+    buf_auto_t target = BUF_INIT, type = BUF_INIT;
     const struct target *options = route != NULL ? route->target : NULL;
     const char *hidden_fields = access_hidden_fields(route != NULL ? route->access : NULL);
     if (hidden_fields != NULL)
         buf_printf(&client->clearance.hidden_fields, "%s,", hidden_fields);
+    if (client->state == CLIENT_MODEL)
+        models_write_type(client, &type);
+    if (type.size_bytes > 0)
+        buf_append_text(&client->clearance.hidden_fields, "content-type,");
     from.hidden_fields = buf_text(&client->clearance.hidden_fields);
+    if (options != NULL && options->replacement != NULL)
+        routes_rewrite(route, options->replacement, options->replaces_all, normal, &target);
+    else if (route != NULL && route->model != NULL)
+        buf_append_bytes(&target, normal);
+    buf_clear(&client->sent);
+    http1_forward_request(head, &from, target.size_bytes > 0 ? bytes_of_buf(&target) : head->target,
+                          &client->sent);
+    http1_add_fields(&client->sent, bytes_of_buf(&type));
+}
+
+static void note_request(struct downstream *client, const struct http1_head *head)
+{
     client->is_1_0 = head->is_1_0;
     client->head_only = http1_equals_nocase(head->method, "HEAD");
     client->idempotent = is_idempotent(head->method);
@@ -192,14 +208,10 @@ static void note_request(struct downstream *client, const struct http1_head *hea
     client->tries = 0;
     client->request = downstream_next_number(client->http);
     client->started_ms = now_ms(client);
-    http1_framing_init(&client->request_body, head);
-    buf_clear(&client->sent);
+    if (client->state != CLIENT_MODEL) /* Otherwise the body has been read. */
+        http1_framing_init(&client->request_body, head);
     buf_clear(&client->response);
     client->sent_is_complete = true;
-    if (options != NULL && options->replacement != NULL)
-        routes_rewrite(route, options->replacement, options->replaces_all, normal, &target);
-    http1_forward_request(head, &from, target.size_bytes > 0 ? bytes_of_buf(&target) : head->target,
-                          &client->sent);
 }
 
 /* Redirects to HTTPS with status 308, which preserves the method, as ingress-nginx does. */
@@ -233,12 +245,11 @@ static void respond_to_preflight(struct downstream *client)
 }
 
 /* Notes the CORS fields of the response, and returns true if the request is a preflight that the
- * route allows. A browser sends those without credentials, so the access rules do not apply. A
- * preflight names no model, so the route of the endpoint decides for all of its models. */
+ * route allows. A browser sends those without credentials, so the access rules do not apply. */
 static bool apply_cors(struct downstream *client, const struct route *route,
                        const struct http1_head *head)
 {
-    return route->cors != NULL && client->lookup == NULL &&
+    return route->cors != NULL && client->state != CLIENT_MODEL &&
            cors_write_edits(route->cors, head, &client->clearance.cors_edits) &&
            bytes_equal_string(head->method, "OPTIONS");
 }
@@ -289,15 +300,14 @@ static void await_more_body(struct downstream *client)
 {
     client->deadline_ms = min_u64(
         now_ms(client) + client->target->timeout_ms,
-        client->started_ms + exchange_body_ms_max(client->target, client->input.size_bytes));
+        client->started_ms + exchange_body_ms_max(client->target, client->request_body.data_bytes));
 }
 
-void downstream_admit(struct downstream *client)
+static void begin_scan(struct downstream *client)
 {
-    if (!models_begin_scan(client)) {
-        http1_add_fields(&client->sent, bytes_of_buf(&client->clearance.identity));
-        buf_fini(&client->clearance.identity);
-        exchange_begin(client);
+    const struct rejection rejection = models_check(client);
+    if (rejection.status != 0) {
+        downstream_respond(client, rejection.status, rejection.text);
         return;
     }
     client->state = CLIENT_MODEL;
@@ -307,15 +317,35 @@ void downstream_admit(struct downstream *client)
     downstream_resume(client);
 }
 
-/* Returns NULL if it has sent a response. */
-static const struct route *choose_model(struct downstream *client, const struct route *first,
-                                        size_t count)
+void downstream_admit(struct downstream *client)
 {
-    buf_auto_t json = BUF_INIT;
-    unsigned status = 0;
-    const struct route *route = models_choose(client, first, count, &status, &json);
+    if (client->lookup != NULL) {
+        begin_scan(client);
+        return;
+    }
+    if (client->target->model != NULL || client->clearance.key_name != NULL)
+        key_counts_note(client->target, string_or_empty(client->clearance.key_name));
+    http1_add_fields(&client->sent, bytes_of_buf(&client->clearance.identity));
+    buf_fini(&client->clearance.identity);
+    exchange_begin(client);
+}
+
+/* Returns the route with the endpoint's rules for a new request, and that of its model for one that
+ * has been scanned. Returns NULL if it has sent a response. */
+static const struct route *enter_endpoint(struct downstream *client,
+                                          const struct endpoint *endpoint,
+                                          const struct http1_head *head, struct bytes normal)
+{
+    struct model_response response = {.json = BUF_INIT};
+    if (client->state != CLIENT_MODEL) {
+        models_prepare(client, endpoint, head);
+        return endpoint->rules;
+    }
+    const struct route *route =
+        models_choose(client, &(struct model_request){endpoint, head->method, normal}, &response);
     if (route == NULL)
-        respond_json(client, status, buf_text(&json), "");
+        respond_json(client, response.status, buf_text(&response.json), "");
+    buf_fini(&response.json);
     return route;
 }
 
@@ -357,8 +387,7 @@ static void follow_route(struct downstream *client, const struct route *route,
         send_response(client, target->filters.status, &response);
     } else if (http1_equals_nocase(head->method, "TRACE")) {
         downstream_respond(client, 405, "TRACE requests are not forwarded.");
-    } else if (route->model != NULL && client->lookup == NULL) {
-        models_prepare(client, head);
+    } else if (client->lookup != NULL) {
         if (access_control_begin(client, route, head, from) && client->state != CLIENT_LOGIN)
             downstream_admit(client);
     } else if (head->body_bytes > target->body_bytes_max) {
@@ -409,12 +438,19 @@ static void route_request(struct downstream *client, const struct http1_head *he
     const char *challenge = challenges_find(http, head);
     bool is_evasive = route != NULL && http->has_access_rules &&
                       routes_is_evasive(routes, count, head->host, target, route);
+    struct endpoint_route space;
     if (route != NULL)
         route = routes_draw(routes, count, route, hash64_pair(http->ids_count, ~http->seed));
-    if (client->state == CLIENT_MODEL && route != NULL && route->model != NULL &&
-        (route = choose_model(client, route, routes_count_alike(routes, count, route))) == NULL)
-        return;
-    note_request(client, head, from, route, target);
+    if (route != NULL && route->model != NULL) {
+        const struct endpoint endpoint = endpoint_of(routes, count, route);
+        if ((route = enter_endpoint(client, &endpoint, head, target)) == NULL)
+            return;
+        route = endpoint_apply_rules(&endpoint, route, &space);
+    }
+    note_request(client, head);
+    write_request(client, head, from, route, target);
+    if (client->state == CLIENT_MODEL)
+        models_end(client);
     if (http->dispatch != NULL)
         dispatch_begin(client, head);
     else if (challenge != NULL)
@@ -442,9 +478,16 @@ static void downstream_find_model(struct downstream *client)
     if (rejection.status != 0) {
         downstream_respond(client, rejection.status, rejection.text);
     } else if (text.size_bytes == 0) {
+        downstream_note_progress(client);
         await_more_body(client);
     } else {
         ASSERT(http1_read_request(bytes_of_buf(&text), &head, &status) == HTTP1_COMPLETE);
+        /* The pod gets the body as it was scanned, without chunks and trailers. Nothing in a tunnel
+         * is scanned, so only a request without a body can open one. */
+        head.body = HTTP1_BODY_SIZED;
+        head.body_bytes = client->request_body.data_bytes;
+        head.upgrades = head.upgrades && bytes_equal_string(head.method, "GET") &&
+                        head.body_bytes == 0 && http1_equals_nocase(head.protocol, "websocket");
         route_request(client, &head);
     }
 }
@@ -491,6 +534,8 @@ static void on_ready(void *user)
         holding_resume(client);
     else if (client->state == CLIENT_MODEL)
         downstream_find_model(client);
+    else if (client->state == CLIENT_EXCHANGE)
+        exchange_send_spooled(client);
     else
         downstream_take_request(client);
     shed_if_due(http);

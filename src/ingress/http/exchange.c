@@ -54,6 +54,8 @@ static void leave_pod(struct downstream *client, bool reusable)
 {
     struct backends *backends = client->http->backends;
     ticket_end(client);
+    if (client->state == CLIENT_EXCHANGE)
+        downstream_unready(client); /* The next piece of a spooled body may be due. */
     if (client->pod == NULL)
         return;
     count_outcome(client);
@@ -89,6 +91,17 @@ void exchange_choose(struct downstream *client, struct target *version)
     client->tries = 0;
 }
 
+static bool has_sent_body(const struct downstream *client)
+{
+    return client->request_body.done && client->body == NULL;
+}
+
+static void forget_body(struct downstream *client)
+{
+    spooled_body_free(client->body);
+    client->body = NULL;
+}
+
 /* Mirrors the request if it was forwarded completely and is still buffered. */
 static void mirror(struct downstream *client)
 {
@@ -96,8 +109,7 @@ static void mirror(struct downstream *client)
     if (shadow == NULL)
         return;
     client->shadow = NULL;
-    if (client->tries > 0 && client->request_body.done && client->sent_is_complete &&
-        !client->upgrades)
+    if (client->tries > 0 && has_sent_body(client) && client->sent_is_complete && !client->upgrades)
         mirror_request(client, shadow);
     target_release(client->http, shadow);
 }
@@ -114,6 +126,7 @@ void exchange_end(struct downstream *client, bool finished)
     holding_end(client);
     set_open(client, false);
     mirror(client);
+    forget_body(client);
     target_count(client->version, client->status, now_ms(client) - client->started_ms);
     backend_release(client->http->backends, client->backend);
     target_release(client->http, client->version);
@@ -172,7 +185,9 @@ static void send_body(struct downstream *client)
 {
     exchange_invite_body(client);
     downstream_resume(client);
-    if (!client->request_body.done && client->input.size_bytes > 0)
+    if (client->body != NULL)
+        exchange_send_spooled(client);
+    else if (!client->request_body.done && client->input.size_bytes > 0)
         send_input(client);
 }
 
@@ -207,7 +222,7 @@ static void send_request(struct downstream *client)
 static bool is_repeatable(const struct downstream *client)
 {
     const struct http1_framing *body = &client->request_body;
-    return client->idempotent &&
+    return client->idempotent && client->body == NULL &&
            (body->done || (body->body == HTTP1_BODY_SIZED &&
                            client->sent.size_bytes + body->left_bytes <= SENT_BYTES_MAX));
 }
@@ -329,9 +344,31 @@ void exchange_send(struct downstream *client, struct bytes data)
         stream_pause(client->stream);
 }
 
+void exchange_send_spooled(struct downstream *client)
+{
+    struct bytes data;
+    if (!spooled_body_read(client->body, &data)) {
+        abort_request(client, 500, "The node cannot read the request body from its disk.");
+        return;
+    }
+    renew_deadline(client);
+    remember(client, data);
+    downstream_note_progress(client);
+    stream_write(client->upstream, data);
+    if (spooled_body_unread_bytes(client->body) == 0) {
+        downstream_unready(client);
+        forget_body(client);
+    } else if (!stream_is_full(client->upstream)) {
+        downstream_ready(client);
+    }
+}
+
 static void on_drained(void *user)
 {
-    downstream_resume(user);
+    struct downstream *client = user;
+    if (client->body != NULL && client->state == CLIENT_EXCHANGE)
+        downstream_ready(client);
+    downstream_resume(client);
 }
 
 void exchange_drained(struct downstream *client)
@@ -369,8 +406,7 @@ static void pass_body(struct downstream *client, struct bytes data)
     if (!client->response_body.done)
         return;
     /* Do not reuse a connection that has bytes after the response. */
-    bool reusable =
-        !client->pod_closes && client->request_body.done && size_bytes == data.size_bytes;
+    bool reusable = !client->pod_closes && has_sent_body(client) && size_bytes == data.size_bytes;
     client->closes = client->closes || !client->request_body.done;
     exchange_end(client, reusable);
     downstream_next(client);

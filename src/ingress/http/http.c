@@ -100,6 +100,7 @@ struct http *http_new(uv_loop_t *loop, int plain_fd, int secure_fd, size_t files
     http->backends = backends_new(loop, budget_listener(http->budget), seed);
     http->certificates = certificates_new(owner_of, http);
     http->limiter = rate_limiter_new();
+    http->spool = body_spool_new();
     LIST_INIT(&http->clients);
     LIST_INIT(&http->h2s);
     RB_INIT(&http->challenges);
@@ -157,6 +158,23 @@ bool http_set_certificate(void *context, struct bytes key, struct bytes value)
 {
     certificates_set(((struct http *)context)->certificates, key, value);
     return true;
+}
+
+void http_take_spool_file(struct http *http, int fd)
+{
+    body_spool_set_file(http->spool, fd);
+}
+
+/* An agent that could not create a file removes the entry. The previous file is still usable. */
+bool http_set_spool(void *context, struct bytes key, struct bytes value)
+{
+    struct http *http = context;
+    if (value.size_bytes == 0)
+        return true;
+    struct ingress_reader reader = {value.data, value.data + value.size_bytes, false};
+    body_spool_set_reserve(http->spool, ingress_take_number(&reader, 8));
+    (void)body_spool_measure(http->spool);
+    return !reader.bad;
 }
 
 static bool set_ranges(struct owned_ranges *owned, struct bytes value)

@@ -27,6 +27,9 @@ bool http_set_proxy_protocol(void *http, struct bytes key, struct bytes value);
 bool http_set_on_demand(void *http, struct bytes key, struct bytes value);
 bool http_set_limit(void *http, struct bytes key, struct bytes value);
 bool http_set_peers(void *http, struct bytes key, struct bytes value);
+bool http_set_spool(void *http, struct bytes key, struct bytes value);
+/* Takes ownership of the file for INGRESS_SPOOL. */
+void http_take_spool_file(struct http *http, int fd);
 /* Serves a duplicate of `fd`, on which another proxy has sent a valid greeting. */
 void http_accept_peer(void *http, int fd, struct bytes greeting);
 /* Puts the table changes into effect for subsequent requests. */

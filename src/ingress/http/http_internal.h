@@ -19,13 +19,14 @@
 #include "http1/forward.h"
 #include "http1/framing.h"
 #include "ingress/feed.h"
-#include "routing/routes.h"
+#include "routing/endpoint.h"
 #include "routing/upload_window.h"
 #include "src/ingress/http/api_channels.h"
 #include "src/ingress/http/backends.h"
 #include "src/ingress/http/certificates.h"
 #include "src/ingress/http/http.h"
 #include "src/ingress/scheduler/read_scheduler.h"
+#include "src/ingress/spool/spool.h"
 
 /* Input buffer limit: a request head plus one read. A pipelining client is paused at half of
  * this. */
@@ -72,6 +73,13 @@ struct filters {
     uint32_t mirror_share;                /* Out of INGRESS_MIRROR_ALL. */
 };
 
+/* A route's requests by API key (selection/key_counts.c). */
+struct key_counts {
+    struct key_counter *items;
+    size_t count, capacity;
+    uint64_t wrong_count; /* Requests whose key was not valid. */
+};
+
 /* A route's options and request counters. It lives as long as any of its requests. */
 struct target {
     RB_ENTRY(target) node;
@@ -83,7 +91,7 @@ struct target {
     struct buf folded_path; /* See `struct route`. */
     enum ingress_redirect redirect;
     bool pods_speak_h2, pods_speak_tls;
-    bool speaks_openai; /* The route names a model, so the proxy's errors have OpenAI's format. */
+    char *model; /* The route's, or NULL. With one, the proxy's errors have OpenAI's format. */
     char *cookie_name, *cookie_attributes; /* For cookie affinity, or NULL. */
     uint64_t body_bytes_max;
     uint64_t timeout_ms; /* Idle timeout for the pod or client during a request. */
@@ -92,6 +100,7 @@ struct target {
     /* Admitted requests: their total, those that are open, and the integral of that number up to
      * `open_changed_ms`. */
     uint64_t admitted_count, open_count, open_ms, open_changed_ms;
+    struct key_counts keys;
     bool is_on_demand;
     struct backoff backoff;
     struct hold_queue held;
@@ -122,9 +131,10 @@ struct subrequest {
     struct buf response; /* The head of the server's response. */
 };
 
-/* What the access rules that a request has met require of it. A request for a model meets two sets
- * of rules, those of the endpoint and those of the model. */
+/* What the access rules that a request has met require of it. */
 struct clearance {
+    uint64_t revision; /* Of the rules that were applied last, or 0. */
+    char *key_name;    /* Of the API key that the request has presented, or NULL. */
     /* The names of the client's fields that pods must not get, each followed by a comma. */
     struct buf hidden_fields;
     /* Lines from the last server of an auth-url that was asked: */
@@ -192,7 +202,9 @@ struct downstream {
     struct subrequest *subrequest; /* NULL unless an auth-url applies. */
     uint64_t rate_zone;            /* Of the limits that `rate` belongs to. */
     uint64_t affinity;             /* The hash of the pod that the request's cookie names, or 0. */
-    struct model_lookup *lookup;   /* NULL unless the route names a model. */
+    struct model_lookup *lookup;   /* Until the model that the request needs is known; or NULL. */
+    /* A body that was read to find the model, until all of it has been sent to a pod; or NULL. */
+    struct spooled_body *body;
     struct clearance clearance;
 
     /* Only in the API proxy (api_dispatch.h), where `upstream` is a channel and there is no pod. */
@@ -255,7 +267,9 @@ struct http {
      */
     struct owned_ranges trusted, balancers;
     struct upload_pool uploads;
-    bool has_access_rules; /* Some route has them. */
+    struct body_spool *spool;
+    uint64_t policies_count; /* Numbers the revisions of access rules. */
+    bool has_access_rules;   /* Some route has them. */
     struct rate_limiter *limiter;
     struct logins *logins; /* NULL in the API proxy. */
     struct holding holding;
@@ -326,24 +340,43 @@ void affinity_set_cookie(const struct downstream *client, struct buf *head);
 
 /* selection/models.c */
 /* Notes that the request needs a model, before the access rules of its endpoint are applied. */
-void models_prepare(struct downstream *client, const struct http1_head *head);
-/* Makes room for the body in `input`. Returns false if the request needs no model, or has one. */
-bool models_begin_scan(struct downstream *client);
+void models_prepare(struct downstream *client, const struct endpoint *endpoint,
+                    const struct http1_head *head);
 struct rejection {
     unsigned status; /* 0 for none. */
     const char *text;
 };
-/* Scans new input. Once that has ended, moves the request's head to `ret_head`. */
+/* Returns what is known to be wrong with the request so far. */
+struct rejection models_check(const struct downstream *client);
+/* Moves the body from `input` to `body`. Once it is complete, moves the head to `ret_head`. */
 struct rejection models_scan(struct downstream *client, struct buf *ret_head);
-/* Returns the route of the request's model among the `count` routes of its endpoint. Returns NULL
- * if the proxy responds itself, with `ret_status` and what it has appended to `json`. */
-const struct route *models_choose(const struct downstream *client, const struct route *first,
-                                  size_t count, unsigned *ret_status, struct buf *json);
-/* Returns the memory of the lookup, apart from the body in `input`. */
+struct model_request {
+    const struct endpoint *endpoint;
+    struct bytes method, target; /* The target is normalized. */
+};
+struct model_response {
+    unsigned status;
+    struct buf json;
+};
+/* Returns the route of a scanned request, or NULL if the proxy sends `ret_response` instead. */
+const struct route *models_choose(const struct downstream *client,
+                                  const struct model_request *request,
+                                  struct model_response *ret_response);
+/* Appends the Content-Type line for the pod, if the scanned request has a body. */
+void models_write_type(const struct downstream *client, struct buf *fields);
+/* Returns the memory of the lookup, apart from the body. */
 size_t models_buffered_bytes(const struct downstream *client);
 void models_end(struct downstream *client);
 
+/* selection/key_counts.c */
+/* Counts an admitted request. `name` is "" if it needed no key. */
+void key_counts_note(struct target *target, const char *name);
+/* Appends an INGRESS_KEY_COUNTS frame, unless nothing has been counted. */
+void key_counts_put(const struct target *target, struct buf *frames);
+void key_counts_fini(struct target *target); /* Call it while the target still has its account. */
+
 /* load_shedding.c */
+#define SHEDDING_NO_DISK_TEXT "The node has no disk space left for the body of this request."
 void shedding_init(struct http *http); /* Creates the budget, with `slots_max`. */
 /* A route can make a request a thousand times larger than what the client has sent. Call this once
  * the request is written, so that memory is measured soon enough. */
@@ -357,8 +390,8 @@ void shed_if_due(void *http); /* Both, but memory only after enough traffic. */
 
 /* downstream.c */
 /* Schedules the step that the client's state needs: its next pipelined request, the search for its
- * model, `access_control_conclude` or `holding_resume`. That waits for the scheduler, like the
- * client's input. */
+ * model, `access_control_conclude`, `holding_resume` or `exchange_send_spooled`. That waits for the
+ * scheduler, like the client's input. */
 void downstream_ready(struct downstream *client);
 void downstream_unready(struct downstream *client);
 /* Continues a request that has passed its route's access rules. May free the client. */
@@ -450,6 +483,8 @@ void exchange_attach(struct downstream *client, struct stream *channel);
 void exchange_invite_body(struct downstream *client);
 /* Forwards more body or tunnel data. */
 void exchange_send(struct downstream *client, struct bytes data);
+/* Forwards the next piece of `body`, and schedules the rest. May free the client. */
+void exchange_send_spooled(struct downstream *client);
 void exchange_drained(struct downstream *client);
 /* Returns the time that a client may have taken for this much of a body. */
 uint64_t exchange_body_ms_max(const struct target *target, uint64_t received_bytes);

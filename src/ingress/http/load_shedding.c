@@ -59,6 +59,8 @@ static size_t client_buffered_bytes(const struct downstream *client)
         client->clearance.cors_edits.capacity_bytes;
     if (client->lookup != NULL)
         size_bytes += models_buffered_bytes(client);
+    if (client->body != NULL)
+        size_bytes += spooled_body_memory_bytes(client->body);
     if (client->subrequest != NULL)
         size_bytes +=
             client->subrequest->signin.capacity_bytes + client->subrequest->response.capacity_bytes;
@@ -80,12 +82,15 @@ static size_t shed_kind(struct http *http, enum budget_kind kind)
     while ((charge = budget_take_chosen(http->budget)) != NULL) {
         struct downstream *client = charge->request;
         http->shedding.for_memory_count++;
-        ingress_limit_note_reached(INGRESS_LIMIT_MEMORY);
+        ingress_limit_note_reached(kind == BUDGET_DISK ? INGRESS_LIMIT_DISK : INGRESS_LIMIT_MEMORY);
         /* An error frees the buffers of a request too, and tells the client to retry. */
-        if (kind == BUDGET_BUFFERS && client != NULL && client->target != NULL &&
+        if (kind != BUDGET_STATE && client != NULL && client->target != NULL &&
             !client->responded) {
             client->closes = true;
-            downstream_respond(client, 503, "The proxy has no memory left for this request.");
+            downstream_respond(client, 503,
+                               kind == BUDGET_DISK
+                                   ? SHEDDING_NO_DISK_TEXT
+                                   : "The proxy has no memory left for this request.");
         } else {
             charge->evict(charge);
         }
@@ -102,7 +107,7 @@ static void report(struct http *http)
         return;
     fprintf(stderr,
             "ingress proxy: dropped %zu connections and requests at the limit of %zu, "
-            "and %zu that held too much memory\n",
+            "and %zu that held too much memory or disk space\n",
             shedding->for_slots_count, http->slots_max, shedding->for_memory_count);
     shedding->for_slots_count = shedding->for_memory_count = 0;
     shedding->next_log_ms = now_ms + LOG_MS;
@@ -118,12 +123,16 @@ void shed_memory(struct http *http)
         if (client->upstream != NULL)
             client->charge->bytes[BUDGET_STATE] += stream_tls_state_bytes(client->upstream);
         client->charge->bytes[BUDGET_BUFFERS] += client_buffered_bytes(client);
+        if (client->body != NULL)
+            client->charge->bytes[BUDGET_DISK] += spooled_body_disk_bytes(client->body);
     }
     h2_measure(http);
     h2_pod_measure();
     /* Under memory pressure, use smaller reads, so that more slow downloads fit in the budget. */
     stream_set_small_reads(shed_kind(http, BUDGET_BUFFERS) > BUFFERS_BYTES_MAX / 4);
     (void)shed_kind(http, BUDGET_STATE);
+    budget_set_limit(http->budget, BUDGET_DISK, body_spool_measure(http->spool));
+    (void)shed_kind(http, BUDGET_DISK);
     report(http);
     http->shedding.measure_at_bytes =
         stream_traffic_bytes() + TRAFFIC_BYTES + TRAFFIC_BYTES_PER_CLIENT * http->clients_count;

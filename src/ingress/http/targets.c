@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/text.h"
+#include "htpasswd/htpasswd.h"
 #include "ingress/feed.h"
 #include "src/ingress/http/http_internal.h"
 
@@ -109,6 +110,7 @@ void http_counts(struct http *http, bool all, struct buf *frames)
         if (target->reported && target->open_count == 0 && !all)
             continue;
         put_counts(http, target, frames);
+        key_counts_put(target, frames);
         target->reported = true;
         target->held.is_reported = false;
     }
@@ -161,8 +163,10 @@ void target_release(struct http *http, struct target *target)
         }
         struct target *mirror = clear_filters(&target->filters);
         backend_release(http->backends, target->backend);
+        key_counts_fini(target);
         account_release(target->account);
         mem_free(target->replacement);
+        mem_free(target->model);
         mem_free(target->backoff.reason);
         affinity_configure(target, "", "", "");
         buf_fini(&target->folded_path);
@@ -245,7 +249,8 @@ static struct route take_route(struct http *http, const char *set, struct route 
     target->account = shared->account;
     target->pods_speak_h2 = shared->pods_speak_h2;
     target->pods_speak_tls = shared->pods_speak_tls;
-    target->speaks_openai = shared->speaks_openai;
+    mem_free(target->model);
+    target->model = route.model != NULL ? mem_strdup(route.model) : NULL;
     target->body_bytes_max = shared->body_bytes_max;
     target->timeout_ms = shared->timeout_ms;
     target->references++;
@@ -261,7 +266,7 @@ static struct access_ranges take_ranges(struct ingress_reader *reader)
 }
 
 /* Returns the set's access rules, or NULL if it has none. */
-static const struct access_policy *take_access(const struct http *http, struct route_set *set,
+static const struct access_policy *take_access(struct http *http, struct route_set *set,
                                                struct ingress_reader *reader)
 {
     struct access_policy *access = &set->access;
@@ -271,6 +276,12 @@ static const struct access_policy *take_access(const struct http *http, struct r
     access->denied = take_ranges(reader);
     access->needs_password = ingress_take_number(reader, 1) != 0;
     access->users = ingress_take_bytes(reader);
+    access->users_source = ingress_take_string(reader);
+    access->takes_keys =
+        access->needs_password && (access->users.size_bytes == 0 ||
+                                   htpasswd_find(access->users, bytes_of_string(HTPASSWD_KEY_USER),
+                                                 (char[HTPASSWD_HASH_BYTES_MAX]){}));
+    access->revision = ++http->policies_count;
     access->realm = ingress_take_string(reader);
     access->forward.path = ingress_take_string(reader);
     access->forward.host = ingress_take_string(reader);
@@ -327,20 +338,22 @@ static void take_set(struct http *http, struct route_set *set)
     set->canary.header_value = ingress_take_string(&reader);
     set->canary.cookie = ingress_take_string(&reader);
     const char *model = ingress_take_string(&reader);
+    const char *model_paths = ingress_take_string(&reader);
     const char *cookie = ingress_take_string(&reader);
     const char *cookie_path = ingress_take_string(&reader);
     const char *cookie_attributes = ingress_take_string(&reader);
     set->cors.origins = ingress_take_string(&reader);
     set->cors.edits = ingress_take_string(&reader);
-    options.speaks_openai = model[0] != '\0';
+    const struct route common = {.order = order,
+                                 .owner = owner,
+                                 .source = set->key,
+                                 .model = model[0] != '\0' ? model : NULL,
+                                 .model_paths = model_paths};
     const struct access_policy *access = take_access(http, set, &reader);
     while (ingress_has_more(&reader)) {
-        struct route route = take_route(
-            http, set->key, (struct route){.order = order, .owner = owner, .source = set->key},
-            &options, &reader);
+        struct route route = take_route(http, set->key, common, &options, &reader);
         route.rules = set->canary.weight_total > 0 ? &set->canary : NULL;
         route.cors = set->cors.origins[0] != '\0' ? &set->cors : NULL;
-        route.model = options.speaks_openai ? model : NULL;
         affinity_configure(route.target, cookie, cookie_path[0] != '\0' ? cookie_path : route.path,
                            cookie_attributes);
         route.is_guest = !string_equal(route.owner, owner);

@@ -63,6 +63,7 @@ static bool set_entry(void *context, const struct ingress_frame *frame)
         [INGRESS_ON_DEMAND] = http_set_on_demand,
         [INGRESS_LIMIT] = http_set_limit,
         [INGRESS_PEERS] = http_set_peers,
+        [INGRESS_SPOOL] = http_set_spool,
         [INGRESS_ROUTES] = http_set_routes,
         [INGRESS_CERTIFICATE] = http_set_certificate,
     };
@@ -70,6 +71,11 @@ static bool set_entry(void *context, const struct ingress_frame *frame)
     dns_thread_queue(ingress->dns, frame);
     return setters[frame->kind] == NULL ||
            setters[frame->kind](ingress->http, frame->key, frame->value);
+}
+
+static void take_file(void *context, int fd)
+{
+    http_take_spool_file(((struct ingress *)context)->http, fd);
 }
 
 static bool on_applied(void *context)
@@ -159,8 +165,11 @@ static void open_ingress(struct ingress *ingress, size_t files_max, struct passw
                                                               .seed = seed,
                                                               .accept_peer = http_accept_peer,
                                                               .context = ingress->http});
-    const struct table_handlers handlers = {
-        .context = ingress, .set = set_entry, .applied = on_applied, .full_table = on_full_table};
+    const struct table_handlers handlers = {.context = ingress,
+                                            .set = set_entry,
+                                            .take_file = take_file,
+                                            .applied = on_applied,
+                                            .full_table = on_full_table};
     ingress->table = table_new(&ingress->loop, FD_TABLE, &handlers);
 }
 

@@ -88,8 +88,8 @@ static int limit_resources(size_t *ret_files_max, struct error *error)
     return 0;
 }
 
-/* System calls for the event loop, sockets, memory and the resolver. There is no execve, fork or
- * access to other processes. */
+/* System calls for the event loop, sockets, memory, the spool and the resolver. There is no execve,
+ * fork or access to other processes. */
 static const int calls[] = {
     SCMP_SYS(accept),
     SCMP_SYS(accept4),
@@ -108,8 +108,10 @@ static const int calls[] = {
     SCMP_SYS(eventfd2),
     SCMP_SYS(exit),
     SCMP_SYS(exit_group),
+    SCMP_SYS(fallocate),
     SCMP_SYS(fcntl),
     SCMP_SYS(fstat),
+    SCMP_SYS(fstatfs),
     SCMP_SYS(futex),
     SCMP_SYS(getegid),
     SCMP_SYS(geteuid),
@@ -136,6 +138,8 @@ static const int calls[] = {
     SCMP_SYS(pipe2),
     SCMP_SYS(poll),
     SCMP_SYS(ppoll),
+    SCMP_SYS(pread64),
+    SCMP_SYS(pwrite64),
     SCMP_SYS(read),
     SCMP_SYS(readv),
     SCMP_SYS(recvfrom),

@@ -145,6 +145,18 @@ static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_
     *ret_buffer = uv_buf_init(table->read_bytes, READ_BYTES);
 }
 
+/* libuv hands over a received descriptor only inside a handle. */
+static void take_file(struct table *table)
+{
+    uv_pipe_t *holder = MEM_NEW(uv_pipe_t);
+    int fd;
+    ASSERT(uv_pipe_init(table->loop, holder, 0) == 0);
+    if (uv_accept((uv_stream_t *)table->agent, (uv_stream_t *)holder) == 0 &&
+        uv_fileno((uv_handle_t *)holder, &fd) == 0 && (fd = dup(fd)) >= 0)
+        table->handlers.take_file(table->handlers.context, fd);
+    uv_close((uv_handle_t *)holder, on_closed);
+}
+
 static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
 {
     struct table *table = stream->data;
@@ -153,6 +165,8 @@ static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
             disconnect(table);
         return;
     }
+    if (uv_pipe_pending_count(table->agent) > 0)
+        take_file(table);
     buf_append(&table->input, buffer->base, (size_t)count);
     take_input(table);
 }
@@ -175,7 +189,7 @@ static void on_connection(uv_stream_t *listener, int status)
     if (status < 0)
         return;
     uv_pipe_t *pipe = MEM_NEW(uv_pipe_t);
-    ASSERT(uv_pipe_init(table->loop, pipe, 0) == 0);
+    ASSERT(uv_pipe_init(table->loop, pipe, /* ipc */ 1) == 0);
     pipe->data = table;
     if (uv_accept(listener, (uv_stream_t *)pipe) < 0 || !is_agent(pipe) ||
         uv_read_start((uv_stream_t *)pipe, on_alloc, on_read) < 0) {

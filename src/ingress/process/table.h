@@ -13,6 +13,7 @@ struct table_handlers {
     /* Applies an entry; an empty value removes it. Also gets the INGRESS_END of a full table, after
      * the entries that it lacks have been removed. Returns false if the entry is malformed. */
     bool (*set)(void *context, const struct ingress_frame *frame);
+    void (*take_file)(void *context, int fd); /* The agent has passed a descriptor. */
     /* All received entries have been set. Returns false if one turned out to be malformed. */
     bool (*applied)(void *context);
     void (*full_table)(void *context); /* A full table has been applied. */

@@ -7,6 +7,7 @@
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/text.h"
+#include "routing/fields.h"
 
 /* The prefix of an IPv4 address in `struct address` (RFC 4291 2.5.5.2). */
 static const struct cidr ipv4 = {.ip = {[10] = 0xff, [11] = 0xff}, .bits = 96};
@@ -39,6 +40,13 @@ static bool servers_equal(const struct forward_auth *a, const struct forward_aut
            string_equal(a->response_fields, b->response_fields);
 }
 
+static bool users_equal(const struct access_policy *a, const struct access_policy *b)
+{
+    const char *source = string_or_empty(a->users_source);
+    return (source[0] != '\0' && string_equal(source, string_or_empty(b->users_source))) ||
+           bytes_equal(a->users, b->users);
+}
+
 bool access_implies(const struct access_policy *policy, const struct access_policy *other)
 {
     if (other == NULL || !access_restricts(other))
@@ -47,8 +55,7 @@ bool access_implies(const struct access_policy *policy, const struct access_poli
            policy->needs_password == other->needs_password &&
            policy->needs_server == other->needs_server &&
            (!policy->needs_server || servers_equal(&policy->forward, &other->forward)) &&
-           bytes_equal(policy->users, other->users) &&
-           ranges_equal(policy->allowed, other->allowed) &&
+           users_equal(policy, other) && ranges_equal(policy->allowed, other->allowed) &&
            ranges_equal(policy->denied, other->denied);
 }
 
@@ -71,7 +78,7 @@ enum access_verdict access_decide(const struct access_policy *policy, const uint
 const char *access_hidden_fields(const struct access_policy *policy)
 {
     if (policy != NULL && policy->needs_password)
-        return "authorization";
+        return policy->takes_keys ? "authorization," ACCESS_KEY_FIELD : "authorization";
     return policy != NULL && policy->needs_server ? policy->forward.response_fields : NULL;
 }
 
@@ -128,11 +135,11 @@ static void decode_credentials(struct bytes value, struct buf *decoded)
 bool access_read_credentials(const struct http1_head *head, struct buf *space,
                              struct bytes *ret_user, const char **ret_password)
 {
-    size_t i = 0;
-    while (i < head->fields_count && !http1_equals_nocase(head->fields[i].name, "authorization"))
-        i++;
-    if (i < head->fields_count)
-        decode_credentials(head->fields[i].value, space);
+    struct bytes value;
+    if (fields_find(head, "authorization", &value))
+        decode_credentials(value, space);
+    else if (fields_find(head, ACCESS_KEY_FIELD, &value) && value.size_bytes > 0)
+        buf_printf(space, "Bearer:%.*s", BYTES_ARGS(value));
     const char *text = buf_text(space), *colon = strchr(text, ':');
     if (colon == NULL || strlen(text) != space->size_bytes)
         return false;

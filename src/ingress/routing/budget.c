@@ -57,6 +57,11 @@ struct budget *budget_new(const struct budget_limits *limits)
     return budget;
 }
 
+void budget_set_limit(struct budget *budget, enum budget_kind kind, size_t bytes_max)
+{
+    budget->limits.bytes_max[kind] = bytes_max;
+}
+
 struct account *budget_listener(struct budget *budget)
 {
     return &budget->listener;

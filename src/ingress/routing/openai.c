@@ -25,13 +25,12 @@ enum scan_state {
     SCAN_STRING,
     SCAN_ESCAPE,
     SCAN_CODE_POINT,
-    /* Forms (RFC 7578). */
-    FORM_CONTENT,
-    FORM_DELIMITER_END,
-    FORM_HEADER,
-    FORM_END,
     SCAN_MALFORMED,
 };
+
+static const char malformed[] = "The request body is not a JSON object or a well-formed form.";
+static const char ambiguous[] =
+    "The request must name one model, in a field named exactly 'model'.";
 
 /* ---- The current text */
 
@@ -53,10 +52,48 @@ static const char *text_take(struct openai_request *request)
     return request->text;
 }
 
-static void take_name(struct openai_request *request)
+static const char *text_take_bytes(struct openai_request *request, struct bytes data)
 {
-    TEXT_COPY(request->name, text_take(request));
+    for (size_t i = 0; i < data.size_bytes; i++)
+        text_add(request, data.data[i]);
+    return text_take(request);
+}
+
+/* ---- The model's field */
+
+/* Returns true if the key is "model". Rejects the request if only some servers would take it for
+ * that: Go ignores case, its newer decoder also "_" and "-", C stops at a NUL, and form parsers
+ * read "model[]" as a list. */
+static bool is_model_key(struct openai_request *request, const char *key)
+{
+    static const char word[] = "model";
+    size_t count = 0;
+    const char *at = key;
+    if (string_equal(key, word))
+        return true;
+    for (; *at != '\0' && count < strlen(word); at++) {
+        if ((*at | 0x20) == word[count])
+            count++;
+        else if (strchr(" _-", *at) == NULL)
+            return false;
+    }
+    at += strspn(at, "_-");
+    if (count == strlen(word) ? *at == '\0' || strchr(" [.", *at) != NULL
+                              : strlen(key) == OPENAI_NAME_CHARS_MAX)
+        request->problem = ambiguous;
+    return false;
+}
+
+/* The query may repeat the body's model. A second one in the body is rejected even if it is equal,
+ * because a server could make a list of the two. */
+static void take_name(struct openai_request *request, const char *name)
+{
+    if (request->has_name &&
+        (request->body_has_name || !request->has_body || !string_equal(request->name, name)))
+        request->problem = ambiguous;
+    TEXT_COPY(request->name, name);
     request->has_name = true;
+    request->body_has_name = request->has_body;
 }
 
 /* ---- JSON */
@@ -105,15 +142,12 @@ static enum scan_state begin_value(struct openai_request *request, uint8_t byte)
     return is_one_of(byte, "-0123456789tfnNI") ? SCAN_SCALAR : SCAN_MALFORMED;
 }
 
-/* A second model is rejected, because servers disagree on which one counts. */
 static enum scan_state end_string(struct openai_request *request)
 {
+    const char *text = text_take(request);
     if (request->is_model)
-        take_name(request);
-    request->is_model =
-        string_equal(text_take(request), "model") && request->in_key && request->depth == 1;
-    if (request->is_model && request->has_name)
-        return SCAN_MALFORMED;
+        take_name(request, text);
+    request->is_model = request->in_key && request->depth == 1 && is_model_key(request, text);
     return request->in_key ? SCAN_COLON : SCAN_SEPARATOR;
 }
 
@@ -175,124 +209,116 @@ static enum scan_state scan_json(struct openai_request *request, uint8_t byte)
 
 /* ---- Forms */
 
-/* Finds a parameter of a header such as `form-data; name="model"`. */
-static struct bytes find_parameter(const char *header, const char *name)
+static void scan_form(struct openai_request *request, uint8_t byte)
 {
-    for (const char *at = strchr(header, ';'); at != NULL; at = strchr(at, ';')) {
-        at += 1 + strspn(at + 1, " \t");
-        const struct bytes key = {(const uint8_t *)at, strcspn(at, "=;")};
-        at += key.size_bytes + (at[key.size_bytes] == '=');
-        const bool is_quoted = *at == '"';
-        at += is_quoted;
-        const struct bytes value = {(const uint8_t *)at, strcspn(at, is_quoted ? "\"" : "; \t")};
-        if (http1_equals_nocase(key, name))
-            return value;
-        at += value.size_bytes;
-    }
-    return bytes_of_string("");
-}
-
-/* The boundary has no CR, so a mismatch can only restart the match. */
-static enum scan_state scan_content(struct openai_request *request, uint8_t byte)
-{
-    const bool matches = byte == (uint8_t)request->delimiter[request->matched_count];
-    request->matched_count = matches ? request->matched_count + 1 : byte == '\r';
-    if (request->is_model)
-        text_add(request, byte);
-    if (request->delimiter[request->matched_count] != '\0')
-        return FORM_CONTENT;
-    if (!request->is_model)
-        return FORM_DELIMITER_END;
-    request->text_bytes -= min_u64(request->matched_count, request->text_bytes);
-    take_name(request);
-    return FORM_END;
-}
-
-static enum scan_state scan_form(struct openai_request *request, uint8_t byte)
-{
-    static const char disposition[] = "content-disposition:";
-    if (request->state == FORM_CONTENT)
-        return scan_content(request, byte);
-    if (request->state == FORM_DELIMITER_END)
-        return byte == '\n' ? FORM_HEADER : byte == '-' ? FORM_END : FORM_DELIMITER_END;
-    if (byte != '\n') {
-        if (byte != '\r')
-            text_add(request, byte);
-        return FORM_HEADER;
-    }
-    const char *line = text_take(request);
-    if (strncasecmp(line, disposition, strlen(disposition)) == 0)
-        request->is_model = bytes_equal_string(find_parameter(line, "name"), "model");
-    request->matched_count = 0;
-    return line[0] == '\0' ? FORM_CONTENT : FORM_HEADER;
-}
-
-static void begin_form(struct openai_request *request, const char *content_type)
-{
-    const struct bytes boundary = find_parameter(content_type, "boundary");
-    const bool is_valid =
-        boundary.size_bytes > 0 && boundary.size_bytes <= OPENAI_BOUNDARY_CHARS_MAX;
-    TEXT_FORMAT(request->delimiter, "\r\n--%.*s", BYTES_ARGS(boundary));
-    request->matched_count = 2; /* The first delimiter needs no line break before it. */
-    request->state = is_valid ? FORM_CONTENT : SCAN_MALFORMED;
+    const enum form_event event = form_scan(&request->form, byte);
+    if (event == FORM_MALFORMED)
+        request->problem = malformed;
+    if (event != FORM_PART || !is_model_key(request, request->form.name))
+        return;
+    take_name(request, text_take_bytes(request, request->form.value));
+    if (request->form.is_file)
+        request->problem = ambiguous;
 }
 
 /* ---- Requests */
 
-static void take_escaped_name(struct openai_request *request, const char *text, const char *ends)
+/* Decodes `text` up to one of `ends`, and returns it like `text_take`. */
+static const char *unescape(struct openai_request *request, const char *text, const char *ends)
 {
-    buf_auto_t name = BUF_INIT;
-    (void)percent_unescape(&name, (struct bytes){(const uint8_t *)text, strcspn(text, ends)},
+    buf_auto_t decoded = BUF_INIT;
+    (void)percent_unescape(&decoded, (struct bytes){(const uint8_t *)text, strcspn(text, ends)},
                            false);
-    for (size_t i = 0; i < name.size_bytes; i++)
-        text_add(request, name.data[i]);
-    if (name.size_bytes > 0)
-        take_name(request);
+    return text_take_bytes(request, bytes_of_buf(&decoded));
 }
 
-static void read_target(struct openai_request *request, const struct http1_head *head)
+/* Some servers prefer the query to the body, and some split it at semicolons too. */
+static void read_query(struct openai_request *request, const char *at)
 {
-    static const char catalog[] = "/models", parameter[] = "model=";
-    buf_auto_t copy = BUF_INIT;
-    buf_append_bytes(&copy, head->target);
-    const char *at = buf_text(&copy), *query = at + strcspn(at, "?");
-    const bool is_read =
-        http1_equals_nocase(head->method, "GET") || http1_equals_nocase(head->method, "HEAD");
-    while (is_read && !request->is_catalog && (at = strstr(at, catalog)) != NULL && at < query) {
-        at += strlen(catalog);
-        request->is_catalog = at == query || *at == '/';
+    while (*at++ != '\0') {
+        const char *end = at + strcspn(at, "=&;");
+        if (is_model_key(request, unescape(request, at + strspn(at, "+"), "=&;+")))
+            take_name(request, *end == '=' ? unescape(request, end + 1, "&") : "");
+        at = end + strcspn(end, "&;");
     }
-    if (request->is_catalog) {
-        take_escaped_name(request, at + (*at == '/'), "?");
-        return;
-    }
-    for (at = query; *at != '\0' && !request->has_name; at += 1 + strcspn(at + 1, "&"))
-        if (string_has_prefix(at + 1, parameter))
-            take_escaped_name(request, at + 1 + strlen(parameter), "&");
 }
 
-void openai_request_init(struct openai_request *request, const struct http1_head *head)
+/* Returns true if the path ends with "/models" or "/models/NAME". */
+static bool read_catalog_path(struct openai_request *request, const char *at)
+{
+    static const char catalog[] = "/models";
+    const char *query = at + strcspn(at, "?");
+    while ((at = strstr(at, catalog)) != NULL && at < query) {
+        at += strlen(catalog);
+        if (*at == '/' && at + 1 < query)
+            take_name(request, unescape(request, at + 1, "?"));
+        if (*at == '/' || at == query)
+            return true;
+    }
+    return false;
+}
+
+static void read_fields(struct openai_request *request, const struct http1_head *head)
 {
     static const char form[] = "multipart/form-data";
     buf_auto_t type = BUF_INIT;
     struct bytes value;
-    *request = (struct openai_request){.state = SCAN_ROOT};
     if (fields_find(head, "content-type", &value))
         buf_append_bytes(&type, value);
-    if (head->body == HTTP1_BODY_NONE || (head->body == HTTP1_BODY_SIZED && head->body_bytes == 0))
-        read_target(request, head);
-    else if (strncasecmp(buf_text(&type), form, strlen(form)) == 0)
-        begin_form(request, buf_text(&type));
+    request->is_form = strncasecmp(buf_text(&type), form, strlen(form)) == 0;
+    if (request->is_form && !form_init(&request->form, buf_text(&type)))
+        request->problem = "The form needs one boundary of letters, digits and -_.+ characters.";
+    for (size_t i = 0; i < head->fields_count; i++)
+        if (http1_equals_nocase(head->fields[i].name, "content-encoding") &&
+            !http1_equals_nocase(head->fields[i].value, "identity"))
+            request->problem = "The request body must not be compressed.";
+}
+
+void openai_request_init(struct openai_request *request, const struct http1_head *head)
+{
+    buf_auto_t target = BUF_INIT;
+    const bool may_have_body = head->body == HTTP1_BODY_CHUNKED || head->body_bytes > 0;
+    const bool is_read =
+        http1_equals_nocase(head->method, "GET") || http1_equals_nocase(head->method, "HEAD");
+    *request = (struct openai_request){.state = SCAN_ROOT};
+    buf_append_bytes(&target, head->target);
+    request->is_catalog =
+        is_read && !may_have_body && read_catalog_path(request, buf_text(&target));
+    if (!request->is_catalog)
+        read_query(request, buf_text(&target) + strcspn(buf_text(&target), "?"));
+    if (may_have_body)
+        read_fields(request, head);
+}
+
+static void check_end(struct openai_request *request)
+{
+    if (request->is_form ? !form_is_complete(&request->form) : request->state != SCAN_END)
+        request->problem = malformed;
+    else if (request->has_name && !request->body_has_name)
+        request->problem = "The request body must name the model.";
 }
 
 bool openai_request_scan(struct openai_request *request, struct bytes data, bool is_last)
 {
-    for (size_t i = 0; i < data.size_bytes && request->state < FORM_END; i++)
-        request->state =
-            (uint8_t)(request->state < FORM_CONTENT ? scan_json(request, data.data[i])
-                                                    : scan_form(request, data.data[i]));
-    return request->state != SCAN_MALFORMED &&
-           (!is_last || request->state == SCAN_END || request->state == FORM_END);
+    request->has_body = request->has_body || data.size_bytes > 0;
+    for (size_t i = 0; i < data.size_bytes && request->problem == NULL; i++) {
+        if (request->is_form)
+            scan_form(request, data.data[i]);
+        else if ((request->state = (uint8_t)scan_json(request, data.data[i])) == SCAN_MALFORMED)
+            request->problem = request->is_model ? ambiguous : malformed;
+    }
+    if (is_last && request->has_body && request->problem == NULL)
+        check_end(request);
+    return request->problem == NULL;
+}
+
+void openai_write_content_type(const struct openai_request *request, struct buf *out)
+{
+    if (request->is_form)
+        buf_printf(out, "Content-Type: multipart/form-data; boundary=%s\r\n",
+                   request->form.boundary);
+    else
+        buf_append_text(out, "Content-Type: application/json\r\n");
 }
 
 /* ---- Responses */

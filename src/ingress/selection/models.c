@@ -1,38 +1,37 @@
-/* Serves several models at one OpenAI-compatible endpoint (docs/adr/0320). The routes of an
- * endpoint have the same host and path, and each names a model. A request is routed twice:
+/* Serves several models at one OpenAI-compatible endpoint (docs/adr/0320). A request is routed
+ * twice:
  *
- * 1. It must pass the access rules of the oldest route. Nothing is read, listed or woken before.
- * 2. Its body is buffered and scanned for the model. Then it takes that model's route like any
- * other request, with the current table. */
+ * 1. It must pass the access rules of the endpoint. Nothing is read, listed or woken before.
+ * 2. Its whole body is spooled and scanned for the model. Then it takes that model's route like any
+ *    other request, with the current table. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "base/text.h"
+#include "ingress/limits_reached.h"
 #include "routing/openai.h"
 #include "src/ingress/http/http_internal.h"
 
-/* OpenAI's Python client sends the model after the messages, which can contain images. With one
- * more read, the buffer still takes only a sixth of the proxy's budget (load_shedding.c). */
-#define SPOOL_BYTES_MAX ((size_t)7 << 20)
-/* A body up to this size is checked completely, so that a malformed one wakes no model. */
-#define CHECKED_BYTES_MIN ((size_t)64 << 10)
-
 struct model_lookup {
-    struct buf head; /* As received. Empty once the model is known. */
-    struct http1_framing framing;
+    struct buf head; /* As received. */
     struct openai_request request;
-    size_t scanned_bytes; /* Of the client's `input`. */
+    uint64_t body_bytes_max;
 };
 
-void models_prepare(struct downstream *client, const struct http1_head *head)
+void models_prepare(struct downstream *client, const struct endpoint *endpoint,
+                    const struct http1_head *head)
 {
     struct model_lookup *lookup = client->lookup = MEM_NEW(struct model_lookup);
     buf_append(&lookup->head, head->method.data, head->size_bytes);
-    http1_framing_init(&lookup->framing, head);
     openai_request_init(&lookup->request, head);
+    for (size_t i = 0; i < endpoint->count; i++) {
+        const struct target *target = endpoint->routes[i].target;
+        lookup->body_bytes_max = max_u64(lookup->body_bytes_max, target->body_bytes_max);
+    }
 }
 
 size_t models_buffered_bytes(const struct downstream *client)
@@ -51,47 +50,61 @@ void models_end(struct downstream *client)
 
 /* ---- Reading the body */
 
-bool models_begin_scan(struct downstream *client)
+struct rejection models_check(const struct downstream *client)
 {
-    if (client->lookup == NULL || client->lookup->head.size_bytes == 0)
-        return false;
-    if (!client->request_body.done)
-        client->input.limit_bytes = SPOOL_BYTES_MAX + CLIENT_INPUT_BYTES_MAX;
-    return true;
+    static_assert(SPOOL_BODY_BYTES_MAX == 256 << 20, "the message must state the limit");
+    const struct http1_framing *body = &client->request_body;
+    const uint64_t size_bytes =
+        body->data_bytes + (body->body == HTTP1_BODY_SIZED ? body->left_bytes : 0);
+    if (size_bytes > client->lookup->body_bytes_max)
+        return (struct rejection){413, "The request body is larger than the Ingress allows."};
+    if (size_bytes > SPOOL_BODY_BYTES_MAX)
+        return (struct rejection){413, "The request body is larger than 256 MiB."};
+    const char *problem = client->lookup->request.problem;
+    return (struct rejection){problem != NULL ? 400 : 0, problem};
 }
 
-/* Returns false if the body is malformed. */
-static bool scan_input(struct model_lookup *lookup, struct bytes input)
+static struct rejection spool_data(struct downstream *client, struct bytes data)
 {
-    buf_auto_t decoded = BUF_INIT;
-    size_t size_bytes = 0;
-    if (lookup->framing.done || input.size_bytes == lookup->scanned_bytes)
-        return true;
-    const struct bytes rest = {input.data + lookup->scanned_bytes,
-                               input.size_bytes - lookup->scanned_bytes};
-    if (!http1_framing_decode(&lookup->framing, rest, &decoded, NULL, &size_bytes))
-        return false;
-    lookup->scanned_bytes += size_bytes;
-    return openai_request_scan(&lookup->request, bytes_of_buf(&decoded), lookup->framing.done);
+    if (client->body == NULL)
+        client->body = spooled_body_new(client->http->spool);
+    if (spooled_body_append(client->body, data))
+        return (struct rejection){.status = 0};
+    ingress_limit_note_reached(INGRESS_LIMIT_DISK);
+    return (struct rejection){503, SHEDDING_NO_DISK_TEXT};
 }
 
 struct rejection models_scan(struct downstream *client, struct buf *ret_head)
 {
     struct model_lookup *lookup = client->lookup;
-    if (!scan_input(lookup, bytes_of_buf(&client->input)))
-        return (struct rejection){
-            400, "The request body is not a JSON object or a form with one model."};
-    if (lookup->framing.done ||
-        (lookup->request.has_name && lookup->scanned_bytes >= CHECKED_BYTES_MIN)) {
+    struct http1_framing *framing = &client->request_body;
+    buf_auto_t data = BUF_INIT;
+    size_t size_bytes = 0;
+    if (!framing->done && client->input.size_bytes > 0) {
+        if (!http1_framing_decode(framing, bytes_of_buf(&client->input), &data, NULL, &size_bytes))
+            return (struct rejection){400, "The chunked request body is malformed."};
+        (void)openai_request_scan(&lookup->request, bytes_of_buf(&data), framing->done);
+        buf_consume(&client->input, size_bytes);
+    }
+    if (client->input.size_bytes == 0)
+        buf_fini(&client->input);
+    struct rejection rejection = models_check(client);
+    if (rejection.status == 0 && data.size_bytes > 0)
+        rejection = spool_data(client, bytes_of_buf(&data));
+    if (rejection.status == 0 && framing->done) {
         *ret_head = lookup->head;
         lookup->head = BUF_INIT;
-    } else if (lookup->scanned_bytes > SPOOL_BYTES_MAX) {
-        return (struct rejection){413, "The model must be in the first 7 MiB of the request body."};
     }
-    return (struct rejection){.status = 0};
+    return rejection;
 }
 
-/* ---- Choosing the route */
+void models_write_type(const struct downstream *client, struct buf *fields)
+{
+    if (client->body != NULL)
+        openai_write_content_type(&client->lookup->request, fields);
+}
+
+/* ---- The list of models */
 
 static int compare_models(const void *left, const void *right)
 {
@@ -100,20 +113,19 @@ static int compare_models(const void *left, const void *right)
     return order != 0 ? order : *a < *b ? -1 : *a > *b;
 }
 
-/* The client has passed only the rules of `first`, so it does not learn of models with others. */
-static void write_list(const struct route *first, size_t count, struct buf *json)
+static void write_list(const struct endpoint *endpoint, struct buf *json)
 {
-    MEM_AUTO const struct route **sorted = MEM_NEW_ARRAY(const struct route *, count);
+    MEM_AUTO const struct route **sorted = MEM_NEW_ARRAY(const struct route *, endpoint->count);
     size_t models_count = 0;
     const char *separator = "";
-    for (size_t i = 0; i < count; i++)
-        if (first[i].model != NULL)
-            sorted[models_count++] = &first[i];
+    for (size_t i = 0; i < endpoint->count; i++)
+        if (endpoint->routes[i].model != NULL)
+            sorted[models_count++] = &endpoint->routes[i];
     ARRAY_SORT(sorted, models_count, compare_models);
     buf_append_text(json, "{\"object\":\"list\",\"data\":[");
     for (size_t i = 0; i < models_count; i++) {
         if ((i > 0 && string_equal(sorted[i]->model, sorted[i - 1]->model)) ||
-            !access_implies(first->access, sorted[i]->access))
+            !endpoint_serves(endpoint, sorted[i]))
             continue;
         buf_append_text(json, separator);
         openai_write_model(sorted[i]->model, sorted[i]->owner, sorted[i]->order / 1000, json);
@@ -122,36 +134,93 @@ static void write_list(const struct route *first, size_t count, struct buf *json
     buf_append_text(json, "]}");
 }
 
-static const struct route *find_model(const struct route *first, size_t count, const char *name)
+/* ---- Choosing the route */
+
+enum exposure { PATH_HIDDEN, PATH_INFERENCE, PATH_LISTED };
+
+/* Judges the path that the route's server would receive. */
+static enum exposure exposure_of(const struct route *route, const struct model_request *request)
 {
-    for (size_t i = 0; i < count; i++)
-        if (first[i].model != NULL && string_equal(first[i].model, name))
-            return &first[i];
+    const struct target *options = route->target;
+    buf_auto_t rewritten = BUF_INIT;
+    struct bytes target = request->target;
+    if (options->replacement != NULL) {
+        routes_rewrite(route, options->replacement, options->replaces_all, target, &rewritten);
+        target = bytes_of_buf(&rewritten);
+    }
+    if (endpoint_is_inference(route, request->method, target))
+        return PATH_INFERENCE;
+    return endpoint_is_listed(route, target) ? PATH_LISTED : PATH_HIDDEN;
+}
+
+/* Returns the oldest route that lists the path, or NULL. It gets the requests without a model. */
+static const struct route *find_listing(const struct model_request *request)
+{
+    const struct endpoint *endpoint = request->endpoint;
+    for (const struct route *route = endpoint->routes; route < endpoint->routes + endpoint->count;
+         route++)
+        if (route->model != NULL && route->model_paths[0] != '\0' &&
+            exposure_of(route, request) == PATH_LISTED)
+            return route;
     return NULL;
 }
 
-const struct route *models_choose(const struct downstream *client, const struct route *first,
-                                  size_t count, unsigned *ret_status, struct buf *json)
+static void write_unknown(const char *name, struct model_response *response)
 {
-    const struct openai_request *request = &client->lookup->request;
-    const struct route *route = request->has_name ? find_model(first, count, request->name) : NULL;
     buf_auto_t message = BUF_INIT;
-    *ret_status = 200;
-    if (route != NULL && !request->is_catalog)
-        return route;
-    if (route != NULL && access_implies(first->access, route->access)) {
-        openai_write_model(route->model, route->owner, route->order / 1000, json);
-    } else if (request->has_name) {
-        *ret_status = 404;
-        buf_printf(&message, "The model '%s' does not exist. GET /v1/models lists the models.",
-                   request->name);
-        openai_write_error(*ret_status, buf_text(&message), "model_not_found", json);
-    } else if (request->is_catalog) {
-        write_list(first, count, json);
-    } else {
-        *ret_status = client->request_body.done ? 404 : 400;
-        openai_write_error(*ret_status, "The request must name a model. GET /v1/models lists them.",
-                           NULL, json);
+    buf_printf(&message, "The model '%s' does not exist. GET /v1/models lists the models.", name);
+    response->status = 404;
+    openai_write_error(404, buf_text(&message), "model_not_found", &response->json);
+}
+
+static void write_catalog(const struct endpoint *endpoint, const struct openai_request *request,
+                          struct model_response *response)
+{
+    const struct route *route = endpoint_find_model(endpoint, request->name);
+    response->status = 200;
+    if (!request->has_name)
+        write_list(endpoint, &response->json);
+    else if (route != NULL && endpoint_serves(endpoint, route))
+        openai_write_model(route->model, route->owner, route->order / 1000, &response->json);
+    else
+        write_unknown(request->name, response);
+}
+
+/* `route` is NULL if the request names no model. */
+static struct rejection check_route(const struct route *route, const struct model_request *request)
+{
+    if (exposure_of(route != NULL ? route : request->endpoint->routes, request) == PATH_HIDDEN)
+        return (struct rejection){404, "This endpoint forwards only inference requests. Its owner "
+                                       "can allow other paths with `paths` in the Compose file, or "
+                                       "with the annotation shoal.dev/model-paths."};
+    if (route == NULL)
+        return (struct rejection){400, "The request must name a model. GET /v1/models lists them."};
+    if (!endpoint_serves(request->endpoint, route))
+        return (struct rejection){503, "The Ingress of this model has other access rules than its "
+                                       "endpoint. Give all models of a host and path the same."};
+    return (struct rejection){.status = 0};
+}
+
+const struct route *models_choose(const struct downstream *client,
+                                  const struct model_request *request,
+                                  struct model_response *ret_response)
+{
+    const struct openai_request *named = &client->lookup->request;
+    if (named->is_catalog) {
+        write_catalog(request->endpoint, named, ret_response);
+        return NULL;
     }
+    const struct route *route = named->has_name
+                                    ? endpoint_find_model(request->endpoint, named->name)
+                                    : find_listing(request);
+    if (route == NULL && named->has_name) {
+        write_unknown(named->name, ret_response);
+        return NULL;
+    }
+    const struct rejection rejection = check_route(route, request);
+    if (rejection.status == 0)
+        return route;
+    ret_response->status = rejection.status;
+    openai_write_error(rejection.status, rejection.text, NULL, &ret_response->json);
     return NULL;
 }

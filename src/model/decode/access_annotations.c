@@ -60,9 +60,17 @@ static bool is_count(const char *text)
     return length > 0 && length < 7 && strspn(text, "0123456789") == length;
 }
 
-static bool is_basic(const char *text)
+static bool is_auth_type(const char *text)
 {
-    return string_equal(text, "basic");
+    return STRING_IS_ONE_OF(text, "basic", MODEL_AUTH_TYPE_KEYS);
+}
+
+bool model_is_api_key(const char *text)
+{
+    size_t length = 0;
+    while (text[length] > ' ' && text[length] <= '~' && text[length] != ':')
+        length++;
+    return text[length] == '\0' && length > 0 && length <= MODEL_API_KEY_CHARS_MAX;
 }
 
 static bool is_secret_type(const char *text)
@@ -107,7 +115,7 @@ static const struct annotation {
     bool (*fits)(const char *value);
     const char *problem;
 } annotations[] = {
-    {"auth-type", is_basic, "must be \"basic\""},
+    {"auth-type", is_auth_type, "must be \"basic\" or \"" MODEL_AUTH_TYPE_KEYS "\""},
     {"auth-secret", is_secret, "must be the name of a Secret"},
     {"auth-secret-type", is_secret_type, "must be \"auth-file\" or \"auth-map\""},
     {"auth-realm", is_realm, "must be one line of at most 256 bytes, without '\"' and '\\'"},
@@ -167,7 +175,11 @@ static void check_authentication(const struct kube_object_meta *metadata,
                    "requires auth-type: basic; without it, requests would not be authenticated");
     if (type != NULL && secret == NULL)
         report(context, KEY("auth-type"), MODEL_REASON_INVALID,
-               "requires auth-secret, which names the Secret with the users");
+               "requires auth-secret, which names the Secret with the users or keys");
+    if (type != NULL && string_equal(type, MODEL_AUTH_TYPE_KEYS) &&
+        value_of(metadata, KEY("auth-secret-type")) != NULL)
+        report(context, KEY("auth-secret-type"), MODEL_REASON_INVALID,
+               "applies only to auth-type: basic");
     if (secret != NULL && namespace_name[0] != '\0' && strchr(secret, '/') != NULL &&
         !(string_has_prefix(secret, namespace_name) && secret[strlen(namespace_name)] == '/'))
         report(context, KEY("auth-secret"), MODEL_REASON_FORBIDDEN,
@@ -275,7 +287,10 @@ struct model_ingress_access model_decode_access(struct derivation *decoder,
         decode_ranges(&decoding, KEY("allowlist-source-range"), KEY("whitelist-source-range"));
     access->denied = decode_ranges(&decoding, KEY("denylist-source-range"), "");
     access->secret = secret != NULL ? derive_text(decoder, secret_name(secret)) : "";
-    access->secret_is_map = has_value(metadata, KEY("auth-secret-type"), "auth-map");
+    if (has_value(metadata, KEY("auth-type"), MODEL_AUTH_TYPE_KEYS))
+        access->secret_format = MODEL_AUTH_SECRET_KEYS;
+    else if (has_value(metadata, KEY("auth-secret-type"), "auth-map"))
+        access->secret_format = MODEL_AUTH_SECRET_USERS;
     access->realm = derive_text(decoder, realm);
     access->satisfy_any = has_value(metadata, KEY("satisfy"), "any");
     access->requests_per_second = decode_count(metadata, KEY("limit-rps"), 0);

@@ -21,6 +21,9 @@
     "DNT,Keep-Alive,User-Agent,X-Requested-With,If-Modified-Since,Cache-Control,Content-Type,"     \
     "Range,Authorization"
 #define DEFAULT_AGE_S "1728000"
+/* The clients of OpenAI and Anthropic send a dozen headers of their own. The asterisk does not
+ * cover Authorization, or any header of a request with cookies. */
+#define MODEL_HEADERS DEFAULT_HEADERS ",X-Api-Key,*"
 
 /* Returns the next item of a list and moves `list` past it. The item is empty at the end. */
 static struct bytes take_item(const char **list)
@@ -106,6 +109,15 @@ static const char *value_or(const char *value, bool (*fits)(const char *), const
     return value != NULL && value[0] != '\0' && fits(value) ? value : fallback;
 }
 
+/* A page must know a key to use such a model, so it may have any origin. A model that trusts an
+ * address or a cookie instead would be open to every page that its users visit. */
+static bool is_model_with_keys(const struct model_pairs *annotations)
+{
+    return model_pairs_get(annotations, MODEL_ANNOTATION_SERVED_MODEL) != NULL &&
+           model_pairs_get(annotations, KEY("auth-type")) != NULL &&
+           !string_equal(model_pairs_text(annotations, KEY("satisfy")), "any");
+}
+
 struct model_ingress_cors model_decode_cors(struct derivation *decoder,
                                             const struct model_pairs *annotations)
 {
@@ -114,12 +126,16 @@ struct model_ingress_cors model_decode_cors(struct derivation *decoder,
     const char *exposed = model_pairs_get(annotations, KEY("cors-expose-headers"));
     const char *age_s = model_pairs_get(annotations, KEY("cors-max-age"));
     buf_auto_t edits = BUF_INIT;
-    if (!string_equal(model_pairs_text(annotations, KEY("enable-cors")), "true"))
+    const char *enable = model_pairs_get(annotations, KEY("enable-cors"));
+    const bool is_model = model_pairs_get(annotations, MODEL_ANNOTATION_SERVED_MODEL) != NULL;
+    if (enable != NULL ? !string_equal(enable, "true") : !is_model_with_keys(annotations))
         return (struct model_ingress_cors){"", ""};
-    if (!string_equal(model_pairs_text(annotations, KEY("cors-allow-credentials")), "false"))
+    if (enable != NULL &&
+        !string_equal(model_pairs_text(annotations, KEY("cors-allow-credentials")), "false"))
         set_field(&edits, "Allow-Credentials", "true");
     set_field(&edits, "Allow-Methods", value_or(methods, model_cors_is_names, DEFAULT_METHODS));
-    set_field(&edits, "Allow-Headers", value_or(headers, model_cors_is_names, DEFAULT_HEADERS));
+    set_field(&edits, "Allow-Headers",
+              value_or(headers, model_cors_is_names, is_model ? MODEL_HEADERS : DEFAULT_HEADERS));
     set_field(&edits, "Expose-Headers", value_or(exposed, model_cors_is_names, ""));
     set_field(&edits, "Max-Age", value_or(age_s, model_cors_is_age, DEFAULT_AGE_S));
     return (struct model_ingress_cors){

@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "base/array.h"
+#include "base/percent.h"
 #include "base/text.h"
 #include "src/model/decode/access_annotations.h"
 #include "src/model/decode/cors_annotations.h"
@@ -315,6 +316,7 @@ struct model_ingress model_ingress_empty(const char *namespace_name, const char 
         .body_bytes_max = UINT64_MAX,
         .idle_timeout_ms = 1000 * IDLE_TIMEOUT_S_DEFAULT,
         .served_model = "",
+        .model_paths = "",
         .affinity = {"", "", ""},
         .cors = {"", ""},
         .canary = decode_canary(NULL, &(struct model_pairs){.count = 0}),
@@ -323,6 +325,23 @@ struct model_ingress model_ingress_empty(const char *namespace_name, const char 
                    .forward = {"", "", "", "", "", "", "", ""},
                    .problem = ""},
     };
+}
+
+bool model_ingress_is_model_paths(const char *text)
+{
+    /* A request without a model is compared with the lists of all routes of its endpoint. */
+    enum { PATHS_BYTES_MAX = 1024 };
+    static const char separators[] = ", \t\r\n";
+    for (const char *at = text; *(at += strspn(at, separators)) != '\0';) {
+        if (*at != '/')
+            return false;
+        while (percent_is_kept((uint8_t)*at, "/:@"))
+            at++;
+        at += *at == '*';
+        if (strchr(separators, *at) == NULL)
+            return false;
+    }
+    return strlen(text) <= PATHS_BYTES_MAX;
 }
 
 bool model_ingress_class_served(struct bytes body)
@@ -354,6 +373,8 @@ int model_ingress_decode(struct bytes canonical, struct model_ingress *ret_ingre
     decode_protection(&decoder, &annotations, &ingress);
     ingress.served_model =
         derive_text(&decoder, model_pairs_get(&annotations, MODEL_ANNOTATION_SERVED_MODEL));
+    const char *paths = model_pairs_text(&annotations, MODEL_ANNOTATION_MODEL_PATHS);
+    ingress.model_paths = model_ingress_is_model_paths(paths) ? derive_text(&decoder, paths) : "";
     ingress.affinity = decode_affinity(&decoder, &annotations);
     ingress.cors = model_decode_cors(&decoder, &annotations);
     ingress.canary = decode_canary(&decoder, &annotations);

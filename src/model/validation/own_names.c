@@ -411,6 +411,11 @@ const struct model_own_name model_own_names[] = {
      "path.",
      .fits = is_served_model,
      .expected = "at most 255 ASCII characters, without spaces, quotes and backslashes"},
+    {MODEL_ANNOTATION_MODEL_PATHS, &ingresses,
+     "The paths that the model's server gets besides those for inference.",
+     .fits = model_ingress_is_model_paths,
+     .expected = "at most 1024 bytes of paths that may end with '*', such as \"/props, "
+                 "/v1/responses/*\""},
     {MODEL_ANNOTATION_CANARY_STEPS, &ingresses, "Raises a canary's weight over time.",
      .fits = is_canary_steps,
      .expected = "at most 20 increasing weights, each but the last with a pause, such as \"5:10m, "

@@ -386,6 +386,32 @@ START_TEST(limits_are_reported_once_and_counted_across_proxy_processes)
 }
 END_TEST
 
+static void describe_keys(void *user, const struct api_requests *requests)
+{
+    buf_printf(user, "%s: %d wrong", requests->model, (int)requests->wrong_keys_count);
+    for (size_t i = 0; i < requests->keys_count; i++)
+        buf_printf(user, ", %s %d", requests->keys[i].name, (int)requests->keys[i].count);
+}
+
+START_TEST(the_latest_report_of_keys_counts)
+{
+    struct request_counts *counts = request_counts_new();
+    buf_auto_t frames = BUF_INIT, value = BUF_INIT, text = BUF_INIT;
+    ingress_put_string(&value, "chat");
+    ingress_put_u64(&value, 3);
+    for (uint64_t i = 1; i <= 2; i++) {
+        ingress_put_string(&value, i == 1 ? "ann" : "\377");
+        ingress_put_u64(&value, i);
+        ingress_put_frame(&frames, INGRESS_KEY_COUNTS, bytes_of_string("a/b host / a/c:80"),
+                          bytes_of_buf(&value));
+    }
+    ck_assert(request_counts_parse(counts, frames.data, frames.size_bytes));
+    request_counts_each(counts, describe_keys, &text);
+    ck_assert_str_eq(buf_text(&text), "chat: 3 wrong, ann 1, ? 2");
+    request_counts_free(counts);
+}
+END_TEST
+
 struct judgment {
     uint64_t requests_count, failed_count;
     bool too_many;
@@ -511,6 +537,7 @@ int main(void)
     tcase_add_test(cases, services_share_the_reverse_name_of_a_pod);
     tcase_add_test(cases, urgent_routes_are_reported_once_per_namespace);
     tcase_add_test(cases, limits_are_reported_once_and_counted_across_proxy_processes);
+    tcase_add_test(cases, the_latest_report_of_keys_counts);
     tcase_add_test(cases, error_rate_covers_recent_requests);
     tcase_add_test(cases, only_new_activity_and_held_requests_are_urgent);
     suite_add_tcase(suite, cases);

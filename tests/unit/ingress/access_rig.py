@@ -31,7 +31,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     def do_GET(self):
         self.server.requests += 1
-        size = len(self.rfile.read(int(self.headers.get("Content-Length", 0))))
+        self.server.last = self.path, self.headers, self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        size = len(self.server.last[2])
         if self.path == "/held":
             self.server.holding.release()
             self.server.release.wait()

@@ -15,8 +15,8 @@ import termios
 import time
 
 BEGIN, END, DOMAIN, NAME, BACKEND, ROUTES, CERTIFICATE, COUNTS, RESOLVER, TRUSTED_PROXIES, CHALLENGE, DNS_CLIENT, PROXY_PROTOCOL, ON_DEMAND, LIMIT, PEERS = range(1, 17)
-LIMITS_REACHED, DNS_NETWORK, DNS_POD_RANGE = range(17, 20)
-LIMITS = "slots", "memory", "local_ports", "password_checks", "dns_queries", "dns_connections"
+LIMITS_REACHED, DNS_NETWORK, DNS_POD_RANGE, KEY_COUNTS, SPOOL = range(17, 22)
+LIMITS = "slots", "memory", "local_ports", "password_checks", "dns_queries", "dns_connections", "disk"
 TLS_HOSTS = 2  # for `redirects`
 
 
@@ -57,23 +57,23 @@ def sized(data):
 
 
 def access(closed=False, allow=(), deny=(), users=None, realm="", satisfy_any=False, rps=0, rpm=0, burst=5, connections=0, unlimited=(),
-           forward=("",) * 6):
+           forward=("",) * 6, source=""):
     """Builds the access rules for `routes`. `users` is an htpasswd file. The ranges must be IPv4.
 
     `forward` is (path, host, backend, method, response fields, sign-in URL).
     """
-    return (bytes([closed]) + cidrs(*allow) + cidrs(*deny) + bytes([users is not None]) + sized((users or "").encode()) + text(realm)
+    return (bytes([closed]) + cidrs(*allow) + cidrs(*deny) + bytes([users is not None]) + sized((users or "").encode()) + text(source) + text(realm)
             + b"".join(map(text, forward)) + struct.pack(">BIIII", satisfy_any, rps, rpm, burst, connections) + cidrs(*unlimited))
 
 
 def routes(key, *rules, order=0, redirects=False, h2=False, tls=False, body_max=1 << 60, silence_ms=60000,
-           owner="me", canary=(0, 0, "", "", ""), mirrors=False, rules_of_access=access(), model="", affinity=("", "", ""), cors=("", "")):
+           owner="me", canary=(0, 0, "", "", ""), mirrors=False, rules_of_access=access(), model="", paths="", affinity=("", "", ""), cors=("", "")):
     """Each rule is (host, path, exact, backend[, replacement, replaces all]).
 
     A canary is (total, weight, header, value, cookie). `affinity` is (cookie, path, other attributes). `cors` is (origins, edits).
     """
     body = struct.pack(">QBBQQ", order, h2, tls, body_max, silence_ms) + text(owner)
-    body += struct.pack(">II", *canary[:2]) + bytes([mirrors]) + b"".join(text(rule) for rule in (*canary[2:], model, *affinity, *cors)) + rules_of_access
+    body += struct.pack(">II", *canary[:2]) + bytes([mirrors]) + b"".join(text(rule) for rule in (*canary[2:], model, paths, *affinity, *cors)) + rules_of_access
     for host, path, exact, to, *change in rules:
         replacement, whole = change or ("", False)
         body += text(host) + text(path) + bytes([exact, redirects]) + text(to) + text(replacement) + bytes([whole, 0])
@@ -105,7 +105,7 @@ def counts(edge):
     data = edge.agent.recv(1 << 20)
     while data:
         size, kind, key_size = struct.unpack(">IBH", data[:7])
-        assert kind in (COUNTS, LIMITS_REACHED)
+        assert kind in (COUNTS, KEY_COUNTS, LIMITS_REACHED)
         value = data[7 + key_size : size]  # Without the last four bytes, which count the queued requests.
         if kind == COUNTS:
             found[data[7 : 7 + key_size].decode()] = struct.unpack(f">{len(value) // 8}Q", value)
@@ -190,6 +190,15 @@ class Edge:
             self.agent.close()
         self.agent = socket.socket(socket.AF_UNIX)
         self.agent.connect(self.path)
+
+    def give_spool(self, room=None):
+        """Passes a file for bodies, which it returns. `room` is the free space above the disk's reserve."""
+        file = tempfile.TemporaryFile(dir=self.directory.name)
+        disk = os.fstatvfs(file.fileno())
+        data = frame(SPOOL, b"", struct.pack(">Q", 0 if room is None else disk.f_bavail * disk.f_frsize - room))
+        socket.send_fds(self.agent, [data[:1]], [file.fileno()])
+        self.feed(data[1:])
+        return file
 
     def feed(self, *frames):
         """Returns once the frames are applied. The proxy reads further input only after its DNS thread has done so too."""

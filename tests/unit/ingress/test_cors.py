@@ -22,8 +22,8 @@ class Cors(unittest.TestCase):
         self.edge.feed(frame(BEGIN), backend("web", self.pod.server_address), routes("plain", ("plain", "/", False, "web")),
                        routes("some", ("some", "/", False, "web"), cors=SOME, rules_of_access=users),
                        routes("all", ("all", "/", False, "none"), cors=("*", "")),
-                       routes("m1", ("models", "/", False, "web"), model="one", cors=SOME),
-                       routes("m2", ("models", "/", False, "web"), model="two", order=1), frame(END))
+                       routes("m1", ("models", "/", False, "web"), model="one", paths="/", cors=SOME),
+                       routes("m2", ("models", "/", False, "web"), model="two", paths="/", order=1), frame(END))
         self.client = http.client.HTTPConnection("127.0.0.1", self.edge.http, timeout=60)
         self.addCleanup(self.client.close)
 

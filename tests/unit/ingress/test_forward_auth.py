@@ -115,18 +115,20 @@ class ForwardAuth(unittest.TestCase):
         self.assertEqual(len(self.auth.seen), 1)
         self.assertNotIn("root", json.dumps([seen[2].items() for seen in self.pod.seen]))
 
-    def test_a_model_gets_the_identity_from_its_endpoint_unless_it_has_its_own_server(self):
+    def test_a_model_gets_the_identity_from_its_endpoint(self):
         def model(name, order, rules):
-            return routes(f"me/{name}", ("llm", "/", False, "main"), order=order, model=name, rules_of_access=rules)
+            return routes(f"me/{name}", ("llm", "/", False, "main"), order=order, model=name, paths="/", rules_of_access=rules)
 
         self.feed(access(), model("first", 1, forward()), model("plain", 2, access()), model("own", 3, forward(fields="X-Other")))
         forged = dict.fromkeys(["x-user", "X_User", "X-Groups"], "root")
-        for name, identity in ("first", (["ann"], None)), ("plain", (["ann"], None)), ("own", (None, ["1"])):
+        for name, identity in ("first", (["ann"], None)), ("plain", (["ann"], None)):
             response = self.ask(body=json.dumps({"model": name}), fields=forged, Host="llm", Cookie="200")
             self.assertEqual(response.headers.get_all("Set-Cookie"), ["a=1", "b=2"], name)
             headers = self.pod.seen[-1][2]
             self.assertEqual((headers.get_all("X-User"), headers.get_all("X-Other")), identity, name)
             self.assertNotIn("root", headers.values())
+        self.assertEqual(len(self.auth.seen), 2)
+        self.assertEqual(self.ask(body='{"model": "own"}', Host="llm", Cookie="200").status, 503)
 
     def test_signin(self):
         self.feed(forward(signin="$scheme://$host/$request_method?$pass_access_scheme,$http_host,$best_http_host,$request_uri,$escaped_request_uri"))

@@ -272,7 +272,7 @@ class Isolation(unittest.TestCase):
     def test_small_requests_do_not_displace_a_larger_one_of_another_namespace(self):
         self.start(self.route(model="chat"), self.route("site", host="b", model="chat"), files_max=None)
         body = b'{"a":"%s","model":"chat"}' % (b"a" * 3000000)
-        larger = self.connect(b"POST / HTTP/1.1\r\nHost: b\r\nContent-Length: %d\r\n\r\n" % len(body) + body[:-20])
+        larger = self.connect(b"POST /v1/completions HTTP/1.1\r\nHost: b\r\nContent-Length: %d\r\n\r\n" % len(body) + body[:-20])
         self.withstand(upload("a", 100000), count=600)
         larger.sendall(body[-20:])
         self.assertIn(b" 200 ", larger.recv(4096))
@@ -290,7 +290,7 @@ class Isolation(unittest.TestCase):
     def test_small_requests_do_not_displace_a_larger_one_of_another_address(self):
         self.start(self.route("site", model="chat"), files_max=None)
         body = b'{"a":"%s","model":"chat"}' % (b"a" * 3000000)
-        larger = self.connect(b"POST / HTTP/1.1\r\nHost: a\r\nContent-Length: %d\r\n\r\n" % len(body) + body[:-20], source="127.0.0.2")
+        larger = self.connect(b"POST /v1/completions HTTP/1.1\r\nHost: a\r\nContent-Length: %d\r\n\r\n" % len(body) + body[:-20], source="127.0.0.2")
         self.withstand(upload("a", 100000), count=600)
         larger.sendall(body[-20:])
         self.assertIn(b" 200 ", larger.recv(4096))

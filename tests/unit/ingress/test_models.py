@@ -4,17 +4,22 @@
 import contextlib
 import http.client
 import json
+import os
+import pathlib
+import re
 import select
 import socket
+import struct
 import subprocess
 import sys
 import unittest
 
 from access_rig import Pod
-from rig import BEGIN, END, ON_DEMAND, Edge, access, backend, counts, frame, routes
+from rig import BEGIN, END, KEY_COUNTS, ON_DEMAND, Edge, access, backend, counts, frame, routes
 
 EXE = sys.argv.pop(1)
-TOKEN = access(users="Bearer:{PLAIN}key\n")
+KEYS = "Bearer:{PLAIN}key\nBearer:{PLAIN}key-2:ann\n"
+TOKEN = access(users=KEYS)
 FORM = {"Content-Type": 'multipart/form-data; charset=utf-8; boundary="x-1"'}
 MIB = 1 << 20
 
@@ -73,6 +78,14 @@ class Models(unittest.TestCase):
             pass
         return count
 
+    def peak_memory(self):
+        return int(re.search(r"VmHWM:\s*(\d+)", pathlib.Path(f"/proc/{self.edge.process.pid}/status").read_text())[1]) << 10
+
+    def spool(self, room=None):
+        """Returns a function that measures the space which bodies take on the disk."""
+        file = self.enterContext(self.edge.give_spool(room))
+        return lambda: os.fstat(file.fileno()).st_blocks * 512
+
     def test_the_body_reaches_its_model_unchanged(self):
         for name in "chat", "org/code":
             for size in 5, 100_000, 6 * MIB:
@@ -80,13 +93,56 @@ class Models(unittest.TestCase):
         self.assertEqual(self.ask(r'{"mod\u0065l": "org\/code"}')[1].split()[0], "org/code")
         self.assertEqual(self.ask(path="/v1/realtime?a=b&model=org%2Fcode"), (200, "org/code 0 None"))
 
-    def test_only_the_start_of_a_large_body_is_buffered(self):
-        body = json.dumps({"model": "chat", "input": "x" * 30 * MIB})
-        self.assertEqual(self.ask(body), (200, f"chat {len(body)} None"))
-        self.assertEqual(self.error(chat("chat", 7 * MIB + 300_000)), (413, None))
+    def test_a_large_body_takes_no_memory(self):
+        used, before = self.spool(), self.peak_memory()
+        text = os.urandom(35 * MIB).hex()
+        for body in json.dumps({"input": text, "model": "chat"}), json.dumps({"model": "chat", "input": text[::-1]}):
+            self.assertEqual(self.ask(body)[0], 200)
+            self.assertTrue(self.pods["chat"].last[2] == body.encode())
+        self.assertLess(self.peak_memory() - before, 16 * MIB)
+        self.assertEqual(self.error(f'{{"model": "chat", "input": "{text[:MIB]}", "model": "secret"}}'), (400, None))
+        self.assertEqual(self.ask(chat("chat"))[0], 200)
+        self.assertLess(used(), 65536)
+
+    def test_a_body_that_is_too_large_is_not_read(self):
+        self.assertEqual(self.error("", headers={"Content-Length": 257 * MIB}), (413, None))
+        self.assertEqual(self.error("", headers={"Content-Length": 64 * MIB}, token="wrong"), (401, "invalid_api_key"))
+
+    def test_prompts_work_while_the_disk_is_at_its_reserve(self):
+        used = self.spool(room=-1024 * MIB)
+        self.assertEqual(self.ask(chat("chat", MIB))[0], 200)
+        with contextlib.suppress(ConnectionError):
+            self.assertEqual(self.error(chat("chat", 8 * MIB)), (503, None))
+        self.assertEqual(used(), 0)
+
+    def test_only_inference_reaches_a_server(self):
+        for path in "/api/pull", "/v1/load_lora_adapter", "/api/copy?/v1/completions", "/":
+            self.assertEqual(self.error(chat("chat"), path=path), (404, None))
+        self.assertEqual(self.pods["chat"].requests, 0)
+        self.assertEqual(self.ask(chat("chat"), path="//v1/./%63ompletions")[0], 200)
+        self.assertEqual(self.pods["chat"].last[0], "/v1/completions")
+
+    def test_a_model_can_list_other_paths(self):
+        self.edge.feed(model("open", 9, "other", paths="/props,/v1/responses/*"))
+        self.assertEqual(self.ask(chat("open"), path="/props")[0], 200)
+        self.assertEqual(self.ask(path="/v1/responses/1"), (200, "other 0 None"))
+        self.assertEqual(self.error(path="/props", token="wrong"), (401, "invalid_api_key"))
+        self.assertEqual(self.error(chat("chat"), path="/props"), (404, None))
+
+    def test_the_rewritten_path_is_checked(self):
+        self.edge.feed(routes("me/a", ("llm", "/v1", False, "chat", "/admin", False), model="chat"))
+        self.assertEqual(self.error(chat("chat")), (404, None))
+
+    def test_the_server_parses_the_body_as_the_proxy_did(self):
+        """As a URL-encoded form, this body names another model. Nothing is scanned after an upgrade."""
+        headers = {"Content-Type": "application/x-www-form-urlencoded", "Content_Type": "a/b", "Connection": "upgrade", "Upgrade": "websocket"}
+        self.assertEqual(self.ask('{"model": "chat", "a": "&model=secret&"}', headers=headers)[0], 200)
+        seen = self.pods["chat"].last[1]
+        self.assertEqual((seen.get_all("Content-Type"), seen["Content_Type"], seen["Upgrade"]), (["application/json"], None, None))
+        self.assertEqual(self.ask(iter([b'{"model":', b'"chat"}'])), (200, "chat 16 None"))
 
     def test_forms(self):
-        file = ('name="file"; filename="a;name=model"', "\r\n--x-\r\r\n--x" * 20_000)
+        file = ('name="file"; filename="a;b"', "\r\n--x-\r\r\n--x" * 20_000)
         for body in form(file, ('name="model"', "org/code")), form(("name=model", "org/code"), file):
             self.assertEqual(self.ask(body, headers=FORM), (200, f"org/code {len(body)} None"))
         self.assertEqual(self.error(form(file), headers=FORM), (400, None))
@@ -94,17 +150,17 @@ class Models(unittest.TestCase):
 
     def test_chunks_continue_and_pipelining(self):
         body = chat("org/code").encode()
-        head = b"POST /v1/x HTTP/1.1\r\nHost: llm\r\nAuthorization: Bearer key\r\n"
+        head = b"POST /v1/completions HTTP/1.1\r\nHost: llm\r\nAuthorization: Bearer key\r\n"
         with socket.create_connection(("127.0.0.1", self.edge.http), 30) as client:
             client.sendall(head + b"Expect: 100-continue\r\nContent-Length: %d\r\n\r\n" % len(body))
             self.assertEqual(client.recv(99), b"HTTP/1.1 100 Continue\r\n\r\n")
-            client.sendall(body + head + b"Transfer-Encoding: chunked\r\n\r\n" + b"".join(b"1\r\n%c\r\n" % byte for byte in chat("absent").encode())
+            client.sendall(body + head + b"Connection: close\r\nTransfer-Encoding: chunked\r\n\r\n" + b"".join(b"1\r\n%c\r\n" % byte for byte in chat("absent").encode())
                            + b"0\r\n\r\n")
             self.assertRegex(client.makefile("rb").read(), rb"(?s)^HTTP/1.1 200 .*org/code \d+ NoneHTTP/1.1 404 .*'absent'")
 
     def test_http2(self):
         body = chat("org/code", 2 * MIB)
-        command = ["curl", "-s", "--http2-prior-knowledge", "-HHost: llm", "--oauth2-bearer", "key", "--data-binary", "@-", f"127.0.0.1:{self.edge.http}/"]
+        command = ["curl", "-s", "--http2-prior-knowledge", "-HHost: llm", "--oauth2-bearer", "key", "--data-binary", "@-", f"127.0.0.1:{self.edge.http}/v1/completions"]
         self.assertEqual(subprocess.run(command, input=body, text=True, capture_output=True, timeout=60).stdout, f"org/code {len(body)} None")
 
     def test_lists_and_errors_wake_nothing(self):
@@ -120,7 +176,7 @@ class Models(unittest.TestCase):
         for options in {"body": chat("asleep")}, {"body": chat("absent")}, {"body": "{"}, {"path": "/v1/models"}:
             self.assertEqual(self.error(token="wrong", **options), (401, "invalid_api_key"))
         self.assertEqual(self.ask(chat("chat"))[0], 200)
-        self.send(chat("asleep"), path="/")
+        self.send(chat("asleep"))
         self.assertEqual(self.await_admitted("me/asleep0 llm / asleep"), 1)
 
     def test_a_request_waits_for_its_model(self):
@@ -129,21 +185,35 @@ class Models(unittest.TestCase):
         self.edge.feed(backend("asleep", self.pods["other"].server_address))
         self.assertEqual(client.getresponse().read().split()[0], b"other")
 
-    def test_waiting_bodies_have_a_budget(self):
-        """Each takes a buffer of 8 MiB, so the sixth exceeds the budget."""
-        clients = [self.send(chat("asleep", 6 * MIB)) for _ in range(6)]
-        self.assertTrue(select.select([client.sock for client in clients], [], [], 30)[0])
-        self.assertEqual(self.ask(chat("chat"))[0], 200)
+    def test_waiting_bodies_cost_other_models_nothing(self):
+        self.spool()
+        clients = [self.send(chat("asleep", 400_000 + i)) for i in range(150)]
+        self.assertEqual(self.ask(chat("chat", 6 * MIB))[0], 200)
         self.edge.feed(backend("asleep", self.pods["other"].server_address))
-        self.assertEqual(sorted(client.getresponse().status for client in clients), [200] * 5 + [503])
-        self.assertEqual(self.ask(chat("asleep", 6 * MIB))[0], 200)
+        for i, client in enumerate(clients):
+            self.assertEqual(client.getresponse().read().decode(), f"other {len(chat('asleep', 400_000 + i))} None")
 
-    def test_stalled_uploads_do_not_block_a_protected_model(self):
-        self.edge.feed(model("open", 0, "other", access()))
+    def test_the_namespace_with_the_most_bodies_yields_its_disk_space(self):
+        """The bodies may take 200 MiB. Other programs that use the disk can change that a little."""
+        used = self.spool(room=400 * MIB)
+        self.edge.feed(routes("them/a", ("them", "/", False, "asleep"), model="asleep", owner="them"))
+        other = self.send(chat("asleep", 30 * MIB), headers={"Host": "them"})
+        clients = []
+        for _ in range(30):
+            with contextlib.suppress(ConnectionError):
+                clients.append(self.send(chat("asleep", 15 * MIB)))
+            self.assertLess(used(), 400 * MIB)
+        self.assertEqual(self.ask(chat("chat", MIB))[0], 200)
+        self.assertTrue(select.select([client.sock for client in clients], [], [], 0)[0])
+        self.edge.feed(backend("asleep", self.pods["other"].server_address))
+        self.assertEqual({client.getresponse().status for client in clients}, {200, 503})
+        self.assertEqual(other.getresponse().status, 200)
+
+    def test_stalled_uploads_do_not_block_a_model(self):
         for kib in [4100] * 8 + [2100, 1100, 520, 260, 130, 65, 33, 17] * 2:
             client = self.enterContext(socket.create_connection(("127.0.0.1", self.edge.http), 30))
             with contextlib.suppress(ConnectionError):
-                client.sendall(b'POST / HTTP/1.1\r\nHost: llm\r\nContent-Length: 7300000\r\n\r\n{"a":"' + b"a" * (kib << 10))
+                client.sendall(b'POST / HTTP/1.1\r\nHost: llm\r\nX-Api-Key: key\r\nContent-Length: 7300000\r\n\r\n{"a":"' + b"a" * (kib << 10))
             self.assertEqual(self.ask(chat("chat", 20_000))[0], 200)
         self.assertEqual(self.ask(chat("chat", MIB))[0], 200)
 
@@ -152,16 +222,44 @@ class Models(unittest.TestCase):
         for name in "plain", "limited":
             self.assertEqual(self.ask(chat(name)), (200, f"other {len(chat(name))} None"))
 
-    def test_a_model_keeps_its_own_rules(self):
+    def test_an_older_model_without_keys_does_not_open_the_endpoint(self):
         self.edge.feed(model("open", 0, "other", access()))
-        self.assertEqual(self.listed(token=""), ["open"])
-        self.assertEqual(self.ask(chat("open"), token="wrong")[0], 200)
-        self.assertEqual(self.error(chat("chat"), token="wrong"), (401, "invalid_api_key"))
-        self.assertEqual(self.error(path="/v1/models/chat", token="wrong"), (404, "model_not_found"))
-        self.assertEqual(self.ask(chat("chat"))[0], 200)
+        for options in {"body": chat("open")}, {"path": "/v1/models"}:
+            self.assertEqual(self.error(token="wrong", **options), (401, "invalid_api_key"))
+            self.assertEqual(self.ask(**options)[0], 200)
+
+    def test_a_model_with_other_rules_is_not_served(self):
+        self.edge.feed(model("private", 9, "other", access(users="Bearer:{PLAIN}secret\n")))
+        self.assertNotIn("private", self.listed())
+        self.assertEqual(self.error(chat("private")), (503, None))
+
+    def test_keys_are_accepted_from_either_client_and_counted(self):
+        for token, headers in ("key", {}), ("key-2", {}), ("placeholder", {"X-Api-Key": "key-2"}):
+            self.assertEqual(self.ask(chat("org/code"), token=token, headers=headers)[0], 200)
+            self.assertIsNone(self.pods["org/code"].last[1]["X-Api-Key"])
+        for token in "ann", "key-", "key-2:ann", "{PLAIN}key":
+            self.assertEqual(self.error(chat("chat"), token=token, headers={"X-Api-Key": ""}), (401, "invalid_api_key"))
+        self.assertEqual(self.send(token="wrong").getresponse().getheader("WWW-Authenticate"), "Bearer")
+        expected = {b"me/chat1 llm / chat": b"chat\0" + struct.pack(">Q", 5),
+                    b"me/org/code2 llm / org/code": b"org/code\0" + struct.pack(">Q6sQ4sQ", 0, b"token", 1, b"ann", 2)}
+        reader, found = self.enterContext(self.edge.agent.makefile("rb")), {}
+        while found != expected:
+            size, kind, key_size = struct.unpack(">IBH", reader.read(7))
+            key, value = reader.read(key_size), reader.read(size - 3 - key_size)
+            if kind == KEY_COUNTS:
+                found[key] = value
+
+    def test_a_key_that_is_revoked_during_an_upload_fails(self):
+        body = chat("chat").encode()
+        with socket.create_connection(("127.0.0.1", self.edge.http), 30) as client:
+            client.sendall(b"POST /v1/messages HTTP/1.1\r\nHost: llm\r\nX-Api-Key: key-2\r\nExpect: 100-continue\r\nContent-Length: %d\r\n\r\n" % len(body))
+            self.assertIn(b" 100 ", client.recv(99))
+            self.edge.feed(model("chat", 1, rules=access(users="Bearer:{PLAIN}key\n")))
+            client.sendall(body)
+            self.assertIn(b" 401 ", client.recv(99))
 
     def test_a_request_counts_once_toward_a_rate_limit(self):
-        self.edge.feed(model("limited", 0, "other", access(rpm=1, burst=1)))
+        self.edge.feed(model("limited", 0, "other", access(users=KEYS, rpm=1, burst=1)))
         self.assertEqual([self.ask(chat("limited"))[0] for _ in range(3)], [200, 200, 503])
 
     def test_another_namespace_adds_no_model(self):

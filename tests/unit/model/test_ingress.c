@@ -263,7 +263,8 @@ START_TEST(access_annotations_are_decoded)
               "whitelist-source-range: '10.0.0.0/8 , ::1', " NGINX "limit-rps: '7'");
     const struct model_ingress_access *access = &ingress.access;
     ck_assert_str_eq(access->secret, "users");
-    ck_assert(access->satisfy_any && !access->is_closed && !access->secret_is_map);
+    ck_assert(access->satisfy_any && !access->is_closed &&
+              access->secret_format == MODEL_AUTH_SECRET_FILE);
     ck_assert_uint_eq(access->allowed.count, 2);
     ck_assert_uint_eq(access->allowed.items[0].bits, 104);
     ck_assert_uint_eq(access->requests_per_second * access->burst_multiplier, 35);
@@ -286,6 +287,31 @@ static const struct {
      "auth-signin-redirect-param: r",
      "GET /a /:  /b?rd=1&r=$scheme://$http_host$escaped_request_uri"},
 };
+
+#define WITH_MODEL MODEL_ANNOTATION_SERVED_MODEL ": a, "
+#define WITH_KEYS  NGINX "auth-type: bearer, " NGINX "auth-secret: team, "
+
+static const struct {
+    const char *annotations, *origins;
+} browsers[] = {
+    {WITH_MODEL WITH_KEYS, "*"},
+    {WITH_MODEL WITH_KEYS NGINX "cors-allow-origin: 'https://a'", "https://a,"},
+    {WITH_MODEL WITH_KEYS NGINX "enable-cors: 'false'", ""},
+    {WITH_MODEL WITH_KEYS NGINX "satisfy: any", ""},
+    {WITH_MODEL NGINX "allowlist-source-range: 10.0.0.0/8", ""},
+    {WITH_KEYS, ""},
+};
+
+START_TEST(any_page_may_call_a_model_only_if_it_needs_a_key)
+{
+    struct model_ingress ingress = decode(browsers[_i].annotations);
+    ck_assert_str_eq(ingress.cors.origins, browsers[_i].origins);
+    ck_assert_ptr_null(strstr(ingress.cors.edits, "Credentials"));
+    ck_assert((strstr(ingress.cors.edits, "X-Api-Key,*") != NULL) ==
+              (browsers[_i].origins[0] != '\0'));
+    model_ingress_fini(&ingress);
+}
+END_TEST
 
 START_TEST(auth_urls_are_decoded)
 {
@@ -376,6 +402,8 @@ int main(void)
     tcase_add_test(tcase, a_path_pattern_may_contain_a_question_mark);
     tcase_add_test(tcase, a_controller_name_may_have_several_segments);
     tcase_add_test(tcase, access_annotations_are_decoded);
+    tcase_add_loop_test(tcase, any_page_may_call_a_model_only_if_it_needs_a_key, 0,
+                        ARRAY_LENGTH(browsers));
     tcase_add_loop_test(tcase, auth_urls_are_decoded, 0, ARRAY_LENGTH(servers));
     tcase_add_loop_test(tcase, invalid_access_annotations_fail_closed, 0,
                         ARRAY_LENGTH(unenforceable));

@@ -31,9 +31,9 @@ int ingress_certificate_read(const struct api_host *host, const char *namespace_
                              struct error *error);
 void ingress_certificate_fini(struct ingress_certificate *certificate);
 
-/* Maximum size of the users of one Ingress. It is enough for 450 bcrypt hashes. */
+/* Maximum size of the users of one Ingress. It is enough for 450 bcrypt hashes, or 400 API keys. */
 #define INGRESS_USERS_BYTES_MAX ((size_t)32 << 10)
-/* Reads the users for the Ingress's basic authentication into the empty buffer `users`, as an
+/* Reads the Ingress's users or API keys into the empty buffer `users`, as an
  * htpasswd file. The Ingress must have an auth-secret. After an error, `users` is empty. */
 int ingress_users_read(const struct api_host *host, const struct model_ingress *ingress,
                        struct buf *users, struct error *error);

@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "model/admission/pod_security.h"
+#include "model/decode/ingress.h"
 #include "model/encoding/json_search.h"
 #include "model/object/network_names.h"
 #include "model/object/owner.h"
@@ -37,6 +38,10 @@ static const struct core_feature features[] = {
     {.name = "`shoal restart --overwrite`",
      .schema = 14,
      .text = "\"" MODEL_ANNOTATION_OVERWRITE_FILES "\""},
+    {.name = "named API keys",
+     .schema = 14,
+     .kind = &model_kind_ingress,
+     .text = "\"" MODEL_INGRESS_ANNOTATION "auth-type\":\"" MODEL_AUTH_TYPE_KEYS "\""},
     {.schema = 0},
 };
 

@@ -237,6 +237,28 @@ static void report_access(void *context, const char *key, enum model_reason reas
                        MODEL_PATH_MAP_KEY(model_check_ingress->path, key), reason, "%s", message);
 }
 
+static void check_model(struct model_checker *checker, const json_t *pairs,
+                        const struct model_path *path)
+{
+    static const char *const exempting[] = {"auth-type", "auth-url", "allowlist-source-range",
+                                            "whitelist-source-range", "canary"};
+    char key[64];
+    bool is_public = json_object_get(pairs, MODEL_ANNOTATION_SERVED_MODEL) != NULL;
+    if (!is_public && json_object_get(pairs, MODEL_ANNOTATION_MODEL_PATHS) != NULL)
+        model_check_report(
+            checker, MODEL_PATH_MAP_KEY(path, MODEL_ANNOTATION_MODEL_PATHS), MODEL_REASON_INVALID,
+            "requires " MODEL_ANNOTATION_SERVED_MODEL "; without it, all paths are forwarded");
+    for (size_t i = 0; i < ARRAY_LENGTH(exempting); i++) {
+        TEXT_FORMAT(key, MODEL_INGRESS_ANNOTATION "%s", exempting[i]);
+        const char *value = model_json_text(pairs, key);
+        is_public = is_public && (value == NULL || string_equal(value, "false"));
+    }
+    if (is_public)
+        model_check_warn(checker, MODEL_PATH_MAP_KEY(path, MODEL_ANNOTATION_SERVED_MODEL),
+                         "this Ingress requires no API key, so anyone who can reach a node can use "
+                         "the model; see `shoal help access key`");
+}
+
 static void check_annotations(struct model_checker *checker, const json_t *object,
                               const struct model_path *path)
 {
@@ -262,6 +284,7 @@ static void check_annotations(struct model_checker *checker, const json_t *objec
             "the main Ingress's access rules and limits apply to a canary; this canary "
             "gets no requests if it has other passwords or address lists");
     check_canary(checker, pairs, at);
+    check_model(checker, pairs, at);
     model_check_acme_annotations(checker, object, at);
     model_check_foreign_annotations(checker, object, true, path);
 }

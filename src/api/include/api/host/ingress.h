@@ -4,6 +4,11 @@
 
 #include "api/host.h"
 
+struct api_key_requests {
+    const char *name; /* Of the API key; "" for the requests to a model that needed none. */
+    uint64_t count;   /* Admitted requests. */
+};
+
 /* Statistics of the requests that this node has received for one Ingress path. */
 #define API_DURATIONS_COUNT 11
 struct api_requests {
@@ -15,6 +20,10 @@ struct api_requests {
     const uint32_t *durations_ms;
     uint64_t duration_ms;               /* Total duration of all requests. */
     uint32_t open_count, waiting_count; /* Now. The former includes the latter. */
+    const char *model;                  /* Valid if there are `keys`; "" for an ordinary route. */
+    const struct api_key_requests *keys;
+    size_t keys_count;
+    uint64_t wrong_keys_count; /* Requests that were rejected for their API key. */
 };
 typedef void (*api_requests_visit)(void *user, const struct api_requests *requests);
 typedef void (*api_limit_visit)(void *user, const char *name, uint64_t reached_count);

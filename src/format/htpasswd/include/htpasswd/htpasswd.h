@@ -1,5 +1,7 @@
 /* Password files as nginx reads them (auth_basic_user_file). Each line is "NAME:HASH" or
- * "NAME:HASH:COMMENT". Lines that are empty or start with "#" are skipped. */
+ * "NAME:HASH:COMMENT". Lines that are empty or start with "#" are skipped.
+ *
+ * As an extension, each line "Bearer:{PLAIN}KEY:NAME" is an API key. Its name is optional. */
 #ifndef SHOAL_HTPASSWD_H
 #define SHOAL_HTPASSWD_H
 
@@ -9,6 +11,13 @@
 /* Both sizes include the NUL. htpasswd(1) has the same limit for passwords. */
 #define HTPASSWD_HASH_BYTES_MAX     272
 #define HTPASSWD_PASSWORD_BYTES_MAX 256
+
+#define HTPASSWD_KEY_USER   "Bearer"
+#define HTPASSWD_KEY_SCHEME "{PLAIN}"
+
+/* Returns true if the file has this API key. `ret_name` points into the file, and may be empty.
+ * The time that it takes does not depend on how much of a key matches. */
+[[nodiscard]] bool htpasswd_find_key(struct bytes file, struct bytes key, struct bytes *ret_name);
 
 /* Fails with ERROR_INVALID if the file has no user, or a line that no password can match. The
  * message has the line's number but none of its contents. */

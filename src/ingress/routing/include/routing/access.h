@@ -28,13 +28,18 @@ struct access_policy {
     struct access_ranges allowed; /* Empty to allow every address. */
     struct access_ranges denied;
     bool needs_password;
-    struct bytes users; /* An htpasswd file. */
+    struct bytes users; /* An htpasswd file, which also has the API keys (htpasswd/htpasswd.h). */
+    /* Identifies the Secret of `users` within its namespace; may be "". Policies with the same
+     * source get a change one after the other, and count as equal meanwhile. */
+    const char *users_source;
+    bool takes_keys; /* Clients are expected to send an API key. */
     const char *realm;
     bool needs_server; /* Never set together with `needs_password`. */
     struct forward_auth forward;
     bool satisfy_any; /* Either an allowed address or credentials are enough. */
     struct rate_limits limits;
     struct access_ranges unlimited; /* Addresses to which the limits do not apply. */
+    uint64_t revision;              /* Differs for each policy, and after each change. Never 0. */
 };
 
 /* An IPv4 address matches only IPv4 ranges, so "::/0" does not contain it. */
@@ -66,8 +71,12 @@ void access_find_client(const struct http1_head *head, struct access_ranges trus
 
 /* Decodes the credentials of the Basic scheme (RFC 7617) into `space`. The password is followed by
  * a NUL and contains none. Returns false if the request has no such credentials. A bearer
- * token (RFC 6750) is the password of the user "Bearer". */
+ * token (RFC 6750) is the password of the user "Bearer". Without an Authorization field, so is
+ * ACCESS_KEY_FIELD. */
 bool access_read_credentials(const struct http1_head *head, struct buf *space,
                              struct bytes *ret_user, const char **ret_password);
+
+/* Anthropic's clients send their API key in this field. */
+#define ACCESS_KEY_FIELD "x-api-key"
 
 #endif

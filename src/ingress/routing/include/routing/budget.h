@@ -24,6 +24,7 @@
 enum budget_kind {
     BUDGET_BUFFERS, /* Heads and bodies in transit. */
     BUDGET_STATE,   /* Held even when idle: structs, TLS and HTTP/2 sessions. */
+    BUDGET_DISK,    /* Spooled bodies. What is said of memory below applies to them too. */
     BUDGET_KINDS_COUNT,
 };
 
@@ -37,7 +38,8 @@ struct budget;
 /* A namespace, or the listener. */
 struct account {
     struct upload_pool uploads;
-    uint64_t password_turn; /* When one of its passwords was last verified, counted in turns. */
+    uint64_t password_turn;    /* When one of its passwords was last verified, counted in turns. */
+    size_t key_counters_count; /* The pairs of a route and an API key whose requests are counted. */
 
     /* The rest is private. */
     RB_ENTRY(account) node;
@@ -83,6 +85,7 @@ struct charge {
 
 /* The budget lives as long as the process. */
 struct budget *budget_new(const struct budget_limits *limits);
+void budget_set_limit(struct budget *budget, enum budget_kind kind, size_t bytes_max);
 struct account *budget_listener(struct budget *budget);
 /* Returns the account of the namespace with this name, and keeps it until `account_release`. */
 struct account *budget_hold_account(struct budget *budget, const char *name);

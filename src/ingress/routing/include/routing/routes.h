@@ -30,6 +30,9 @@ struct route {
     /* The model whose OpenAI requests it gets, or NULL. Routes for different models can have the
      * same host and path. A canary must have the model of its route. */
     const char *model;
+    /* With `model`, what it forwards besides inference: paths that are separated by commas or white
+     * space. An asterisk at the end of one stands for any text. May be "". */
+    const char *model_paths;
     /* `routes_fold` of the path, if the route has `access` or refuses all requests. Else NULL. */
     const char *folded_path;
     bool spans_labels; /* A wildcard also matches several labels. */

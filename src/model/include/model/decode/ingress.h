@@ -146,6 +146,7 @@ struct model_ingress {
     uint64_t idle_timeout_ms;
     /* Its routes get only the OpenAI requests for this model. "" if they get all requests. */
     const char *served_model;
+    const char *model_paths; /* What they forward besides inference (routing/routes.h). */
     struct model_ingress_affinity affinity;
     struct model_ingress_cors cors;
     struct model_ingress_canary canary;
@@ -189,6 +190,9 @@ bool model_ingress_size(const char *text, uint64_t *ret_bytes);
 
 #define MODEL_ANNOTATION_SERVED_MODEL "shoal.dev/model"
 #define MODEL_SERVED_MODEL_CHARS_MAX  255
+#define MODEL_ANNOTATION_MODEL_PATHS  "shoal.dev/model-paths"
+/* Returns true for a list such as "/props, /v1/responses/", whose items may end with "*". */
+bool model_ingress_is_model_paths(const char *text);
 
 #define MODEL_INGRESS_ANNOTATION "nginx.ingress.kubernetes.io/"
 

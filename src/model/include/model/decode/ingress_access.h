@@ -30,12 +30,25 @@ struct model_forward_auth {
     const char *signin;
 };
 
+/* The value of auth-type for API keys. It is no annotation of Shoal's own, because ingress-nginx
+ * and earlier releases would ignore that and admit everyone. They reject an unknown auth-type. */
+#define MODEL_AUTH_TYPE_KEYS    "bearer"
+#define MODEL_API_KEY_CHARS_MAX 255 /* The proxy's limit for a password. */
+/* Returns true for visible ASCII without a colon, which would end it in a password file. */
+bool model_is_api_key(const char *text);
+
+enum model_auth_secret {
+    MODEL_AUTH_SECRET_FILE,  /* The entry "auth" is an htpasswd file. */
+    MODEL_AUTH_SECRET_USERS, /* Each entry is a user and a hash. */
+    MODEL_AUTH_SECRET_KEYS,  /* Each entry is a name and an API key. */
+};
+
 struct model_ingress_access {
     struct model_ingress_ranges allowed; /* Empty to allow every address. */
     struct model_ingress_ranges denied;
-    /* The Secret with the users for basic authentication, in the Ingress's namespace, or "". */
+    /* The Secret with the users or API keys, in the Ingress's namespace, or "". */
     const char *secret;
-    bool secret_is_map; /* Each key is a user. Otherwise the key "auth" is an htpasswd file. */
+    enum model_auth_secret secret_format;
     const char *realm;
     struct model_forward_auth forward; /* Never set together with `secret`. */
     bool satisfy_any; /* An allowed address needs no credentials, and they admit any address. */
