@@ -23,6 +23,20 @@ function increase(route, previous) {
     buckets: from.buckets && route.buckets?.map(([bound, count], index) => [bound, count - from.buckets[index][1]]) };
 }
 
+// Sums the requests of all nodes for each host, model and API key. A row without a `key` has the wrong keys of its host.
+function keysOf(routes) {
+  const rows = new Map();
+  const add = ({ ingress, host }, model, key, count) => {
+    const [namespace] = ingress.split('/'), uid = JSON.stringify([namespace, host, model, key]);
+    rows.set(uid, { metadata: { uid, namespace, name: `${host} ${model} ${key ?? ''}` }, host, model, key, count: count + (rows.get(uid)?.count ?? 0) });
+  };
+  for (const route of routes) {
+    for (const [key, count] of Object.entries(route.keys ?? {})) add(route, route.model, key, count);
+    if (route.wrongKeys > 0) add(route, '', null, route.wrongKeys);
+  }
+  return [...rows.values()];
+}
+
 function addSample({ nodes, items }, previous) {
   const time = Date.now() / 1000, routes = new Map(), services = new Map();
   for (const { node, routes: nodeRoutes } of items)
@@ -32,10 +46,10 @@ function addSample({ nodes, items }, previous) {
       routes.set(key, route);
     }
   const earlier = time - previous?.time < RECENT_S ? previous.samples : []; // A hidden tab does not poll.
-  return { time, routes, silent: nodes - items.length, samples: [...earlier, { time, services }].slice(-SAMPLES_MAX) };
+  return { time, routes, keys: keysOf([...routes.values()]), silent: nodes - items.length, samples: [...earlier, { time, services }].slice(-SAMPLES_MAX) };
 }
 
-// Returns the `samples`, and the number of `silent` nodes. Like `around`, it may cover more than the namespace.
+// Returns the `samples`, the requests by `keys`, and the number of `silent` nodes. Like `around`, it may cover more than the namespace.
 export const traffic = (namespace = scope.value) => poll(`/shoal/v1/requests?namespace=${encodeURIComponent(scope.value && namespace)}`, POLL_MS, { reduce: addSample });
 
 const partsOf = ({ services: all }, services) => services.map(({ metadata }) => all.get(`${metadata.namespace}/${metadata.name}`)).filter(Boolean);

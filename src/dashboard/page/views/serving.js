@@ -46,6 +46,12 @@ const Requests = ({ read, namespace, children }) => html`<${List} title="Request
     ['>Open', 1, (item) => current([item]).open], ['>Waiting', 1.2, (item) => current([item]).waiting]]}>
   ${orElse(() => traffic(namespace).silent > 0) && html`<p class="warn">Some nodes did not respond, so their requests are missing.</p>`}${children}<//>`;
 
+const keyName = ({ key }) => (key === null ? html`<span class="bad">Wrong keys</span>` : key || html`<span class="dim">No key</span>`);
+
+const Keys = () => orElse(() => traffic().keys.length > 0) && html`<${List} title="API keys" read=${() => byName(traffic().keys)}
+  description="Requests by key and model, since the ingress proxy of each node started."
+  columns=${[['Host', 3, ({ host }) => host || '*'], namespaceColumn(), ['Model', 3, ({ model }) => model], ['Key', 2, keyName], ['>Requests', 1.5, ({ count }) => count]]} />`;
+
 // ---- autoscalers
 
 const AUTOSCALERS = 'horizontalpodautoscalers', POLL_MS = 5000;
@@ -118,5 +124,5 @@ export function WorkloadServing({ workload, services }) {
     ${autoscalers.length > 0 && html`<${Autoscalers} read=${() => autoscalers} />`}${canaries.length > 0 && html`<${Canaries} read=${() => canaries} />`}`;
 }
 
-export const Serving = () => html`<${Requests} read=${() => byName(all('services').filter(isRouted))} /><${Models} read=${sourceUsers} />
+export const Serving = () => html`<${Requests} read=${() => byName(all('services').filter(isRouted))} /><${Keys} /><${Models} read=${sourceUsers} />
   <${Autoscalers} read=${() => byName(autoscalersIn(scope.value))} /><${Canaries} read=${() => byName(all('ingresses').filter(isCanary))} />`;
