@@ -88,6 +88,7 @@
         COMMAND(access_revoke) \
         COMMAND(access_provider) \
         COMMAND(access_grant) \
+        COMMAND(access_key) \
         COMMAND(key_list) \
         COMMAND(key_rotate) \
         COMMAND(key_retire) \

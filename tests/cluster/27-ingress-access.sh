@@ -40,3 +40,26 @@ case_an_ingress_checks_passwords_addresses_and_rates() {
     expect_fail 1 guarded_ingress 'auth-type: basic' 'auth-secret: kube-system/users'
     machine_exec m1 shoal delete ingress/guarded secret/users
 }
+
+# _model_says TEXT [CURL ARGUMENT...]
+_model_says() { _guard_says "$1" -m 60 --request-target /v1/messages "${@:2}"; }
+_counts_ann() { machine_exec m2 curl -sS --unix-socket /run/shoal/shoal.sock http://shoal/metrics | grep 'model="chat",key="ann"} [1-9]' >/dev/null; }
+
+case_a_model_endpoint_has_named_keys_and_takes_large_bodies() {
+    local admitted="No pod of the Service is ready" prompt='{"model": "chat"}' photo=$MACHINES_DIR/shared/photo.json ann bob
+    given_cluster
+    ann=$(machine_exec m1 shoal access key team --add ann)
+    bob=$(machine_exec m1 shoal access key team --add bob)
+    guarded_ingress 'auth-type: bearer' 'auth-secret: team'
+    machine_exec m1 shoal annotate ingress/guarded shoal.dev/model=chat
+    expect_soon 30 "the key is accepted" _model_says model_not_found -H "X-Api-Key: $ann" -d '{"model": "other"}'
+    printf '{"image": "%*s", "model": "chat"}' 70000000 '' >"$photo"
+    _model_says "$admitted" --oauth2-bearer "$ann" --data-binary "@$photo" || fail "a large body was not admitted"
+    expect_soon 30 "the request is counted" _counts_ann
+
+    machine_exec m1 shoal access key team --revoke ann
+    expect_soon 10 "the revoked key fails" _model_says invalid_api_key --oauth2-bearer "$ann" -d "$prompt"
+    _model_says "$admitted" --oauth2-bearer "$bob" -d "$prompt" || fail "the other key no longer works"
+    machine_exec m1 shoal delete ingress/guarded secret/team
+    rm -- "$photo"
+}

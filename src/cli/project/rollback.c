@@ -13,6 +13,7 @@
 #include "src/cli/project/context.h"
 #include "src/cli/project/history.h"
 #include "src/cli/project/home.h"
+#include "src/cli/project/networks/route_keys.h"
 #include "src/cli/project/origin.h"
 #include "src/cli/project/sharing/up_values.h"
 #include "src/cli/project/stopping.h"
@@ -97,12 +98,13 @@ static int deploy_revision(struct up *up, const json_t *target, struct error *er
     TEXT_FORMAT(cause, "rollback to revision %ld", number);
     fprintf(up->project.cli->io.out, "Rolling back %s to revision %ld%s\n", label, number,
             up->project.is_dry_run ? " (dry run)" : "");
-    int result = up_check_references(up, error);
-    if (result < 0)
+    int result = project_list(&up->project, &objects, error);
+    if (result == 0 && route_keys_keep(up->project.compose->objects, objects))
+        cli_print(up->project.cli, "The routes keep their current token or keys.");
+    if (result == 0 && (result = up_check_references(up, error)) < 0)
         error_prefix(error, "nothing was changed: revision %ld is incomplete", number);
-    else if (project_list(&up->project, &objects, error) < 0 ||
-             up_check_claim_owners(up, objects, error) < 0 || up_validate(up, error) < 0 ||
-             up_review_restored_values(up, objects, error) < 0 ||
+    else if (result < 0 || up_check_claim_owners(up, objects, error) < 0 ||
+             up_validate(up, error) < 0 || up_review_restored_values(up, objects, error) < 0 ||
              up_check_image_volumes(up, error) < 0 || up_place(up, error) < 0)
         result = -1;
     if (result == 0) {
@@ -261,9 +263,9 @@ const struct cli_command command_rollback = {
     .summary = "Roll a project or a service back to an earlier revision",
     .description =
         "Restores the services of an earlier `shoal up`, with their images, variables, secrets,\n"
-        "files, ports and routes, and removes the services that were added since. Volumes and "
-        "your\n"
-        "local files are not changed. Without PROJECT, the Compose file provides the name.\n"
+        "files, ports and routes, and removes the services that were added since. Volumes, the\n"
+        "keys of routes and your local files are not changed. Without PROJECT, the Compose file\n"
+        "provides the name.\n"
         "With a service or a workload, restores only its pods, from the revisions of that "
         "workload.\n"
         "If a project and a service have the same name, it means the project.",

@@ -11,7 +11,6 @@
 
 #define NGINX "nginx.ingress.kubernetes.io/"
 
-#define TOKEN_CHARS_MAX     255 /* The proxy's limit for a password. */
 #define DOWNLOAD_DEADLINE_S 3600
 #define REQUESTS_PER_POD    8
 #define IDLE_S              300
@@ -42,23 +41,14 @@ void serving_sources(struct service *service, json_t *value, const struct model_
 
 /* ---- Routes */
 
-/* A colon or a line break would end the token in a password file. */
-static bool is_token(const char *text)
-{
-    size_t length = 0;
-    while (text[length] > ' ' && text[length] <= '~' && text[length] != ':')
-        length++;
-    return text[length] == '\0' && length > 0 && length <= TOKEN_CHARS_MAX;
-}
-
 static void require_token(struct service *service, const char *token,
                           const struct manifest *ingress, const struct model_path *path)
 {
     char name[NAME_BYTES_MAX];
-    if (!is_token(token)) {
+    if (!model_is_api_key(token)) {
         source_error(service->source, path,
                      "must have 1 to %d ASCII characters, without spaces and colons",
-                     TOKEN_CHARS_MAX);
+                     MODEL_API_KEY_CHARS_MAX);
         return;
     }
     if (has_key(service->model, "ports"))
@@ -79,6 +69,25 @@ static void require_token(struct service *service, const char *token,
     put(ingress->annotations, COMPOSE_ANNOTATION_AUTH_SECRET, json_string(name));
 }
 
+/* The Secret is not part of the project, so no revision has a copy that could restore a key. */
+static void require_keys(struct service *service, const json_t *route, json_t *annotations,
+                         const struct model_path *path)
+{
+    if (has_key(route, "token"))
+        source_error(service->source, path,
+                     "cannot be combined with `token`; to keep that as one of the keys, run: shoal "
+                     "access key %.63s --add NAME --stdin",
+                     field_text(route, "keys"));
+    if (has_key(service->model, "ports"))
+        source_note(service->source, path, "the service's `ports` do not require a key");
+    if (!has_key(route, "model"))
+        source_note(
+            service->source, path,
+            "a key reaches every path of the service; to allow only inference, set `model`");
+    put(annotations, NGINX "auth-type", json_string(MODEL_AUTH_TYPE_KEYS));
+    put(annotations, COMPOSE_ANNOTATION_AUTH_SECRET, json_string(field_text(route, "keys")));
+}
+
 const char *serving_route_path(const json_t *route)
 {
     return has_key(route, "path") ? field_text(route, "path") : "/";
@@ -90,7 +99,7 @@ static bool has_same_cors(const json_t *route, const json_t *other)
     return cors == other_cors || json_equal(cors, other_cors);
 }
 
-/* The oldest Ingress of an endpoint decides whether it has models, and who may use it. */
+/* All models of an endpoint are served under one set of rules. */
 static void check_endpoint_routes(struct service *service, const json_t *route,
                                   const struct model_path *path)
 {
@@ -100,11 +109,12 @@ static void check_endpoint_routes(struct service *service, const json_t *route,
                 !text_is(other, "host", field_text(route, "host")) ||
                 !string_equal(serving_route_path(other), serving_route_path(route)) ||
                 (has_key(other, "model") && has_same_cors(route, other) &&
-                 string_equal(field_text(other, "token"), field_text(route, "token"))))
+                 string_equal(field_text(other, "token"), field_text(route, "token")) &&
+                 string_equal(field_text(other, "keys"), field_text(route, "keys"))))
                 continue;
             source_error(service->source, path,
                          "shares its host and path with service %.63s, so both need a `model` and "
-                         "the same `token` and `cors`",
+                         "the same `token`, `keys` and `cors`",
                          name);
             return;
         }
@@ -134,9 +144,10 @@ static void make_canary(struct service *service, const json_t *route, json_t *an
         buf_append(&text, c, *c != '%');
     if (text.size_bytes == 0)
         source_error(service->source, path, "must be a percentage, such as 10%%");
-    else if (!has_primary_route(service->conversion, route) || has_key(route, "token"))
+    else if (!has_primary_route(service->conversion, route) || has_key(route, "token") ||
+             has_key(route, "keys"))
         source_error(service->source, path,
-                     "another service must have the same host and path; its token applies to both");
+                     "another service must have the same host and path; its keys apply to both");
     put(annotations, NGINX "canary", json_string("true"));
     put(annotations,
         strchr(buf_text(&text), ':') != NULL ? MODEL_ANNOTATION_CANARY_STEPS
@@ -176,6 +187,18 @@ static void enable_cors(struct service *service, const json_t *cors, json_t *ann
             json_sprintf("%lld", (long long)convert_seconds(field_at(cors, "max_age"), 0)));
 }
 
+static void serve_model(struct service *service, const json_t *route, json_t *annotations,
+                        const struct model_path *path)
+{
+    buf_auto_t paths = BUF_INIT;
+    check_endpoint_routes(service, route, path);
+    put(annotations, MODEL_ANNOTATION_SERVED_MODEL, json_string(field_text(route, "model")));
+    JSON_ARRAY_FOREACH (item, field_at(route, "paths"))
+        buf_printf(&paths, "%s%s", paths.size_bytes > 0 ? ", " : "", json_text(item));
+    if (paths.size_bytes > 0)
+        put(annotations, MODEL_ANNOTATION_MODEL_PATHS, json_string(buf_text(&paths)));
+}
+
 void serving_annotate_route(struct service *service, const json_t *route,
                             const struct manifest *ingress, const struct model_path *path)
 {
@@ -183,17 +206,19 @@ void serving_annotate_route(struct service *service, const json_t *route,
         make_canary(service, route, ingress->annotations, MODEL_PATH_KEY(path, "canary"));
     if (has_key(route, "token"))
         require_token(service, field_text(route, "token"), ingress, MODEL_PATH_KEY(path, "token"));
+    if (has_key(route, "keys"))
+        require_keys(service, route, ingress->annotations, MODEL_PATH_KEY(path, "keys"));
     if (has_key(route, "backend_protocol"))
         put(ingress->annotations, NGINX "backend-protocol",
             json_string(field_text(route, "backend_protocol")));
     if (has_key(route, "cors"))
         enable_cors(service, field_at(route, "cors"), ingress->annotations,
                     MODEL_PATH_KEY(path, "cors"));
-    if (has_key(route, "model")) {
-        check_endpoint_routes(service, route, path);
-        put(ingress->annotations, MODEL_ANNOTATION_SERVED_MODEL,
-            json_string(field_text(route, "model")));
-    }
+    if (has_key(route, "model"))
+        serve_model(service, route, ingress->annotations, path);
+    else if (has_key(route, "paths"))
+        source_error(service->source, MODEL_PATH_KEY(path, "paths"),
+                     "requires `model`; without it, all paths are forwarded");
     /* Requests wait for a pod for as long as the proxy allows. */
     if (field_number(service->model, "x-shoal.autoscale.min", 1) == 0 ||
         field_at(service->model, "x-shoal.concurrency") != NULL)

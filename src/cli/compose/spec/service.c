@@ -232,12 +232,14 @@ static const struct spec_field ingress[] = {
     {MAP("cors", cors, 0), HONORED(NULL, "lets the scripts of other sites [call the route](ingress.md#cors)")},
     {IS("host", TEXT, REQUIRED), HONORED(NULL, "the host name that every node serves")},
     {IS("issuer", TEXT, 0), HONORED(NULL, "the ACMEIssuer of the certificate")},
+    {IS("keys", TEXT, ZERO), HONORED(NULL, "the Secret with the [API keys](../how-to/openai-endpoint.md) of which requests must have one")},
     {IS("model", TEXT, 0), HONORED(NULL, "the model whose OpenAI requests the route gets; other models can share its host")},
     {IS("path", TEXT, 0), HONORED(NULL, "a path prefix; the default is `/`")},
+    {DISTINCT("paths", LIST), HONORED(NULL, "with `model`, the paths to forward besides [those for inference](ingress.md#paths)")},
     {IS("port", INTEGER, 0), HONORED(NULL, "the container's port; optional if the service declares only one")},
     {IS("tls", BOOLEAN, OPT_OUT), HONORED(NULL, "`false` serves plain HTTP, as does a `.localhost` name without an issuer or a Secret")},
     {IS("tls_secret", TEXT, 0), HONORED(NULL, "an existing Secret with the certificate")},
-    {IS("token", TEXT, ZERO), HONORED(NULL, "the bearer token that requests must have")},
+    {IS("token", TEXT, ZERO), HONORED(NULL, "a single API key, instead of `keys`")},
     {.name = NULL},
 };
 
