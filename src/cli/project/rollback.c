@@ -165,10 +165,12 @@ static int undo_and_await(const struct project *project, const struct cli_argume
     if (rollout_plan_undo(project->cli, arguments, &patch, error) < 0)
         return -1;
     const bool replaces_pods =
-        patch != NULL && !json_equal(field_at(json_array_get(patch, 0), "value"), field_at(workload, "spec.template"));
+        patch != NULL && !json_equal(field_at(json_array_get(patch, 0), "value"),
+                                     field_at(workload, "spec.template"));
     if (replaces_pods && up_await_note_pods(project, workload, old_pods, error) < 0)
         return -1;
-    if (patch != NULL && project_write_as(&scope, "fieldManager=" ROLLOUT_UNDO_MANAGER, "PATCH", workload, PATCH_JSON, patch, error) < 0)
+    if (patch != NULL && project_write_as(&scope, "fieldManager=" ROLLOUT_UNDO_MANAGER, "PATCH",
+                                          workload, PATCH_JSON, patch, error) < 0)
         return project_prefix_error(project, workload, error);
     if (patch != NULL)
         project_print(project, workload, "rolled back");
@@ -198,7 +200,9 @@ static int undo_rollout(const struct project *project, const struct cli_argument
     arguments_register(&arguments, unset);
     if (cli_flag(given, "list", false))
         return command_rollout_history.run(project->cli, &arguments);
-    return undo_and_await(project, &arguments, workload, &error) < 0 ? cli_fail(project->cli, &error) : CLI_OK;
+    return undo_and_await(project, &arguments, workload, &error) < 0
+               ? cli_fail(project->cli, &error)
+               : CLI_OK;
 }
 
 /* `not_a_project` is reported if the operand is not a service either. It is NULL for KIND/NAME.

@@ -100,7 +100,8 @@ static int start_or_restart(const struct project *project, const struct cli_argu
 {
     json_auto_t *started = json_array(), *changed = json_array(), *old_pods = json_array();
     JSON_ARRAY_FOREACH (object, objects)
-        if (gets_new_pods(object, restarts) && up_await_note_pods(project, object, old_pods, error) < 0)
+        if (gets_new_pods(object, restarts) &&
+            up_await_note_pods(project, object, old_pods, error) < 0)
             return -1;
     if (send_files(project, arguments, objects, restarts, changed, error) < 0)
         return -1;

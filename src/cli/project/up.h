@@ -216,8 +216,8 @@ bool up_is_excused(const struct up *up, const struct up_service *service);
 /* up_await.c: appends the present pods of a service's workload. Call it before replacing them. */
 int up_await_note_pods(const struct project *project, const json_t *object, json_t *old_pods,
                        struct error *error);
-/* Waits until the `objects` are ready without the `old_pods`, and prints the results. For a workload
- * of no project, only follows its rollout. Skips the objects that have no rollouts. */
+/* Waits until the `objects` are ready without the `old_pods`, and prints the results. For a
+ * workload of no project, only follows its rollout. Skips the objects that have no rollouts. */
 int up_await(const struct project *project, const struct cli_arguments *arguments,
              const json_t *objects, const json_t *old_pods, struct error *error);
 

@@ -82,7 +82,7 @@ static int await_services(const struct project *project, const struct cli_argume
 
 /* Services may need each other to become ready, so those of a project are awaited together. */
 int up_await(const struct project *project, const struct cli_arguments *arguments,
-                         const json_t *objects, const json_t *old_pods, struct error *error)
+             const json_t *objects, const json_t *old_pods, struct error *error)
 {
     json_auto_t *projects = json_object();
     JSON_ARRAY_FOREACH (object, objects) {
@@ -93,7 +93,8 @@ int up_await(const struct project *project, const struct cli_arguments *argument
                            cli_keep(project->cli, "%s/%s", namespace_name,
                                     project_label(object, COMPOSE_LABEL_PROJECT)),
                            json_incref(object));
-        else if (resource.kind->has_rollouts && rollout_follow(project->cli, project->client, &resource, namespace_name,
+        else if (resource.kind->has_rollouts &&
+                 rollout_follow(project->cli, project->client, &resource, namespace_name,
                                 project->timeout_ms, true, error) < 0)
             return -1;
     }
