@@ -68,6 +68,27 @@ YAML
     expect_equal "another service's policy" "$before" "$(machine_exec m1 shoal get networkpolicy web -o 'jsonpath={.spec}')"
 }
 
+case_services_of_profiles_stay_in_their_networks() {
+    given_disposable_cluster
+    _networks_write one <<'YAML'
+services:
+  db: {SITE, deploy: {update_config: {delay: 1s}}}
+  apart: {SITE, networks: [other], environment: [VERSION=1], deploy: {update_config: {delay: 1s}}}
+  worker: {SITE, profiles: [extra], deploy: {update_config: {delay: 1s}}}
+  tool: {image: 'shoal.example/busybox:1', profiles: [tools]}
+networks: {other: {}}
+YAML
+    compose_run one up
+    expect_equal "a run" one-db "$(compose_run one run tool timeout 10 wget -qO- db)"
+    compose_run one up --profile extra worker
+    sed -i s/VERSION=1/VERSION=2/ "$MACHINES_DIR/shared/one/compose.yaml"
+    compose_run one up
+    expect_equal "after an up without the profile" one-db "$(_networks_get one deploy/worker db)"
+    expect_no_match "the next up" configured "$(compose_run one up)"
+    compose_run one rollback
+    expect_equal "after a rollback" one-db "$(_networks_get one deploy/worker db)"
+}
+
 case_services_share_a_network_namespace() {
     local before
     given_disposable_cluster

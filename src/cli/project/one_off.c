@@ -148,7 +148,8 @@ static int create_needs(struct up *up, struct up_service *target, struct error *
     json_auto_t *objects = NULL;
     for (size_t i = 0; i < up->services_count; i++)
         up->services[i].stage = &up->services[i] == target ? UP_WAITING : UP_SKIPPED;
-    return project_list(&up->project, &objects, error) < 0
+    return project_list(&up->project, &objects, error) < 0 ||
+                   up_update_neighbors(up, objects, NULL, false, error) < 0
                ? -1
                : up_apply_supporting(up, objects, error);
 }

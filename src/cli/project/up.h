@@ -116,6 +116,10 @@ void up_fini(struct up *up);
 json_t *up_orphans(const json_t *objects, const json_t *manifests);
 /* Returns a new set with the label `app` of each selected service. */
 json_t *up_selected_apps(const struct up *up);
+/* Fits the selected services in with those that stay as they are (networks/neighbors.h). Call it
+ * before the selected ones start, and again once they are ready. `orphans` may be NULL. */
+int up_update_neighbors(const struct up *up, const json_t *objects, const json_t *orphans,
+                        bool is_ready, struct error *error);
 /* Applies the project, deletes the `orphans` and prints the URLs. `objects` is from project_list().
  */
 int up_replace_objects(struct up *up, const json_t *objects, const json_t *orphans,

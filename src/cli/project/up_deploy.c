@@ -88,13 +88,19 @@ static int keep_names(const struct up *up, const struct neighbors *neighbors, st
     return 0;
 }
 
-/* Call it before the selected services start, and again once they are ready. */
-static int update_neighbors(const struct up *up, const json_t *objects, bool is_ready,
-                            struct error *error)
+int up_update_neighbors(const struct up *up, const json_t *objects, const json_t *orphans,
+                        bool is_ready, struct error *error)
 {
-    json_auto_t *selected = up_selected_apps(up);
-    const struct neighbors neighbors = {up->project.compose->objects, objects, selected};
-    if (json_object_size(selected) == up->services_count)
+    json_auto_t *selected = up_selected_apps(up), *staying = json_array();
+    JSON_ARRAY_FOREACH (object, objects)
+        if (project_find(orphans, object) == NULL)
+            json_array_append(staying, object);
+    const struct neighbors neighbors = {up->project.compose->objects, staying, selected};
+    if (up->is_rollback) {
+        neighbors_admit_all(&neighbors);
+        return 0;
+    }
+    if (json_object_size(selected) == up->services_count && !neighbors_exist(&neighbors))
         return 0;
     neighbors_fit_selected(&neighbors);
     json_auto_t *policies = neighbors_policies(&neighbors, is_ready);
@@ -200,11 +206,11 @@ int up_replace_objects(struct up *up, const json_t *objects, const json_t *orpha
         json_array_append(is_in_the_way(up, orphan) ? early : late, orphan);
     bool has_failed = project_delete(project, early, project_is_running_kind, error) < 0 ||
                       project_delete(project, early, project_is_policy_kind, error) < 0 ||
-                      update_neighbors(up, objects, false, error) < 0 ||
+                      up_update_neighbors(up, objects, orphans, false, error) < 0 ||
                       up_apply_supporting(up, objects, error) < 0 || up_start(up, error) < 0 ||
                       project_delete(project, late, project_is_running_kind, error) < 0 ||
                       up_apply_policies(up, error) < 0 ||
-                      update_neighbors(up, objects, true, error) < 0 ||
+                      up_update_neighbors(up, objects, orphans, true, error) < 0 ||
                       project_delete(project, late, is_other_supporting_kind, error) < 0;
     if (!has_failed)
         print_orphans(up, orphans);

@@ -255,6 +255,21 @@ START_TEST(a_service_that_joins_a_network_is_admitted_before_it_starts)
 }
 END_TEST
 
+START_TEST(a_revision_admits_the_members_that_were_deployed_later)
+{
+    json_auto_t *selected = json_pack("{s:b}", "web", true);
+    json_auto_t *objects =
+        json_pack("[o, o]", policy_of("web", NULL), named_service("web", "web", "private:a=web"));
+    const struct neighbors neighbors = {objects, objects, selected};
+    ck_assert(!neighbors_exist(&neighbors));
+    json_array_append_new(objects, named_service("worker", "worker", "private:a=worker"));
+    json_array_append_new(objects, named_service("apart", "apart", "private:b=apart"));
+    ck_assert(neighbors_exist(&neighbors));
+    neighbors_admit_all(&neighbors);
+    expect_only(json_pack("[O]", json_array_get(objects, 0)), policy_of("web", "worker"));
+}
+END_TEST
+
 START_TEST(a_first_policy_closes_no_port_that_is_still_published)
 {
     json_auto_t *selected = json_pack("{s:b}", "worker", true);
@@ -949,6 +964,7 @@ int main(void)
     tcase_add_test(tests, up_rejects_an_unknown_service);
     tcase_add_test(tests, a_service_that_leaves_a_network_leaves_the_policies_of_its_members);
     tcase_add_test(tests, a_service_that_joins_a_network_is_admitted_before_it_starts);
+    tcase_add_test(tests, a_revision_admits_the_members_that_were_deployed_later);
     tcase_add_test(tests, a_first_policy_closes_no_port_that_is_still_published);
     tcase_add_test(tests, an_alias_changes_only_for_the_service_that_is_deployed);
     tcase_add_test(tests, down_keeps_volumes_and_owned_objects);

@@ -93,6 +93,22 @@ static void fit_peers(json_t *policy, const json_t *networks, json_t *apps, bool
     }
 }
 
+bool neighbors_exist(const struct neighbors *neighbors)
+{
+    JSON_ARRAY_FOREACH (object, neighbors->objects)
+        if (names_of(object) != NULL && !is_selected(neighbors, object))
+            return true;
+    return false;
+}
+
+void neighbors_admit_all(const struct neighbors *neighbors)
+{
+    json_auto_t *networks = networks_in(neighbors->manifests);
+    JSON_ARRAY_FOREACH (manifest, neighbors->manifests)
+        if (is_policy(manifest))
+            fit_peers(manifest, networks, networks, false);
+}
+
 void neighbors_fit_selected(const struct neighbors *neighbors)
 {
     json_auto_t *networks = resulting_networks(neighbors);

@@ -13,6 +13,12 @@ struct neighbors {
     json_t *selected;        /* Has the label `app` of each service to deploy as a key. */
 };
 
+/* Returns true if a service that is not selected is deployed, such as one of an inactive profile.
+ */
+bool neighbors_exist(const struct neighbors *neighbors);
+/* Adds the missing peers to the manifests of all NetworkPolicies. Those of a revision may lack
+ * some, because they come from different commands. */
+void neighbors_admit_all(const struct neighbors *neighbors);
 /* Changes the peers in the manifests of the selected services' NetworkPolicies. */
 void neighbors_fit_selected(const struct neighbors *neighbors);
 /* Returns a new array of manifests for the other services' NetworkPolicies that must change. Until
