@@ -67,7 +67,26 @@ bool service_files_has(int record_fd, const char *path)
     return fstatat(record_fd, name_entry(path, name), &status, AT_SYMLINK_NOFOLLOW) == 0;
 }
 
-/* ---- Journals */
+bool service_files_is_placeholder(const char *path)
+{
+    const char *slash = strrchr(path, '/');
+    return STRING_IS_ONE_OF(slash != NULL ? slash + 1 : path, ".gitkeep", ".keep", ".gitignore");
+}
+
+/* ---- Databases */
+
+static bool has_marker(int directory_fd, const char *name)
+{
+    return fstatat(directory_fd, name, &(struct stat){0}, AT_SYMLINK_NOFOLLOW) == 0;
+}
+
+/* Looks for the files by which those programs know their own. */
+bool service_files_is_database(int directory_fd)
+{
+    return has_marker(directory_fd, "PG_VERSION") || has_marker(directory_fd, "ibdata1") ||
+           has_marker(directory_fd, "WiredTiger") ||
+           (has_marker(directory_fd, "CURRENT") && has_marker(directory_fd, "LOCK"));
+}
 
 const char *const service_files_journal_suffixes[] = {"-wal", "-journal", ".wal", NULL};
 

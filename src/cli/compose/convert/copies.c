@@ -78,12 +78,6 @@ static int is_copied(const struct dirent *entry)
     return !STRING_IS_ONE_OF(entry->d_name, ".", "..", ".git", SERVICE_FILES_STATE);
 }
 
-/* Git stores no empty directories, so projects put one of these files into them. */
-static bool is_placeholder(const char *path)
-{
-    return STRING_IS_ONE_OF(strrchr(path, '/') + 1, ".gitkeep", ".keep", ".gitignore");
-}
-
 /* Counts one entry, and reads it as long as a Secret can hold everything. A Secret has no links,
  * no empty directories, and no modes for directories. */
 static int read_entry(const char *path, const char *root, const struct stat *info,
@@ -97,7 +91,8 @@ static int read_entry(const char *path, const char *root, const struct stat *inf
     if (is_file && access(path, R_OK) < 0)
         return error_set_errno(error, errno, "cannot read %s", path);
     files->size_bytes += is_file ? (size_t)info->st_size : 0;
-    files->files_count += !S_ISDIR(info->st_mode) && (is_root || !is_placeholder(path));
+    files->files_count +=
+        !S_ISDIR(info->st_mode) && (is_root || !service_files_is_placeholder(path));
     if (++files->entries_count > COMPOSE_UPLOAD_FILES_MAX ||
         files->size_bytes > (size_t)COMPOSE_UPLOAD_GIB_MAX << 30)
         return error_set(error, ERROR_LIMIT, "it has more than %d files or %d GiB",

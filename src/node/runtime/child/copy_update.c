@@ -61,10 +61,24 @@ static bool was_fetched(const char *path)
     return false;
 }
 
+/* As in `shoal up`, even the files that the database has only read so far are its own. */
+static bool is_in_database(const char *path)
+{
+    char directory[PATH_MAX];
+    TEXT_COPY(directory, path);
+    for (char *slash; (slash = strrchr(directory, '/')) != NULL;) {
+        *slash = '\0';
+        fd_auto_t fd = open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
+        if (service_files_is_database(fd))
+            return true;
+    }
+    return false;
+}
+
 static bool is_foreign_file(const char *path)
 {
     struct stat status;
-    if (service_files_is_journaled(AT_FDCWD, path))
+    if (service_files_is_journaled(AT_FDCWD, path) || is_in_database(path))
         return true;
     if (lstat(path, &status) < 0 || S_ISLNK(status.st_mode))
         return was_fetched(path);

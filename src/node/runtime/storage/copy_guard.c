@@ -57,21 +57,12 @@ void copy_guard_note_outdated(struct copy_guard *guard, const char *path)
     json_object_set_new(guard->outdated, path, json_null());
 }
 
-static bool has_guarded_entry(int directory_fd, const char *name)
-{
-    return fstatat(directory_fd, name, &(struct stat){0}, AT_SYMLINK_NOFOLLOW) == 0;
-}
-
-/* Looks for the files by which PostgreSQL, MySQL, MongoDB, LevelDB and RocksDB know their own. */
 static bool is_database(struct copy_guard *guard, const char *directory)
 {
     if (json_object_get(guard->database_dirs, directory) == NULL) {
         fd_auto_t fd = open_guarded(guard, directory);
-        const bool is_marked = has_guarded_entry(fd, "PG_VERSION") ||
-                               has_guarded_entry(fd, "ibdata1") ||
-                               has_guarded_entry(fd, "WiredTiger") ||
-                               (has_guarded_entry(fd, "CURRENT") && has_guarded_entry(fd, "LOCK"));
-        json_object_set_new(guard->database_dirs, directory, json_boolean(is_marked));
+        json_object_set_new(guard->database_dirs, directory,
+                            json_boolean(service_files_is_database(fd)));
     }
     return json_is_true(json_object_get(guard->database_dirs, directory));
 }
@@ -111,7 +102,7 @@ static bool is_among_data(const struct copy_guard *guard, const char *path)
     MEM_AUTO char *rest = mem_strdup(path);
     while (cut_to_directory(rest)) {
         fd_auto_t fd = open_guarded(guard, rest);
-        if (has_guarded_entry(fd, "."))
+        if (fstatat(fd, ".", &(struct stat){0}, 0) == 0)
             break;
     }
     return json_object_get(guard->project_dirs, rest) == NULL;

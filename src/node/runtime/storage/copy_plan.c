@@ -1,11 +1,16 @@
 /* Decides which changes a copy makes, before it makes any. */
 
+#include <string.h>
+
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/text.h"
 #include "os/file.h"
 #include "os/service_files.h"
 #include "src/node/runtime/storage/copy_guard.h"
 #include "src/node/runtime/storage/copying.h"
+
+#define NESTED_MOUNTS_MAX 256
 
 bool copying_is_changed(const struct copying *copying, const char *path)
 {
@@ -19,6 +24,36 @@ bool copying_is_named(const struct copying *copying, const char *path)
         if (copying_is_at_or_below(path, json_text(top)))
             return true;
     return false;
+}
+
+static bool wants_files_below(const struct copying *copying, const char *top)
+{
+    JSON_OBJECT_FOREACH (path, hash, copying->wanted)
+        if (copying_is_at_or_below(path, top) && !service_files_is_placeholder(path))
+            return true;
+    return false;
+}
+
+/* A checkout may lack the data of a directory that Git ignores. If that has a mount of its own, the
+ * client decides there whether the files are missing or deleted. A container can forge the index,
+ * so the number of mounts is limited. */
+void copying_leave_out_nested(const struct copying *copying, json_t *versions)
+{
+    size_t count = 0;
+    JSON_OBJECT_FOREACH (key, version, versions) {
+        const char *colon = strchr(key, ':'), *nested = colon != NULL ? colon + 1 : "";
+        if (nested[0] != '\0' && string_has_prefix(nested, copying->prefix) &&
+            count++ < NESTED_MOUNTS_MAX && !wants_files_below(copying, nested))
+            json_array_append_new(copying->left_out, json_string(nested));
+    }
+}
+
+bool copying_may_delete(const struct copying *copying, const char *path)
+{
+    JSON_ARRAY_FOREACH (top, copying->left_out)
+        if (copying_is_at_or_below(path, json_text(top)))
+            return false;
+    return copying_is_in_mount(copying, path);
 }
 
 bool copying_is_held(const struct copying *copying, const char *path)
@@ -55,7 +90,7 @@ json_t *copying_plan_changes(const struct copying *copying, const json_t *unfini
     json_auto_t *origins = survey_changes(copying, &guard);
     json_t *pending = json_object();
     JSON_OBJECT_FOREACH (path, hash, copying->files)
-        if (copying_is_in_mount(copying, path) && json_object_get(copying->wanted, path) == NULL)
+        if (copying_may_delete(copying, path) && json_object_get(copying->wanted, path) == NULL)
             json_object_set_new(copy_guard_allows_change(&guard, path) ? pending : copying->held,
                                 path, json_null());
     JSON_OBJECT_FOREACH (path, origin, origins) {

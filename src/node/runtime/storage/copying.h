@@ -25,6 +25,7 @@ struct copying {
     json_t *files, *sent, *modes, *directories; /* Borrowed from the index. */
     json_t *owners;   /* Maps the private files of a Secret to [UID, GID]. May be NULL. */
     json_t *held;     /* The set of paths whose change is not applied. */
+    json_t *left_out; /* The list of subPaths below this one in which it deletes nothing. */
     json_t *named;    /* The list of paths that the user has asked to overwrite. */
     const char *from; /* The directory with the wanted files. */
     bool has_deleted_previous;
@@ -128,6 +129,10 @@ void copying_update_mode(const struct copying *copying, const char *path);
 bool copying_is_changed(const struct copying *copying, const char *path);
 /* Returns true if the user has asked to overwrite the path. */
 bool copying_is_named(const struct copying *copying, const char *path);
+/* Fills `left_out` with the subPaths that have mounts of their own, and no wanted files. */
+void copying_leave_out_nested(const struct copying *copying, json_t *versions);
+/* Returns true if it is up to this mount to delete the path. */
+bool copying_may_delete(const struct copying *copying, const char *path);
 bool copying_is_held(const struct copying *copying, const char *path);
 /* Fills `held`, and returns a new object with what apply_changes() is about to do. `unfinished` is
  * that of a copy which has failed, and whose own files must not keep it from completing. */

@@ -36,7 +36,7 @@ static int apply_deletions(struct copying *copying, struct error *error)
 {
     json_auto_t *files = json_copy(copying->files), *directories = json_copy(copying->directories);
     JSON_OBJECT_FOREACH (path, hash, files) {
-        if (!copying_is_in_mount(copying, path) || json_object_get(copying->wanted, path) != NULL)
+        if (!copying_may_delete(copying, path) || json_object_get(copying->wanted, path) != NULL)
             continue;
         if (copying_is_held(copying, path)) {
             copying_report_kept(copying, "", path);
@@ -48,7 +48,7 @@ static int apply_deletions(struct copying *copying, struct error *error)
         copying_forget_copy(copying, path);
     }
     JSON_OBJECT_FOREACH (path, unused, directories) {
-        if (!copying_is_in_mount(copying, path) ||
+        if (!copying_may_delete(copying, path) ||
             json_object_get(copying->wanted_dirs, path) != NULL || copying_is_held(copying, path))
             continue;
         copying_remove_empty_parents(copying, path);
@@ -185,6 +185,7 @@ static int change_version(struct copying *copying, json_t *index, const char *ke
         json_object_set_new(versions, key, json_null());
     if (overwrite_named(copying, index, error) < 0)
         return -1;
+    copying_leave_out_nested(copying, versions);
     json_t *pending = copying_plan_changes(copying, json_object_get(index, "pending"));
     json_object_set_new(index, "pending", pending);
     (void)write_index(copying, index, &ERROR_INIT); /* The changes may free a full volume. */
@@ -267,7 +268,7 @@ int file_copy_run(const struct file_copy *copy, struct error *error)
     buf_auto_t prefix = BUF_INIT;
     buf_printf(&prefix, "%s%s", copy->sub_path, copy->sub_path[0] != '\0' ? "/" : "");
     json_auto_t *wanted = json_object(), *dirs = json_object(), *modes = json_object();
-    json_auto_t *held = json_object(), *named = json_array();
+    json_auto_t *held = json_object(), *named = json_array(), *left_out = json_array();
     char image_path[FD_PATH_BYTES_MAX];
     struct seed source = copy->seed;
     source.image = copy->image;
@@ -286,6 +287,7 @@ int file_copy_run(const struct file_copy *copy, struct error *error)
                               .wanted_modes = modes,
                               .owners = owners,
                               .held = held,
+                              .left_out = left_out,
                               .named = named,
                               .from = copy->image.layers_count > 0 ? fd_path(image_fd, image_path)
                                                                    : copy->files_dir,

@@ -707,6 +707,15 @@ static const struct copy_step copy_histories[][4] = {
     {{"a", "", NULL, "f=1 sub/g=1 subway=1", ""},
      {"b", "", "sub", "h=2", IS("h", "2") "test ! -e g && "},
      {"a", "", NULL, "f=1 sub/g=1 subway=1", IS("f", "1") IS("subway", "1")}},
+    /* Only its own mount empties a subdirectory. */
+    {{"a", "", NULL, "f=1 sub/g=1 sub/h=1", ""},
+     {"b", "", "sub", "g=1 h=1", ""},
+     {"a", "", NULL, "f=1 sub/g=1", ABSENT("sub/h")},
+     {"a", "", NULL, "sub/.gitkeep=1", IS("sub/g", "1") ABSENT("f")}},
+    {{"a", "", NULL, "f=1 sub/g=1", ""},
+     {"b", "", "sub", "g=1", ""},
+     {"a", "", NULL, "f=2", IS("sub/g", "1")},
+     {"b", "", "sub", "", ABSENT("g")}},
     /* A directory without files stays empty. */
     {{"a", "", NULL, "", "test -z \"$(ls -A)\" && "}},
     /* The files belong to the user, also if root has started first. */

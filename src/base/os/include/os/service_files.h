@@ -29,5 +29,10 @@ extern const char *const service_files_journal_suffixes[];
  * valid only together, and a database stays unchanged while its journal takes the writes. Links
  * above the last component of `path` are followed. */
 bool service_files_is_journaled(int directory_fd, const char *path);
+/* Returns true for the data directory of PostgreSQL, MySQL, MongoDB, LevelDB or RocksDB. */
+bool service_files_is_database(int directory_fd);
+
+/* Returns true for a path such as "data/.gitkeep", which only keeps its directory in Git. */
+bool service_files_is_placeholder(const char *path);
 
 #endif
