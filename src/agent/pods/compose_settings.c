@@ -76,8 +76,9 @@ static json_t *entry_for_mount(const struct podspec *podspec, const char *key, c
 }
 
 /* A request to overwrite outlives its purpose in the template, where later files must not get it.
- */
-static const char *overwrite_of(struct podspec *podspec, const char *target, const char *source)
+ * Nor must restored data, whose index may not know that the request was carried out. */
+static const char *overwrite_of(struct podspec *podspec, const char *target, const char *source,
+                                const char *claim)
 {
     json_auto_t *request = entry_for_mount(podspec, MODEL_ANNOTATION_OVERWRITE_FILES, target);
     const struct model_volume *files = model_pod_volume(&podspec->spec, source);
@@ -86,6 +87,8 @@ static const char *overwrite_of(struct podspec *podspec, const char *target, con
                        : files->items_count > 0            ? files->items[0].value.object
                                                            : NULL;
     if (request == NULL ||
+        json_integer_value(json_object_get(request, "epoch")) !=
+            json_integer_value(json_object_get(podspec->claim_epochs, claim)) ||
         !string_equal(json_text(json_object_get(request, "source")), string_or_empty(name)))
         return NULL;
     MEM_AUTO char *text = json_dump_text(request, JSON_COMPACT);
@@ -93,7 +96,8 @@ static const char *overwrite_of(struct podspec *podspec, const char *target, con
 }
 
 static struct runtime_file_options copy_options(struct podspec *podspec, const char *target,
-                                                const char *source, const json_t *type)
+                                                const char *source, const char *claim,
+                                                const json_t *type)
 {
     const bool is_one_off =
         model_pairs_get(&podspec->spec.labels, MODEL_LABEL_COMPOSE_ONE_OFF) != NULL;
@@ -101,7 +105,7 @@ static struct runtime_file_options copy_options(struct podspec *podspec, const c
         .is_single = string_equal(json_text(type), "file"),
         .is_one_off = is_one_off,
         .stamp = model_pairs_get(&podspec->spec.annotations, RESTARTED_ANNOTATION),
-        .overwrite = overwrite_of(podspec, target, source)};
+        .overwrite = overwrite_of(podspec, target, source, claim)};
 }
 
 /* The node writes as root, so the target must be an emptyDir, or a PVC that the pod could mount as
@@ -133,7 +137,7 @@ static int request_copies(struct podspec *podspec, const char *data_dir,
             (target->persistent && volume_is_data_path(data_dir, target->host_path))) {
             mounts[i].files_dir = files_dir_of(podspec, source);
             mounts[i].gets_files = mounts[i].files_dir != NULL || source[0] == '\0';
-            mounts[i].copy = copy_options(podspec, mounts[i].target, source, type);
+            mounts[i].copy = copy_options(podspec, mounts[i].target, source, volume->claim, type);
         } else if (source[0] != '\0') {
             return error_set(
                 error, ERROR_INVALID,

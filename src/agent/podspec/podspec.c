@@ -303,6 +303,7 @@ void podspec_free(struct podspec *podspec)
     model_pod_fini(&podspec->spec);
     json_decref(podspec->configs);
     json_decref(podspec->claims);
+    json_decref(podspec->claim_epochs);
     json_decref(podspec->external_claims);
     json_decref(podspec->servers);
     arena_fini(&podspec->arena);

@@ -31,6 +31,7 @@ struct podspec {
     struct image *volume_images[RUNTIME_VOLUMES_MAX];
     json_t *configs; /* Objects that the pod uses (model/pod/config_refs.h). Owned; may be NULL. */
     json_t *claims;  /* Data locations (see `pvc_data`) by PVC name. Owned. */
+    json_t *claim_epochs;     /* `model_binding.epoch` by PVC name. Owned. */
     json_t *external_claims;  /* The PersistentVolumes of CSI drivers, by PVC name. Owned. */
     bool has_claim_elsewhere; /* A PVC was bound to another node after the pod was placed. */
     json_t *servers;          /* The addresses of remote volumes' servers, by name. Owned. */

@@ -42,9 +42,9 @@ void pvc_warn(struct agent *agent, const char *claim_key, const char *reason, co
 int pvc_check_owner(const struct agent *agent, const char *claim_key,
                     const uint8_t claim_uid[static 16], const char *volume, struct error *error);
 
-/* Fills in `claims` and `external_claims`. Fails with ERROR_UNAVAILABLE while a volume is being
- * created; waiting pods are retried afterward. Other errors mean that the PVC is gone or its data
- * is not on this node. */
+/* Fills in `claims`, `claim_epochs` and `external_claims`. Fails with ERROR_UNAVAILABLE while a
+ * volume is being created; waiting pods are retried afterward. Other errors mean that the PVC is
+ * gone or its data is not on this node. */
 int pvc_read(struct agent *agent, struct podspec *podspec, struct error *error);
 /* Returns a new reference to the location of a PVC bound to this node: a path, or the object of
  * `model_volume_describe_remote`. Returns NULL without an error if the volume does not

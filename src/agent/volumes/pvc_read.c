@@ -152,6 +152,7 @@ static int read_claim(struct agent *agent, struct podspec *podspec, const char *
                          name);
     if (revoke_receipt(agent, binding, error) < 0)
         return -1;
+    json_object_set_new(podspec->claim_epochs, name, json_integer(binding->epoch));
     json_t *text = pvc_data(agent, claim_key, binding, error);
     if (text == NULL && error->code == ERROR_NONE && pvc_is_inherited(agent, &bound))
         return error_set(error, ERROR_UNAVAILABLE, VOLUME_MISSING, binding->volume);
@@ -164,6 +165,7 @@ int pvc_read(struct agent *agent, struct podspec *podspec, struct error *error)
 {
     const struct model_pod *spec = &podspec->spec;
     podspec->claims = json_object();
+    podspec->claim_epochs = json_object();
     podspec->external_claims = json_object();
     for (size_t i = 0; i < spec->volumes_count; i++)
         if (spec->volumes[i].kind == MODEL_VOLUME_CLAIM &&

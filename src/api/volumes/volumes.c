@@ -260,6 +260,8 @@ static json_t *placement_status(struct api *api, const struct store_object *obje
     json_t *status = json_pack("{s:s*, s:o*}", "node",
                                binding.anywhere ? NULL : node_name_of(api, &binding, name),
                                "replication", replicas_status(api, object, &binding));
+    if (binding.epoch != 0)
+        json_object_set_new(status, "epoch", json_integer(binding.epoch));
     HOOKS_CALL(features_api, describe_pvc, api, object, status);
     return status;
 }

@@ -164,22 +164,31 @@ static int plan_overwrite(const struct up *up, const char *typed, json_t *reques
                      typed);
 }
 
-static void request_overwrites(json_t *workload, json_t *mounts)
+static int request_overwrites(const struct project *project, json_t *workload, json_t *mounts,
+                              struct error *error)
 {
     ASSERT(sodium_init() >= 0);
     json_object_del(field_at(compose_pod_template(workload), "metadata.annotations"),
                     MODEL_ANNOTATION_OVERWRITE_FILES);
     JSON_OBJECT_FOREACH (target, paths, mounts) {
         const json_t *files = mounts_files_at(workload, target);
+        json_auto_t *pvc = NULL;
+        if (resource_get(
+                project->client, &model_kind_persistentvolumeclaim, project->namespace_name,
+                field_text(mounts_volume_at(workload, target), "persistentVolumeClaim.claimName"),
+                &pvc, error) < 0)
+            return -1;
         json_t *source = field_at(files, "secret") != NULL
                              ? json_sprintf("secrets/%s", field_text(files, "secret.secretName"))
                              : json_string(field_text(files, "image.reference"));
         mounts_annotate(
             workload, MODEL_ANNOTATION_OVERWRITE_FILES, target,
-            json_pack("{s:o, s:o, s:O}", "id",
+            json_pack("{s:o, s:o, s:O*, s:O}", "id",
                       json_sprintf("%08x%08x", randombytes_random(), randombytes_random()),
-                      "source", source, "paths", paths));
+                      "source", source, "epoch", field_at(pvc, "status.shoal.epoch"), "paths",
+                      paths));
     }
+    return 0;
 }
 
 /* ---- Sending */
@@ -215,7 +224,8 @@ static int send_to_service(const struct up *up, const struct up_service *service
     }
     if (!is_changed)
         return 0;
-    request_overwrites(next, overwrites);
+    if (request_overwrites(&up->project, next, overwrites, error) < 0)
+        return -1;
     return up_replace_template(&up->project, next, error) < 0 ? -1 : 1;
 }
 

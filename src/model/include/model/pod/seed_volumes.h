@@ -12,9 +12,9 @@
 /* For the same paths, "file" if the mount is a single file, or "directory". An entry also allows
  * the target to be an emptyDir. */
 #define MODEL_ANNOTATION_COPY_TARGETS "shoal.dev/copy-targets"
-/* For the same paths, {"id", "source", "paths"}: these paths below the mount lose the service's
- * version. That happens once for each ID, and only while the files come from that Secret or image.
- */
+/* For the same paths, {"id", "source", "epoch", "paths"}: these paths below the mount lose the
+ * service's version. That happens once for each ID, and only while the files come from that Secret
+ * or image, and the PVC has that `status.shoal.epoch`, which a restore raises. Its default is 0. */
 #define MODEL_ANNOTATION_OVERWRITE_FILES "shoal.dev/overwrite-files"
 /* Marks a PVC that takes the place of a bind mount. */
 #define MODEL_ANNOTATION_COMPOSE_BIND "shoal.dev/compose-bind"
