@@ -82,6 +82,12 @@ json_t *mounts_files_at(const json_t *workload, const char *target)
                : mounted;
 }
 
+json_t *mounts_local_path(const json_t *workload, const char *target)
+{
+    json_auto_t *paths = read_entries(workload, COMPOSE_ANNOTATION_LOCAL_PATHS);
+    return json_incref(json_object_get(paths, target));
+}
+
 /* ---- Moving files between templates */
 
 /* 0.4.0 has not recorded the paths of a workload. */
