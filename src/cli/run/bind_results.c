@@ -14,6 +14,7 @@
 #include "model/object/workspace.h"
 #include "os/file.h"
 #include "os/platform.h"
+#include "os/service_files.h"
 #include "src/cli/client/resource.h"
 #include "src/cli/objects/convert.h"
 #include "src/cli/run/fetch.h"
@@ -205,14 +206,15 @@ static bool is_hidden_outside(const char *path)
     return false;
 }
 
-/* A fetch leaves out the files that were sent. In a directory that it has created, the next `shoal
- * up` would take them for deleted. */
+/* A fetch leaves out the files that were sent. In a directory that it has created, or given its
+ * first file, the next `shoal up` would take them for deleted. */
 static bool would_lack_sent_files(const struct bind_fetch *bind, const json_t *sent_index)
 {
     const char *sub_path = field_text(bind->mount, "subPath");
     MEM_AUTO char *local = mem_strdup(field_text(bind->mount, "source"));
     size_t length = strlen(sub_path); /* Of the volume's path for the outermost missing one. */
-    if (access(bind->fetch.directory, F_OK) == 0)
+    if (access(bind->fetch.directory, F_OK) == 0 &&
+        (field_true(bind->mount, "isFile") || !field_true(bind->mount, "isMissing")))
         return false;
     for (char *slash; length > 0 && (slash = strrchr(local, '/')) != NULL;) {
         *slash = '\0';
@@ -222,7 +224,7 @@ static bool would_lack_sent_files(const struct bind_fetch *bind, const json_t *s
             continue;
     }
     JSON_OBJECT_FOREACH (path, hash, field_at(sent_index, "files"))
-        if (!string_equal(path, sub_path) &&
+        if (!string_equal(path, sub_path) && !service_files_is_placeholder(path) &&
             (length == 0 || (strncmp(path, sub_path, length) == 0 && path[length] == '/')))
             return true;
     return false;
@@ -254,7 +256,7 @@ static int receive_mount(struct bind_fetch *bind, const json_t *listing, struct 
         read_volume_index(bind, &sent_index, error) < 0)
         return -1;
     if (would_lack_sent_files(bind, sent_index)) {
-        print_skipped_mount(bind, "it is missing here, and the volume has files that were sent");
+        print_skipped_mount(bind, "it lacks the files that were sent to the volume");
         results->is_incomplete = true;
         return 0;
     }

@@ -523,7 +523,7 @@ const struct model_own_name model_own_names[] = {
     {"compose.shoal.dev/files-sent-at", NULL,
      "The revision of a service at which `shoal run` has changed its files.", TEXT},
     {"compose.shoal.dev/files-sent-from", NULL,
-     "The host and directory that last sent files to the PVC of a bind mount.", TEXT},
+     "The hosts and directories that last sent files to the bind mounts in a PVC.", TEXT},
     {"compose.shoal.dev/local-paths", NULL, "The local paths that a Compose service mounts.", TEXT},
     {"compose.shoal.dev/stopped", NULL, "Marks a stopped workload, and has its replica count.",
      NUMBER},

@@ -301,9 +301,9 @@ static void deliver_to_claim(struct service *service, const char *from, const st
 {
     char name[NAME_BYTES_MAX];
     json_auto_t *holder = find_holder(service->conversion, from);
-    json_decref(locate_in_claim(service->conversion, from, json_text(holder), name));
-    const json_t *sender =
-        json_object_get(field_at(service->conversion->source->deployed, "senders"), name);
+    json_auto_t *subpath = locate_in_claim(service->conversion, from, json_text(holder), name);
+    const json_t *senders = field_at(service->conversion->source->deployed, "senders");
+    const json_t *sender = json_object_get(json_object_get(senders, name), json_text(subpath));
     json_t *entry = json_object_get(service->result->local_mounts, target);
     if (is_missing(from))
         return;

@@ -51,6 +51,18 @@ static void release_services(struct up *up)
 
 /* ---- Mounts that a service writes to */
 
+/* Leaves a nested directory that counts as missing to its own mount, which may skip it. */
+static void hide_missing_below(const struct compose_service *service, const char *source,
+                               json_t *hidden)
+{
+    JSON_OBJECT_FOREACH (target, entry, service->local_mounts) {
+        const char *rest = path_at_or_below(field_text(entry, "source"), source);
+        if (rest != NULL && rest[0] != '\0' && field_true(entry, "isMissing") &&
+            !field_true(mounts_at(service->workload, target), "readOnly"))
+            json_array_append_new(hidden, json_string(rest));
+    }
+}
+
 json_t *local_files_writable(const struct compose_service *service)
 {
     json_t *result = json_array();
@@ -65,11 +77,13 @@ json_t *local_files_writable(const struct compose_service *service)
             if (other != mount)
                 json_array_append_new(
                     hidden, json_string(path_at_or_below(field_text(other, "mountPath"), target)));
+        hide_missing_below(service, field_text(entry, "source"), hidden);
         json_array_append_new(
-            result, json_pack("{s:s, s:s, s:s, s:b, s:s, s:s, s:o}", "source",
-                              field_text(entry, "source"), "path", field_text(entry, "path"),
-                              "target", target, "isFile", field_true(entry, "isFile"), "claim",
-                              claim, "subPath", field_text(mount, "subPath"), "hidden", hidden));
+            result, json_pack("{s:b, s:s, s:s, s:s, s:b, s:s, s:s, s:o}", "isMissing",
+                              field_true(entry, "isMissing"), "source", field_text(entry, "source"),
+                              "path", field_text(entry, "path"), "target", target, "isFile",
+                              field_true(entry, "isFile"), "claim", claim, "subPath",
+                              field_text(mount, "subPath"), "hidden", hidden));
     }
     return result;
 }

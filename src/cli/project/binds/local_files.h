@@ -19,8 +19,8 @@ int local_files_send(const struct project *project, const struct cli_arguments *
 int local_files_find(const struct project *project, const char *container, json_t **ret_mounts,
                      struct error *error);
 /* Returns a new array of the bind mounts through which a converted service writes to a PVC. Each is
- * {"source", "path": that from the project or "~", "target", "isFile", "claim", "subPath",
- * "hidden": the paths that other mounts cover}. */
+ * {"source", "path": that from the project or "~", "target", "isFile", "isMissing", "claim",
+ * "subPath", "hidden": the paths that other mounts cover}. */
 json_t *local_files_writable(const struct compose_service *service);
 
 #endif

@@ -3,8 +3,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/json/dump.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/memory.h"
 #include "base/text.h"
 #include "compose/groups.h"
 #include "compose/naming.h"
@@ -17,7 +19,8 @@
 #include "src/cli/project/up.h"
 #include "src/cli/project/up_hosts.h"
 
-/* On the PVC of a bind mount: the checkout that has last sent files there, as HOST:DIRECTORY. */
+/* On the PVC of bind mounts. Maps each subPath to the checkout that has last sent files there, as
+ * HOST:DIRECTORY. */
 #define ANNOTATION_SENDER "compose.shoal.dev/files-sent-from"
 
 static json_t *this_checkout(const struct up *up)
@@ -25,6 +28,22 @@ static json_t *this_checkout(const struct up *up)
     char host[256] = "";
     (void)gethostname(host, sizeof(host) - 1);
     return json_sprintf("%s:%s", host, up->project.compose->directory);
+}
+
+static json_t *read_senders(const json_t *pvc)
+{
+    json_auto_t *senders = json_loads(project_annotation(pvc, ANNOTATION_SENDER), 0, NULL);
+    return json_is_object(senders) ? json_incref(senders) : json_object();
+}
+
+static json_t *other_senders(const json_t *pvc, const json_t *checkout)
+{
+    json_auto_t *senders = read_senders(pvc);
+    json_t *others = json_object();
+    JSON_OBJECT_FOREACH (sub_path, sender, senders)
+        if (!json_equal(sender, checkout))
+            json_object_set(others, sub_path, sender);
+    return others;
 }
 
 /* ---- Storage */
@@ -83,13 +102,11 @@ int up_keep_storage(struct up *up, struct error *error)
     JSON_ARRAY_FOREACH (object, objects)
         add_workload_storage(up, object, mounted, used);
     JSON_ARRAY_FOREACH (pvc, pvcs) {
-        const char *sender = project_annotation(pvc, ANNOTATION_SENDER);
         if (project_annotation(pvc, MODEL_ANNOTATION_COMPOSE_BIND)[0] == '\0')
             continue;
         json_object_set_new(claims, compose_base_name(pvc),
                             json_boolean(json_object_get(used, project_name(pvc)) != NULL));
-        if (sender[0] != '\0' && !string_equal(sender, json_text(checkout)))
-            json_object_set_new(senders, compose_base_name(pvc), json_string(sender));
+        json_object_set_new(senders, compose_base_name(pvc), other_senders(pvc, checkout));
     }
     json_auto_t *deployed = json_pack("{s:O, s:O, s:O, s:O*}", "claims", claims, "senders", senders,
                                       "mounted", mounted, "recorded", recorded);
@@ -162,6 +179,19 @@ int up_upload(struct up *up, struct error *error)
     return 0;
 }
 
+/* `sent` has the entries to set, or is NULL. */
+static int update_senders(const struct up *up, const json_t *pvc, json_t *sent, struct error *error)
+{
+    json_auto_t *before = read_senders(pvc), *after = json_copy(before);
+    json_object_update(after, sent);
+    if (json_equal(before, after))
+        return 0;
+    MEM_AUTO char *text = json_dump_text(after, JSON_COMPACT | JSON_SORT_KEYS);
+    json_auto_t *patch =
+        json_pack("{s:{s:{s:s}}}", "metadata", "annotations", ANNOTATION_SENDER, text);
+    return project_write(&up->project, "PATCH", pvc, PATCH_MERGE, patch, error);
+}
+
 /* The record is not in the manifests, so that another checkout makes no new revision. */
 int up_record_sender(const struct up *up, struct error *error)
 {
@@ -171,21 +201,21 @@ int up_record_sender(const struct up *up, struct error *error)
         JSON_OBJECT_FOREACH (target, entry, service->local_mounts) {
             const char *claim = field_text(mounts_volume_at(service->workload, target),
                                            "persistentVolumeClaim.claimName");
-            if (up->services[i].stage != UP_SKIPPED && field_true(entry, "hasFiles") &&
-                claim[0] != '\0')
-                json_object_set_new(claims, claim, json_true());
+            if (up->services[i].stage == UP_SKIPPED || !field_true(entry, "hasFiles") ||
+                claim[0] == '\0')
+                continue;
+            json_auto_t *sent =
+                json_pack("{s:{s:O}}", claim,
+                          field_text(mounts_at(service->workload, target), "subPath"), checkout);
+            json_object_update_recursive(claims, sent);
         }
     }
-    if (json_object_size(claims) == 0 || checkout == NULL || up->project.is_dry_run)
+    if (json_object_size(claims) == 0 || up->project.is_dry_run)
         return 0;
     if (project_list_kind(&up->project, &model_kind_persistentvolumeclaim, pvcs, error) < 0)
         return -1;
-    json_auto_t *patch =
-        json_pack("{s:{s:{s:O}}}", "metadata", "annotations", ANNOTATION_SENDER, checkout);
     JSON_ARRAY_FOREACH (pvc, pvcs)
-        if (json_object_get(claims, project_name(pvc)) != NULL &&
-            !string_equal(project_annotation(pvc, ANNOTATION_SENDER), json_text(checkout)) &&
-            project_write(&up->project, "PATCH", pvc, PATCH_MERGE, patch, error) < 0)
+        if (update_senders(up, pvc, json_object_get(claims, project_name(pvc)), error) < 0)
             return -1;
     return 0;
 }

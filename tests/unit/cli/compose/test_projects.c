@@ -447,7 +447,7 @@ START_TEST(a_directory_without_files_deletes_none_of_another_checkout)
     struct compose_project *project = convert();
     json_auto_t *deployed = json_pack("{s:{s:b}}", "claims", "shop-dir-p", true);
     if (checkouts[_i].has_other_sender)
-        put(map_at(deployed, "senders"), "shop-dir-p", json_string("laptop:/shop"));
+        put(map_at(deployed, "senders"), "shop-dir-p", json_pack("{s:s}", "", "laptop:/shop"));
     ck_assert_int_eq(compose_project_keep_storage(project, deployed), 0);
     ck_assert(has_key(field_at(project->services[0].workload, "spec.template.metadata.annotations"),
                       MODEL_ANNOTATION_COPY_FILES) == checkouts[_i].is_sent);

@@ -169,7 +169,7 @@ void compose_project_drop_notes(struct compose_project *project, const char *kin
 int compose_project_add_image_volumes(struct compose_project *project, const json_t *volumes);
 /* Converts the project again, so that each bind mount stays where its data is. `deployed` has:
  * - "claims", which maps the PVCs of bind mounts to whether a workload mounts them;
- * - "senders", which maps some of those PVCs to the other checkout that last sent files there;
+ * - "senders", which maps those PVCs, and then subPaths, to another checkout that last sent files;
  * - "mounted", which maps paths to the `hostPath` that a workload has for them;
  * - "recorded", whose keys are the paths that the project has ever used on a node.
  * Otherwise like compose_project_add_image_volumes(). */
