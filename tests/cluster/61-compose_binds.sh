@@ -102,12 +102,57 @@ YAML
     expect_match "the note" 'keeps those that were sent from' "$(_binds_in clone up 2>&1)"
     _binds_in clone restart
     _binds_in clone down
-    _binds_in clone run app test -s /data/set
+    expect_match "the result" 'Not received: ./data' "$(_binds_in clone run app cp /data/set /data/result 2>&1)"
+    _binds_in clone up
+    expect_equal "the data after a run" 1 "$(_binds_show 'cat /data/set && rm /data/result')"
     _binds up
     expect_equal "the data" 1 "$(_binds_show 'cat /data/set')"
     rm "$shared/one/data/set"
     _binds restart
     expect_equal "the sender's deletion" .gitkeep "$(_binds_show 'ls -A /data | grep -v shoal-files')"
+}
+
+case_a_checkout_without_nested_data_deletes_none() {
+    local shared=$MACHINES_DIR/shared
+    given_compose_editor
+    compose_write one <<<"{name: one, services: {app: {SLEEPER, deploy: {update_config: {delay: 1s}},
+        volumes: [./src:/src, ./src/data:/data, ./src/out:/out]}}}"
+    mkdir -p "$shared"/one/src/{data,out}
+    touch "$shared"/one/src/{code,data/.gitkeep,out/.gitkeep}
+    cp -a "$shared"/{one,clone}
+    echo 1 >"$shared/one/src/data/set"
+    _binds up
+    _binds_in clone run app sh -c 'echo 2 | tee /data/result /out/result'
+    _binds_in clone up
+    expect_equal "the data" 1 "$(_binds_show 'cat /data/set')"
+    expect_equal "a result beside no sent files" 2 "$(<"$shared/clone/src/out/result")"
+}
+
+case_another_directory_does_not_get_the_same_data() {
+    local shared=$MACHINES_DIR/shared
+    given_compose_editor
+    compose_write one <<<"services: {app: {SLEEPER, deploy: {update_config: {delay: 1s}}, volumes: [../live/data:/data]}}"
+    mkdir -p "$shared"/{live,test}/data
+    _binds up
+    sed -i s/live/test/ "$shared/one/compose.yaml"
+    expect_fail 1 _binds up
+    expect_match "the refusal" 'is that of ../live/data' "$output"
+}
+
+case_a_restore_undoes_an_overwrite() {
+    local dir=$MACHINES_DIR/shared/one
+    given_compose_editor
+    compose_write one <<<"services: {app: {SLEEPER, deploy: {update_config: {delay: 1s}}, volumes: [./data:/data]}}"
+    mkdir "$dir/data"
+    echo local >"$dir/data/db"
+    _binds up
+    _binds exec app sh -c 'echo rows >/data/db'
+    _binds volume snapshot one-dir-data saved
+    _binds restart --overwrite data/db
+    machine_exec m1 shoal volume restore one-dir-data --from saved --replace -n team
+    expect_equal "the restored data" rows "$(_binds_show 'cat /data/db')"
+    _binds restart --overwrite data/db
+    expect_equal "a later request" local "$(_binds_show 'cat /data/db')"
 }
 
 case_an_older_copy_never_changes_a_database() {
@@ -132,14 +177,20 @@ case_an_older_copy_never_changes_a_database() {
     done
 
     # A fetch changes local files, which --watch must not send back.
+    mkdir -p "$shared/one/data/pg/base"
+    echo 1 | tee "$shared"/one/data/pg/{PG_VERSION,base/{changed,deleted}} >/dev/null
+    _binds restart --overwrite data/pg
     compose_in_background "$log" up --watch
     expect_soon_match 60 "the start" Watching cat "$log"
-    echo stale | tee "$shared"/one/data/{db,db-wal,log1} >/dev/null
+    rm "$shared/one/data/pg/base/deleted"
+    echo stale | tee "$shared"/one/data/{db,db-wal,log1,pg/base/changed} >/dev/null
+    expect_soon_match 20 "the warnings" 'changed was not updated' cat "$log"
     expect_soon_match 20 "the warnings" 'db-wal was not updated' cat "$log"
     expect_soon_match 20 "the warnings" 'db was not updated' cat "$log"
     expect_soon_match 20 "the warnings" 'log1 was not updated' cat "$log"
     compose_interrupt KILL || true
-    expect_equal "the data after --watch" './db:3 ./log3:3 ./seed:one' "$(_binds_show "$state")"
+    expect_equal "the data after --watch" './db:3 ./log3:3 ./pg/PG_VERSION:1 ./pg/base/changed:1 ./pg/base/deleted:1 ./seed:one' \
+        "$(_binds_show "$state")"
 }
 
 case_a_fetch_changes_no_settings_and_deletes_nothing_later() {
