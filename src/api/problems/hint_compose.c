@@ -94,7 +94,7 @@ static const char *const templates[HINT_FIRST_CONDITION] = {
     [HINT_REPEATED_OOM] = "Raise the service's `mem_limit` or `deploy.resources.limits.memory` "
                           "{edit}. `shoal top {object} --since 7d` shows how its usage has grown.",
     [HINT_CRONJOB_FAILED] =
-        "Read why the run failed with `shoal logs {service} --since 7d --tail 20`. "
+        "Read why the run failed with `shoal logs {object} --since 7d --tail 20`. "
         "The problem ends when a scheduled run succeeds.",
     [HINT_RUN_OVERDUE] = "See which runs are active with `shoal describe {object}`, and delete one "
                          "that hangs. If runs take this long, change `x-shoal.schedule` {edit}.",
