@@ -102,6 +102,10 @@ class History:
         name, _, count = action.options.get('scale', '').partition(',')
         return count not in ('', '0', '1') and 'anon' in items(self.deployed.get(f'{action.project}/{name}', {}), 'mounts')
 
+    def orphan_has_port(self, project, service):
+        """Tells whether the service's port belongs to a container that only Docker has kept."""
+        return self.diverged.get(self.docker.get(f'{project} port {service.get("port")}')) == 'removal'
+
     def differs(self, name):
         return self.docker.get(f'{name} running') != self.shoal.get(f'{name} running')
 
@@ -210,6 +214,11 @@ def removes_inactive_services(entry):
     return not entry.ours and is_inactive and any((action.verb, action.project) == ('down', entry.project) for action in entry.history.actions)
 
 
+@rule('removal', DIVERGENCES)
+def takes_the_port_of_a_removed_service(entry):
+    return not entry.theirs and entry.did('up') and entry.history.orphan_has_port(entry.project, entry.service)
+
+
 @rule('up-waits', DIVERGENCES)
 def restores_the_earlier_version(entry):
     return not entry.theirs and fails_at_once(entry.service) and entry.did('up')
@@ -259,6 +268,12 @@ def fails_with_a_service(entry):
         fails_at_once(entry.history.model.services(entry.project)[name]) for name in entry.history.model.targets(entry.action))
 
 
+@rule('removal')
+def succeeds_with_the_port_of_a_removed_service(entry):
+    return entry.aspect == 'code' and entry.action.verb == 'up' and (entry.theirs, entry.ours) == (1, 0) and any(
+        entry.history.orphan_has_port(entry.project, service) for service in entry.history.model.services(entry.project).values())
+
+
 @rule('nothing-to-do')
 def fails_without_a_service(entry):
     if entry.aspect != 'code' or entry.action.verb not in ('down', 'stop', 'start', 'restart', 'fetch') or (entry.theirs, entry.ours) != (0, 1):
@@ -298,6 +313,13 @@ def keeps_containers_when_only_their_network_changes(entry):
     old = entry.history.replaced.get(entry.subject)
     changed = {key for key in old | entry.deployed if old.get(key) != entry.deployed.get(key)} if old is not None else set()
     return entry.aspect == 'started' and not entry.ours and changed and changed <= {'port', 'networks', 'alias'}
+
+
+@rule('replacements')
+def keeps_containers_when_the_restart_policy_means_the_same(entry):
+    old = entry.history.replaced.get(entry.subject, {})
+    return (entry.aspect == 'started' and not entry.ours and old | {'restart': ''} == entry.deployed | {'restart': ''} and
+            {old.get('restart'), entry.deployed.get('restart')} in ({'always', 'unless-stopped'}, {None, 'on-failure'}))
 
 
 @rule('bind-copies')

@@ -86,7 +86,10 @@ class Session:
             probe.send(f'sleep {START_S}; : >/tmp/healthy')
 
     def check_order(self, probe):
-        for other, condition in dependencies_of(self.model.services(probe.project).get(probe.service, {})).items():
+        options = self.model.services(probe.project).get(probe.service, {})
+        for other, condition in dependencies_of(options).items():
+            if other == options.get('net'):  # The Compose file has only the implied dependency.
+                continue
             name = f'{probe.project}/{other}'
             running = [found for found in self.running(name) if not found.is_one_off]
             if (condition == 'healthy' and not any(found.has('/tmp/healthy') for found in running) or
