@@ -323,7 +323,9 @@ static void mount_local(struct service *service, const char *from, const struct 
     const struct conversion *conversion = service->conversion;
     struct files files;
     read_local(service, from, mount->target, &files, path);
-    if (!is_written_below(conversion->binds, from) &&
+    /* A mount that gets `:ro` stays in its PVC, because the service may need what it has written.
+     */
+    if (!is_written_below(conversion->binds, from) && !json_is_true(own_claim(conversion, from)) &&
         string_equal(claim_root(conversion, from), from)) {
         copies_mount(service, &files, mount->target, true, path);
     } else if (service->kind == SERVICE_DAEMON_SET) {
