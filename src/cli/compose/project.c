@@ -178,11 +178,6 @@ json_t *compose_project_workload_name(const struct compose_project *project, con
     return json_string(workload);
 }
 
-const json_t *compose_project_profiles_of(const struct compose_project *project, const char *name)
-{
-    return json_object_get(json_object_get(project->source->inactive_services, name), "profiles");
-}
-
 json_t *compose_project_split_command(struct compose_project *project, const char *text)
 {
     return expand_command(project->source, text, MODEL_PATH_KEY(MODEL_PATH_ROOT, "entrypoint"));

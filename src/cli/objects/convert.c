@@ -44,6 +44,7 @@ struct compose_options convert_options(struct cli *cli, const struct cli_argumen
         .files = values_of(cli, arguments, "filename", storage->files),
         .env_files = values_of(cli, arguments, "env-file", storage->env_files),
         .profiles = values_of(cli, arguments, "profile", storage->profiles),
+        .named_services = {(const char *const *)arguments->operands, cli_operands_count(arguments)},
         .project_name = last_value_of(cli, arguments, "project-name"),
         .project_directory = last_value_of(cli, arguments, "project-directory"),
         .environment = cli->io.environment,

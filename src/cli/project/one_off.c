@@ -23,23 +23,14 @@ static json_t *service_model(const struct compose_project *project, const char *
                            : NULL;
 }
 
-/* As in Compose, naming a service activates its profiles. */
+/* The operands after the service's name are its command. */
 static struct compose_project *load_with_service(struct cli *cli,
                                                  const struct cli_arguments *arguments)
 {
-    const char *name = cli_operand(arguments, 0);
     struct convert_storage storage;
     struct compose_options loading = convert_options(cli, arguments, &storage);
-    struct compose_project *project = compose_project_load(&loading);
-    const json_t *profiles = project != NULL ? compose_project_profiles_of(project, name) : NULL;
-    if (json_array_size(profiles) == 0)
-        return project;
-    JSON_ARRAY_FOREACH (profile, profiles)
-        if (loading.profiles.count < ARGUMENTS_GIVEN_MAX)
-            storage.profiles[loading.profiles.count++] = json_text(profile);
-    struct compose_project *extended = compose_project_load(&loading);
-    compose_project_free(project);
-    return extended;
+    loading.named_services.count = 1;
+    return compose_project_load(&loading);
 }
 
 static int override_text(json_t *model, const char *key, const char *text, struct error *error)
@@ -75,6 +66,20 @@ static int override_model(const struct up *up, struct error *error)
 
 /* ---- The pod */
 
+/* A command on the host's network expects the service on 127.0.0.1. If no pod of the service runs,
+ * the rule matches the new pod itself, which may then go anywhere. */
+static void follow_to_host(json_t *pod)
+{
+    const json_t *labels = field_at(pod, "metadata.labels");
+    json_auto_t *patch = json_pack(
+        "{s:{s:{s:{s:[{s:s, s:{s:{s:O, s:O}}}]}}}}", "spec", "affinity", "podAffinity",
+        "requiredDuringSchedulingIgnoredDuringExecution", "topologyKey", "kubernetes.io/hostname",
+        "labelSelector", "matchLabels", "app", json_object_get(labels, "app"),
+        COMPOSE_LABEL_PROJECT, json_object_get(labels, COMPOSE_LABEL_PROJECT));
+    if (field_true(pod, "spec.hostNetwork") && field_at(pod, "spec.affinity.podAffinity") == NULL)
+        json_object_update_recursive(pod, patch);
+}
+
 /* The pod keeps the service's labels, by which NetworkPolicies admit it. */
 static json_t *pod_of(const struct up *up, const struct compose_service *service)
 {
@@ -96,6 +101,7 @@ static json_t *pod_of(const struct up *up, const struct compose_service *service
     json_object_del(field_at(pod, "metadata.annotations"), MODEL_ANNOTATION_OFFER_NETWORK);
     json_object_del(spec, "topologySpreadConstraints");
     json_object_del(field_at(spec, "affinity"), "podAntiAffinity");
+    follow_to_host(pod);
     /* The service's name must lead to the service, as in `run db psql -h db`. */
     if (field_at(service_model(up->project.compose, service->name), "hostname") == NULL &&
         project_annotation(pod, MODEL_ANNOTATION_JOIN_NETWORK)[0] == '\0')

@@ -63,8 +63,7 @@ static int select_named(struct up *up, const char *name, struct error *error)
             up->services[i].stage = UP_WAITING;
             return 0;
         }
-    return error_set(error, ERROR_NOT_FOUND,
-                     "project %s has no active service %s; if it has a profile, add --profile",
+    return error_set(error, ERROR_NOT_FOUND, "project %s has no service %s",
                      up->project.compose->name, name);
 }
 

@@ -673,7 +673,7 @@ START_TEST(run_creates_only_a_pod_that_gets_no_traffic)
     fake_run_fini(&run);
     run = FAKE_RUN_ALONE("run", "-f", project_file(), "--service", "other");
     ck_assert_int_eq(run.code, 125);
-    EXPECT_HAS(run.err, "has no active service other");
+    EXPECT_HAS(run.err, "has no service other");
     fake_run_fini(&run);
     run = FAKE_RUN_ALONE("run", "--no-deps", "tool");
     EXPECT_HAS(run.err, "--no-deps requires --service");
@@ -685,7 +685,7 @@ START_TEST(up_rejects_an_unknown_service)
 {
     struct fake_run run = FAKE_RUN_ALONE("up", "-f", project_file(), "web");
     ck_assert_int_eq(run.code, 1);
-    EXPECT_HAS(run.err, "project shop has no active service web");
+    EXPECT_HAS(run.err, "project shop has no service web");
     fake_run_fini(&run);
 }
 END_TEST

@@ -127,12 +127,18 @@ static void read_variables(const struct scope *scope, struct compose_strings fil
     json_object_update_missing(scope->variables, variables);
 }
 
-static json_t *find_profiles(const struct scope *scope, struct compose_strings given)
+static json_t *find_profiles(const struct scope *scope, const struct compose_options *options,
+                             const json_t *model)
 {
+    const struct compose_strings given = options->profiles, named = options->named_services;
     const char *listed = scope_variable(scope, "COMPOSE_PROFILES");
     json_t *profiles = given.count == 0 && listed != NULL ? split_text(listed, ", ") : json_array();
     for (size_t i = 0; i < given.count; i++)
         push(profiles, option_text(scope->source, given.items[i]));
+    for (size_t i = 0; i < named.count; i++)
+        json_array_extend(
+            profiles,
+            field_at(json_object_get(field_at(model, "services"), named.items[i]), "profiles"));
     return profiles;
 }
 
@@ -203,7 +209,7 @@ static void load(struct compose_project *project, const struct compose_options *
     if (source->errors_count == 0 && json_object_size(project->model) == 0)
         source_error(source, MODEL_PATH_ROOT, "%s is empty", text_at(files, 0));
     if (source->errors_count == 0)
-        normalize_project(scope, source_keep(source, find_profiles(scope, options->profiles)),
+        normalize_project(scope, source_keep(source, find_profiles(scope, options, project->model)),
                           project->model);
 }
 

@@ -90,13 +90,14 @@ static void leave_directory(void)
 /* Runs both stages in the working directory. The caller frees `ret_output`. */
 static struct compose_project *run(bool converts, char **ret_output)
 {
-    const char *storage[5][WORDS_MAX];
+    const char *storage[6][WORDS_MAX];
     size_t size_bytes = 0;
     FILE *out = open_memstream(ret_output, &size_bytes);
     struct compose_project *project = compose_project_load(&(struct compose_options){
         .files = option("-f", storage[0]),
         .env_files = option("--env-file", storage[1]),
         .profiles = option("--profile", storage[2]),
+        .named_services = option("--named", storage[5]),
         .project_name = option("-p", storage[3]).items[0],
         .project_directory = option("--project-directory", storage[4]).items[0],
         .environment = environment,
@@ -455,6 +456,18 @@ START_TEST(a_directory_without_files_deletes_none_of_another_checkout)
 }
 END_TEST
 
+START_TEST(a_mount_that_becomes_read_only_stays_in_its_claim)
+{
+    write_file("compose.yaml", "services: {web: {image: i, volumes: ['./p:/p:ro']}}\n");
+    write_file("p/a", "1");
+    struct compose_project *project = convert();
+    json_auto_t *deployed = json_pack("{s:{s:b}}", "claims", "shop-dir-p", _i);
+    ck_assert_int_eq(compose_project_keep_storage(project, deployed), 0);
+    ck_assert(has_key(first_volume(project), _i ? "persistentVolumeClaim" : "secret"));
+    compose_project_free(project);
+}
+END_TEST
+
 START_TEST(exponential_projects_are_rejected)
 {
     static const char *const messages[] = {"values in one file", "expands to more",
@@ -496,6 +509,7 @@ int main(void)
     tcase_add_loop_test(generated, no_local_file_makes_a_mount_a_path_of_the_node, 0,
                         ARRAY_LENGTH(sources));
     tcase_add_loop_test(generated, a_bind_mount_stays_where_its_data_is, 0, ARRAY_LENGTH(pasts));
+    tcase_add_loop_test(generated, a_mount_that_becomes_read_only_stays_in_its_claim, 0, 2);
     tcase_add_loop_test(generated, a_directory_without_files_deletes_none_of_another_checkout, 0,
                         ARRAY_LENGTH(checkouts));
     tcase_add_loop_test(generated, exponential_projects_are_rejected, 0, 3);

@@ -43,6 +43,8 @@ struct compose_options {
     struct compose_strings files; /* "-" is `in`. If empty, the usual files are searched for. */
     struct compose_strings env_files;
     struct compose_strings profiles;
+    /* The command's operands. Naming a service activates its profiles; other words are ignored. */
+    struct compose_strings named_services;
     const char *project_name;      /* May be NULL. */
     const char *project_directory; /* May be NULL. */
     const char *(*environment)(const char *name);
@@ -150,8 +152,6 @@ bool compose_project_has_workload(const struct compose_project *project, const c
 /* Returns the base name of the workload of a service of any profile as a new string, or NULL.
  * `name` is the service's, or its `container_name`. */
 json_t *compose_project_workload_name(const struct compose_project *project, const char *name);
-/* Returns the profiles of a service if none of them is active, or else NULL. */
-const json_t *compose_project_profiles_of(const struct compose_project *project, const char *name);
 /* Splits a command as the file's would be. Returns a new list, or NULL after printing an error,
  * which makes the conversion fail. */
 json_t *compose_project_split_command(struct compose_project *project, const char *text);
