@@ -18,6 +18,7 @@
 #include "os/platform.h"
 #include "src/cli/download/destination.h"
 #include "src/cli/download/partial.h"
+#include "src/cli/download/receipts.h"
 #include "src/cli/output/output.h"
 #include "tar/members.h"
 
@@ -31,6 +32,7 @@ struct copier {
     char *root_name;                 /* The first member's path, or NULL before it. */
     struct buf target;               /* The local path of the copy. */
     struct destination *destination; /* NULL unless the copy is a directory. */
+    struct receipts *receipts;       /* Of that directory, or else of the file's. */
     struct partial partial;
     json_t *directories; /* {"path", "mode", "time"} of the new ones, parents first. */
     json_t *links;       /* Maps paths to targets. They are created last. */
@@ -121,12 +123,19 @@ static int fail_to_write(struct copier *copier, const char *path, struct error *
     return miss_entry(copier, path, errno == ELOOP ? "a link is in its way" : strerror(errno));
 }
 
+/* Containers often make a directory writable for everyone, because they run as several users. Here
+ * that would let the computer's other users plant files. */
+static uint32_t mode_of_new(const struct tar_member *member)
+{
+    return member->mode & ~(uint32_t)S_IWOTH;
+}
+
 /* The mode may deny access, and each new entry changes the time, so both are applied last. */
 static void defer_metadata(struct copier *copier, const char *path, const struct tar_member *member)
 {
     json_array_append_new(copier->directories,
                           json_pack("{s:o, s:i, s:I}", "path", json_string_nocheck(path), "mode",
-                                    (int)member->mode, "time", (json_int_t)member->mtime_s));
+                                    (int)mode_of_new(member), "time", (json_int_t)member->mtime_s));
 }
 
 static void apply_metadata(int fd, uint32_t mode, int64_t mtime_s)
@@ -134,6 +143,20 @@ static void apply_metadata(int fd, uint32_t mode, int64_t mtime_s)
     const struct timespec times[2] = {{.tv_nsec = UTIME_NOW}, {.tv_sec = mtime_s}};
     (void)fchmod(fd, (mode_t)(mode & 0777));
     (void)futimens(fd, times);
+}
+
+static int begin_single_file(struct copier *copier, struct error *error)
+{
+    const char *target = buf_text(&copier->target);
+    MEM_AUTO char *parent = mem_strndup(target, (size_t)(path_last_name(target) - target)),
+                  *real = realpath(parent[0] != '\0' ? parent : ".", NULL);
+    buf_auto_t root = BUF_INIT;
+    if (real == NULL || partial_create(&copier->partial, directory_open_path(real), NULL, 0600) < 0)
+        return fail_to_write(copier, target, error);
+    buf_printf(&root, "%s%s", real, string_equal(real, "/") ? "" : "/");
+    copier->receipts =
+        receipts_new(copier->request->environment, copier->request->cluster, buf_text(&root));
+    return 0;
 }
 
 static int begin_root(struct copier *copier, const struct tar_member *member, struct error *error)
@@ -145,13 +168,8 @@ static int begin_root(struct copier *copier, const struct tar_member *member, st
     if (choose_target(copier, member->type == TAR_DIRECTORY, error) < 0)
         return -1;
     const char *target = buf_text(&copier->target);
-    if (member->type == TAR_FILE) {
-        MEM_AUTO char *parent = mem_strndup(target, (size_t)(path_last_name(target) - target));
-        const int parent_fd = directory_open_path(parent[0] != '\0' ? parent : ".");
-        return partial_create(&copier->partial, parent_fd, NULL, 0600) < 0
-                   ? fail_to_write(copier, target, error)
-                   : 0;
-    }
+    if (member->type == TAR_FILE)
+        return begin_single_file(copier, error);
     if (mkdir(target, 0700) == 0)
         defer_metadata(copier, "", member);
     else if (errno != EEXIST)
@@ -161,7 +179,11 @@ static int begin_root(struct copier *copier, const struct tar_member *member, st
                                                 .is_copy = true,
                                                 .is_new = is_unused_directory(target)};
     copier->destination = destination_open(target, &options, error);
-    return copier->destination != NULL ? 0 : -1;
+    if (copier->destination == NULL)
+        return -1;
+    copier->receipts =
+        receipts_new(request->environment, request->cluster, destination_root(copier->destination));
+    return 0;
 }
 
 /* Returns the member's path relative to the root, or NULL if it is not below that. */
@@ -212,16 +234,25 @@ static int begin_copied(void *user, const struct tar_member *member, int *ret_fd
 }
 
 /* The pod does not choose who may read or write a file that exists. */
-static int commit_copied(struct partial *partial, const char *name, const struct tar_member *member)
+static int commit_copied(struct copier *copier, const char *path, const struct tar_member *member)
 {
+    struct partial *partial = &copier->partial;
+    const char *name = path_last_name(path);
+    struct receipt receipt = {.size_bytes = member->size_bytes};
     struct stat old;
-    uint32_t mode = member->mode;
+    uint32_t mode = mode_of_new(member);
+    if (lseek(partial->fd, 0, SEEK_SET) < 0 ||
+        tar_checksum_file(partial->fd, NULL, receipt.checksum) < 0)
+        return -1;
     if (fstatat(partial->parent_fd, name, &old, AT_SYMLINK_NOFOLLOW) == 0 && S_ISREG(old.st_mode))
         mode = (old.st_mode & 0666U) | ((mode & S_IXUSR) != 0 ? (old.st_mode & 0444U) >> 2 : 0);
     apply_metadata(partial->fd, mode, member->mtime_s);
     const int result = close(partial->fd);
     partial->fd = -1;
-    return result < 0 ? -1 : renameat(partial->parent_fd, partial->name, partial->parent_fd, name);
+    if (result < 0 || renameat(partial->parent_fd, partial->name, partial->parent_fd, name) < 0)
+        return -1;
+    receipts_add(copier->receipts, path, &receipt);
+    return 0;
 }
 
 static int end_copied(void *user, const struct tar_member *member, struct error *error)
@@ -231,9 +262,10 @@ static int end_copied(void *user, const struct tar_member *member, struct error 
     int result = 0;
     if (copier->partial.fd < 0)
         return 0;
-    const char *path = is_root ? buf_text(&copier->target) : path_in_copy(copier, member);
+    const char *path =
+        is_root ? path_last_name(buf_text(&copier->target)) : path_in_copy(copier, member);
     if (is_root || destination_admits_contents(copier->destination, path, copier->partial.fd)) {
-        if (commit_copied(&copier->partial, path_last_name(path), member) < 0) {
+        if (commit_copied(copier, path, member) < 0) {
             result = fail_to_write(copier, path, error);
         } else if (!is_root && !destination_has_created(copier->destination, path)) {
             json_object_set_new_nocheck(copier->known, path, json_true());
@@ -256,7 +288,11 @@ static int place_copied_links(struct copier *copier, struct error *error)
                                renameat(partial->parent_fd, partial->name, partial->parent_fd,
                                         path_last_name(path)) == 0;
         partial_discard(partial);
-        if (!is_placed && fail_to_write(copier, path, error) < 0)
+        struct receipt receipt = {.size_bytes = json_string_length(to)};
+        tar_checksum_link(json_text(to), receipt.checksum);
+        if (is_placed)
+            receipts_add(copier->receipts, path, &receipt);
+        else if (fail_to_write(copier, path, error) < 0)
             return -1;
     }
     return 0;
@@ -298,6 +334,7 @@ int copy_receive(const struct copy_request *request, int in_fd, struct error *er
         result = error_set(error, ERROR_IO, "%u files or directories could not be copied",
                            copier.missed_count);
     destination_free(copier.destination);
+    receipts_free(copier.receipts);
     mem_free(copier.root_name);
     buf_fini(&copier.target);
     return result;

@@ -11,6 +11,7 @@ struct copy_request {
     /* Both are as the user has typed them. They alone determine the name of the copy. */
     const char *remote, *local;
     local_records_environment *environment;
+    const char *cluster;    /* For the receipts of the files (receipts.h). */
     const char *kubeconfig; /* The value of --kubeconfig, or NULL. */
     FILE *err;              /* Receives the entries that are omitted or cannot be created. */
 };

@@ -165,6 +165,11 @@ int destination_fd(const struct destination *destination)
     return destination->fd;
 }
 
+const char *destination_root(const struct destination *destination)
+{
+    return destination->root;
+}
+
 bool destination_path_is_plain(const char *path)
 {
     if (strlen(path) >= PATH_MAX)

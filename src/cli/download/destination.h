@@ -31,6 +31,8 @@ struct destination *destination_open(const char *directory,
                                      struct error *error);
 void destination_free(struct destination *destination);    /* Accepts NULL. */
 int destination_fd(const struct destination *destination); /* The descriptor is borrowed. */
+/* Returns the absolute path, without links and with a final "/". */
+const char *destination_root(const struct destination *destination);
 
 /* Makes the settings in the directories of a sent file count, however deep they are. It has no
  * effect after the first decision. */

@@ -47,6 +47,12 @@ bool local_records_path(local_records_environment *environment, const char *name
     return topic_path(environment, "runs", name, path);
 }
 
+bool local_records_keyed_path(local_records_environment *environment, const char *key,
+                              struct buf *path)
+{
+    return hashed_path(environment, "runs", key, path);
+}
+
 bool local_records_directory_path(local_records_environment *environment, const char *topic,
                                   const char *directory, struct buf *path)
 {
@@ -93,7 +99,7 @@ static bool origin_record(const struct local_origin *origin, struct buf *record)
     if (stat(buf_text(&key), &status) < 0)
         return false;
     buf_printf(&key, " %ju %s", (uintmax_t)status.st_ino, origin->is_copy ? "copy" : "run");
-    return hashed_path(origin->environment, "runs", buf_text(&key), record);
+    return local_records_keyed_path(origin->environment, buf_text(&key), record);
 }
 
 void local_records_note_origin(const struct local_origin *origin)

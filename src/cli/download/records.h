@@ -13,6 +13,9 @@ typedef const char *local_records_environment(const char *name);
 /* Appends the path of the record `name`, or of their directory if that is "". Returns false and
  * sets errno if the environment names no home directory. */
 bool local_records_path(local_records_environment *environment, const char *name, struct buf *path);
+/* Like local_records_path(), for a record whose name is the hash of any `key`. */
+bool local_records_keyed_path(local_records_environment *environment, const char *key,
+                              struct buf *path);
 /* Like local_records_path(), for the record about a local directory in ~/.local/state/shoal/TOPIC.
  * All paths to a directory have the same record. local_records_prune() keeps it. */
 bool local_records_directory_path(local_records_environment *environment, const char *topic,

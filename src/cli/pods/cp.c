@@ -31,6 +31,10 @@ static const struct cli_option options[] = {
     CLI_OPTION_NAMESPACE,
     CLI_OPTION_CONTAINER,
     {.name = "service", .help = "SOURCE is a Compose service (default: if the project has it)"},
+    {.name = "overwrite",
+     .value = "PATH",
+     .help = "Let results replace your changes in this file or directory",
+     .repeatable = true},
     {.name = NULL},
 };
 
@@ -132,11 +136,13 @@ static int copy_from_volume(struct files *files, struct cp_source *source, int *
 
 /* Once a finished run has nothing more to give, its workspace goes with its Job. */
 static int copy_results(struct cli *cli, const struct cli_arguments *arguments,
-                        const struct cp_source *source, const char *directory, int *ret_code,
-                        struct error *error)
+                        const struct cp_source *source, const char *directory, struct error *error)
 {
-    const struct workspace workspace = {cli,       source->client, source->job,
-                                        directory, arguments,      NULL};
+    const struct workspace workspace = {.cli = cli,
+                                        .client = source->client,
+                                        .job = source->job,
+                                        .directory = directory,
+                                        .arguments = arguments};
     const bool has_finished = string_equal(field_condition(source->job, "Complete"), "True") ||
                               string_equal(field_condition(source->job, "Failed"), "True");
     enum workspace_state state = WORKSPACE_NEEDED;
@@ -147,8 +153,11 @@ static int copy_results(struct cli *cli, const struct cli_arguments *arguments,
                    : -1;
     if (state == WORKSPACE_UNUSED)
         fprintf(cli->io.err, "The run has not written any file.\n");
-    *ret_code = state == WORKSPACE_NEEDED ? CLI_FAILURE : CLI_OK;
-    return state != WORKSPACE_NEEDED && has_finished ? workspace_release(&workspace, error) : 0;
+    if (!has_finished)
+        fprintf(cli->io.err, "The run has not finished, so it may write more.\n");
+    if (state == WORKSPACE_NEEDED)
+        return error_set(error, ERROR_CONFLICT, "not all results have come back");
+    return state != WORKSPACE_DIVERGED && has_finished ? workspace_release(&workspace, error) : 0;
 }
 
 static int copy(struct cli *cli, const struct cli_arguments *arguments, struct cp_source *source,
@@ -167,7 +176,9 @@ static int copy(struct cli *cli, const struct cli_arguments *arguments, struct c
         local_records_prune(cli->io.environment, (int64_t)(cli->io.now_wall_ms() / 1000));
     }
     if (source->wants_results)
-        return copy_results(cli, arguments, source, local, ret_code, error);
+        return copy_results(cli, arguments, source, local, error);
+    if (out && (files.request.cluster = cli_cluster_id(cli, error)) == NULL)
+        return -1;
     return source->pvc.size_bytes > 0 ? copy_from_volume(&files, source, ret_code, error)
                                       : copy_with_pod(files, source, ret_code, error);
 }
@@ -220,6 +231,8 @@ static int copy_from_service(struct cli *cli, const struct cli_arguments *argume
     compose_project_free(project.compose);
     if (result < 0 && error.code != ERROR_NONE)
         return cli_fail(cli, &error);
+    if (result == 0 && !is_complete)
+        fputs("shoal: not all results have come back\n", cli->io.err);
     return result == 0 && is_complete ? CLI_OK : CLI_FAILURE;
 }
 
@@ -244,6 +257,10 @@ static int run(struct cli *cli, const struct cli_arguments *arguments)
         return cli_usage_error(cli, arguments, "a path is missing");
     if (string_equal(local, "-"))
         return cli_usage_error(cli, arguments, "tar streams are not supported; specify a path");
+    for (size_t i = 0; i < cli_values_count(arguments, "overwrite"); i++)
+        if (cli_value_at(arguments, "overwrite", i)[0] == '\0')
+            return cli_usage_error(cli, arguments,
+                                   "--overwrite needs a path; for all files, use .");
     if (!out && access(local, R_OK) < 0)
         return error_set_errno(&error, errno, "%s", local), cli_fail(cli, &error);
     if (out && cli_flag(arguments, "service", false) && strchr(remote, ':')[1] == '\0')
@@ -270,11 +287,12 @@ const struct cli_command command_cp = {
         "preserved, and files copied in are owned by the container's user.\n"
         "A download lists and omits .git, links that lead out of the copy, and files that would\n"
         "change what Shoal does in an existing directory. To get such a file, name it.\n"
-        "For the whole workspace of `shoal run`, fetches its results: they replace no file that "
-        "you\n"
-        "have changed or did not send. SERVICE: fetches in the same way what a Compose service "
-        "has\n"
-        "written to the project's bind mounts. Any other download replaces local files.",
+        "For the whole workspace of `shoal run`, fetches its results. They replace what the run "
+        "was\n"
+        "sent and earlier results, but not your own changes, unless --overwrite names them.\n"
+        "SERVICE: fetches in the same way what a Compose service has written to the project's "
+        "bind\n"
+        "mounts. Any other download replaces local files.",
     .examples = "shoal cp site web-0:/srv              # creates /srv/site if /srv exists\n"
                 "shoal cp shop/db-0:/tmp/dump.sql . -c main\n"
                 "shoal cp pvc/data:/reports/. reports  # the contents of a directory\n"

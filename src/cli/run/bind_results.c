@@ -17,6 +17,7 @@
 #include "os/service_files.h"
 #include "src/cli/client/resource.h"
 #include "src/cli/objects/convert.h"
+#include "src/cli/run/advice.h"
 #include "src/cli/run/fetch.h"
 #include "tar/members.h"
 
@@ -32,6 +33,27 @@ struct bind_fetch {
     const char *local;
 };
 
+/* Returns the `shoal cp` that finds the same project and service from the current directory. */
+static const char *fetch_command(const struct bind_results *binds, const json_t *mount)
+{
+    struct convert_storage storage;
+    const struct compose_options project = convert_options(binds->cli, binds->arguments, &storage);
+    buf_auto_t options = BUF_INIT, line = BUF_INIT;
+    for (size_t i = 0; i < project.files.count; i++)
+        advice_add_option(&options, "-f", project.files.items[i]);
+    for (size_t i = 0; i < project.env_files.count; i++)
+        advice_add_option(&options, "--env-file", project.env_files.items[i]);
+    advice_add_option(&options, "-p", project.project_name);
+    advice_add_option(&options, "--project-directory", project.project_directory);
+    advice_add_option(&options, "--profile", json_string_value(field_at(mount, "profile")));
+    buf_printf(&line, options.size_bytes > 0 ? "shoal compose %s cp" : "shoal%s cp",
+               buf_text(&options));
+    advice_add_scope(&line, binds->arguments, binds->namespace_name);
+    buf_printf(&line, " %s:", binds->service);
+    advice_add_word(&line, advice_short_path(field_text(mount, "project")));
+    return cli_keep(binds->cli, "%s", buf_text(&line));
+}
+
 static void bind_fetch_init(struct bind_fetch *bind, const struct bind_results *binds,
                             const json_t *mount)
 {
@@ -43,6 +65,8 @@ static void bind_fetch_init(struct bind_fetch *bind, const struct bind_results *
     buf_printf(&bind->remote, "%s%s", sub_path, sub_path[0] != '\0' && !is_file ? "/" : "");
     bind->fetch =
         (struct fetch){.cli = binds->cli,
+                       .arguments = binds->arguments,
+                       .command = fetch_command(binds, mount),
                        .source = {binds->client, binds->namespace_name, field_text(mount, "claim")},
                        .directory = buf_text(&bind->directory)};
 }
@@ -91,15 +115,6 @@ static int list_mount(const struct bind_fetch *bind, json_t **ret_listing, struc
     return 0;
 }
 
-static void drop_unchanged(json_t *listing, const json_t *before)
-{
-    json_t *changed = json_array();
-    JSON_ARRAY_FOREACH (item, field_at(listing, "items"))
-        if (!json_equal(item, json_object_get(before, field_text(item, "path"))))
-            json_array_append(changed, item);
-    json_object_set_new(listing, "items", changed);
-}
-
 static int begin_index(void *user, const struct tar_member *member, int *ret_fd,
                        struct error *error)
 {
@@ -131,43 +146,26 @@ static int read_volume_index(const struct bind_fetch *bind, json_t **ret_index, 
     return 0;
 }
 
-/* Fills a record with what the volume was sent, from whichever workstation. A pod can forge that,
+/* Fills `sent` with what the volume was sent, from whichever workstation. A pod can forge that,
  * but gains nothing: it may replace only a file whose contents it knows, as it may with any that
  * was sent. */
-static void add_sent(const struct bind_fetch *bind, const json_t *sent_index, json_t *record)
+static void add_sent(const struct bind_fetch *bind, const json_t *sent_index, json_t *sent)
 {
     JSON_OBJECT_FOREACH (remote, version, field_at(sent_index, "sent")) {
         const char *path = local_path_of(bind, remote);
         const json_t *checksum = json_array_get(version, 1);
         if (path != NULL && destination_path_is_plain(path) &&
             json_string_length(checksum) == TAR_CHECKSUM_BYTES - 1)
-            json_object_set_new(record, path,
-                                json_pack("{s:I, s:s, s:b}", "size",
+            json_object_set_new(sent, path,
+                                json_pack("{s:I, s:s}", "size",
                                           json_integer_value(json_array_get(version, 0)),
-                                          "checksum", json_text(checksum), "sent", true));
+                                          "checksum", json_text(checksum)));
     }
 }
 
 /* ---- What this computer has */
 
-/* A file that an earlier fetch has brought may be replaced as long as nobody has changed it. */
-static void add_received(const struct bind_fetch *bind, const struct results *results)
-{
-    json_auto_t *stored = fetch_load_record(&bind->fetch), *present = json_object();
-    JSON_OBJECT_FOREACH (path, version, stored) {
-        if (field_true(version, "sent") || !destination_path_is_plain(path))
-            continue;
-        if (json_object_get(results->record, path) != NULL)
-            (void)results_record_sent(present, destination_fd(results->destination), path, false,
-                                      &ERROR_INIT);
-        if (json_object_get(results->record, path) == NULL ||
-            json_equal(field_at(json_object_get(present, path), "checksum"),
-                       field_at(version, "checksum")))
-            json_object_set(results->record, path, version);
-    }
-}
-
-static void protect_env_files(const struct bind_fetch *bind, const struct results *results)
+static void protect_env_files(const struct bind_fetch *bind, int dir_fd, json_t *sent)
 {
     struct convert_storage storage;
     const struct compose_strings files =
@@ -176,8 +174,7 @@ static void protect_env_files(const struct bind_fetch *bind, const struct result
     for (size_t i = 0; i < files.count && top != NULL; i++) {
         MEM_AUTO char *path = realpath(files.items[i], NULL);
         if (path != NULL && string_has_prefix(path, top) && path[strlen(top)] == '/')
-            (void)results_record_sent(results->record, destination_fd(results->destination),
-                                      path + strlen(top) + 1, true, &ERROR_INIT);
+            (void)results_record_sent(sent, dir_fd, path + strlen(top) + 1, true, &ERROR_INIT);
     }
 }
 
@@ -244,7 +241,7 @@ static int receive_mount(struct bind_fetch *bind, const json_t *listing, struct 
                          struct error *error)
 {
     const struct bind_results *binds = bind->binds;
-    json_auto_t *pvc = NULL, *sent_index = NULL;
+    json_auto_t *pvc = NULL, *sent_index = NULL, *sent = json_object();
     if (is_hidden_outside(field_text(bind->mount, "path"))) {
         print_skipped_mount(bind, "it is hidden and outside the project");
         return 0;
@@ -260,15 +257,15 @@ static int receive_mount(struct bind_fetch *bind, const json_t *listing, struct 
         results->is_incomplete = true;
         return 0;
     }
-    add_sent(bind, sent_index, results->record);
+    add_sent(bind, sent_index, sent);
     create_local_directory(bind->fetch.directory);
     results->destination = fetch_open_destination(
         binds->cli, binds->arguments, bind->fetch.directory, &results->spare_bytes, error);
     if (results->destination == NULL)
         return -1;
     bind->fetch.owner_uid = field_text(pvc, "metadata.uid");
-    add_received(bind, results);
-    protect_env_files(bind, results);
+    protect_env_files(bind, destination_fd(results->destination), sent);
+    results->sent = sent;
     const int result = fetch_listed(&bind->fetch, listing, results, error);
     if (destination_print_omissions(results->destination, binds->cli->io.err))
         fprintf(binds->cli->io.err, "To get such a file, name it: shoal cp %s:%s%s DESTINATION\n",
@@ -283,18 +280,16 @@ static int fetch_mounts(const struct bind_results *binds, uint64_t size_bytes_ma
 {
     *ret_is_complete = true;
     JSON_ARRAY_FOREACH (mount, binds->mounts) {
-        json_auto_t *listing = NULL, *record = json_object();
+        json_auto_t *listing = NULL;
         struct bind_fetch bind;
         bind_fetch_init(&bind, binds, mount);
-        struct results results = {.record = record,
+        struct results results = {.before = field_at(mount, "before"),
                                   .spare_bytes = size_bytes_max,
                                   .remote = buf_text(&bind.remote),
                                   .local = bind.local,
                                   .restores = true};
         int result = list_mount(&bind, &listing, error);
-        if (result == 0)
-            drop_unchanged(listing, field_at(mount, "before"));
-        if (result == 0 && results_are_listed(listing))
+        if (result == 0 && results_are_listed(&results, listing))
             result = receive_mount(&bind, listing, &results, error);
         size_bytes_max = results.spare_bytes;
         *ret_is_complete &= results_are_complete(&results);
@@ -309,6 +304,13 @@ static int fetch_mounts(const struct bind_results *binds, uint64_t size_bytes_ma
 int bind_results_fetch(const struct bind_results *binds, bool *ret_is_complete, struct error *error)
 {
     return fetch_mounts(binds, UINT64_MAX, ret_is_complete, error);
+}
+
+void bind_results_print_command(const struct bind_results *binds)
+{
+    if (json_array_size(binds->mounts) > 0)
+        fprintf(binds->cli->io.err, "To fetch what is written to the bind mounts, run: %s\n",
+                fetch_command(binds, json_array_get(binds->mounts, 0)));
 }
 
 int bind_results_begin(const struct bind_results *binds, struct error *error)
@@ -333,10 +335,11 @@ int bind_results_end(const struct bind_results *binds, int code)
     struct error error = ERROR_INIT;
     bool is_complete = false;
     const int result = fetch_mounts(binds, FETCH_AUTOMATIC_BYTES_MAX, &is_complete, &error);
-    if (result < 0)
+    if (result < 0) {
         cli_fail(binds->cli, &error);
-    if (result < 0 || !is_complete)
-        fprintf(binds->cli->io.err, "The volume keeps the rest. To fetch it, run: shoal cp %s: .\n",
-                binds->service);
-    return result < 0 && code == CLI_OK ? CLI_FAILURE : code;
+        bind_results_print_command(binds);
+    } else if (!is_complete) {
+        fputs("shoal: not all results have come back; the volume keeps them\n", binds->cli->io.err);
+    }
+    return code == CLI_OK && (result < 0 || !is_complete) ? FETCH_CODE_INCOMPLETE : code;
 }

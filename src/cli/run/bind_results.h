@@ -18,8 +18,8 @@ struct bind_results {
 };
 
 /* Call these around a command, to fetch only what has changed meanwhile. The second one prints its
- * errors, and returns the command's exit `code`, or a failure if that was 0 and the fetch failed.
- */
+ * errors, and returns the command's exit `code`, or FETCH_CODE_INCOMPLETE if that was 0 and a
+ * result was left behind. */
 int bind_results_begin(const struct bind_results *binds, struct error *error);
 int bind_results_end(const struct bind_results *binds, int code);
 
@@ -27,5 +27,7 @@ int bind_results_end(const struct bind_results *binds, int code);
  * name. */
 int bind_results_fetch(const struct bind_results *binds, bool *ret_is_complete,
                        struct error *error);
+/* Prints how to fetch everything later, unless the service has no such mounts. */
+void bind_results_print_command(const struct bind_results *binds);
 
 #endif

@@ -1,12 +1,10 @@
 #include "src/cli/run/fetch.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
+#include <sys/stat.h>
 
 #include "base/hash.h"
-#include "base/json/dump.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
@@ -15,7 +13,10 @@
 #include "model/encoding/json_field.h"
 #include "model/units/display.h"
 #include "os/space.h"
+#include "src/cli/arguments.h"
+#include "src/cli/download/partial.h"
 #include "src/cli/output/output.h"
+#include "src/cli/run/advice.h"
 #include "src/cli/run/workspace.h"
 
 #define BATCH_BYTES_MAX ((size_t)64 << 10) /* Of the names in one request. */
@@ -35,45 +36,74 @@ struct destination *fetch_open_destination(struct cli *cli, const struct cli_arg
     return destination;
 }
 
-/* ---- Records */
+/* ---- The option --overwrite */
 
-static bool record_path(const struct fetch *fetch, struct buf *path)
+/* Appends an absolute path without links. A file itself is not resolved, because a result replaces
+ * a link and not its target. Neither it nor its directory need exist. */
+static void resolve_typed_path(const char *typed, struct buf *path)
 {
-    MEM_AUTO char *real = realpath(fetch->directory, NULL);
-    buf_auto_t key = BUF_INIT;
-    char name[32];
-    if (real == NULL)
-        return false;
-    buf_printf(&key, "%s %s %s", fetch->owner_uid, fetch->source.pvc, real);
-    TEXT_FORMAT(name, "%016" PRIx64 ".json", hash64(key.data, key.size_bytes, 0));
-    return local_records_path(fetch->cli->io.environment, name, path);
+    struct stat status;
+    const bool is_directory = lstat(typed, &status) == 0 && S_ISDIR(status.st_mode);
+    MEM_AUTO char *real = is_directory ? realpath(typed, NULL) : NULL;
+    size_t length = real != NULL ? strlen(typed) : (size_t)(path_last_name(typed) - typed);
+    while (real == NULL) {
+        MEM_AUTO char *parent = mem_strndup(typed, length);
+        real = realpath(length > 0 ? parent : ".", NULL);
+        if (real != NULL || length == 0)
+            break;
+        while (--length > 0 && typed[length - 1] != '/')
+            continue;
+    }
+    buf_printf(path, "%s/%s", string_equal(string_or_empty(real), "/") ? "" : string_or_empty(real),
+               typed + length);
 }
 
-json_t *fetch_load_record(const struct fetch *fetch)
+/* Returns a new array for `results.overwrites`. */
+static json_t *find_overwrites(const struct cli_arguments *arguments, const char *root)
 {
-    buf_auto_t path = BUF_INIT;
-    json_auto_t *stored =
-        record_path(fetch, &path) ? json_load_file(buf_text(&path), 0, NULL) : NULL;
-    return json_is_object(stored) ? json_incref(stored) : NULL;
+    json_t *paths = json_array();
+    const size_t count =
+        arguments_accepts(arguments, "overwrite") ? cli_values_count(arguments, "overwrite") : 0;
+    for (size_t i = 0; i < count; i++) {
+        buf_auto_t absolute = BUF_INIT;
+        resolve_typed_path(cli_value_at(arguments, "overwrite", i), &absolute);
+        const char *path = buf_text(&absolute);
+        const bool is_directory = path[absolute.size_bytes - 1] == '/';
+        if (is_directory && string_has_prefix(root, path))
+            json_array_append_new(paths, json_string(""));
+        else if (string_has_prefix(path, root))
+            json_array_append_new(paths,
+                                  json_stringn(path + strlen(root),
+                                               absolute.size_bytes - strlen(root) - is_directory));
+    }
+    return paths;
 }
 
-int fetch_save_record(const struct fetch *fetch, const json_t *record)
+static void add_overwrite_option(struct buf *line, const char *root, const char *path,
+                                 size_t length)
 {
-    buf_auto_t path = BUF_INIT;
-    if (json_object_size(record) == 0)
-        return 0;
-    if (!record_path(fetch, &path))
-        return -1;
-    local_records_prune(fetch->cli->io.environment, (int64_t)(fetch->cli->io.now_wall_ms() / 1000));
-    MEM_AUTO char *text = json_dump_text(record, JSON_COMPACT);
-    return local_records_write(buf_text(&path), text);
+    buf_auto_t absolute = BUF_INIT;
+    buf_printf(&absolute, "%s%.*s", root, (int)length, path);
+    advice_add_option(line, "--overwrite", advice_short_path(buf_text(&absolute)));
 }
 
-void fetch_delete_record(const struct fetch *fetch)
+/* Names each file, or else the innermost directory that has them all. */
+static void add_overwrite_options(struct buf *line, const struct results *results)
 {
-    buf_auto_t path = BUF_INIT;
-    if (record_path(fetch, &path))
-        (void)unlink(buf_text(&path));
+    const char *root = destination_root(results->destination), *first = NULL;
+    const bool names_each = json_object_size(results->conflicts) <= PATHS_SHOWN_MAX;
+    size_t common_length = 0;
+    JSON_OBJECT_FOREACH (path, unused, results->conflicts) {
+        if (names_each)
+            add_overwrite_option(line, root, path, strlen(path));
+        if (first == NULL)
+            common_length = strlen(first = path);
+        while (common_length > 0 &&
+               (first[common_length - 1] != '/' || strncmp(first, path, common_length) != 0))
+            common_length--;
+    }
+    if (!names_each)
+        add_overwrite_option(line, root, first, common_length);
 }
 
 /* ---- Receiving */
@@ -123,7 +153,7 @@ static void print_received(FILE *err, const struct results *results)
                 model_amount_bytes(results->received_bytes, size));
 }
 
-static void print_left(FILE *err, const struct volume_source *source, const struct results *results)
+static void print_left(FILE *err, const struct results *results)
 {
     char size[MODEL_AMOUNT_TEXT_BYTES_MAX];
     size_t count = 0;
@@ -135,13 +165,35 @@ static void print_left(FILE *err, const struct volume_source *source, const stru
     }
     if (count > PATHS_SHOWN_MAX)
         fprintf(err, "Not received: %zu more files\n", count - PATHS_SHOWN_MAX);
-    if (count > 0)
-        fprintf(err, "To get them elsewhere, run: shoal cp -n %s pvc/%s:/ ../%s\n",
-                source->namespace_name, source->pvc, source->pvc);
     if (results->deferred_count > 0)
         fprintf(err, "Not received because of their size: %zu file%s (%sB)\n",
                 results->deferred_count, results->deferred_count > 1 ? "s" : "",
                 model_amount_bytes(results->deferred_bytes, size));
+}
+
+/* A plain fetch would reject the same files again, so it is no remedy for those. */
+static void print_advice(const struct fetch *fetch, const json_t *listing,
+                         const struct results *results)
+{
+    FILE *err = fetch->cli->io.err;
+    const struct volume_source *source = &fetch->source;
+    const size_t conflicts_count = json_object_size(results->conflicts);
+    buf_auto_t line = BUF_INIT, plain = BUF_INIT;
+    buf_append_text(&line, fetch->command);
+    if (conflicts_count > 0)
+        add_overwrite_options(&line, results);
+    output_plain(&plain, buf_text(&line));
+    if (field_true(listing, "incomplete"))
+        fputs("Not all files could be listed.\n", err);
+    if (conflicts_count > 0)
+        fprintf(err, "To replace your version%s, run: %s\n", conflicts_count > 1 ? "s" : "",
+                buf_text(&plain));
+    else if (results->deferred_count > 0)
+        fprintf(err, "To fetch the rest, run: %s\n", buf_text(&plain));
+    if (json_object_size(results->rejected) > 0 || field_true(listing, "incomplete"))
+        fprintf(err, "To copy everything to another directory, run: %s pvc/%s:/ ../%s\n",
+                advice_command(fetch->cli, fetch->arguments, "cp", source->namespace_name),
+                source->pvc, source->pvc);
 }
 
 bool fetch_may_receive(const struct fetch *fetch, struct results *results)
@@ -157,17 +209,23 @@ bool fetch_may_receive(const struct fetch *fetch, struct results *results)
 int fetch_listed(const struct fetch *fetch, const json_t *listing, struct results *results,
                  struct error *error)
 {
-    FILE *err = fetch->cli->io.err;
+    struct cli *cli = fetch->cli;
+    const char *root = destination_root(results->destination),
+               *cluster = cli_cluster_id(cli, error);
+    if (cluster == NULL)
+        return -1;
+    json_auto_t *overwrites = find_overwrites(fetch->arguments, root);
+    results->overwrites = overwrites;
+    results->receipts = receipts_new(cli->io.environment, cluster, root);
+    results->source = hash64_string(fetch->source.pvc, hash64_string(fetch->owner_uid, 0)) | 1;
     results_plan(results, listing);
     const int result = request_wanted(fetch, results, error);
-    if (results->has_any)
-        (void)fetch_save_record(fetch, results->record);
-    print_received(err, results);
-    print_left(err, &fetch->source, results);
-    if (field_true(listing, "incomplete"))
-        fprintf(err,
-                "Not all files could be listed. To copy everything, run: shoal cp -n %s pvc/%s:/ "
-                "../%s\n",
-                fetch->source.namespace_name, fetch->source.pvc, fetch->source.pvc);
+    print_received(cli->io.err, results);
+    print_left(cli->io.err, results);
+    print_advice(fetch, listing, results);
+    receipts_free(results->receipts);
+    results->receipts = NULL;
+    results->overwrites = NULL;
+    local_records_prune(cli->io.environment, (int64_t)(cli->io.now_wall_ms() / 1000));
     return result;
 }

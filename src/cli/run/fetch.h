@@ -7,14 +7,21 @@
 #include "src/cli/run/results.h"
 #include "src/cli/volumes/volume_read.h"
 
-/* What comes back after a command, without being asked for. */
+/* What comes back after a command, without being asked for. More would keep the user waiting, and
+ * could fill the disk of a laptop. */
 #define FETCH_AUTOMATIC_BYTES_MAX ((uint64_t)256 << 20)
+
+/* The exit code of a command that has succeeded, but whose results have not all come back. */
+#define FETCH_CODE_INCOMPLETE 125
 
 struct fetch {
     struct cli *cli;
+    const struct cli_arguments *arguments;
     struct volume_source source;
-    const char *owner_uid; /* Of the Job or the PVC. With the rest, it identifies the record. */
+    const char
+        *owner_uid; /* Of the Job or the PVC. With the PVC's name, it identifies the volume. */
     const char *directory;
+    const char *command; /* The command line that fetches from this volume again. */
 };
 
 /* Opens a destination, and lowers `*size_bytes_max` to the space that its disk can spare. */
@@ -22,15 +29,10 @@ struct destination *fetch_open_destination(struct cli *cli, const struct cli_arg
                                            const char *directory, uint64_t *size_bytes_max,
                                            struct error *error);
 
-/* Records are on this computer, because a pod could forge one in its volume. The first returns a
- * new one or NULL, and the second returns -1 and sets errno. */
-json_t *fetch_load_record(const struct fetch *fetch);
-int fetch_save_record(const struct fetch *fetch, const json_t *record);
-void fetch_delete_record(const struct fetch *fetch);
-
 /* Returns false for a home directory, after printing that and marking the results incomplete. */
 bool fetch_may_receive(const struct fetch *fetch, struct results *results);
-/* Receives the files of `listing`, and prints what has come, and what was left behind and why. */
+/* Receives the files of `listing`, and prints what has come, what was left behind and why, and how
+ * to get that. Sets the receipts, the source and the overwrites of `results` for this call. */
 int fetch_listed(const struct fetch *fetch, const json_t *listing, struct results *results,
                  struct error *error);
 

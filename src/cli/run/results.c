@@ -1,5 +1,6 @@
-/* Merges the untrusted files that come back from a run into a local directory. A record maps a path
- * to {"size", "checksum", "sent"}, and for the file of --env-file also "setsVariables". */
+/* Merges the untrusted files that come back from a run into a local directory. `sent` maps a path
+ * to
+ * {"size", "checksum"}, and for the file of --env-file also "setsVariables". */
 #include "src/cli/run/results.h"
 
 #include <errno.h>
@@ -25,6 +26,8 @@
 
 /* The minimum that a file takes from `spare_bytes`, which thus also limits the number of files. */
 #define FILE_COST_BYTES_MIN ((uint64_t)16 << 10)
+
+#define REASON_OUTRANKED "a lower rank has written it too"
 
 /* ---- Local files */
 
@@ -58,25 +61,17 @@ static struct local inspect_local(int dir_fd, const char *path, bool with_checks
     return local;
 }
 
-static void record_version(json_t *record, const char *path, uint64_t size_bytes,
-                           const char *checksum, bool is_sent)
-{
-    json_object_set_new(record, path,
-                        json_pack("{s:I, s:s, s:b, s:O*}", "size", (json_int_t)size_bytes,
-                                  "checksum", checksum, "sent", is_sent, "setsVariables",
-                                  field_at(json_object_get(record, path), "setsVariables")));
-}
-
-int results_record_sent(json_t *record, int dir_fd, const char *path, bool is_env_file,
+int results_record_sent(json_t *sent, int dir_fd, const char *path, bool is_env_file,
                         struct error *error)
 {
     errno = 0;
     const struct local local = inspect_local(dir_fd, path, true);
     const bool is_special = local.status.st_mode != 0 && !S_ISREG(local.status.st_mode);
     if (local.state == LOCAL_PRESENT)
-        record_version(record, path, (uint64_t)local.status.st_size, local.checksum, true);
-    if (local.state == LOCAL_PRESENT && is_env_file)
-        json_object_set_new(json_object_get(record, path), "setsVariables", json_true());
+        json_object_set_new(sent, path,
+                            json_pack("{s:I, s:s, s:o*}", "size", (json_int_t)local.status.st_size,
+                                      "checksum", local.checksum, "setsVariables",
+                                      is_env_file ? json_true() : NULL));
     return local.state == LOCAL_PRESENT || is_special
                ? 0
                : error_set_errno(error, errno, "cannot read %s", path);
@@ -84,32 +79,87 @@ int results_record_sent(json_t *record, int dir_fd, const char *path, bool is_en
 
 /* ---- Decisions */
 
-/* `local` must have its checksum. */
-static const char *why_local_stays(const struct results *results, const char *path,
-                                   const struct local *local)
-{
-    const json_t *known = json_object_get(results->record, path);
-    if (local->state == LOCAL_OBSTRUCTED)
-        return "a link, a directory or an unreadable file is in its way";
-    if (field_true(known, "setsVariables"))
-        return "it sets the variables of the run";
-    if (local->state == LOCAL_MISSING)
-        return field_true(known, "sent") && !results->restores ? "it was deleted here" : NULL;
-    if (!string_equal(local->checksum, field_text(known, "checksum")) &&
-        string_equal(local->checksum,
-                     field_text(json_object_get(results->lower_ranks, path), "checksum")))
-        return "a lower rank has written another version";
-    if (known == NULL)
-        return "the file here was not sent; move it away, and fetch again";
-    return string_equal(local->checksum, field_text(known, "checksum"))
-               ? NULL
-               : "it was changed here; move it away, and fetch again";
-}
-
 static int reject_result(struct results *results, const char *path, const char *reason)
 {
     json_object_set_new(results->rejected, path, json_string(reason));
     return 0;
+}
+
+static const char *sent_checksum(const struct results *results, const char *path)
+{
+    return field_text(json_object_get(results->sent, path), "checksum");
+}
+
+static bool is_overwritten(const struct results *results, const char *path)
+{
+    JSON_ARRAY_FOREACH (top, results->overwrites)
+        if (json_string_length(top) == 0 || (string_has_prefix(path, json_text(top)) &&
+                                             strcspn(path + json_string_length(top), "/") == 0))
+            return true;
+    return false;
+}
+
+/* Returns what the user would lose if a result took the place of the local file, or NULL. */
+static const char *find_local_change(const struct results *results, const char *path,
+                                     const struct local *local)
+{
+    const struct receipt receipt = receipts_find(results->receipts, path);
+    const char *sent = sent_checksum(results, path);
+    if (local->state == LOCAL_MISSING)
+        return sent[0] != '\0' && !results->restores && receipt.source != results->source
+                   ? "it was deleted here"
+                   : NULL;
+    if (string_equal(local->checksum, sent) || string_equal(local->checksum, receipt.checksum))
+        return NULL;
+    return sent[0] != '\0' || receipt.checksum[0] != '\0'
+               ? "it was changed here"
+               : "the file here was not sent, and is no earlier result from this cluster";
+}
+
+/* Rejects the result if it returns false. `local` must have its checksum. */
+static bool may_replace(struct results *results, const char *path, const struct local *local)
+{
+    const char *reason = NULL;
+    if (local->state == LOCAL_OBSTRUCTED)
+        reason = "a link, a directory or an unreadable file is in its way";
+    else if (field_true(json_object_get(results->sent, path), "setsVariables"))
+        reason = "it sets the variables of the run";
+    else if (json_object_get(results->lower_ranks, path) != NULL)
+        reason = REASON_OUTRANKED;
+    else if (!is_overwritten(results, path) &&
+             (reason = find_local_change(results, path, local)) != NULL)
+        json_object_set_new(results->conflicts, path, json_true());
+    if (reason != NULL)
+        reject_result(results, path, reason);
+    return reason == NULL;
+}
+
+/* Returns the version that an earlier fetch from this volume has brought, which is no news even if
+ * the user has edited it since. It is news if a command has just written it again, or if the user's
+ * version has been sent to replace it. */
+static struct receipt find_delivered(const struct results *results, const char *path,
+                                     const struct local *local)
+{
+    const struct receipt receipt = receipts_find(results->receipts, path);
+    const bool is_current = string_equal(local->checksum, receipt.checksum);
+    const bool is_news = results->before != NULL || is_overwritten(results, path) ||
+                         string_equal(local->checksum, sent_checksum(results, path));
+    return receipt.source == results->source && local->state == LOCAL_PRESENT &&
+                   (is_current || !is_news)
+               ? receipt
+               : (struct receipt){};
+}
+
+/* Returns true if the volume's file is no result as long as it has the version that was sent. That
+ * version is one if the pod has gone back to it after a fetch. */
+static bool may_be_as_sent(const struct results *results, const char *path, uint64_t size_bytes)
+{
+    if (field_number(json_object_get(results->sent, path), "size", -1) != (int64_t)size_bytes)
+        return false;
+    const struct receipt receipt = receipts_find(results->receipts, path);
+    return receipt.source != results->source ||
+           !string_equal(receipt.checksum,
+                         inspect_local(destination_fd(results->destination), path, true).checksum);
 }
 
 static void want_result(struct results *results, const char *path, uint64_t size_bytes,
@@ -122,28 +172,26 @@ static void want_result(struct results *results, const char *path, uint64_t size
 /* Equal sizes prove nothing, so the node is asked to compare checksums. */
 static void plan_result(struct results *results, const char *path, uint64_t size_bytes)
 {
-    const json_t *known = json_object_get(results->record, path);
-    const bool has_known_size = field_number(known, "size", -1) == (int64_t)size_bytes;
-    if (has_known_size && field_true(known, "sent")) {
-        want_result(results, path, size_bytes, field_text(known, "checksum"));
+    if (may_be_as_sent(results, path, size_bytes)) {
+        want_result(results, path, size_bytes, sent_checksum(results, path));
         return;
     }
-    results->has_any = true;
+    json_object_set_new(results->written, path, json_true());
     if (!destination_path_is_plain(path)) {
         reject_result(results, path, "the path leaves the directory, or is too long");
         return;
     }
     if (!destination_admits(results->destination, path))
         return;
-    const char *reason = NULL;
     const struct local local = inspect_local(destination_fd(results->destination), path, true);
+    const struct receipt delivered = find_delivered(results, path, &local);
     const uint64_t cost_bytes = max_u64(size_bytes, FILE_COST_BYTES_MIN);
-    if (local.state == LOCAL_PRESENT && has_known_size) {
-        want_result(results, path, size_bytes, field_text(known, "checksum"));
+    if (delivered.checksum[0] != '\0' && delivered.size_bytes == size_bytes) {
+        want_result(results, path, size_bytes, delivered.checksum);
     } else if (local.state == LOCAL_PRESENT && (uint64_t)local.status.st_size == size_bytes) {
         want_result(results, path, size_bytes, local.checksum);
-    } else if ((reason = why_local_stays(results, path, &local)) != NULL) {
-        reject_result(results, path, reason);
+    } else if (!may_replace(results, path, &local)) {
+        return;
     } else if (cost_bytes > results->spare_bytes) {
         results->deferred_count++;
         results->deferred_bytes = min_u64(results->deferred_bytes + size_bytes, INT64_MAX);
@@ -159,16 +207,17 @@ struct listed {
     bool is_link;
 };
 
-static bool is_listed_result(const json_t *item)
+static bool is_listed_result(const struct results *results, const json_t *item)
 {
     return STRING_IS_ONE_OF(field_text(item, "type"), "file", "link") &&
-           !string_has_prefix(field_text(item, "path"), MODEL_WORKSPACE_STATE "/");
+           !string_has_prefix(field_text(item, "path"), MODEL_WORKSPACE_STATE "/") &&
+           !json_equal(item, json_object_get(results->before, field_text(item, "path")));
 }
 
-bool results_are_listed(const json_t *listing)
+bool results_are_listed(const struct results *results, const json_t *listing)
 {
     JSON_ARRAY_FOREACH (item, json_object_get(listing, "items"))
-        if (is_listed_result(item))
+        if (is_listed_result(results, item))
             return true;
     return !json_is_false(json_object_get(listing, "incomplete"));
 }
@@ -184,6 +233,20 @@ static int compare_smallest_first(const void *a, const void *b)
     return left->size_bytes < right->size_bytes ? -1 : 1;
 }
 
+static void find_known(struct results *results, const json_t *items)
+{
+    JSON_OBJECT_FOREACH (path, version, results->sent)
+        json_object_set_new(results->known, path, json_true());
+    JSON_ARRAY_FOREACH (item, items) {
+        const char *path = field_text(item, "path");
+        if (json_object_get(results->known, path) == NULL &&
+            receipts_find(results->receipts, path).source == results->source)
+            json_object_set_new(results->known, path, json_true());
+    }
+    JSON_OBJECT_FOREACH (path, unused, results->known)
+        destination_note_sent(results->destination, path);
+}
+
 void results_plan(struct results *results, const json_t *listing)
 {
     const json_t *items = json_object_get(listing, "items");
@@ -193,16 +256,17 @@ void results_plan(struct results *results, const json_t *listing)
     results->sizes = json_object();
     results->received = json_array();
     results->rejected = json_object();
-    results->has_any = results->is_incomplete =
-        !json_is_false(json_object_get(listing, "incomplete"));
+    results->conflicts = json_object();
+    results->written = json_object();
+    results->known = json_object();
+    results->is_incomplete = !json_is_false(json_object_get(listing, "incomplete"));
     JSON_ARRAY_FOREACH (item, items)
-        if (is_listed_result(item))
+        if (is_listed_result(results, item))
             files[count++] =
                 (struct listed){field_text(item, "path"),
                                 min_u64((uint64_t)field_number(item, "sizeBytes", 0), INT64_MAX),
                                 string_equal(field_text(item, "type"), "link")};
-    JSON_OBJECT_FOREACH (path, unused, results->record)
-        destination_note_sent(results->destination, path);
+    find_known(results, items);
     ARRAY_SORT(files, count, compare_smallest_first);
     for (size_t i = 0; i < count; i++)
         plan_result(results, files[i].path, files[i].size_bytes);
@@ -222,15 +286,11 @@ static void create_partial(struct receiver *receiver, const char *path, const ch
 {
     struct results *results = receiver->results;
     const struct local local = inspect_local(destination_fd(results->destination), path, false);
-    const char *reason =
-        local.state != LOCAL_PRESENT ? why_local_stays(results, path, &local) : NULL;
     MEM_AUTO char *directory = path_directory(path);
-    if (reason == NULL &&
+    if ((local.state == LOCAL_PRESENT || may_replace(results, path, &local)) &&
         partial_create(&receiver->partial,
                        destination_open_directory(results->destination, directory), link, 0666) < 0)
-        reason = strerror(errno);
-    if (reason != NULL)
-        reject_result(results, path, reason);
+        reject_result(results, path, strerror(errno));
 }
 
 /* Returns the member with its local path, which is "" if it has none. */
@@ -259,7 +319,7 @@ static int begin_result(void *user, const struct tar_member *sent, int *ret_fd, 
     if (growth_bytes > results->spare_bytes)
         return error_set(error, ERROR_LIMIT, "a file has grown too much since it was listed");
     results->spare_bytes -= growth_bytes;
-    results->has_any = true;
+    json_object_set_new(results->written, member->path, json_true());
     if (!destination_admits(results->destination, member->path))
         return 0;
     if (member->type == TAR_LINK)
@@ -293,26 +353,27 @@ static int commit_partial(struct receiver *receiver, const struct tar_member *me
 {
     struct results *results = receiver->results;
     const struct partial *partial = &receiver->partial;
-    char checksum[TAR_CHECKSUM_BYTES];
+    const char *path = member->path;
+    struct receipt arrived = {.size_bytes = member->size_bytes, .source = results->source};
     if ((partial->fd >= 0 && fsync(partial->fd) < 0) ||
-        checksum_at(partial->parent_fd, partial->name, checksum) < 0)
+        checksum_at(partial->parent_fd, partial->name, arrived.checksum) < 0)
         return error_set_errno(error, errno, "cannot store a result");
-    const struct local local =
-        inspect_local(destination_fd(results->destination), member->path, true);
-    if (!string_equal(local.checksum, checksum)) {
-        const char *reason = why_local_stays(results, member->path, &local);
-        if (reason != NULL || place_partial(partial, path_last_name(member->path), &local) < 0)
-            return reject_result(results, member->path, reason != NULL ? reason : strerror(errno));
-        json_array_append_new(results->received, json_string(member->path));
-        results->received_bytes += member->size_bytes;
-        const bool was_executable =
-            S_ISREG(local.status.st_mode) && (local.status.st_mode & S_IXUSR) != 0;
-        if ((member->mode & S_IXUSR) != 0 && !was_executable)
-            destination_note_not_executable(results->destination, member->path);
-    } else if (json_object_get(results->record, member->path) == NULL) {
-        return 0; /* The file is still the user's. A record would let the next fetch replace it. */
-    }
-    record_version(results->record, member->path, member->size_bytes, checksum, false);
+    const struct local local = inspect_local(destination_fd(results->destination), path, true);
+    /* An equal file may be the user's, which a receipt would let the next fetch replace. */
+    if (string_equal(arrived.checksum, local.checksum) ||
+        string_equal(arrived.checksum, find_delivered(results, path, &local).checksum) ||
+        !may_replace(results, path, &local))
+        return 0;
+    if (place_partial(partial, path_last_name(path), &local) < 0)
+        return reject_result(results, path, strerror(errno));
+    receipts_add(results->receipts, path, &arrived);
+    json_object_set_new(results->known, path, json_true());
+    json_array_append_new(results->received, json_string(path));
+    results->received_bytes += member->size_bytes;
+    const bool was_executable =
+        S_ISREG(local.status.st_mode) && (local.status.st_mode & S_IXUSR) != 0;
+    if ((member->mode & S_IXUSR) != 0 && !was_executable)
+        destination_note_not_executable(results->destination, path);
     return 0;
 }
 
@@ -336,7 +397,7 @@ static int place_links(struct receiver *receiver, struct error *error)
     struct results *results = receiver->results;
     JSON_OBJECT_FOREACH (path, to, receiver->links) {
         const struct tar_member member = {.path = path, .size_bytes = strlen(json_text(to))};
-        if (destination_admits_link(results->destination, path, receiver->links, results->record))
+        if (destination_admits_link(results->destination, path, receiver->links, results->known))
             create_partial(receiver, path, json_text(to));
         const int result =
             receiver->partial.parent_fd >= 0 ? commit_partial(receiver, &member, error) : 0;
@@ -361,13 +422,20 @@ int results_receive(struct results *results, int in_fd, struct error *error)
     return result;
 }
 
-bool results_are_complete(const struct results *results)
+bool results_are_current(const struct results *results)
 {
     JSON_OBJECT_FOREACH (path, size, results->sizes)
         if (json_text(json_object_get(results->wanted, path))[0] == '\0')
             return false;
-    return !results->is_incomplete && results->deferred_count == 0 &&
-           json_object_size(results->rejected) == 0;
+    JSON_OBJECT_FOREACH (path, reason, results->rejected)
+        if (!string_equal(json_text(reason), REASON_OUTRANKED))
+            return false;
+    return !results->is_incomplete && results->deferred_count == 0;
+}
+
+bool results_are_complete(const struct results *results)
+{
+    return results_are_current(results) && json_object_size(results->rejected) == 0;
 }
 
 void results_fini(struct results *results)
@@ -376,4 +444,7 @@ void results_fini(struct results *results)
     json_decref(results->sizes);
     json_decref(results->received);
     json_decref(results->rejected);
+    json_decref(results->conflicts);
+    json_decref(results->written);
+    json_decref(results->known);
 }

@@ -229,25 +229,27 @@ static json_t *prepare_service(struct run *run)
     return one_off_prepare(run->cli, &arguments, &run->binds);
 }
 
-static int leave_running(const struct run *run)
-{
-    if (!run->is_service && cli_flag(run->arguments, "rm", false))
-        output_warning(run->cli, "--rm does not delete a detached run, because its results have "
-                                 "not come back");
-    if (!run->is_service)
-        run_print_commands(run);
-    if (cli_value(run->arguments, "publish") != NULL && !cli_target_is_local(run->cli))
-        fprintf(run->cli->io.err, "The ports are on the pod's node. `shoal port-forward` brings "
-                                  "them to this computer.\n");
-    cli_print(run->cli, buf_text(&run->name));
-    return CLI_OK;
-}
-
 static struct bind_results binds_of(const struct run *run)
 {
     return (struct bind_results){
         run->cli,  run->arguments, run->client, run->namespace_name, cli_operand(run->arguments, 0),
         run->binds};
+}
+
+static int leave_running(const struct run *run)
+{
+    if (!run->is_service && cli_flag(run->arguments, "rm", false))
+        output_warning(run->cli, "--rm does not delete a detached run, because its results have "
+                                 "not come back");
+    const struct bind_results binds = binds_of(run);
+    fputs("The run was created. Whether it starts was not checked.\n", run->cli->io.err);
+    run_print_commands(run);
+    bind_results_print_command(&binds);
+    if (cli_value(run->arguments, "publish") != NULL && !cli_target_is_local(run->cli))
+        fprintf(run->cli->io.err, "The ports are on the pod's node. `shoal port-forward` brings "
+                                  "them to this computer.\n");
+    cli_print(run->cli, buf_text(&run->name));
+    return CLI_OK;
 }
 
 static int note_bound_files(struct run *run, struct error *error)
@@ -276,8 +278,8 @@ static int submit(struct run *run)
         cli_fail(run->cli, &error);
         return RUN_CODE_NOT_RUN;
     }
-    workspace_remember(&(struct workspace){run->cli, run->client, run->job,
-                                           buf_text(&run->directory), run->arguments, run->sent});
+    const struct workspace workspace = run_workspace(run);
+    workspace_remember(&workspace);
     if (cli_flag(run->arguments, "detach", false))
         return leave_running(run);
     return run->is_service ? follow_service(run) : run_follow_job(run);

@@ -11,6 +11,7 @@
 #include "model/object/workspace.h"
 #include "src/cli/client/resource.h"
 #include "src/cli/output/output.h"
+#include "src/cli/run/advice.h"
 #include "src/cli/run/run_internal.h"
 #include "src/cli/run/workspace.h"
 #include "src/cli/volumes/volume_read.h"
@@ -21,7 +22,6 @@
 #define REMOVAL_MS        30000 /* Wait for an old workspace's pods to stop. */
 #define REMOVAL_POLL_MS   100
 #define COMMAND_BYTES_MAX 1024
-#define SHELL_SAFE_CHARS  "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789%+,-./:=@_"
 
 /* ---- Manifests */
 
@@ -32,14 +32,9 @@ static json_t *command_of(const struct cli_arguments *arguments)
     /* Without --image, the first operand is the image and is skipped. */
     for (size_t i = cli_value(arguments, "image") == NULL; i < cli_operands_count(arguments); i++) {
         const char *word = cli_operand(arguments, i);
-        const bool is_plain = word[0] != '\0' && word[strspn(word, SHELL_SAFE_CHARS)] == '\0';
-        buf_append_text(&text, text.size_bytes > 0 ? " " : "");
         if (text.size_bytes + strlen(word) > COMMAND_BYTES_MAX)
-            return json_sprintf("%s...", buf_text(&text));
-        buf_append_text(&text, is_plain ? "" : "'");
-        for (; *word != '\0'; word++)
-            buf_append(&text, *word == '\'' ? "'\\''" : word, *word == '\'' ? 4 : 1);
-        buf_append_text(&text, is_plain ? "" : "'");
+            return json_sprintf("%s%s...", buf_text(&text), text.size_bytes > 0 ? " " : "");
+        advice_add_word(&text, word);
     }
     return json_string(buf_text(&text));
 }

@@ -7,6 +7,7 @@
 
 #include "src/cli/cli_internal.h"
 #include "src/cli/client/client.h"
+#include "src/cli/run/workspace.h"
 
 /* Exit code for a container that could not be run, as in `docker run`. */
 #define RUN_CODE_NOT_RUN     125
@@ -35,7 +36,7 @@ struct run {
     json_t *uploads;
     bool has_workspace;
     struct buf directory; /* Where the results go. */
-    json_t *sent;         /* The record of that directory (results.h). */
+    json_t *sent;         /* What was uploaded from there (results.h). */
     json_t *binds;        /* The mounts to which a service writes (project/binds/local_files.h). */
     json_t *job;          /* As it was created. */
 };
@@ -72,7 +73,8 @@ int run_follow_pod(const struct run *run, bool deletes);
 int run_follow_job(const struct run *run);
 /* Returns the code that Docker has for the state of a terminated container. */
 int run_exit_code(const json_t *ended);
-/* Prints how to follow the Job and fetch its results later. */
+struct workspace run_workspace(const struct run *run);
+/* Prints how to follow the Job or pod, and fetch its results later. */
 void run_print_commands(const struct run *run);
 /* Connects the terminal to the pod. Returns 1 if its container has exited already. */
 int run_attach(const struct run *run, const char *pod, struct error *error);

@@ -15,6 +15,7 @@
 #include "src/cli/pods/log_merge.h"
 #include "src/cli/pods/own_pod.h"
 #include "src/cli/project/stopping.h"
+#include "src/cli/run/advice.h"
 #include "src/cli/run/fetch.h"
 #include "src/cli/run/run_internal.h"
 #include "src/cli/run/workspace.h"
@@ -26,7 +27,6 @@
 #define RECONNECT_MS  60000 /* Long enough for an agent to restart. */
 #define RESULT_MS     4000  /* From the end of the logs to the Job's condition. */
 #define STOP_MS       30000 /* Three times the pods' grace period. */
-/* More would keep the user waiting, and could fill the disk of a laptop unasked. */
 
 struct following {
     const struct run *run;
@@ -260,20 +260,29 @@ static int stop_job(struct following *job, struct log_merge *merge, struct error
     return await_stopped_pods(job, merge, error);
 }
 
+struct workspace run_workspace(const struct run *run)
+{
+    return (struct workspace){.cli = run->cli,
+                              .client = run->client,
+                              .job = run->job,
+                              .directory = buf_text(&run->directory),
+                              .arguments = run->arguments,
+                              .sent = run->sent};
+}
+
 static void print_fetch_command(const struct run *run)
 {
-    const char *directory = buf_text(&run->directory);
-    if (workspace_check_directory(run->cli, directory, &ERROR_INIT) < 0)
-        directory = buf_text(&run->name);
+    const struct workspace workspace = run_workspace(run);
     if (run->has_workspace)
-        fprintf(run->cli->io.err, "To fetch its results, run: shoal cp -n %s job/%s: %s\n",
-                run->namespace_name, buf_text(&run->name), directory);
+        fprintf(run->cli->io.err, "To fetch its results, run: %s\n",
+                workspace_fetch_command(&workspace));
 }
 
 void run_print_commands(const struct run *run)
 {
-    fprintf(run->cli->io.err, "To follow the Job, run: shoal logs -f job/%s -n %s\n",
-            buf_text(&run->name), run->namespace_name);
+    fprintf(run->cli->io.err, "To follow it, run: %s -f %s%s\n",
+            advice_command(run->cli, run->arguments, "logs", run->namespace_name),
+            run->is_service ? "" : "job/", buf_text(&run->name));
     print_fetch_command(run);
 }
 
@@ -292,20 +301,24 @@ static int fetch_results(const struct following *job, const struct workspace *wo
 
 /* Deletes nothing that has not come back. Omitted files are the exception if the user has asked for
  * --rm, because many programs leave a hidden cache, which would keep every workspace. */
-static int conclude_job(const struct following *job, bool deletes, struct error *error)
+static int conclude_job(const struct following *job, bool deletes, enum workspace_state *ret_state,
+                        struct error *error)
 {
     const struct run *run = job->run;
-    const struct workspace workspace = {
-        run->cli, run->client, run->job, buf_text(&run->directory), run->arguments, run->sent};
-    enum workspace_state state = WORKSPACE_NEEDED;
+    const struct workspace workspace = run_workspace(run);
     buf_auto_t path = BUF_INIT;
-    const int result = fetch_results(job, &workspace, &state, error);
+    const int result = fetch_results(job, &workspace, ret_state, error);
+    const enum workspace_state state = *ret_state;
+    const bool may_write = run->has_workspace && job->active_count > 0;
     const bool keeps_omitted =
         state == WORKSPACE_FILTERED && deletes && !cli_flag(run->arguments, "rm", false);
-    if (state == WORKSPACE_NEEDED || keeps_omitted ||
-        (run->has_workspace && job->active_count > 0)) {
+    if (state == WORKSPACE_NEEDED || state == WORKSPACE_DIVERGED || keeps_omitted || may_write) {
         fprintf(run->cli->io.err, "The Job and its workspace are kept.\n");
-        print_fetch_command(run);
+        if (result < 0 || may_write)
+            print_fetch_command(run);
+        if (result == 0 && may_write)
+            return error_set(error, ERROR_TIMEOUT,
+                             "a pod has not stopped yet, and may write further results");
         return result;
     }
     if (!deletes && state != WORKSPACE_UNUSED)
@@ -314,6 +327,21 @@ static int conclude_job(const struct following *job, bool deletes, struct error 
     if (deletes && client_delete(run->client, buf_text(&path), error) < 0)
         return -1;
     return deletes || !job->is_stopping ? workspace_delete(&workspace, error) : 0;
+}
+
+/* Returns the exit code for a Job whose pods have ended with `code`. It is 0 only if the directory
+ * has the results, so that `shoal run ... && shoal up` never deploys those of an earlier run. */
+static int finish_job(const struct following *job, bool deletes, int code)
+{
+    struct error error = ERROR_INIT;
+    enum workspace_state state = WORKSPACE_NEEDED;
+    if (conclude_job(job, deletes, &state, &error) < 0)
+        cli_fail(job->run->cli, &error);
+    else if (state == WORKSPACE_NEEDED)
+        fputs("shoal: not all results have come back\n", job->run->cli->io.err);
+    else
+        return code;
+    return code == 0 ? FETCH_CODE_INCOMPLETE : code;
 }
 
 /* A lost connection must not cost hours of work, so the Job outlives it. */
@@ -339,10 +367,10 @@ int run_follow_job(const struct run *run)
     if (code < 0)
         code = is_interrupted ? RUN_CODE_INTERRUPTED : RUN_CODE_NOT_RUN;
     const bool deletes = cli_flag(run->arguments, "rm", is_interrupted || job.cannot_start);
-    if (has_ended ? conclude_job(&job, deletes, &error) < 0 : stops) {
+    if (has_ended)
+        code = finish_job(&job, deletes, code);
+    else if (stops)
         cli_fail(run->cli, &error);
-        code = code == 0 ? RUN_CODE_NOT_RUN : code;
-    }
     if (is_deleted && run->has_workspace) {
         fprintf(run->cli->io.err,
                 "To find its workspace, run: shoal get pvc -n %s -l job-name=%s\n",
@@ -351,7 +379,7 @@ int run_follow_job(const struct run *run)
         fprintf(run->cli->io.err, "The Job is stopping. It and its workspace are kept.\n");
         print_fetch_command(run);
     } else if (!has_ended && !is_deleted) {
-        fprintf(run->cli->io.err, "The Job continues.\n");
+        fprintf(run->cli->io.err, "The Job was not stopped, and may still run.\n");
         run_print_commands(run);
     }
     json_decref(job.failure);

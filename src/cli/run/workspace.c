@@ -2,8 +2,12 @@
 #include "src/cli/run/workspace.h"
 
 #include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "base/hash.h"
 #include "base/json/dump.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
@@ -12,6 +16,7 @@
 #include "model/encoding/json_field.h"
 #include "model/object/workspace.h"
 #include "src/cli/client/resource.h"
+#include "src/cli/run/advice.h"
 #include "src/cli/run/fetch.h"
 
 #define RANKS_MAX 64
@@ -41,73 +46,109 @@ static json_t *claims_of(const json_t *job)
     return names;
 }
 
-static struct fetch fetch_of(const struct workspace *workspace, const json_t *pvc)
+/* ---- What was sent */
+
+static bool sent_path(const struct workspace *workspace, struct buf *path)
 {
-    return (struct fetch){.cli = workspace->cli,
-                          .source = {workspace->client,
-                                     field_text(workspace->job, "metadata.namespace"),
-                                     json_text(pvc)},
-                          .owner_uid = field_text(workspace->job, "metadata.uid"),
-                          .directory = workspace->directory};
+    json_auto_t *claims = claims_of(workspace->job);
+    MEM_AUTO char *real = realpath(workspace->directory, NULL);
+    buf_auto_t key = BUF_INIT;
+    char name[32];
+    if (real == NULL)
+        return false;
+    buf_printf(&key, "%s %s %s", field_text(workspace->job, "metadata.uid"),
+               json_text(json_array_get(claims, 0)), real);
+    TEXT_FORMAT(name, "%016" PRIx64 ".json", hash64(key.data, key.size_bytes, 0));
+    return local_records_path(workspace->cli->io.environment, name, path);
 }
 
 void workspace_remember(const struct workspace *workspace)
 {
-    json_auto_t *claims = claims_of(workspace->job);
-    JSON_ARRAY_FOREACH (claim, claims) {
-        const struct fetch fetch = fetch_of(workspace, claim);
-        if (fetch_save_record(&fetch, workspace->sent) < 0) {
-            fprintf(workspace->cli->io.err,
-                    "Warning: cannot record what was sent in ~/.local/state (%s), so a later "
-                    "`shoal cp` will replace no file\n",
-                    strerror(errno));
-            return;
-        }
-    }
+    buf_auto_t path = BUF_INIT;
+    if (json_object_size(workspace->sent) == 0)
+        return;
+    MEM_AUTO char *text = json_dump_text(workspace->sent, JSON_COMPACT);
+    if (!sent_path(workspace, &path) || local_records_write(buf_text(&path), text) < 0)
+        fprintf(workspace->cli->io.err,
+                "Warning: cannot record what was sent in ~/.local/state (%s), so a later "
+                "`shoal cp` or run will replace no file\n",
+                strerror(errno));
+}
+
+/* Returns a new reference, or NULL if the directory has not sent anything to this run. */
+static json_t *recall_sent(const struct workspace *workspace)
+{
+    buf_auto_t path = BUF_INIT;
+    if (workspace->sent != NULL)
+        return json_incref(workspace->sent);
+    return sent_path(workspace, &path) ? json_load_file(buf_text(&path), 0, NULL) : NULL;
 }
 
 /* ---- Fetching */
 
-static int fetch_rank(const struct fetch *fetch, struct results *results, struct error *error)
+/* A home directory gets no results, so they go to a new one. */
+const char *workspace_fetch_command(const struct workspace *workspace)
 {
+    const char *name = field_text(workspace->job, "metadata.name");
+    const bool is_home =
+        workspace_check_directory(workspace->cli, workspace->directory, &ERROR_INIT) < 0;
+    buf_auto_t line = BUF_INIT;
+    buf_printf(&line, "%s job/%s:",
+               advice_command(workspace->cli, workspace->arguments, "cp",
+                              field_text(workspace->job, "metadata.namespace")),
+               name);
+    advice_add_word(&line, is_home ? name : workspace->directory);
+    return cli_keep(workspace->cli, "%s", buf_text(&line));
+}
+
+static int fetch_rank(const struct workspace *workspace, const char *pvc, struct results *results,
+                      struct error *error)
+{
+    const struct fetch fetch = {
+        .cli = workspace->cli,
+        .arguments = workspace->arguments,
+        .source = {workspace->client, field_text(workspace->job, "metadata.namespace"), pvc},
+        .owner_uid = field_text(workspace->job, "metadata.uid"),
+        .directory = workspace->directory,
+        .command = workspace_fetch_command(workspace)};
     json_auto_t *listing = NULL;
-    if (volume_read_listing(&fetch->source, &listing, error) < 0)
+    if (volume_read_listing(&fetch.source, &listing, error) < 0)
         return -1;
-    return results_are_listed(listing) && !fetch_may_receive(fetch, results)
-               ? 0
-               : fetch_listed(fetch, listing, results, error);
+    if (!results_are_listed(results, listing))
+        return 0;
+    if (fetch_may_receive(&fetch, results))
+        return fetch_listed(&fetch, listing, results, error);
+    fprintf(workspace->cli->io.err, "To fetch the results, run: %s\n", fetch.command);
+    return 0;
 }
 
 static int fetch_ranks(const struct workspace *workspace, struct destination *destination,
                        uint64_t size_bytes_max, enum workspace_state *ret_state,
                        struct error *error)
 {
-    json_auto_t *claims = claims_of(workspace->job), *lower_ranks = json_object();
-    bool has_any = false, is_complete = true;
+    json_auto_t *claims = claims_of(workspace->job), *sent = recall_sent(workspace),
+                *written = json_object();
+    bool is_current = true, is_complete = true;
     JSON_ARRAY_FOREACH (claim, claims) {
-        const struct fetch fetch = fetch_of(workspace, claim);
-        json_auto_t *record = fetch_load_record(&fetch);
-        if (record == NULL)
-            record = workspace->sent != NULL ? json_copy(workspace->sent) : json_object();
         struct results results = {.destination = destination,
-                                  .record = record,
+                                  .sent = sent,
                                   .spare_bytes = size_bytes_max,
-                                  .lower_ranks = lower_ranks};
-        const int result = fetch_rank(&fetch, &results, error);
-        JSON_OBJECT_FOREACH (path, version, record)
-            if (!field_true(version, "sent"))
-                json_object_set(lower_ranks, path, version);
+                                  .lower_ranks = written};
+        const int result = fetch_rank(workspace, json_text(claim), &results, error);
+        json_object_update(written, results.written);
         size_bytes_max = results.spare_bytes;
-        has_any |= results.has_any;
+        is_current &= results_are_current(&results);
         is_complete &= results_are_complete(&results);
         results_fini(&results);
         if (result < 0)
             return error_prefix(error, "cannot fetch the results in %s", json_text(claim));
     }
-    if (is_complete && destination_has_omitted(destination))
+    if (!is_complete)
+        *ret_state = is_current ? WORKSPACE_DIVERGED : WORKSPACE_NEEDED;
+    else if (destination_has_omitted(destination))
         *ret_state = WORKSPACE_FILTERED;
-    else if (is_complete)
-        *ret_state = has_any ? WORKSPACE_RETURNED : WORKSPACE_UNUSED;
+    else
+        *ret_state = json_object_size(written) > 0 ? WORKSPACE_RETURNED : WORKSPACE_UNUSED;
     return 0;
 }
 
@@ -122,9 +163,10 @@ int workspace_fetch(const struct workspace *workspace, uint64_t size_bytes_max,
     const int result = fetch_ranks(workspace, destination, size_bytes_max, ret_state, error);
     if (destination_print_omissions(destination, workspace->cli->io.err))
         fprintf(workspace->cli->io.err,
-                "While the Job exists, you can name such a file: shoal cp -n %s job/%s:%s/PATH "
+                "While the Job exists, you can name such a file: %s job/%s:%s/PATH "
                 "DESTINATION\n",
-                field_text(workspace->job, "metadata.namespace"),
+                advice_command(workspace->cli, workspace->arguments, "cp",
+                               field_text(workspace->job, "metadata.namespace")),
                 field_text(workspace->job, "metadata.name"), workspace_mount_path(workspace->job));
     destination_free(destination);
     return result;
@@ -159,13 +201,14 @@ int workspace_delete(const struct workspace *workspace, struct error *error)
 {
     json_auto_t *claims = claims_of(workspace->job);
     JSON_ARRAY_FOREACH (claim, claims) {
-        const struct fetch fetch = fetch_of(workspace, claim);
         buf_auto_t path = BUF_INIT;
         resource_path(&model_kind_persistentvolumeclaim,
                       field_text(workspace->job, "metadata.namespace"), json_text(claim), &path);
         if (client_delete(workspace->client, buf_text(&path), error) < 0)
             return -1;
-        fetch_delete_record(&fetch);
     }
+    buf_auto_t record = BUF_INIT;
+    if (sent_path(workspace, &record))
+        (void)unlink(buf_text(&record));
     return 0;
 }

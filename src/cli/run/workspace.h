@@ -16,28 +16,32 @@ struct workspace {
     const json_t *job;
     const char *directory; /* The local one. */
     const struct cli_arguments *arguments;
-    json_t *sent; /* The record of the upload, if this process has it (results.h). */
+    json_t *sent; /* What was uploaded, if this process has done that (results.h). */
 };
 
 /* Fails for the user's home directory and its parents. */
 int workspace_check_directory(const struct cli *cli, const char *directory, struct error *error);
 /* Uploads a file, or a directory without what Git ignores and --include does not name. Appends the
- * reference for an image volume, and fills the record `sent` unless that is NULL. */
+ * reference for an image volume, and fills `sent` unless that is NULL. */
 int workspace_upload(struct cli *cli, const struct cli_arguments *arguments, struct client *client,
                      const char *path, json_t *sent, struct buf *reference, struct error *error);
 
 /* Returns where the Job's pods mount their workspaces, or NULL if it is not a run that has any. */
 const char *workspace_mount_path(const json_t *job);
-/* Stores `sent` on this computer, for a later workspace_fetch(). Warns if it cannot. */
+/* Stores `sent` on this computer, because a pod could forge it in its volume. A later
+ * workspace_fetch() needs it to tell results from the files that were sent. Warns if it cannot. */
 void workspace_remember(const struct workspace *workspace);
 
 enum workspace_state {
     WORKSPACE_UNUSED,   /* The run has written nothing. */
     WORKSPACE_RETURNED, /* The directory has all that it has written. */
     WORKSPACE_FILTERED, /* The same, apart from files that the user would have to name. */
+    WORKSPACE_DIVERGED, /* The same, apart from files that a lower rank has written too. */
     WORKSPACE_NEEDED,
 };
 
+/* Returns the command line that fetches the results. The string lives as long as `cli`. */
+const char *workspace_fetch_command(const struct workspace *workspace);
 /* Brings back the results of each rank, as far as they fit in `size_bytes_max` and on the disk.
  * Prints what it has received, and what it has left behind and why. A home directory gets none. */
 int workspace_fetch(const struct workspace *workspace, uint64_t size_bytes_max,

@@ -44,6 +44,7 @@ static int receive(int fd, const char *remote, const char *local)
     const struct copy_request request = {.remote = remote,
                                          .local = local,
                                          .environment = environment,
+                                         .cluster = "a",
                                          .err = fmemopen(messages, sizeof(messages), "w")};
     ck_assert_int_eq(lseek(fd, 0, SEEK_SET), 0);
     const int result = copy_receive(&request, fd, &ERROR_INIT);
@@ -117,6 +118,14 @@ START_TEST(a_new_directory_is_a_faithful_copy)
           "'%Ts'; }; "
           "test \"$(list tree)\" = \"$(list $POD/tree)\"");
     ck_assert_str_eq(messages, "");
+}
+END_TEST
+
+START_TEST(a_copy_is_not_writable_for_everyone)
+{
+    SHELL("chmod -R 777 $POD/tree");
+    ck_assert_int_eq(receive(pack("tree"), "tree", "."), 0);
+    SHELL("test \"$(stat -c %a tree tree/sub tree/sub/leaf | xargs)\" = '775 775 775'");
 }
 END_TEST
 
@@ -275,6 +284,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, begin, end);
     tcase_add_loop_test(tcase, a_copy_goes_where_docker_puts_it, 0, ARRAY_LENGTH(placements));
     tcase_add_test(tcase, a_new_directory_is_a_faithful_copy);
+    tcase_add_test(tcase, a_copy_is_not_writable_for_everyone);
     tcase_add_test(tcase, what_exists_keeps_its_permissions);
     tcase_add_test(tcase, a_merge_brings_nothing_that_would_be_obeyed);
     tcase_add_loop_test(tcase, a_new_directory_does_not_supply_what_the_project_reads, 0,

@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "os/file.h"
 #include "os/platform.h"
+#include "src/cli/download/copy.h"
 #include "src/cli/run/results.h"
 #include "tar/writer.h"
 #include "tests/unit/cli/fake.h"
@@ -19,7 +20,7 @@
 #define STATE "(find outside p -exec ls -dF {} + -type f -exec cksum {} + | sort)"
 
 static struct results results;
-static json_t *listing;
+static json_t *listing, *sent;
 static struct tar_writer *writer;
 static int stream_fd;
 
@@ -40,10 +41,13 @@ static const char *environment(const char *name)
     return string_equal(name, "HOME") ? fake_directory() : NULL;
 }
 
-static struct destination *open_project(void)
+static void open_project(const char *cluster)
 {
-    return destination_open("p", &(struct destination_options){.environment = environment},
-                            &ERROR_INIT);
+    destination_free(results.destination);
+    receipts_free(results.receipts);
+    results.destination = destination_open(
+        "p", &(struct destination_options){.environment = environment}, &ERROR_INIT);
+    results.receipts = receipts_new(environment, cluster, destination_root(results.destination));
 }
 
 static void record_sent(json_t *record, const char *path, bool is_env_file)
@@ -58,11 +62,12 @@ static void begin(void)
     ck_assert_int_eq(chdir(fake_directory()), 0);
     SHELL("mkdir -p outside p/.git p/sub && cd p && ln -s ../outside out && "
           "echo old | tee code edited deleted unsent .git/config >../outside/file");
-    results = (struct results){
-        .destination = open_project(), .record = json_object(), .spare_bytes = 1 << 20};
-    static const char *const sent[] = {"code", "edited", "deleted", "out"};
-    for (size_t i = 0; i < ARRAY_LENGTH(sent); i++)
-        record_sent(results.record, sent[i], false);
+    sent = json_object();
+    results = (struct results){.source = 1, .sent = sent, .spare_bytes = 1 << 20};
+    open_project("a");
+    static const char *const paths[] = {"code", "edited", "deleted", "out"};
+    for (size_t i = 0; i < ARRAY_LENGTH(paths); i++)
+        record_sent(sent, paths[i], false);
     SHELL("echo own >p/edited && rm p/deleted && " STATE " >before");
     listing = json_pack("{s:[], s:b}", "items", "incomplete", 0);
     stream_fd = file_open_anonymous();
@@ -73,9 +78,10 @@ static void end(void)
 {
     SHELL("rm -rf outside p before .config xdg .local .kube .ssh");
     destination_free(results.destination);
+    receipts_free(results.receipts);
     tar_writer_free(writer);
     json_decref(listing);
-    json_decref(results.record);
+    json_decref(sent);
     results_fini(&results);
 }
 
@@ -122,8 +128,13 @@ static void start_over(void)
     ck_assert_int_eq(lseek(stream_fd, 0, SEEK_SET), 0);
     json_array_clear(json_object_get(listing, "items"));
     results_fini(&results);
-    destination_free(results.destination);
-    results.destination = open_project();
+    open_project("a");
+}
+
+static void start_another_run(void)
+{
+    start_over();
+    results.source++;
 }
 
 /* An omission is listed, and fails nothing. */
@@ -187,6 +198,147 @@ START_TEST(a_later_version_replaces_an_earlier_result)
 }
 END_TEST
 
+static void receive_model(void)
+{
+    offer("models/model", "first");
+    ck_assert_int_eq(transfer(), 0);
+    start_another_run();
+}
+
+static void expect_conflict(const char *path)
+{
+    SHELL(STATE " >before");
+    (void)transfer();
+    expect_no_change();
+    ck_assert(!results_are_current(&results));
+    ck_assert_ptr_nonnull(json_object_get(results.conflicts, path));
+}
+
+static const char *const versions[] = {"other", "longer"};
+
+START_TEST(a_result_replaces_that_of_another_run)
+{
+    receive_model();
+    offer("models/model", versions[_i]);
+    ck_assert_int_eq(transfer(), 0);
+    SHELL("! grep -q first p/models/model");
+    ck_assert(results_are_complete(&results));
+}
+END_TEST
+
+START_TEST(a_result_replaces_what_a_copy_has_brought)
+{
+    const struct copy_request request = {
+        .remote = "model", .local = "p/sub", .environment = environment, .cluster = "a"};
+    offer("model", "first");
+    ck_assert_int_eq(tar_writer_finish(writer, &ERROR_INIT), 0);
+    ck_assert_int_eq(lseek(stream_fd, 0, SEEK_SET), 0);
+    ck_assert_int_eq(copy_receive(&request, stream_fd, &ERROR_INIT), 0);
+    start_over();
+    offer("sub/model", "second");
+    ck_assert_int_eq(transfer(), 0);
+    SHELL("grep -q second p/sub/model");
+}
+END_TEST
+
+START_TEST(a_result_replaces_one_that_arrives_during_its_transfer)
+{
+    struct receipts *other = receipts_new(environment, "a", destination_root(results.destination));
+    struct receipt receipt = {.size_bytes = 4, .source = 9};
+    receive_model();
+    offer("models/model", "second");
+    ck_assert_int_eq(tar_writer_finish(writer, &ERROR_INIT), 0);
+    results_plan(&results, listing);
+    SHELL("ln -sf next p/models/model");
+    tar_checksum_link("next", receipt.checksum);
+    for (int i = 0; i < 2000; i++) /* Enough for the record to be rewritten. */
+        receipts_add(other, "models/model", &receipt);
+    ck_assert_int_eq(receive_stream(), 0);
+    SHELL("grep -q second p/models/model && test $(cat .local/state/shoal/runs/* | wc -l) = 2");
+    receipts_free(other);
+}
+END_TEST
+
+START_TEST(the_result_of_another_cluster_stays)
+{
+    receive_model();
+    open_project("b");
+    offer("models/model", versions[_i]);
+    expect_conflict("models/model");
+}
+END_TEST
+
+START_TEST(a_changed_result_stays_until_it_is_named)
+{
+    static const char *const names[] = {"models/model", "models", ""};
+    json_auto_t *overwrites = json_pack("[s, s]", "model", "models/model.old");
+    results.overwrites = overwrites;
+    receive_model();
+    SHELL("echo mine >p/models/model");
+    offer("models/model", "first");
+    expect_conflict("models/model");
+    start_over();
+    json_array_append_new(overwrites, json_string(names[_i]));
+    offer("models/model", "first");
+    ck_assert_int_eq(transfer(), 0);
+    SHELL("grep -q first p/models/model");
+}
+END_TEST
+
+START_TEST(naming_a_directory_lifts_no_precaution)
+{
+    json_auto_t *overwrites = json_pack("[s]", "");
+    results.overwrites = overwrites;
+    record_sent(sent, "code", true);
+    offer("code", "evil");
+    offer("out/file", "evil");
+    offer("sub", "evil");
+    offer(".git/config", "evil");
+    (void)transfer();
+    expect_no_change();
+}
+END_TEST
+
+/* A command that has just written the file again is another matter. */
+START_TEST(a_second_fetch_accepts_an_edit_of_what_the_first_has_brought)
+{
+    json_auto_t *before = json_object();
+    offer("model", "first");
+    ck_assert_int_eq(transfer(), 0);
+    start_over();
+    SHELL("echo edited >p/model");
+    list("model", 5);
+    ck_assert_int_eq(transfer(), 0);
+    ck_assert(results_are_complete(&results));
+    start_over();
+    results.before = before;
+    offer("model", "first");
+    expect_conflict("model");
+}
+END_TEST
+
+START_TEST(a_file_that_a_run_has_left_alone_does_not_undo_the_result_of_another)
+{
+    offer("code", "new\n");
+    ck_assert_int_eq(transfer(), 0);
+    start_another_run();
+    list("code", 4);
+    results_plan(&results, listing);
+    ck_assert(json_equal(json_object_get(results.wanted, "code"),
+                         json_object_get(json_object_get(sent, "code"), "checksum")));
+}
+END_TEST
+
+START_TEST(a_link_does_not_reach_the_result_of_another_run)
+{
+    receive_model();
+    list("models/model", 5);
+    offer_link("latest", "models/model");
+    ck_assert_int_eq(transfer(), 0);
+    expect_omitted("latest");
+}
+END_TEST
+
 /* The node sends an equal file if the pod changes it between the checksum and the transfer. */
 START_TEST(an_equal_copy_does_not_make_an_unsent_file_replaceable)
 {
@@ -208,6 +360,7 @@ START_TEST(the_version_of_a_lower_rank_is_not_called_a_local_change)
     ck_assert_int_eq(transfer(), 0);
     expect_no_change();
     EXPECT_HAS(json_text(json_object_get(results.rejected, "edited")), "lower rank");
+    ck_assert(results_are_current(&results));
 }
 END_TEST
 
@@ -389,8 +542,8 @@ START_TEST(a_file_that_would_be_obeyed_is_omitted)
     buf_printf(&command, "(cd p && %s)", obeyed[_i].setup != NULL ? obeyed[_i].setup : "true");
     SHELL(buf_text(&command));
     SHELL(STATE " >before");
-    (void)results_record_sent(results.record, destination_fd(results.destination), obeyed[_i].path,
-                              false, &ERROR_INIT);
+    (void)results_record_sent(sent, destination_fd(results.destination), obeyed[_i].path, false,
+                              &ERROR_INIT);
     offer(obeyed[_i].path, obeyed[_i].contents != NULL ? obeyed[_i].contents : "hostile");
     results_plan(&results, listing);
     if (json_object_size(results.wanted) > 0) {
@@ -404,7 +557,7 @@ END_TEST
 
 START_TEST(the_file_of_the_variables_stays)
 {
-    record_sent(results.record, "code", true);
+    record_sent(sent, "code", true);
     offer("code", "TOKEN\n");
     (void)transfer();
     expect_no_change();
@@ -420,8 +573,8 @@ START_TEST(hidden_files_arrive_in_a_directory_that_some_run_has_created)
     SHELL("test -f p/checkpoint/.metadata -a -f p/sub/step/.hydra/config.yaml -a -f "
           "p/\xe6\xa8\xa1.txt");
     start_over();
-    json_object_clear(results.record);
-    record_sent(results.record, "checkpoint/.metadata", false);
+    json_object_clear(sent);
+    record_sent(sent, "checkpoint/.metadata", false);
     offer("checkpoint/.metadata", "22");
     offer("checkpoint/.other", "22");
     ck_assert_int_eq(transfer(), 0);
@@ -470,7 +623,7 @@ START_TEST(the_settings_beside_a_sent_file_count_at_any_depth)
 {
     SHELL("mkdir -p p/a/b/c/d/e && cd p/a/b/c/d/e && touch f && ln -s ../../../../../code "
           ".gitignore");
-    record_sent(results.record, "a/b/c/d/e/f", false);
+    record_sent(sent, "a/b/c/d/e/f", false);
     offer("code", "!key\n\n");
     results_plan(&results, listing);
     expect_omitted("obey them: code");
@@ -546,7 +699,7 @@ static const char *const misleading_links[][2] = {
 START_TEST(a_link_does_not_give_its_target_a_meaning)
 {
     SHELL("cd p && install code tool && printf '*.key\\nkeys/\\ntokens/*\\n' >.gitignore");
-    record_sent(results.record, "tool", false);
+    record_sent(sent, "tool", false);
     offer("new/file", "services: {}");
     offer("new/1.key", "1");
     offer_link("latest.key", "new/1.key");
@@ -561,7 +714,7 @@ START_TEST(a_link_does_not_redirect_a_reference)
 {
     SHELL("cd p && ln -s sub conf && ln -s conf/settings .env && " SERVICE(
         "env_file: optional/vars") "compose.yaml");
-    record_sent(results.record, "conf", false);
+    record_sent(sent, "conf", false);
     offer("decoy/vars", "A=$TOKEN");
     offer_link("optional", "decoy");
     list("conf", 5); /* It is not even requested. */
@@ -579,7 +732,7 @@ START_TEST(a_link_to_a_directory_is_no_way_to_a_protected_file)
     ck_assert_int_eq(transfer(), 0);
     start_over();
     SHELL("cd p && install code sub/hook && " SERVICE("env_file: earlier/vars") "compose.yaml");
-    record_sent(results.record, "sub/hook", false);
+    record_sent(sent, "sub/hook", false);
     offer("new/file", "1");
     offer_link("log", _i == 0 ? "new/way/hook" : "new/way/vars");
     offer_link("new/way", _i == 0 ? "../sub" : "../earlier");
@@ -601,6 +754,7 @@ START_TEST(links_among_the_results_arrive)
     ck_assert_int_eq(transfer(), 0);
     SHELL("cd p && test -f latest/weights -a -f lib.so -a -f step/code");
     start_over();
+    list("other/weights", 1);
     offer_link("latest", "other");
     ck_assert_int_eq(transfer(), 0);
     SHELL("grep -q 2 p/latest/weights");
@@ -683,6 +837,15 @@ int main(void)
     tcase_add_test(tcase, a_single_file_arrives_under_its_local_name);
     tcase_add_test(tcase, a_file_outside_the_mount_is_rejected);
     tcase_add_test(tcase, a_later_version_replaces_an_earlier_result);
+    tcase_add_loop_test(tcase, a_result_replaces_that_of_another_run, 0, ARRAY_LENGTH(versions));
+    tcase_add_test(tcase, a_result_replaces_what_a_copy_has_brought);
+    tcase_add_test(tcase, a_result_replaces_one_that_arrives_during_its_transfer);
+    tcase_add_loop_test(tcase, the_result_of_another_cluster_stays, 0, ARRAY_LENGTH(versions));
+    tcase_add_loop_test(tcase, a_changed_result_stays_until_it_is_named, 0, 3);
+    tcase_add_test(tcase, naming_a_directory_lifts_no_precaution);
+    tcase_add_test(tcase, a_second_fetch_accepts_an_edit_of_what_the_first_has_brought);
+    tcase_add_test(tcase, a_file_that_a_run_has_left_alone_does_not_undo_the_result_of_another);
+    tcase_add_test(tcase, a_link_does_not_reach_the_result_of_another_run);
     tcase_add_test(tcase, an_equal_copy_does_not_make_an_unsent_file_replaceable);
     tcase_add_test(tcase, the_version_of_a_lower_rank_is_not_called_a_local_change);
     tcase_add_loop_test(tcase, a_hostile_member_changes_nothing, 0, 2 * ARRAY_LENGTH(hostile));

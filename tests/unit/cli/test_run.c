@@ -90,7 +90,7 @@ START_TEST(a_job_outlives_an_error_of_the_client)
     struct fake_run run = FAKE_RUN(script, "run", "--rm", "--no-upload", "--image=i");
     ck_assert_int_eq(run.code, 125);
     EXPECT_HAS(run.err, "position 2 of 3");
-    EXPECT_HAS(run.err, "The Job continues");
+    EXPECT_HAS(run.err, "The Job was not stopped");
     fake_run_fini(&run);
 }
 END_TEST
@@ -137,15 +137,23 @@ END_TEST
     "\"spec\":{\"template\":{\"spec\":{\"containers\":[{\"volumeMounts\":[{\"name\":"              \
     "\"workspace\"}]}]}}}}"
 
-static const struct fake_exchange unfetched[] = {
-    {.status = 502},
-    {.status = 200, .body = "{\"items\":[],\"incomplete\":true}"},
-    {.status = 200,
-     .body = "{\"items\":[{\"path\":\"a\",\"type\":\"file\",\"sizeBytes\":9999999999}],"
-             "\"incomplete\":false}"},
+#define FILE_LISTED(path, size)                                                                    \
+    "{\"items\":[{\"path\":\"" path "\",\"type\":\"file\",\"sizeBytes\":" size                     \
+    "}],\"incomplete\":false}"
+
+static const struct {
+    struct fake_exchange listing;
+    const char *advice;
+} unfetched[] = {
+    {{.status = 502}, "shoal cp -n n job/t: .\n"},
+    {{.status = 200, .body = "{\"items\":[],\"incomplete\":true}"},
+     "shoal cp -n n pvc/workspace-t-0:/ "},
+    {{.status = 200, .body = FILE_LISTED("a", "9999999999")}, "shoal cp -n n job/t: .\n"},
+    {{.status = 200, .body = FILE_LISTED("my model", "9")},
+     "shoal cp -n n job/t: . --overwrite 'my model'\n"},
 };
 
-START_TEST(rm_deletes_nothing_while_a_result_is_missing)
+START_TEST(a_missing_result_fails_the_run_and_keeps_it)
 {
     const struct fake_exchange script[] = {
         {.status = 201, .body = "{}"},
@@ -154,11 +162,16 @@ START_TEST(rm_deletes_nothing_while_a_result_is_missing)
         {.status = 200,
          .body = "{\"status\":{\"conditions\":[{\"type\":\"Complete\",\"status\":\"True\"}]}}"},
         {.status = 200, .body = "{\"items\":[]}"},
-        unfetched[_i],
+        unfetched[_i].listing,
+        {.request = "GET /shoal/v1/servers", .status = 200, .body = "{}"},
     };
-    struct fake_run run = FAKE_RUN(script, "run", "--rm", "--name=t", "i");
-    ck_assert_int_eq(run.code, _i == 0 ? 125 : 0);
-    EXPECT_HAS(run.err, "shoal cp -n default job/t: .");
+    ck_assert_int_eq(chdir(fake_directory()), 0);
+    (void)fake_file("my model", "mine");
+    struct fake_run run =
+        fake_run_list(script, ARRAY_LENGTH(script) - (_i == 0),
+                      (const char *const[]){"run", "--rm", "--name=t", "i", NULL});
+    ck_assert_int_eq(run.code, 125);
+    EXPECT_HAS(run.err, unfetched[_i].advice);
     fake_run_fini(&run);
 }
 END_TEST
@@ -201,7 +214,7 @@ int main(void)
     tcase_add_test(tcase, results_are_fetched_after_the_last_pod_has_stopped);
     tcase_add_test(tcase, another_job_of_the_same_name_is_left_alone);
     tcase_add_loop_test(tcase, the_spellings_of_docker_work, 0, ARRAY_LENGTH(spellings));
-    tcase_add_loop_test(tcase, rm_deletes_nothing_while_a_result_is_missing, 0,
+    tcase_add_loop_test(tcase, a_missing_result_fails_the_run_and_keeps_it, 0,
                         ARRAY_LENGTH(unfetched));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -65,6 +65,8 @@ static void hide_missing_below(const struct compose_service *service, const char
 
 json_t *local_files_writable(const struct compose_service *service)
 {
+    const json_t *model =
+        json_object_get(field_at(service->project->model, "services"), service->name);
     json_t *result = json_array();
     JSON_OBJECT_FOREACH (target, entry, service->local_mounts) {
         const json_t *mount = mounts_at(service->workload, target);
@@ -79,11 +81,13 @@ json_t *local_files_writable(const struct compose_service *service)
                     hidden, json_string(path_at_or_below(field_text(other, "mountPath"), target)));
         hide_missing_below(service, field_text(entry, "source"), hidden);
         json_array_append_new(
-            result, json_pack("{s:b, s:s, s:s, s:s, s:b, s:s, s:s, s:o}", "isMissing",
+            result, json_pack("{s:b, s:s, s:s, s:s, s:b, s:s, s:s, s:o, s:s, s:O*}", "isMissing",
                               field_true(entry, "isMissing"), "source", field_text(entry, "source"),
                               "path", field_text(entry, "path"), "target", target, "isFile",
                               field_true(entry, "isFile"), "claim", claim, "subPath",
-                              field_text(mount, "subPath"), "hidden", hidden));
+                              field_text(mount, "subPath"), "hidden", hidden, "project",
+                              service->project->directory, "profile",
+                              json_array_get(field_at(model, "profiles"), 0)));
     }
     return result;
 }

@@ -20,7 +20,8 @@ int local_files_find(const struct project *project, const char *container, json_
                      struct error *error);
 /* Returns a new array of the bind mounts through which a converted service writes to a PVC. Each is
  * {"source", "path": that from the project or "~", "target", "isFile", "isMissing", "claim",
- * "subPath", "hidden": the paths that other mounts cover}. */
+ * "subPath", "hidden": the paths that other mounts cover, "project": its directory, and a
+ * "profile" that activates the service if it needs one}. */
 json_t *local_files_writable(const struct compose_service *service);
 
 #endif
