@@ -65,10 +65,13 @@ YAML
     expect_equal "the results" '3 run run' "$(cat "$dir"/{src/0001,src/lock,out/new/a} | xargs)"
     [[ ! -x $dir/src/0001 && ! -e $dir/src/Dockerfile && ! -s $dir/acme.json ]]
     echo mine >"$dir/src/edited"
-    said=$(_binds exec --fetch app sh -c 'echo exec | tee /src/lock /src/edited' 2>&1)
-    expect_match "a local change" 'Not received: edited: it was changed here' "$said"
+    expect_fail 125 _binds exec --fetch app sh -c 'echo exec | tee /src/lock /src/edited'
+    expect_match "a local change" 'Not received: edited: it was changed here.* app: \. --overwrite src/edited' "$output"
     expect_equal "the second results" 'exec mine' "$(cat "$dir"/src/{lock,edited} | xargs)"
     expect_fail 1 _binds cp app: .
+    _binds cp app: . --overwrite src/edited
+    expect_equal "the advice" exec "$(<"$dir/src/edited")"
+    echo mine >"$dir/src/edited"
     expect_equal "a single file" 'saved 600' "$(<"$dir/acme.json") $(stat -c %a "$dir/acme.json")"
 
     # The service's files stay until they are named, and a missing path changes nothing.

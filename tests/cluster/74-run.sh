@@ -81,7 +81,7 @@ case_the_results_of_a_run_come_back() {
     mkdir "$context/stages"
     echo A=1 >"$context/stages/variables"
     ln -s stages "$context/stage"
-    _lab run --name e --env-file stage/variables --image "$image" -- sh -c 'mkdir decoy; echo TOKEN >decoy/variables; rm stage; ln -s decoy stage'
+    expect_fail 125 _lab run --name e --env-file stage/variables --image "$image" -- sh -c 'mkdir decoy; echo TOKEN >decoy/variables; rm stage; ln -s decoy stage'
     expect_equal "the link to the file of --env-file" stages "$(readlink "$context/stage")"
     _lab delete job/e pvc/workspace-e-0
 
@@ -91,6 +91,30 @@ case_the_results_of_a_run_come_back() {
     expect_equal "the result of a detached run" later "$(<"$context/config")"
     _lab delete job c
     expect_soon 30 "the workspace goes with its Job" eval '[[ -z $(_lab get pvc -o name 2>/dev/null) ]]'
+    _remove_lab
+}
+
+case_a_result_replaces_an_earlier_one() {
+    local context advice image=shoal.example/busybox:1
+    _given_lab
+    train() { _lab run --image "$image" "${@:2}" -- sh -c "mkdir models; echo $1 >'models/my model'"; }
+    model() { cat "$context/models/my model"; }
+    echo models >"$context/.gitignore"
+    train first --name a
+    train second
+    expect_equal "the second run" second "$(model)"
+    _lab cp 'job/a:models/my model' models
+    train third
+    expect_equal "a run after a copy" third "$(model)"
+
+    echo mine >"$context/models/my model"
+    expect_fail 125 train fourth --rm
+    expect_equal "a local change" mine "$(model)"
+    advice=$(sed -n 's/^To replace your version, run: shoal //p' <<<"$output")
+    eval "_lab $advice"
+    expect_equal "the advice" fourth "$(model)"
+    train fifth
+    expect_equal "a run after the advice" fifth "$(model)"
     _remove_lab
 }
 

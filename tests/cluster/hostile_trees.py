@@ -161,7 +161,8 @@ class Workstation:
         print(f"$ shoal {' '.join(words)[:80].splitlines()[0]}\n{output}", flush=True)
         if self.marker.exists():
             raise Failure("a command of the pod has run on the workstation")
-        if process.returncode != 0 and not may_fail:
+        has_kept_out = process.returncode == 125 and "shoal: not all results have come back" in output
+        if process.returncode != 0 and not may_fail and not has_kept_out:
             raise Failure(f"shoal {words[0]} has exited with {process.returncode}")
         return output
 
