@@ -11,6 +11,9 @@
 #include "base/text.h"
 #include "effect/pod_use.h"
 #include "model/encoding/json_field.h"
+#include "model/kube/shoal.h"
+#include "model/object/workspace.h"
+#include "model/pod/compose_settings.h"
 #include "model/pod/identity.h"
 #include "model/pod/status.h"
 #include "model/units/timestamp.h"
@@ -36,6 +39,17 @@ static const struct problem_type rollout_failed = {"RolloutFailed", PROBLEM_SEVE
                                                    HOLD_SHORT_S, HINT_ROLLOUT_FAILED};
 static const struct problem_type job_failed = {"JobFailed", PROBLEM_SEVERITY_ERROR, HOLD_NODE_S,
                                                HINT_JOB_FAILED};
+
+/* Returns true for the Job or Pod of `shoal run`. Most experiments fail a few times, and whoever
+ * has started one sees that in its output and in the list of runs. */
+static bool is_experiment(const struct store_object *object)
+{
+    if (object == NULL)
+        return false;
+    const struct model_pairs *labels = &KUBE_METADATA(object)->labels;
+    return string_equal(model_pairs_text(labels, MODEL_LABEL_RUN_JOB), "true") ||
+           string_equal(model_pairs_text(labels, MODEL_LABEL_COMPOSE_ONE_OFF), "true");
+}
 
 /* ---- Pods */
 
@@ -151,6 +165,17 @@ static void diagnose_update(struct problem_scan *scan, const struct wire_assignm
         scan_add(scan, &finding);
 }
 
+/* A failed pod outlives its Job, and a schedule knows whether that still matters. */
+static bool is_accounted_for(const struct problem_scan *scan,
+                             const struct wire_assignment *assignment,
+                             const struct finding *finding)
+{
+    return assignment->state == WIRE_ASSIGNMENT_STATE_FAILED &&
+           (finding->schedule.kind != NULL ||
+            is_experiment(lookup_get(scan->api->host.core, finding->kind, finding->namespace_name,
+                                     finding->name)));
+}
+
 void diagnose_assignments(struct problem_scan *scan)
 {
     const struct store_assignment_cursor after = scan->assignment;
@@ -173,8 +198,7 @@ void diagnose_assignments(struct problem_scan *scan)
             struct finding finding = base;
             finding.cause = crashes_key;
             schedule_find(scan, &finding);
-            /* A failed pod outlives its Job, and the schedule knows whether that still matters. */
-            if (finding.schedule.kind == NULL || assignment.state != WIRE_ASSIGNMENT_STATE_FAILED)
+            if (!is_accounted_for(scan, &assignment, &finding))
                 add_pod(scan, pods_present(scan->api, &assignment), finding);
         } else {
             diagnose_update(scan, &assignment, base);
@@ -261,7 +285,8 @@ static void add_failure(struct problem_scan *scan, struct finding finding, const
     scan_add(scan, &finding);
 }
 
-static void diagnose_job(struct problem_scan *scan, const json_t *job, struct finding finding)
+static void diagnose_job(struct problem_scan *scan, const struct store_object *object,
+                         const json_t *job, struct finding finding)
 {
     const json_t *failure = field_find(field_at(job, "status.conditions"), "type", "Failed");
     wall_ms_t failed_wall_ms = 0;
@@ -272,7 +297,8 @@ static void diagnose_job(struct problem_scan *scan, const json_t *job, struct fi
         finding.type = &job_failed;
         if (string_equal(field_text(failure, "reason"), "DeadlineExceeded"))
             finding.hint = HINT_JOB_DEADLINE;
-        if (finding.schedule.kind == NULL) /* The schedule knows whether a later run succeeded. */
+        /* A schedule knows whether a later run succeeded. */
+        if (finding.schedule.kind == NULL && !is_experiment(object))
             add_failure(scan, finding, "the Job", failure);
     } else if (!string_equal(field_condition(job, "Complete"), "True") &&
                !field_true(job, "spec.suspend")) {
@@ -387,7 +413,7 @@ void diagnose_workload(struct problem_scan *scan, const struct store_object *obj
     if (field_at(workload, "metadata.deletionTimestamp") != NULL)
         return;
     if (kind->runs_to_completion)
-        diagnose_job(scan, workload, base);
+        diagnose_job(scan, object, workload, base);
     else
         diagnose_replicas(scan, object->uid, workload, base);
 }

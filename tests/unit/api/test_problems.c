@@ -9,6 +9,7 @@
 #include "effect/pod_use.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/admitted.h"
+#include "model/pod/compose_settings.h"
 #include "shoal/problems.h"
 #include "tests/unit/api/client.h"
 
@@ -267,6 +268,25 @@ START_TEST(a_failed_job_is_a_problem)
     rig_turn(&rig, 600000);
     lose_node();
     ck_assert_ptr_null(field_at(expect_problem("namespace/default/job/j/JobFailed"), "causedBy"));
+}
+END_TEST
+
+START_TEST(a_failed_experiment_is_no_problem)
+{
+    rig.pods_become = &(struct core_pod){.state = WIRE_ASSIGNMENT_STATE_FAILED};
+    again("POST", "/apis/batch/v1/namespaces/default/jobs",
+          "{\"metadata\":{\"name\":\"j\",\"labels\":{\"shoal.dev/run\":\"true\"}},"
+          "\"spec\":{\"backoffLimit\":0,\"template\":{\"spec\":" POD_SPEC
+          ",\"restartPolicy\":\"Never\"}}}}",
+          201);
+    again("POST", "/api/v1/namespaces/default/pods",
+          "{\"metadata\":{\"name\":\"p\",\"labels\":{\"" MODEL_LABEL_COMPOSE_ONE_OFF
+          "\":\"true\"}},"
+          "\"spec\":" POD_SPEC ",\"restartPolicy\":\"Never\"}}",
+          201);
+    rig_turn(&rig, 2000);
+    again("GET", PROBLEMS, NULL, 200);
+    ck_assert_msg(items_count() == 0, "%s", response.text);
 }
 END_TEST
 
@@ -761,6 +781,7 @@ int main(void)
     tcase_add_test(tcase, a_restarted_container_must_outlast_its_earlier_run);
     tcase_add_test(tcase, the_service_of_a_finished_job_has_no_problem);
     tcase_add_test(tcase, a_failed_job_is_a_problem);
+    tcase_add_test(tcase, a_failed_experiment_is_no_problem);
     tcase_add_test(tcase, an_ingress_without_ready_pods_names_the_cause);
     tcase_add_loop_test(tcase, users_see_only_what_they_may_read, 0, ARRAY_LENGTH(viewers));
     tcase_add_test(tcase, a_scan_is_sliced_and_one_namespace_cannot_fill_it);
