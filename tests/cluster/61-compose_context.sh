@@ -260,10 +260,16 @@ YAML
     before=$(compose_editor ps -q mounted)
     echo 4 >"$dir/app/edited"
     expect_soon_equal 10 "the last change" 4 inside mounted 'cat /app/edited'
-    expect_equal "the pod" "$before" "$(compose_editor ps -q mounted)"
+    touch "$dir/app/added"
+    expect_soon 10 "a new file" inside mounted 'test -e /app/added'
+    sed -i.saved "s/user: '1000'/&\n    environment: {DRAFT: 1}/" "$dir/compose.yaml"
     compose_interrupt
+    expect_equal "the pod after Ctrl-C" "$before" "$(compose_editor ps -q mounted)"
+    mv "$dir/compose.yaml.saved" "$dir/compose.yaml"
     echo 3 >"$dir/app/edited"
+    rm "$dir/app/added"
     compose_editor up mounted
+    inside mounted 'test ! -e /app/added'
     expect_equal "a change that was taken back" 3 "$(inside mounted 'cat /app/edited')"
     trap - EXIT
 }

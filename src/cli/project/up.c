@@ -244,11 +244,11 @@ static int load_and_deploy(struct up *up, struct cli *cli)
 /* ---- Staying in the foreground */
 
 /* While watching, the logs show whether the new version works, and the next change may be due. */
-static void deploy_one(const struct up *first, const char *service, bool waits)
+static void deploy_one(const struct up *first, const char *service)
 {
     struct cli_arguments arguments = *first->arguments;
     char *operand = cli_keep(first->project.cli, "%s", service);
-    struct up up = {.arguments = &arguments, .waits = waits};
+    struct up up = {.arguments = &arguments};
     arguments.operands = &operand;
     arguments.operands_count = 1;
     arguments_imply(&arguments, "no-deps", NULL);

@@ -256,6 +256,8 @@ int up_check_local_files(const struct up *up, struct error *error);
  * second returns true if the service needs new pods for that reason. */
 int up_note_sent_files(const struct up *up, const struct up_service *service, struct error *error);
 bool up_has_other_files(const struct up_service *service);
+/* Makes that true for a live workload whose volumes have received files in another way. */
+int up_note_other_files(const struct project *project, const json_t *live, struct error *error);
 /* Uploads what the selected services mount, and puts the digests in their final manifests. A
  * service keeps its copy of a path that is missing here. */
 int up_upload(struct up *up, struct error *error);

@@ -14,11 +14,14 @@
 #include "compose/groups.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/compose_settings.h"
+#include "model/pod/seed_volumes.h"
 #include "model/pod/user.h"
 #include "os/file.h"
+#include "src/cli/objects/convert.h"
 #include "src/cli/output/output.h"
 #include "src/cli/pods/own_pod.h"
 #include "src/cli/pods/session.h"
+#include "src/cli/project/binds/local_files.h"
 #include "tar/update.h"
 
 #define VOLUME_CURSOR      "volume"
@@ -175,14 +178,15 @@ static int send_changes(const struct project *project, const struct watch_rule *
 
 /* ---- A service that cannot start */
 
-/* Returns a new pod that has the volumes and the user of the service, but runs nothing. */
-static json_t *courier_of(const struct watch_rule *rule, const json_t *crashed)
+/* Returns a new pod that has the volumes and the user of a service's `pod` or pod template, but
+ * runs nothing. */
+static json_t *courier_of(const struct compose_service *service, const json_t *pod)
 {
     static const char *const dropped[] = {"args",         "ports",        "readinessProbe",
                                           "startupProbe", "lifecycle",    "resources",
                                           "env",          "livenessProbe"};
-    json_t *spec = json_deep_copy(compose_pod_spec(rule->service->workload));
-    json_t *container = json_deep_copy(json_array_get(field_at(crashed, "spec.containers"), 0));
+    json_t *spec = json_deep_copy(compose_pod_spec(service->workload));
+    json_t *container = json_deep_copy(json_array_get(field_at(pod, "spec.containers"), 0));
     for (size_t i = 0; i < ARRAY_LENGTH(dropped); i++)
         json_object_del(container, dropped[i]);
     json_object_set_new(container, "command",
@@ -191,15 +195,14 @@ static json_t *courier_of(const struct watch_rule *rule, const json_t *crashed)
     json_object_del(spec, "topologySpreadConstraints");
     json_object_update_new(spec,
                            json_pack("{s:[o], s:O, s:s, s:i}", "containers", container, "volumes",
-                                     field_at(crashed, "spec.volumes"), "restartPolicy", "Never",
+                                     field_at(pod, "spec.volumes"), "restartPolicy", "Never",
                                      "terminationGracePeriodSeconds", 0));
-    const char *user = project_annotation(crashed, MODEL_ANNOTATION_USER);
-    return json_pack("{s:s, s:s, s:{s:o, s:{s:s, s:s}, s:{s:s*}}, s:o}", "apiVersion", "v1", "kind",
-                     "Pod", "metadata", "generateName",
-                     json_sprintf("%.45s-sync-", project_name(rule->service->workload)), "labels",
-                     COMPOSE_LABEL_PROJECT, rule->service->project->label,
-                     MODEL_LABEL_COMPOSE_ONE_OFF, "true", "annotations", MODEL_ANNOTATION_USER,
-                     user[0] != '\0' ? user : NULL, "spec", spec);
+    const char *user = project_annotation(pod, MODEL_ANNOTATION_USER);
+    return json_pack(
+        "{s:s, s:s, s:{s:o, s:{s:s, s:s}, s:{s:s*}}, s:o}", "apiVersion", "v1", "kind", "Pod",
+        "metadata", "generateName", json_sprintf("%.45s-sync-", project_name(service->workload)),
+        "labels", COMPOSE_LABEL_PROJECT, service->project->label, MODEL_LABEL_COMPOSE_ONE_OFF,
+        "true", "annotations", MODEL_ANNOTATION_USER, user[0] != '\0' ? user : NULL, "spec", spec);
 }
 
 /* The file that makes a service crash is in its volume, where the fix must go although no container
@@ -209,7 +212,7 @@ static int send_by_courier(const struct project *project, const struct watch_rul
 {
     struct own_pod pod = {
         .cli = project->cli, .client = project->client, .namespace_name = project->namespace_name};
-    if (own_pod_create(&pod, courier_of(rule, crashed), error) < 0)
+    if (own_pod_create(&pod, courier_of(rule->service, crashed), error) < 0)
         return -1;
     int result = own_pod_await_start(&pod, COURIER_START_MS, error);
     if (result == 0)
@@ -221,6 +224,51 @@ static int send_by_courier(const struct project *project, const struct watch_rul
         result = own_pod_delete(&pod, error);
     buf_fini(&pod.name);
     return result;
+}
+
+/* ---- The end */
+
+/* The node updates the volumes before it starts the container, whether or not that can run. */
+static int start_and_delete_courier(const struct project *project,
+                                    const struct compose_service *service, const json_t *workload,
+                                    struct error *error)
+{
+    struct own_pod pod = {
+        .cli = project->cli, .client = project->client, .namespace_name = project->namespace_name};
+    const json_t *template = compose_pod_template(workload);
+    json_t *courier = courier_of(service, template);
+    json_t *annotations = field_at(courier, "metadata.annotations");
+    static const char *const copied[] = {MODEL_ANNOTATION_COPY_FILES,
+                                         MODEL_ANNOTATION_COPY_TARGETS};
+    for (size_t i = 0; i < ARRAY_LENGTH(copied); i++)
+        json_object_set(annotations, copied[i],
+                        json_object_get(field_at(template, "metadata.annotations"), copied[i]));
+    if (own_pod_create(&pod, courier, error) < 0)
+        return -1;
+    const int result = own_pod_await_start(&pod, COURIER_START_MS, error);
+    (void)own_pod_delete(&pod, &ERROR_INIT);
+    buf_fini(&pod.name);
+    return result;
+}
+
+int watch_sync_record(const struct up *up, const struct compose_service *service,
+                      struct error *error)
+{
+    struct project project = up->project;
+    json_auto_t *workloads = NULL, *updated = NULL;
+    if (project_list_workloads(&project, &workloads, error) < 0)
+        return -1;
+    json_t *live = project_find(workloads, service->workload);
+    if (live == NULL)
+        return 0;
+    if (up_note_other_files(&project, live, error) < 0)
+        return -1;
+    project.compose = convert_load_project(project.cli, up->arguments);
+    const int result = project.compose != NULL
+                           ? local_files_upload(&project, up->arguments, live, &updated, error)
+                           : error_set(error, ERROR_INVALID, "the Compose file has errors");
+    compose_project_free(project.compose);
+    return result < 0 ? -1 : start_and_delete_courier(&up->project, service, updated, error);
 }
 
 /* ---- Destinations */

@@ -18,5 +18,9 @@ enum {
  * again by the next call. Returns one of the above, or -1. */
 int watch_sync(const struct project *project, struct watch_rule *rule, const json_t *pods,
                struct error *error);
+/* Makes the volumes of a service record the files that were synced to them as sent, and makes the
+ * next deployment replace its pods. Changes neither its pods nor its settings. */
+int watch_sync_record(const struct up *up, const struct compose_service *service,
+                      struct error *error);
 
 #endif

@@ -211,7 +211,7 @@ static void deploy_again(struct watch *watch, const struct compose_service *serv
     }
     json_object_del(watch->stale, service->name);
     release_signals(watch);
-    watch->options->deploy(watch->up, service->name, watch->is_interrupted);
+    watch->options->deploy(watch->up, service->name);
     catch_signals(watch);
 }
 
@@ -316,15 +316,20 @@ static void begin_following(struct watch *watch)
           watch->project->cli->io.err);
 }
 
-/* A revision must have the files of its volumes. Otherwise a later `shoal up` with the files of the
- * last revision would change nothing, and leave the ones that were sent. The same goes for the
- * volume's index, which only a new pod updates, so this deployment is awaited. */
+/* Only a pod that starts updates the index of a volume. Without that, a later `shoal up` with the
+ * files of the last revision would change nothing, and leave the ones that were synced. */
 static void end_following(struct watch *watch)
 {
     for (size_t i = 0; i < watch->up->services_count; i++) {
+        const struct compose_service *service = watch->up->services[i].compose;
+        struct error error = ERROR_INIT;
         forwarder_free(watch->forwarders[i]);
-        if (json_object_get(watch->stale, watch->up->services[i].compose->name) != NULL)
-            deploy_again(watch, watch->up->services[i].compose);
+        if (json_object_get(watch->stale, service->name) == NULL ||
+            watch_sync_record(watch->up, service, &error) == 0)
+            continue;
+        error_prefix(&error, "service %s: the next `shoal up` may not undo the synced changes",
+                     service->name);
+        output_warning(watch->project->cli, error.message);
     }
     watch_rules_fini(&watch->rules);
 }

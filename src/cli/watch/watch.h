@@ -11,7 +11,7 @@ struct watch_options {
     bool follows_files;
     wall_ms_t started_wall_ms; /* Before the deployment read the first file. */
     /* Deploys one service again, and prints any error. */
-    void (*deploy)(const struct up *up, const char *service, bool waits);
+    void (*deploy)(const struct up *up, const char *service);
     /* These are used once the service with `gives_exit_code` has exited. `stop` stops all services.
      */
     int (*stop)(const struct up *up);

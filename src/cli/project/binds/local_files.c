@@ -220,14 +220,13 @@ static int create_files_secret(const struct up *up, const json_t *files, struct 
     return 0;
 }
 
-/* Returns 1 if the workload has changed. */
-static int send_to_service(const struct up *up, const struct up_service *service,
-                           json_t *overwrites, struct error *error)
+/* Gives `next`, a copy of the live workload, the uploaded files. Returns 1 if they are others. */
+static int take_uploaded_files(const struct up *up, const struct up_service *service, json_t *next,
+                               struct error *error)
 {
     struct cli *cli = up->project.cli;
     const json_t *manifest = service->compose->workload;
-    json_auto_t *next = json_deep_copy(service->live);
-    bool is_changed = overwrites != NULL;
+    bool is_changed = false;
     JSON_OBJECT_FOREACH (target, entry, service->compose->local_mounts) {
         if (!mounts_correspond(service->live, manifest, target, field_text(entry, "path"))) {
             output_warning(cli, cli_keep(cli,
@@ -240,8 +239,17 @@ static int send_to_service(const struct up *up, const struct up_service *service
                 return -1;
         }
     }
-    if (!is_changed)
-        return 0;
+    return is_changed;
+}
+
+/* Returns 1 if the workload has changed. */
+static int send_to_service(const struct up *up, const struct up_service *service,
+                           json_t *overwrites, struct error *error)
+{
+    json_auto_t *next = json_deep_copy(service->live);
+    const int result = take_uploaded_files(up, service, next, error);
+    if (result < 0 || (result == 0 && overwrites == NULL))
+        return result;
     if (request_overwrites(&up->project, next, overwrites, error) < 0)
         return -1;
     return up_replace_template(&up->project, next, error) < 0 ? -1 : 1;
@@ -324,4 +332,21 @@ int local_files_send(const struct project *project, const struct cli_arguments *
     }
     release_services(&up);
     return result;
+}
+
+int local_files_upload(const struct project *project, const struct cli_arguments *arguments,
+                       json_t *live, json_t **ret_workload, struct error *error)
+{
+    struct up up = {.project = *project, .arguments = arguments};
+    json_auto_t *workloads = json_pack("[O]", live);
+    *ret_workload = json_deep_copy(live);
+    bool has_failed = convert_as_deployed(&up, error) < 0;
+    select_live(&up, workloads);
+    has_failed = has_failed || up_check_local_files(&up, error) < 0 ||
+                 up_name_configs(&up, error) < 0 || up_upload(&up, error) < 0;
+    for (size_t i = 0; i < up.services_count && !has_failed; i++)
+        if (up.services[i].stage != UP_SKIPPED)
+            has_failed = take_uploaded_files(&up, &up.services[i], *ret_workload, error) < 0;
+    release_services(&up);
+    return has_failed ? -1 : 0;
 }

@@ -14,6 +14,9 @@
 int local_files_send(const struct project *project, const struct cli_arguments *arguments,
                      const json_t *workloads, struct compose_strings overwrites, json_t *changed,
                      struct error *error);
+/* Only uploads those contents. `ret_workload` receives a new copy of `live` that has them. */
+int local_files_upload(const struct project *project, const struct cli_arguments *arguments,
+                       json_t *live, json_t **ret_workload, struct error *error);
 
 /* Gets local_files_writable() of the service whose container has that name. */
 int local_files_find(const struct project *project, const char *container, json_t **ret_mounts,

@@ -222,10 +222,18 @@ int up_record_sender(const struct up *up, struct error *error)
 
 /* ---- One-off pods */
 
+int up_note_other_files(const struct project *project, const json_t *live, struct error *error)
+{
+    const char *revision = project_annotation(live, MODEL_ANNOTATION_REVISION);
+    json_auto_t *patch =
+        json_pack("{s:{s:{s:s}}}", "metadata", "annotations", UP_ANNOTATION_FILES_SENT, revision);
+    return revision[0] != '\0' ? project_write(project, "PATCH", live, PATCH_MERGE, patch, error)
+                               : 0;
+}
+
 int up_note_sent_files(const struct up *up, const struct up_service *service, struct error *error)
 {
     const json_t *manifest = service->compose->workload;
-    const char *revision = project_annotation(service->live, MODEL_ANNOTATION_REVISION);
     json_auto_t *next = json_deep_copy(service->live);
     bool differs = false;
     JSON_OBJECT_FOREACH (target, entry, service->compose->local_mounts)
@@ -233,11 +241,7 @@ int up_note_sent_files(const struct up *up, const struct up_service *service, st
             !field_true(entry, "isMissing") &&
             mounts_correspond(service->live, manifest, target, field_text(entry, "path")))
             differs |= mounts_take_files(next, manifest, target);
-    if (!differs || revision[0] == '\0')
-        return 0;
-    json_auto_t *patch =
-        json_pack("{s:{s:{s:s}}}", "metadata", "annotations", UP_ANNOTATION_FILES_SENT, revision);
-    return project_write(&up->project, "PATCH", service->live, PATCH_MERGE, patch, error);
+    return differs ? up_note_other_files(&up->project, service->live, error) : 0;
 }
 
 bool up_has_other_files(const struct up_service *service)
