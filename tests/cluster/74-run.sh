@@ -118,6 +118,36 @@ case_a_result_replaces_an_earlier_one() {
     _remove_lab
 }
 
+case_old_runs_make_room_for_new_ones() {
+    local context i image=shoal.example/busybox:1
+    _given_lab
+    write() { _lab run --image "$image" "${@:2}" -- sh -c "echo $1 >out"; }
+    write 1 --name a
+    write 2 --name a
+    write 3 --name a -d
+    _lab wait job/a --for=condition=Complete --timeout=60s
+    expect_fail 125 write 4 --name a
+    expect_match "the error" 'have not come back.*shoal cp -n lab job/a: \.' "$output"
+
+    machine_exec m1 shoal apply -n lab -f - <<<'{apiVersion: v1, kind: ResourceQuota, metadata: {name: few}, spec: {hard: {persistentvolumeclaims: 2}}}'
+    for i in 5 6 7; do write "$i"; done
+    _lab cp job/a: .
+    expect_equal "the result that had not come back" 3 "$(<"$context/out")"
+    _lab delete jobs --all
+    expect_equal "the workspaces" '' "$(_lab get pvc -o name 2>/dev/null)"
+
+    # The second of these saves its work when it is deleted.
+    for i in true 'echo 9 >out'; do
+        _lab run -d --name b --image "$image" -- sh -c "trap '$i; exit' TERM; echo '8 ${#i}' >out; sleep 999 & wait"
+        expect_soon 40 "a result of the running Job" eval '_lab cp job/b: . && [[ $(<"$context/out") == "8 ${#i}" ]]'
+        output=$(_lab delete job b 2>&1)
+    done
+    expect_match "the warning" 'left its workspace.*pvc/workspace-b-0' "$output"
+    _lab cp pvc/workspace-b-0:/out .
+    expect_equal "the last result" 9 "$(<"$context/out")"
+    _remove_lab
+}
+
 # The runner's --seed also selects the trees. ROUNDS repeats the attack on the same directories.
 case_hostile_trees_do_not_steer_the_workstation() {
     local context

@@ -3,6 +3,7 @@
 
 #include "base/json/parse.h"
 #include "base/json_foreach.h"
+#include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
@@ -13,6 +14,7 @@
 #include "src/cli/client/manifests.h"
 #include "src/cli/client/resource.h"
 #include "src/cli/output/output.h"
+#include "src/cli/run/old_runs.h"
 #include "src/cli/volumes/volume.h"
 
 #define POLL_MS           200
@@ -64,6 +66,7 @@ struct deletion {
     struct deleted *deleted;
     size_t deleted_count, deleted_capacity;
     json_t *claims; /* The deleted PVCs, which stay while pods use them. */
+    json_t *jobs;   /* Maps each namespace to the names of its deleted Jobs, as keys. */
     int code;
 };
 
@@ -90,6 +93,9 @@ static void note_response(struct deletion *deletion, const struct model_kind_inf
                      field_text(json, is_status ? "details.uid" : "metadata.uid"));
     else if (kind->owns_volume_data && kind->namespaced && remains)
         json_array_append(deletion->claims, json);
+    if (kind->runs_to_completion)
+        json_object_set_new(json_ensure(deletion->jobs, namespace_name, json_object), name,
+                            json_true());
 }
 
 /* Fetches the pod before deletion to learn its UID, since a replacement may reuse the name. */
@@ -327,6 +333,12 @@ static int run(struct deletion *deletion, const struct cli_arguments *arguments)
             volume_await_deletion(deletion->cli, deletion->client,
                                   json_array_get(deletion->claims, i), timeout_ms, &error) < 0)
             code = cli_fail(deletion->cli, &error);
+    JSON_OBJECT_FOREACH (namespace_name, names, deletion->jobs)
+        if (cli_flag(arguments, "wait", true) &&
+            !string_equal(string_or_empty(cli_value(arguments, "cascade")), "orphan"))
+            old_runs_follow_deletion(
+                &(struct old_runs){deletion->cli, arguments, deletion->client, namespace_name},
+                names);
     return deletion->code != CLI_OK ? deletion->code : code;
 }
 
@@ -361,8 +373,10 @@ static int run_delete(struct cli *cli, const struct cli_arguments *arguments)
         buf_printf(&deletion.query, "%cpropagationPolicy=%s",
                    deletion.query.size_bytes > 0 ? '&' : '?', policy);
     deletion.claims = json_array();
+    deletion.jobs = json_object();
     int code = run(&deletion, arguments);
     json_decref(deletion.claims);
+    json_decref(deletion.jobs);
     buf_fini(&deletion.query);
     for (size_t i = 0; i < deletion.deleted_count; i++) {
         mem_free(deletion.deleted[i].namespace_name);

@@ -138,11 +138,13 @@ static int copy_from_volume(struct files *files, struct cp_source *source, int *
 static int copy_results(struct cli *cli, const struct cli_arguments *arguments,
                         const struct cp_source *source, const char *directory, struct error *error)
 {
+    json_auto_t *fetched = json_object();
     const struct workspace workspace = {.cli = cli,
                                         .client = source->client,
                                         .job = source->job,
                                         .directory = directory,
-                                        .arguments = arguments};
+                                        .arguments = arguments,
+                                        .fetched = fetched};
     const bool has_finished = string_equal(field_condition(source->job, "Complete"), "True") ||
                               string_equal(field_condition(source->job, "Failed"), "True");
     enum workspace_state state = WORKSPACE_NEEDED;
@@ -157,7 +159,8 @@ static int copy_results(struct cli *cli, const struct cli_arguments *arguments,
         fprintf(cli->io.err, "The run has not finished, so it may write more.\n");
     if (state == WORKSPACE_NEEDED)
         return error_set(error, ERROR_CONFLICT, "not all results have come back");
-    return state != WORKSPACE_DIVERGED && has_finished ? workspace_release(&workspace, error) : 0;
+    return state != WORKSPACE_DIVERGED ? workspace_release(&workspace, state, has_finished, error)
+                                       : 0;
 }
 
 static int copy(struct cli *cli, const struct cli_arguments *arguments, struct cp_source *source,

@@ -207,10 +207,15 @@ struct listed {
     bool is_link;
 };
 
-static bool is_listed_result(const struct results *results, const json_t *item)
+bool results_may_include(const json_t *item)
 {
     return STRING_IS_ONE_OF(field_text(item, "type"), "file", "link") &&
-           !string_has_prefix(field_text(item, "path"), MODEL_WORKSPACE_STATE "/") &&
+           !string_has_prefix(field_text(item, "path"), MODEL_WORKSPACE_STATE "/");
+}
+
+static bool is_listed_result(const struct results *results, const json_t *item)
+{
+    return results_may_include(item) &&
            !json_equal(item, json_object_get(results->before, field_text(item, "path")));
 }
 

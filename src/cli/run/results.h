@@ -49,6 +49,8 @@ struct results {
 int results_record_sent(json_t *sent, int dir_fd, const char *path, bool is_env_file,
                         struct error *error);
 
+/* Returns true for an item of a listing that is a file or a link, and not the node's own. */
+bool results_may_include(const json_t *item);
 /* Returns true if a listing has a file or a link that counts, or may have left one out. */
 bool results_are_listed(const struct results *results, const json_t *listing);
 

@@ -2,9 +2,11 @@
  * uploaded and no object is created if the API would reject the workload. */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json/parse.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/status/error_texts.h"
 #include "base/text.h"
 #include "model/admission/pod_security.h"
 #include "model/encoding/json_field.h"
@@ -12,15 +14,13 @@
 #include "src/cli/client/resource.h"
 #include "src/cli/output/output.h"
 #include "src/cli/run/advice.h"
+#include "src/cli/run/old_runs.h"
 #include "src/cli/run/run_internal.h"
 #include "src/cli/run/workspace.h"
-#include "src/cli/volumes/volume_read.h"
 
 /* The StorageClass of workspaces. A node copies files only into volumes on its own disk, which the
  * default class may not provide. */
 #define WORKSPACE_CLASS   "shoal-disk"
-#define REMOVAL_MS        30000 /* Wait for an old workspace's pods to stop. */
-#define REMOVAL_POLL_MS   100
 #define COMMAND_BYTES_MAX 1024
 
 /* ---- Manifests */
@@ -117,9 +117,8 @@ static const struct model_kind_info *kind_of(const json_t *manifest)
     return model_kind_find_api(field_text(manifest, "apiVersion"), field_text(manifest, "kind"));
 }
 
-/* `ret_created` may be NULL. */
-static int post_manifest(const struct run *run, const json_t *manifest, const char *query,
-                         json_t **ret_created, struct error *error)
+static int post_once(const struct run *run, const json_t *manifest, const char *query,
+                     json_t **ret_created, struct error *error)
 {
     buf_auto_t path = BUF_INIT;
     resource_path(kind_of(manifest), run->namespace_name, NULL, &path);
@@ -139,20 +138,66 @@ static int post_manifest(const struct run *run, const json_t *manifest, const ch
     return 0;
 }
 
+static struct old_runs old_runs_of(const struct run *run)
+{
+    return (struct old_runs){run->cli, run->arguments, run->client, run->namespace_name};
+}
+
+/* Returns true if a quota lacks room for an object of a kind that finished runs still have. */
+static bool is_crowded_out(const struct error *error)
+{
+    static const char *const resources[] = {
+        "persistentvolumeclaims=", "requests.storage=", "count/jobs.batch=", "secrets="};
+    for (size_t i = 0; i < ARRAY_LENGTH(resources); i++)
+        if (strstr(error->message, ERROR_TEXT_QUOTA_EXCEEDED) != NULL &&
+            strstr(error->message, resources[i]) != NULL)
+            return true;
+    return false;
+}
+
+/* `ret_created` may be NULL. */
+static int post_manifest(const struct run *run, const json_t *manifest, const char *query,
+                         json_t **ret_created, struct error *error)
+{
+    const struct old_runs runs = old_runs_of(run);
+    while (post_once(run, manifest, query, ret_created, error) < 0) {
+        if (!is_crowded_out(error) || !old_runs_remove_oldest(&runs))
+            return -1;
+        *error = ERROR_INIT;
+    }
+    return 0;
+}
+
 static int validate_run(const struct run *run, const json_t *manifest, struct error *error)
 {
     if (post_manifest(run, manifest, "?dryRun=All", NULL, error) == 0)
         return 0;
-    if (error->code == ERROR_EXISTS)
-        return error_set(error, ERROR_EXISTS,
-                         "the name is in use; choose another, or run: shoal delete -n %s %s %s",
-                         run->namespace_name, kind_of(manifest)->singular, buf_text(&run->name));
     if (strstr(error->message, MODEL_USER_NAMESPACES_LABEL) == NULL)
         return -1;
     /* The namespace requires user namespaces, so retry with one. */
     *error = ERROR_INIT;
     json_object_set_new(field_at(run->pod, "spec"), "hostUsers", json_false());
     return post_manifest(run, manifest, "?dryRun=All", NULL, error);
+}
+
+/* A finished run gives its name to the next one. */
+static int validate_and_free_name(const struct run *run, const json_t *manifest,
+                                  struct error *error)
+{
+    const struct old_runs runs = old_runs_of(run);
+    if (validate_run(run, manifest, error) == 0)
+        return 0;
+    if (error->code != ERROR_EXISTS)
+        return -1;
+    if (run->is_service)
+        return error_set(error, ERROR_EXISTS,
+                         "the name is in use; choose another, or run: %s pod %s",
+                         advice_command(run->cli, run->arguments, "delete", run->namespace_name),
+                         buf_text(&run->name));
+    *error = ERROR_INIT;
+    return old_runs_free_name(&runs, buf_text(&run->name), error) < 0
+               ? -1
+               : validate_run(run, manifest, error);
 }
 
 static int upload_paths(struct run *run, struct error *error)
@@ -184,48 +229,18 @@ static int create_named_claims(const struct run *run, struct error *error)
     return 0;
 }
 
-/* Deletes the PVC that an earlier run of the same name has left, unless it has files that may not
- * have been downloaded. Returns true once it is gone. */
-static bool remove_earlier_workspace(const struct run *run, const char *name)
-{
-    const struct model_kind_info *kind = &model_kind_persistentvolumeclaim;
-    const struct volume_source source = {run->client, run->namespace_name, name};
-    const uint64_t until_ms = client_now_ms(run->client) + REMOVAL_MS;
-    json_auto_t *claim = NULL, *listing = NULL;
-    buf_auto_t path = BUF_INIT;
-    resource_path(kind, run->namespace_name, name, &path);
-    if (client_get(run->client, buf_text(&path), &claim, &ERROR_INIT) == 0 &&
-        field_at(claim, "metadata.deletionTimestamp") == NULL &&
-        field_at(claim, "metadata.ownerReferences") == NULL &&
-        (json_object_get(field_at(claim, "metadata.labels"), "job-name") == NULL ||
-         volume_read_listing(&source, &listing, &ERROR_INIT) < 0 ||
-         json_array_size(field_at(listing, "items")) > 0 || field_true(listing, "incomplete") ||
-         client_delete(run->client, buf_text(&path), &ERROR_INIT) < 0))
-        return false;
-    while (client_get(run->client, buf_text(&path), NULL, &ERROR_INIT) == 0) {
-        if (client_now_ms(run->client) >= until_ms)
-            return false;
-        client_sleep(run->client, REMOVAL_POLL_MS);
-    }
-    return true;
-}
-
 /* An earlier workspace is not reused, because its old files would be downloaded as results. */
 static int create_own_object(const struct run *run, const json_t *object, struct error *error)
 {
-    const char *name = field_text(object, "metadata.name"), *space = run->namespace_name;
+    const struct old_runs runs = old_runs_of(run);
     if (post_manifest(run, object, "", NULL, error) == 0)
         return 0;
     if (error->code != ERROR_EXISTS || !kind_of(object)->owns_volume_data)
         return -1;
     *error = ERROR_INIT;
-    if (remove_earlier_workspace(run, name))
-        return post_manifest(run, object, "", NULL, error);
-    return error_set(
-        error, ERROR_EXISTS,
-        "an earlier run of this name has left its workspace; copy it with `shoal cp -n "
-        "%s pvc/%s:/ ../%s`, and delete it with `shoal delete -n %s pvc -l job-name=%s`",
-        space, name, name, space, buf_text(&run->name));
+    return old_runs_free_workspace(&runs, field_text(object, "metadata.name"), error) < 0
+               ? -1
+               : post_manifest(run, object, "", NULL, error);
 }
 
 static void delete_own_objects(const struct run *run, const json_t *objects, size_t count)
@@ -250,7 +265,7 @@ int run_create(struct run *run, json_t *manifest, json_t **ret_created, struct e
     json_auto_t *objects = own_objects(run, true), *secret = run_secret(run, false);
     size_t count = 0;
     if (cli_connect(run->cli, run->arguments, &run->client, error) < 0 ||
-        validate_run(run, manifest, error) < 0 || upload_paths(run, error) < 0 ||
+        validate_and_free_name(run, manifest, error) < 0 || upload_paths(run, error) < 0 ||
         create_named_claims(run, error) < 0)
         return -1;
     while (count < json_array_size(objects) &&

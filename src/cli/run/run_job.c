@@ -305,14 +305,16 @@ static int conclude_job(const struct following *job, bool deletes, enum workspac
                         struct error *error)
 {
     const struct run *run = job->run;
-    const struct workspace workspace = run_workspace(run);
+    json_auto_t *fetched = json_object();
+    struct workspace workspace = run_workspace(run);
     buf_auto_t path = BUF_INIT;
+    workspace.fetched = fetched;
     const int result = fetch_results(job, &workspace, ret_state, error);
     const enum workspace_state state = *ret_state;
     const bool may_write = run->has_workspace && job->active_count > 0;
     const bool keeps_omitted =
         state == WORKSPACE_FILTERED && deletes && !cli_flag(run->arguments, "rm", false);
-    if (state == WORKSPACE_NEEDED || state == WORKSPACE_DIVERGED || keeps_omitted || may_write) {
+    if (state == WORKSPACE_NEEDED || state == WORKSPACE_DIVERGED || may_write) {
         fprintf(run->cli->io.err, "The Job and its workspace are kept.\n");
         if (result < 0 || may_write)
             print_fetch_command(run);
@@ -321,12 +323,14 @@ static int conclude_job(const struct following *job, bool deletes, enum workspac
                              "a pod has not stopped yet, and may write further results");
         return result;
     }
-    if (!deletes && state != WORKSPACE_UNUSED)
-        return job->is_stopping ? 0 : workspace_release(&workspace, error);
+    if (keeps_omitted)
+        fprintf(run->cli->io.err, "The Job and its workspace are kept.\n");
+    if (keeps_omitted || (!deletes && (state != WORKSPACE_UNUSED || job->is_stopping)))
+        return workspace_release(&workspace, state, !job->is_stopping, error);
     job_path(job, "?propagationPolicy=Background", &path);
     if (deletes && client_delete(run->client, buf_text(&path), error) < 0)
         return -1;
-    return deletes || !job->is_stopping ? workspace_delete(&workspace, error) : 0;
+    return workspace_delete(&workspace, error);
 }
 
 /* Returns the exit code for a Job whose pods have ended with `code`. It is 0 only if the directory

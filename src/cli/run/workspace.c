@@ -20,6 +20,8 @@
 #include "src/cli/run/fetch.h"
 
 #define RANKS_MAX 64
+/* Follows the hash in MODEL_ANNOTATION_RUN_RETURNED if some of the files were omitted. */
+#define OMISSIONS_SUFFIX "-with-omissions"
 
 /* ---- The Job */
 
@@ -34,8 +36,7 @@ const char *workspace_mount_path(const json_t *job)
                : NULL;
 }
 
-/* Returns a new array with the name of each rank's PVC. */
-static json_t *claims_of(const json_t *job)
+json_t *workspace_claims(const json_t *job)
 {
     json_t *names = json_array();
     const int64_t count =
@@ -50,7 +51,7 @@ static json_t *claims_of(const json_t *job)
 
 static bool sent_path(const struct workspace *workspace, struct buf *path)
 {
-    json_auto_t *claims = claims_of(workspace->job);
+    json_auto_t *claims = workspace_claims(workspace->job);
     MEM_AUTO char *real = realpath(workspace->directory, NULL);
     buf_auto_t key = BUF_INIT;
     char name[32];
@@ -86,6 +87,20 @@ static json_t *recall_sent(const struct workspace *workspace)
 
 /* ---- Fetching */
 
+/* Returns a new string that changes with the name, size or time of any file, in whichever order
+ * they are listed. */
+static json_t *hash_listing(const json_t *listing)
+{
+    uint64_t sum = 0;
+    JSON_ARRAY_FOREACH (item, field_at(listing, "items")) {
+        const int64_t numbers[] = {field_number(item, "sizeBytes", 0),
+                                   field_number(item, "modifiedMs", 0)};
+        if (results_may_include(item))
+            sum += hash64_string(field_text(item, "path"), hash64(numbers, sizeof(numbers), 0));
+    }
+    return json_sprintf("%016" PRIx64, sum);
+}
+
 /* A home directory gets no results, so they go to a new one. */
 const char *workspace_fetch_command(const struct workspace *workspace)
 {
@@ -114,6 +129,7 @@ static int fetch_rank(const struct workspace *workspace, const char *pvc, struct
     json_auto_t *listing = NULL;
     if (volume_read_listing(&fetch.source, &listing, error) < 0)
         return -1;
+    json_object_set_new(workspace->fetched, pvc, hash_listing(listing));
     if (!results_are_listed(results, listing))
         return 0;
     if (fetch_may_receive(&fetch, results))
@@ -126,7 +142,7 @@ static int fetch_ranks(const struct workspace *workspace, struct destination *de
                        uint64_t size_bytes_max, enum workspace_state *ret_state,
                        struct error *error)
 {
-    json_auto_t *claims = claims_of(workspace->job), *sent = recall_sent(workspace),
+    json_auto_t *claims = workspace_claims(workspace->job), *sent = recall_sent(workspace),
                 *written = json_object();
     bool is_current = true, is_complete = true;
     JSON_ARRAY_FOREACH (claim, claims) {
@@ -174,32 +190,68 @@ int workspace_fetch(const struct workspace *workspace, uint64_t size_bytes_max,
 
 /* ---- The end */
 
-int workspace_set_owner(struct client *client, const struct model_kind_info *kind, const char *name,
-                        const json_t *owner, struct error *error)
+static json_t *references_to(const json_t *owner)
+{
+    return json_pack("[{s:s, s:s, s:s, s:s}]", "apiVersion", field_text(owner, "apiVersion"),
+                     "kind", field_text(owner, "kind"), "name", field_text(owner, "metadata.name"),
+                     "uid", field_text(owner, "metadata.uid"));
+}
+
+/* Takes ownership of `metadata`. The object is in the namespace of `neighbor`. */
+static int patch_metadata(struct client *client, const struct model_kind_info *kind,
+                          const char *name, const json_t *neighbor, json_t *metadata,
+                          struct error *error)
 {
     buf_auto_t path = BUF_INIT;
-    json_auto_t *patch =
-        json_pack("{s:{s:[{s:s, s:s, s:s, s:s}]}}", "metadata", "ownerReferences", "apiVersion",
-                  field_text(owner, "apiVersion"), "kind", field_text(owner, "kind"), "name",
-                  field_text(owner, "metadata.name"), "uid", field_text(owner, "metadata.uid"));
+    json_auto_t *patch = json_pack("{s:o}", "metadata", metadata);
     MEM_AUTO char *text = json_dump_text(patch, JSON_COMPACT);
-    resource_path(kind, field_text(owner, "metadata.namespace"), name, &path);
+    resource_path(kind, field_text(neighbor, "metadata.namespace"), name, &path);
     return client_patch(client, buf_text(&path), text, error);
 }
 
-int workspace_release(const struct workspace *workspace, struct error *error)
+int workspace_set_owner(struct client *client, const struct model_kind_info *kind, const char *name,
+                        const json_t *owner, struct error *error)
 {
-    json_auto_t *claims = claims_of(workspace->job);
-    JSON_ARRAY_FOREACH (claim, claims)
-        if (workspace_set_owner(workspace->client, &model_kind_persistentvolumeclaim,
-                                json_text(claim), workspace->job, error) < 0)
+    return patch_metadata(client, kind, name, owner,
+                          json_pack("{s:o}", "ownerReferences", references_to(owner)), error);
+}
+
+int workspace_release(const struct workspace *workspace, enum workspace_state state,
+                      bool has_finished, struct error *error)
+{
+    JSON_OBJECT_FOREACH (pvc, hash, workspace->fetched) {
+        json_t *metadata =
+            json_pack("{s:{s:s+}, s:o*}", "annotations", MODEL_ANNOTATION_RUN_RETURNED,
+                      json_text(hash), state == WORKSPACE_FILTERED ? OMISSIONS_SUFFIX : "",
+                      "ownerReferences", has_finished ? references_to(workspace->job) : NULL);
+        if (patch_metadata(workspace->client, &model_kind_persistentvolumeclaim, pvc,
+                           workspace->job, metadata, error) < 0)
             return -1;
+    }
     return 0;
+}
+
+bool workspace_has_returned(struct client *client, const json_t *pvc, bool accepts_omissions)
+{
+    const struct volume_source source = {client, field_text(pvc, "metadata.namespace"),
+                                         field_text(pvc, "metadata.name")};
+    const char *returned = json_text(
+        json_object_get(field_at(pvc, "metadata.annotations"), MODEL_ANNOTATION_RUN_RETURNED));
+    json_auto_t *listing = NULL;
+    if (string_equal(field_text(pvc, "status.phase"), "Pending")) /* No pod has ever had it. */
+        return true;
+    if (volume_read_listing(&source, &listing, &ERROR_INIT) < 0 ||
+        field_true(listing, "incomplete"))
+        return false;
+    json_auto_t *hash = hash_listing(listing);
+    return !results_are_listed(&(struct results){}, listing) ||
+           string_equal(returned, json_text(hash)) ||
+           (accepts_omissions && string_has_prefix(returned, json_text(hash)));
 }
 
 int workspace_delete(const struct workspace *workspace, struct error *error)
 {
-    json_auto_t *claims = claims_of(workspace->job);
+    json_auto_t *claims = workspace_claims(workspace->job);
     JSON_ARRAY_FOREACH (claim, claims) {
         buf_auto_t path = BUF_INIT;
         resource_path(&model_kind_persistentvolumeclaim,

@@ -16,7 +16,8 @@ struct workspace {
     const json_t *job;
     const char *directory; /* The local one. */
     const struct cli_arguments *arguments;
-    json_t *sent; /* What was uploaded, if this process has done that (results.h). */
+    json_t *sent;    /* What was uploaded, if this process has done that (results.h). */
+    json_t *fetched; /* An object in which workspace_fetch() notes what each PVC had. */
 };
 
 /* Fails for the user's home directory and its parents. */
@@ -28,6 +29,8 @@ int workspace_upload(struct cli *cli, const struct cli_arguments *arguments, str
 
 /* Returns where the Job's pods mount their workspaces, or NULL if it is not a run that has any. */
 const char *workspace_mount_path(const json_t *job);
+/* Returns a new array with the name of each rank's PVC. */
+json_t *workspace_claims(const json_t *job);
 /* Stores `sent` on this computer, because a pod could forge it in its volume. A later
  * workspace_fetch() needs it to tell results from the files that were sent. Warns if it cannot. */
 void workspace_remember(const struct workspace *workspace);
@@ -46,10 +49,14 @@ const char *workspace_fetch_command(const struct workspace *workspace);
  * Prints what it has received, and what it has left behind and why. A home directory gets none. */
 int workspace_fetch(const struct workspace *workspace, uint64_t size_bytes_max,
                     enum workspace_state *ret_state, struct error *error);
-/* Call these only if the workspace is not needed, and no pod can write to it again. The first
- * deletes its PVCs now, and the second when the Job is deleted. */
+/* Call these only after a fetch that has left nothing behind but omitted files. The first deletes
+ * the PVCs, so no pod may be able to write to them again. The second records on them which files
+ * have come back. If the Job `has_finished`, they are then deleted with it. */
 int workspace_delete(const struct workspace *workspace, struct error *error);
-int workspace_release(const struct workspace *workspace, struct error *error);
+int workspace_release(const struct workspace *workspace, enum workspace_state state,
+                      bool has_finished, struct error *error);
+/* Returns true if a PVC has no files, or only those that workspace_release() has recorded. */
+bool workspace_has_returned(struct client *client, const json_t *pvc, bool accepts_omissions);
 
 /* Makes an object of the same namespace depend on `owner`. */
 int workspace_set_owner(struct client *client, const struct model_kind_info *kind, const char *name,

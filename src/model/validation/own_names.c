@@ -510,6 +510,8 @@ const struct model_own_name model_own_names[] = {
     {MODEL_LABEL_RUN_JOB, NULL, "Marks the Job of `shoal run`.", LABEL},
     {MODEL_ANNOTATION_RUN_COMMAND, NULL, "The command of a run, quoted for a shell.", TEXT},
     {MODEL_ANNOTATION_RUN_USER, NULL, "The login name of whoever started a run.", TEXT},
+    {MODEL_ANNOTATION_RUN_RETURNED, NULL,
+     "Identifies the files of a workspace that have come back.", TEXT},
     {MODEL_ANNOTATION_COMPOSE_BIND, NULL, "Marks a PVC that replaces a bind mount.", FLAG},
     {PREFIX "compose-result", NULL, "The result of a Compose project's revision.", TEXT},
     {PREFIX "compose-used-by", NULL, "The last revision that used a ConfigMap or Secret.", NUMBER},

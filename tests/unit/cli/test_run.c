@@ -203,6 +203,42 @@ START_TEST(results_are_fetched_after_the_last_pod_has_stopped)
 }
 END_TEST
 
+#define FINISHED_JOB(user)                                                                         \
+    "{\"metadata\":{\"name\":\"t\",\"labels\":{\"shoal.dev/"                                       \
+    "run\":\"true\"},\"annotations\":{\"shoal.dev/run-user\":\"" user "\"}},"                      \
+    "\"spec\":{\"template\":{\"spec\":{\"containers\":[{\"volumeMounts\":[{\"name\":"              \
+    "\"workspace\"}]}]}}},"                                                                        \
+    "\"status\":{\"conditions\":[{\"type\":\"Failed\",\"status\":\"True\"}]}}"
+#define ALREADY_EXISTS {.status = 409, .body = "{\"kind\":\"Status\",\"reason\":\"AlreadyExists\"}"}
+
+START_TEST(a_name_is_not_taken_from_a_run_with_other_files_than_have_come_back)
+{
+    static const struct fake_exchange script[] = {
+        ALREADY_EXISTS,
+        {.status = 200, .body = FINISHED_JOB("")},
+        {.status = 200,
+         .body = "{\"metadata\":{\"name\":\"workspace-t-0\",\"labels\":{\"job-name\":\"t\"},"
+                 "\"annotations\":{\"shoal.dev/run-returned\":\"0000000000000000\"}}}"},
+        {.status = 200, .body = POD("Failed")},
+        {.status = 200, .body = FILE_LISTED("model", "1")},
+    };
+    struct fake_run run = FAKE_RUN(script, "run", "--name=t", "i");
+    ck_assert_int_eq(run.code, 125);
+    EXPECT_HAS(run.err, "shoal cp -n default job/t: .");
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(a_name_is_not_taken_from_another_user)
+{
+    static const struct fake_exchange script[] = {ALREADY_EXISTS,
+                                                  {.status = 200, .body = FINISHED_JOB("bob")}};
+    struct fake_run run = FAKE_RUN(script, "run", "--name=t", "i");
+    EXPECT_HAS(run.err, "not a finished run of yours");
+    fake_run_fini(&run);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("cli/run");
@@ -212,6 +248,8 @@ int main(void)
     tcase_add_test(tcase, a_job_outlives_an_error_of_the_client);
     tcase_add_test(tcase, the_result_survives_a_restart_of_the_agent);
     tcase_add_test(tcase, results_are_fetched_after_the_last_pod_has_stopped);
+    tcase_add_test(tcase, a_name_is_not_taken_from_a_run_with_other_files_than_have_come_back);
+    tcase_add_test(tcase, a_name_is_not_taken_from_another_user);
     tcase_add_test(tcase, another_job_of_the_same_name_is_left_alone);
     tcase_add_loop_test(tcase, the_spellings_of_docker_work, 0, ARRAY_LENGTH(spellings));
     tcase_add_loop_test(tcase, a_missing_result_fails_the_run_and_keeps_it, 0,
