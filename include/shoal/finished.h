@@ -11,6 +11,8 @@ bool core_restores_finished_pod(const struct core *core, const uint8_t pod_uid[s
 /* Takes an object of a workload's kind. Returns true if it is known to be a revision, a complete
  * Job, or the mirror of a finished pod. */
 bool core_is_passive(const struct core *core, const uint8_t uid[static 16]);
+/* Returns true if a Job is known to be complete or failed, so that it starts no further pod. */
+bool core_job_has_ended(const struct core *core, const uint8_t uid[static 16]);
 /* Returns the workload's number of replicas if all are known to be Ready and its rollout has not
  * failed. Otherwise returns -1, and only its status can say more. Does not read the object. */
 int64_t core_steady_replicas(const struct core *core, const struct store_object *object);

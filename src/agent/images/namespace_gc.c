@@ -1,5 +1,6 @@
 /* Garbage collects the images of namespaces (namespace_images.h). */
 #include <jansson.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -8,8 +9,11 @@
 #include "image/digest.h"
 #include "image/store.h"
 #include "model/kind.h"
+#include "model/kube/shoal.h"
 #include "model/object/namespace.h"
+#include "model/object/workspace.h"
 #include "shoal/deleted_version.h"
+#include "shoal/finished.h"
 #include "shoal/quarantine.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/images/images_internal.h"
@@ -59,9 +63,16 @@ static bool check_text(struct search *search, struct bytes text)
     return !search->found;
 }
 
+/* The Job of `shoal run` stays for its log and its results, but nothing starts it again. */
+static bool is_ended_run(const struct agent *agent, const struct store_object *object)
+{
+    return core_job_has_ended(agent->core, object->uid) &&
+           model_pairs_get(&KUBE_METADATA(object)->labels, MODEL_LABEL_RUN_JOB) != NULL;
+}
+
 static void check_object(struct search *search, const struct store_object *object)
 {
-    if (check_text(search, object->body))
+    if (!is_ended_run(search->agent, object) && check_text(search, object->body))
         STORE_ASSIGNMENTS_FOREACH (pod, core_store(search->agent->core),
                                    .workload_uid = object->uid)
             for (size_t i = 0; i < pod->containers_count; i++)
@@ -120,6 +131,45 @@ void namespace_gc_release(struct agent *agent, const char *namespace_name, const
         image_reference_parse(image_namespace_name(namespace_name, digest, name), &reference,
                               &ignored) == 0)
         loaded_forget(agent, &reference, on_deleted, NULL);
+}
+
+/* Copies the digest of the first upload that a run mounts. Returns false if it has none. */
+static bool find_upload(struct bytes job, char ret[static IMAGE_DIGEST_BYTES_MAX])
+{
+    static const char name[] = "\"" MODEL_WORKSPACE_IMAGE;
+    const char *end = (const char *)job.data + job.size_bytes;
+    const char *at = memmem(job.data, job.size_bytes, name, strlen(name));
+    at = at != NULL ? memchr(at, '@', (size_t)(end - at)) : NULL;
+    if (at == NULL || end - at < IMAGE_DIGEST_BYTES_MAX)
+        return false;
+    snprintf(ret, IMAGE_DIGEST_BYTES_MAX, "%.*s", IMAGE_DIGEST_BYTES_MAX - 1, at + 1);
+    return image_digest_is_valid(ret);
+}
+
+void namespace_gc_release_uploads(struct agent *agent, const char *namespace_name)
+{
+    json_auto_t *seen = json_object();
+    struct image_strings digests = {.items = NULL};
+    CORE_OBJECTS_FOREACH (job, agent->core, MODEL_KEY_PREFIX(&model_kind_job, namespace_name),
+                          .is_raw = true) {
+        char digest[IMAGE_DIGEST_BYTES_MAX], name[IMAGE_REFERENCE_BYTES_MAX];
+        struct search search = {.agent = agent, .digest = digest, .removed_tag = ""};
+        struct image_reference reference;
+        if (!is_ended_run(agent, job) || !find_upload(job->body, digest) ||
+            json_object_get(seen, digest) != NULL)
+            continue;
+        json_object_set_new(seen, digest, json_true());
+        if (image_reference_parse(image_namespace_name(namespace_name, digest, name), &reference,
+                                  &ERROR_INIT) == 0 &&
+            loaded_find(agent, &reference, &(struct loaded_image){}) &&
+            !has_tag(&search, namespace_name))
+            image_strings_add(&digests, digest);
+        if (digests.count == CHECKS_MAX)
+            break;
+    }
+    for (size_t i = 0; i < digests.count; i++)
+        namespace_gc_release(agent, namespace_name, digests.items[i], "");
+    image_strings_fini(&digests);
 }
 
 /* Returns true if the stored image has no object but should have one. That happens if the object is

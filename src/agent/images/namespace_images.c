@@ -175,6 +175,8 @@ static int check_limits(struct agent *agent, const char *namespace_name,
             count_object(&usage, &images[i]);
     const uint64_t shared_bytes = image_store_shared_bytes(agent->image_store, &usage.digests);
     image_strings_fini(&usage.digests);
+    if (usage.images_count > NAMESPACE_IMAGES_COUNT_MAX / 2)
+        namespace_gc_release_uploads(agent, namespace_name);
     if (usage.images_count <= NAMESPACE_IMAGES_COUNT_MAX &&
         usage.tags_count <= NAMESPACE_IMAGES_TAGS_MAX &&
         usage.size_bytes <= NAMESPACE_IMAGES_BYTES_MAX + shared_bytes)

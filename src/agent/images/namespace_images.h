@@ -53,6 +53,9 @@ void namespace_images_remove(void *context, const char *namespace_name, const ch
  * node's copies of images that have no object. Restores the object of a copy that is still needed.
  * Call it every few seconds. */
 void namespace_gc_run(struct agent *agent);
+/* Does that at once for a few uploads of runs that have ended. A loop of short runs would otherwise
+ * reach the namespace's limit before its first upload is old enough. */
+void namespace_gc_release_uploads(struct agent *agent, const char *namespace_name);
 /* Returns true if a workload, a revision or a tag other than `removed_tag` refers to the image. */
 bool namespace_gc_is_needed(struct agent *agent, const char *namespace_name, const char *digest,
                             const char *removed_tag);

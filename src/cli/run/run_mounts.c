@@ -50,7 +50,7 @@ static void seed_from_image(const struct run *run, const char *name)
 /* Returns new settings for an image volume, whose reference the upload replaces. */
 static json_t *plan_upload(const struct run *run, const char *path, bool is_workspace)
 {
-    json_t *image = json_pack("{s:s}", "reference", "localhost/files/run");
+    json_t *image = json_pack("{s:s}", "reference", MODEL_WORKSPACE_IMAGE);
     json_array_append_new(run->uploads, json_pack("{s:s, s:O, s:b}", "path", path, "image", image,
                                                   "isWorkspace", is_workspace));
     return image;

@@ -27,8 +27,6 @@
 #include "src/cli/run/workspace.h"
 #include "tar/members.h"
 
-/* A Job names the digest. The image is collected when neither the tag nor a Job refers to it. */
-#define FILES_IMAGE     "localhost/files/run"
 #define NAMES_SHOWN_MAX 20
 
 struct names {
@@ -138,9 +136,10 @@ int workspace_upload(struct cli *cli, const struct cli_arguments *arguments, str
     MEM_AUTO char *root = realpath(path, NULL);
     if (root == NULL)
         return error_set_errno(error, errno, "%s", path);
-    /* Each directory has its own tag, so that it is compared with its own last upload. */
+    /* Each directory has its own tag, so that it is compared with its own last upload. A Job names
+     * the digest, and the image is collected once neither the tag nor an unfinished Job does. */
     const char *base = strrchr(root, '/');
-    buf_printf(&name, FILES_IMAGE "-%08x", (unsigned)hash64_string(base, 0));
+    buf_printf(&name, MODEL_WORKSPACE_IMAGE "-%08x", (unsigned)hash64_string(base, 0));
     fd_auto_t dir_fd = directory_open_path(root);
     struct selection selection = {
         .root = root, .env_files = path_set_new(), .dir_fd = dir_fd, .sent = sent};

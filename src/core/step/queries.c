@@ -474,6 +474,11 @@ bool core_is_passive(const struct core *core, const uint8_t uid[static 16])
     return !core->config.safe_mode && control_is_passive(core->control, uid);
 }
 
+bool core_job_has_ended(const struct core *core, const uint8_t uid[static 16])
+{
+    return !core->config.safe_mode && control_job_has_ended(core->control, uid);
+}
+
 int64_t core_steady_replicas(const struct core *core, const struct store_object *object)
 {
     return control_steady_replicas(core->control, core->store, object);

@@ -231,6 +231,12 @@ bool control_is_passive(const struct control *control, const uint8_t uid[static 
     return workload->run != NULL && string_equal(workload->run->progress.result, RESULT_COMPLETE);
 }
 
+bool control_job_has_ended(const struct control *control, const uint8_t uid[static 16])
+{
+    const struct control_workload *workload = workload_find(control, uid);
+    return workload != NULL && run_is_finished(workload);
+}
+
 bool run_ignores_failure(const struct control_workload *workload,
                          const struct wire_assignment *assignment)
 {

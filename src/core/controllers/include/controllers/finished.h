@@ -6,6 +6,7 @@
 
 /* These implement the functions of shoal/finished.h. */
 bool control_is_passive(const struct control *control, const uint8_t uid[static 16]);
+bool control_job_has_ended(const struct control *control, const uint8_t uid[static 16]);
 int64_t control_steady_replicas(const struct control *control, const struct store *store,
                                 const struct store_object *object);
 /* Asserts that `control_steady_replicas` agrees with a count from nothing. */

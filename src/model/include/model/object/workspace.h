@@ -10,6 +10,8 @@
 
 /* The name of the volume in the pod template. The PVC of each rank is "workspace-JOB-INDEX". */
 #define MODEL_WORKSPACE_VOLUME "workspace"
+/* Starts the names of the images with the files that a run is sent. */
+#define MODEL_WORKSPACE_IMAGE "localhost/files/run"
 /* The node's own directory in a volume that it has copied files into. */
 #define MODEL_WORKSPACE_STATE ".shoal-files"
 
