@@ -16,5 +16,5 @@ export COMPOSE_PROJECT_NAME="$1"
 shift
 
 # The command runs in the service's new image, while the previous version still serves. If it fails, that stays so.
-[ $# -eq 0 ] || shoal run --pull always --service "$@" </dev/null
+[ $# -eq 0 ] || shoal compose run --pull always "$@" </dev/null
 shoal up --pull always --timeout "${TIMEOUT:-10m}"

@@ -19,7 +19,8 @@ struct writer {
 static void words_of_option(FILE *out, const struct cli_option *options)
 {
     for (; options != NULL && options->name != NULL; options++)
-        fprintf(out, "--%s ", options->name);
+        if (options->help != NULL)
+            fprintf(out, "--%s ", options->name);
 }
 
 static void words_of_kinds(FILE *out)
@@ -176,6 +177,8 @@ static void fish_text(FILE *out, const char *text)
 static void fish_options(FILE *out, const char *condition, const struct cli_option *options)
 {
     for (; options != NULL && options->name != NULL; options++) {
+        if (options->help == NULL)
+            continue;
         fprintf(out, "complete -c shoal -n '%s' -l %s", condition, options->name);
         if (options->letter != '\0')
             fprintf(out, " -s %c", options->letter);

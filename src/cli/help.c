@@ -43,7 +43,8 @@ static void show_option(FILE *out, const struct cli_option *option)
 static void show_options(FILE *out, const struct cli_option *options)
 {
     for (; options != NULL && options->name != NULL; options++)
-        show_option(out, options);
+        if (options->help != NULL)
+            show_option(out, options);
 }
 
 void help_overview(const struct cli *cli, FILE *out)

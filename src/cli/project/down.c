@@ -135,7 +135,7 @@ static int remove_volumes(const struct project *project, const json_t *objects,
     return project_delete(project, doomed, is_volume_kind, error);
 }
 
-/* Appends the pods of `shoal run --service`, which belong to no workload. */
+/* Appends the pods of `shoal run SERVICE`, which belong to no workload. */
 static int list_one_offs(const struct project *project, json_t *objects, struct error *error)
 {
     json_auto_t *pods = json_array();

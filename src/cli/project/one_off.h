@@ -1,4 +1,4 @@
-/* The part of `shoal run --service` that knows the project (docs/adr/0230). */
+/* The part of `shoal run SERVICE` that knows the project (docs/adr/0230). */
 #ifndef SHOAL_CLI_PROJECT_ONE_OFF_H
 #define SHOAL_CLI_PROJECT_ONE_OFF_H
 

@@ -31,7 +31,7 @@ static const struct cli_option options[] = {
      .value = "PATH",
      .help = "Also send a path that Git ignores",
      .repeatable = true},
-    {.name = "no-upload", .help = "With --image, start with an empty workspace"},
+
     {.name = "env",
      .letter = 'e',
      .value = "NAME[=VALUE]",
@@ -77,7 +77,7 @@ static const struct cli_option options[] = {
      .value = "SECONDS",
      .help = "How long the pods wait for an unreachable node"},
     {.name = "dry-run", .help = "Print the objects instead of creating them"},
-    {.name = "service", .help = "Run a service of the Compose project instead of an image"},
+
     {.name = "filename",
      .letter = 'f',
      .value = "FILE",
@@ -89,6 +89,9 @@ static const struct cli_option options[] = {
      .help = "Allocate no TTY for the service, even on a terminal"},
     {.name = "build", .help = "Build the service's images (default: true)"},
     CLI_OPTION_YES,
+    /* Former spellings of `shoal compose run`, and of `shoal run -w /workspace IMAGE`. */
+    {.name = "service"},
+    {.name = "no-upload"},
     {.name = NULL},
 };
 
@@ -157,8 +160,8 @@ static int check_usage(struct run *run, struct error *error)
     const char *misplaced = find_given(arguments, run->is_service ? job_options : service_options);
     const bool has_image = cli_value(arguments, "image") != NULL;
     if (misplaced != NULL)
-        return error_set(error, ERROR_INVALID, "--%s %s --service", misplaced,
-                         run->is_service ? "cannot be combined with" : "requires");
+        return error_set(error, ERROR_INVALID, "--%s is %s for a service of the Compose project",
+                         misplaced, run->is_service ? "not" : "only");
     if (!has_image && cli_operands_count(arguments) == 0)
         return error_set(error, ERROR_INVALID, "specify %s",
                          run->is_service ? "a service" : "an image");
@@ -332,25 +335,30 @@ static int run_command(struct cli *cli, const struct cli_arguments *arguments)
 
 const struct cli_command command_run = {
     .name = "run",
-    .synopsis = "IMAGE|--image IMAGE|--service SERVICE [ARGUMENT...]",
+    .synopsis = "[--image] IMAGE | SERVICE [ARGUMENT...]",
     .summary = "Run a command, and bring back the files that it writes",
     .description =
-        "Queues a Job, prints its output and exits with its exit code, or with 125 if it could "
+        "Queues a Job, prints its output and exits with its exit code. The code is 125 if it could "
         "not\n"
-        "run or the connection is lost. With --image, the command starts in /workspace, a copy of\n"
-        "the current directory without what Git ignores. Otherwise, nothing is sent.\n"
-        "The files that it writes to /workspace come back when it ends or Ctrl-C stops it. They\n"
-        "never replace a file that you have changed or did not send. For more than 256 MiB, or a\n"
-        "detached run, `shoal cp job/NAME: .` fetches them. Results are not executable, and most\n"
-        "hidden files, Git files, Compose files and Dockerfiles come back only if you name them.\n"
-        "With --service, works like `docker compose run --rm`: starts the service's dependencies,\n"
-        "and gives the pod its image, variables and volumes, but not its ports. What it writes to\n"
-        "the project's bind mounts comes back in the same way.",
+        "run, the connection is lost, or a result has not come back.\n"
+        "With --image, the command starts in /workspace, a copy of the current directory without "
+        "what\n"
+        "Git ignores. Otherwise, nothing is sent, as with `docker run`.\n"
+        "The files that it writes to /workspace come back when it ends or Ctrl-C stops it. They "
+        "replace\n"
+        "earlier results, but never your own changes. For more than 256 MiB, or a detached run,\n"
+        "`shoal cp job/NAME: .` fetches them. Results are not executable, and most hidden files, "
+        "Git\n"
+        "files, Compose files and Dockerfiles come back only if you name them.\n"
+        "For a service of the Compose project, works like `docker compose run --rm`: starts its\n"
+        "dependencies, and gives the pod its image, variables and volumes, but not its ports. What "
+        "it\n"
+        "writes to the project's bind mounts comes back in the same way.",
     .examples =
-        "shoal run --rm -it busybox sh   # an interactive shell\n"
         "shoal run --image python:3.12 -- python train.py\n"
         "shoal run --gpus 2 --nodes 2 --time 8h --image pytorch/pytorch -- torchrun train.py\n"
-        "shoal run --service web ./manage.py migrate\n"
+        "shoal run web ./manage.py migrate   # a service\n"
+        "shoal run --rm -it busybox sh       # an interactive shell\n"
         "shoal run -d --name web -p 8080:80 nginx:1.27",
     .options = options,
     .option_hints = option_hints,

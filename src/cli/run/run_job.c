@@ -1,6 +1,7 @@
 /* Follows the Job of a run to its end, and brings its results back. */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
@@ -333,19 +334,45 @@ static int conclude_job(const struct following *job, bool deletes, enum workspac
     return workspace_delete(&workspace, error);
 }
 
+static bool names_local_file(const struct cli_arguments *arguments)
+{
+    struct stat status;
+    for (size_t i = 1; i < cli_operands_count(arguments); i++)
+        if (cli_operand(arguments, i)[0] != '/' && stat(cli_operand(arguments, i), &status) == 0 &&
+            S_ISREG(status.st_mode))
+            return true;
+    return false;
+}
+
+/* A program that saves its model elsewhere in the container looks as if it had delivered it. */
+static void explain_no_results(const struct run *run, int code)
+{
+    const bool has_sent_nothing =
+        json_array_size(run->uploads) == 0 && cli_value(run->arguments, "image") == NULL;
+    if (run->input || run->terminal ||
+        (code != 0 && !(has_sent_nothing && names_local_file(run->arguments))))
+        return;
+    fprintf(run->cli->io.err, "No files came back, because the command wrote none to %s.%s\n",
+            workspace_mount_path(run->job),
+            has_sent_nothing
+                ? " To run it there, in a copy of this directory, put --image before the image."
+                : "");
+}
+
 /* Returns the exit code for a Job whose pods have ended with `code`. It is 0 only if the directory
  * has the results, so that `shoal run ... && shoal up` never deploys those of an earlier run. */
 static int finish_job(const struct following *job, bool deletes, int code)
 {
     struct error error = ERROR_INIT;
     enum workspace_state state = WORKSPACE_NEEDED;
-    if (conclude_job(job, deletes, &state, &error) < 0)
+    const int result = conclude_job(job, deletes, &state, &error);
+    if (result < 0)
         cli_fail(job->run->cli, &error);
     else if (state == WORKSPACE_NEEDED)
         fputs("shoal: not all results have come back\n", job->run->cli->io.err);
-    else
-        return code;
-    return code == 0 ? FETCH_CODE_INCOMPLETE : code;
+    else if (state == WORKSPACE_UNUSED && workspace_mount_path(job->run->job) != NULL)
+        explain_no_results(job->run, code);
+    return code == 0 && (result < 0 || state == WORKSPACE_NEEDED) ? FETCH_CODE_INCOMPLETE : code;
 }
 
 /* A lost connection must not cost hours of work, so the Job outlives it. */

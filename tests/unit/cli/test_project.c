@@ -676,7 +676,7 @@ START_TEST(run_creates_only_a_pod_that_gets_no_traffic)
     EXPECT_HAS(run.err, "has no service other");
     fake_run_fini(&run);
     run = FAKE_RUN_ALONE("run", "--no-deps", "tool");
-    EXPECT_HAS(run.err, "--no-deps requires --service");
+    EXPECT_HAS(run.err, "--no-deps is only for a service");
     fake_run_fini(&run);
 }
 END_TEST

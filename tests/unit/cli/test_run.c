@@ -199,6 +199,8 @@ START_TEST(results_are_fetched_after_the_last_pod_has_stopped)
     struct fake_run run = FAKE_RUN(script, "run", "--rm", "--name=t", "i");
     ck_assert_int_eq(run.code, 0);
     EXPECT_HAS_NOT(run.err, "kept");
+    EXPECT_HAS(run.err, "No files came back");
+    EXPECT_HAS(run.err, "--image");
     fake_run_fini(&run);
 }
 END_TEST

@@ -22,7 +22,7 @@ struct cli_option {
      * valid choices ("json|yaml|jsonpath="). NULL for a flag, which also accepts
      * --name=true|false. */
     const char *value;
-    const char *help; /* Help text: capitalized, with no final period. */
+    const char *help; /* Capitalized, with no final period. NULL hides a former spelling. */
     char letter;      /* Short option, or '\0' for none. */
     bool repeatable;  /* The option may be repeated. */
 };
