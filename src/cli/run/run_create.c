@@ -1,11 +1,13 @@
 /* Creates the objects for `shoal run`. A server-side dry run comes first, so that no file is
  * uploaded and no object is created if the API would reject the workload. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/array.h"
 #include "base/json/parse.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/memory.h"
 #include "base/status/error_texts.h"
 #include "base/text.h"
 #include "model/admission/pod_security.h"
@@ -13,6 +15,7 @@
 #include "model/object/workspace.h"
 #include "src/cli/client/resource.h"
 #include "src/cli/output/output.h"
+#include "src/cli/project/sharing/author.h"
 #include "src/cli/run/advice.h"
 #include "src/cli/run/old_runs.h"
 #include "src/cli/run/run_internal.h"
@@ -39,13 +42,25 @@ static json_t *command_of(const struct cli_arguments *arguments)
     return json_string(buf_text(&text));
 }
 
+/* Returns a new string, or NULL unless the workspace is a copy of a directory in a repository. */
+static json_t *commit_of(const struct run *run)
+{
+    MEM_AUTO char *directory = realpath(buf_text(&run->directory), NULL);
+    buf_auto_t commit = BUF_INIT;
+    JSON_ARRAY_FOREACH (upload, run->uploads)
+        if (field_true(upload, "isWorkspace") && directory != NULL)
+            author_find_commit(directory, &commit);
+    return commit.size_bytes > 0 ? json_string(buf_text(&commit)) : NULL;
+}
+
 static json_t *job_metadata(const struct run *run)
 {
     const char *user = run->cli->io.environment("USER");
-    return json_pack("{s:s, s:{s:s}, s:{s:s, s:o, s:o*}}", "name", buf_text(&run->name), "labels",
-                     MODEL_LABEL_RUN_JOB, "true", "annotations", "shoal.dev/gang", "true",
+    return json_pack("{s:s, s:{s:s}, s:{s:s, s:o, s:o*, s:o*}}", "name", buf_text(&run->name),
+                     "labels", MODEL_LABEL_RUN_JOB, "true", "annotations", "shoal.dev/gang", "true",
                      MODEL_ANNOTATION_RUN_COMMAND, command_of(run->arguments),
-                     MODEL_ANNOTATION_RUN_USER, user != NULL ? json_string(user) : NULL);
+                     MODEL_ANNOTATION_RUN_USER, user != NULL ? json_string(user) : NULL,
+                     MODEL_ANNOTATION_RUN_COMMIT, commit_of(run));
 }
 
 /* Disruptions such as preemption do not count as failures. A nonzero exit code fails the Job,

@@ -509,6 +509,8 @@ const struct model_own_name model_own_names[] = {
      TEXT},
     {MODEL_LABEL_RUN_JOB, NULL, "Marks the Job of `shoal run`.", LABEL},
     {MODEL_ANNOTATION_RUN_COMMAND, NULL, "The command of a run, quoted for a shell.", TEXT},
+    {MODEL_ANNOTATION_RUN_COMMIT, NULL, "The Git commit of the directory that a run was sent.",
+     TEXT},
     {MODEL_ANNOTATION_RUN_USER, NULL, "The login name of whoever started a run.", TEXT},
     {MODEL_ANNOTATION_RUN_RETURNED, NULL,
      "Identifies the files of a workspace that have come back.", TEXT},

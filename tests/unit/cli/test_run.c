@@ -26,6 +26,23 @@ START_TEST(a_dry_run_prints_the_objects)
 }
 END_TEST
 
+START_TEST(a_run_records_the_commit_of_what_it_is_sent)
+{
+    ck_assert_int_eq(chdir(fake_directory()), 0);
+    ck_assert_int_eq(system("git init -q . && echo 1 >code && git add code && git -c user.name=a "
+                            "-c user.email=a@b commit -qm a && echo 22 >code"),
+                     0);
+    struct fake_run run = FAKE_RUN_ALONE("run", "--dry-run", "--image=i");
+    EXPECT_HAS(run.out, "shoal.dev/run-commit: ");
+    EXPECT_HAS(run.out, "-dirty");
+    fake_run_fini(&run);
+    run = FAKE_RUN_ALONE("run", "--dry-run", "i");
+    EXPECT_HAS_NOT(run.out, "run-commit");
+    fake_run_fini(&run);
+    ck_assert_int_eq(system("rm -rf .git code"), 0);
+}
+END_TEST
+
 static const char *const spellings[][2] = {
     {"-m16g", "memory: 16Gi"},
     {"--memory=512MB", "memory: 512Mi"},
@@ -246,6 +263,7 @@ int main(void)
     Suite *suite = suite_create("cli/run");
     TCase *tcase = tcase_create("all");
     tcase_add_test(tcase, a_dry_run_prints_the_objects);
+    tcase_add_test(tcase, a_run_records_the_commit_of_what_it_is_sent);
     tcase_add_loop_test(tcase, mistakes_send_nothing, 0, ARRAY_LENGTH(mistakes));
     tcase_add_test(tcase, a_job_outlives_an_error_of_the_client);
     tcase_add_test(tcase, the_result_survives_a_restart_of_the_agent);

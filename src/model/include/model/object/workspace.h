@@ -4,6 +4,7 @@
 
 #define MODEL_LABEL_RUN_JOB          "shoal.dev/run" /* "true" */
 #define MODEL_ANNOTATION_RUN_COMMAND "shoal.dev/run-command"
+#define MODEL_ANNOTATION_RUN_COMMIT  "shoal.dev/run-commit"
 #define MODEL_ANNOTATION_RUN_USER    "shoal.dev/run-user" /* As the client states it. */
 /* On the PVC of a workspace: a hash of the list of files that it had when all had come back. */
 #define MODEL_ANNOTATION_RUN_RETURNED "shoal.dev/run-returned"
