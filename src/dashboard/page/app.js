@@ -20,6 +20,7 @@ import { Images } from './views/images.js';
 import { Jobs } from './views/jobs.js';
 import { Login, finishSingleSignOn, followLoginLink } from './views/login.js';
 import { NodeDetails } from './views/node.js';
+import { Nodes } from './views/nodes.js';
 import { ObjectDetails } from './views/object.js';
 import { Overview } from './views/overview.js';
 import { PipelineRun } from './views/pipeline_run.js';
@@ -40,6 +41,7 @@ const VIEWS = new Map(Object.entries({
   '': { view: Overview, title: 'Overview', shown: () => true },
   search: { view: ObjectSearch, title: 'Search', shown: () => true },
   projects: { view: Projects, title: 'Projects', shown: lists('deployments') },
+  nodes: { view: Nodes, title: 'Nodes', shown: lists('nodes') },
   jobs: { view: Jobs, title: 'Jobs', shown: lists('jobs', 'cronjobs') },
   pipelines: { view: Pipelines, title: 'Pipelines', shown: lists('pipelineruns') },
   services: { view: Services, title: 'Services', shown: lists('services', 'ingresses') },

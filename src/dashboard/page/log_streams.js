@@ -14,11 +14,11 @@ const RETRY_MS = 3000;
 const hasStarted = ({ state, lastState }) => state?.running || state?.terminated || lastState?.terminated;
 const hasPrevious = ({ lastState }) => lastState?.terminated;
 
-// Returns a Map of streams for the current or the previous run of each container. A restart makes a new stream.
-export const currentStreams = (pods, previous) => new Map(pods.flatMap((pod) => containerStatuses(pod).filter(previous ? hasPrevious : hasStarted)
+// Returns a Map of streams for the current or the previous run of each container. A restart makes a new stream. `nameOf` labels a pod.
+export const currentStreams = (pods, previous, nameOf = (pod) => pod.metadata.name) => new Map(pods.flatMap((pod) => containerStatuses(pod).filter(previous ? hasPrevious : hasStarted)
   .map(({ name, restartCount }) => [`${pod.metadata.uid} ${name} ${restartCount}`, { follows: !previous,
     path: `${objectPath(pod, 'log')}?${new URLSearchParams({ container: name, previous })}`,
-    label: [pods.length > 1 && pod.metadata.name, containerStatuses(pod).length > 1 && name].filter(Boolean).join('/') }])));
+    label: [pods.length > 1 && nameOf(pod, pods), containerStatuses(pod).length > 1 && name].filter(Boolean).join('/') }])));
 
 // Returns the logs that a node has, given the first page of its list.
 async function logsOfNode(first, query, scope) {

@@ -77,8 +77,8 @@ function Lines({ streams, notes = [], empty, query, timestamps }) {
     ${blocks.length > 0 && html`<p class="description">${log.lines.length === LINES_MAX && `Only the last ${LINES_MAX} lines are shown. `}<${Download} read=${original} /></p>`}`;
 }
 
-function CurrentLogs({ pods, previous, ...display }) {
-  const streams = pods.length > CONTAINERS_MAX ? null : currentStreams(pods, previous);
+function CurrentLogs({ pods, previous, nameOf, ...display }) {
+  const streams = pods.length > CONTAINERS_MAX ? null : currentStreams(pods, previous, nameOf);
   if (!streams || streams.size > CONTAINERS_MAX) return html`<${Empty}>Logs are not merged for more than ${CONTAINERS_MAX} containers. Open a pod to see its logs.<//>`;
   // After a restart, another run is the previous one.
   return html`<${Lines} key=${previous && [...streams.keys()].join()} streams=${streams} empty=${previous && 'No output from a previous run.'} ...${display} />`;
@@ -96,8 +96,8 @@ const PERIODS = { 'Last hour': 3600, 'Last 24 hours': 86400, 'All retained': 0 }
 const RUNS = ['Live', 'Previous run'];
 
 // `read` returns the current pods, and is omitted if their object was deleted. `subject` selects retained logs by `pod`, `owner` or
-// `labelSelector`.
-export function Logs({ namespace, subject, read }) {
+// `labelSelector`. `nameOf(pod, pods)` returns the name to put before the lines of a current pod, if not its own.
+export function Logs({ namespace, subject, read, nameOf }) {
   const [query, setQuery] = useState('');
   const [timestamps, showTimestamps] = useState(false);
   const [chosen, choose] = useState(null);
@@ -108,6 +108,6 @@ export function Logs({ namespace, subject, read }) {
     <label><input type="checkbox" checked=${timestamps} onChange=${({ target }) => showTimestamps(target.checked)} />Timestamps</label>
     <${Search} label="Filter logs" value=${query} onChange=${setQuery} />`;
   return can('get', 'pods/log', namespace) && html`<${Panel} title="Logs" actions=${actions}>${RUNS.includes(choice)
-    ? known(() => html`<${CurrentLogs} key=${choice} pods=${read()} previous=${choice !== RUNS[0]} query=${query} timestamps=${timestamps} />`)
+    ? known(() => html`<${CurrentLogs} key=${choice} pods=${read()} nameOf=${nameOf} previous=${choice !== RUNS[0]} query=${query} timestamps=${timestamps} />`)
     : html`<${RetainedLogs} key=${choice} namespace=${namespace} subject=${subject} sinceS=${PERIODS[choice]} query=${query} timestamps=${timestamps} />`}<//>`;
 }

@@ -145,6 +145,7 @@ def views(cluster_wide):
     }
     return namespaced if not cluster_wide else namespaced | {
         "secret": ("object/Secret/shop/database", "The values are hidden"),
+        "nodes": ("nodes", "GPU: "),
         "node": ("node/m2", "of 2 allocated"),
         "edit": ("edit/Deployment/shop/storefront", "Preview changes"),
         "alerts": ("alerts", "No receivers"),

@@ -1,5 +1,7 @@
 """As an administrator, opens each view in wide and narrow layouts, takes screenshots, and uses the buttons."""
 import json
+import pathlib
+import tempfile
 
 from selenium.webdriver.common.keys import Keys
 from selenium.webdriver.support.select import Select
@@ -25,6 +27,15 @@ items:
     automountServiceAccountToken: no
     volumes: [{name: info, downwardAPI: {defaultMode: 0400}}]
     containers: [{name: main, image: 'shoal.example/busybox:1', command: [sleep, '3600']}]
+"""
+# The project "notes" has the names "archive" and "pages" too.
+SECOND_PROJECT = """name: two
+x-idle: &idle {image: 'shoal.example/busybox:1', stop_grace_period: 0s}
+services:
+  archive: {<<: *idle, command: [sh, -c, 'echo version VERSION; sleep 100000'], volumes: ['pages:/pages']}
+  my_api: {<<: *idle, command: httpd -f -p 80, ports: ['8098:80']}
+  nightly: {<<: *idle, command: 'true', x-shoal: {schedule: '0 3 * * *'}}
+volumes: {pages: {}}
 """
 BROKEN_MANIFEST = """apiVersion: v1
 kind: Pod
@@ -88,6 +99,25 @@ def edits_every_kind(browser):
         check(before["metadata"].get("annotations") == after["metadata"].get("annotations"), f"the annotations of {kind} have changed")
         for part in {"spec", "data"} | ({"status"} if "." in kind else set()):
             check(before.get(part) == after.get(part), f"the {part} of {kind} has changed from {before.get(part)} to {after.get(part)}")
+
+
+def speaks_of_a_second_project_as_compose_does(browser):
+    with tempfile.TemporaryDirectory() as directory:
+        file = pathlib.Path(directory, "compose.yaml")
+        for version in (1, 2):
+            file.write_text(SECOND_PROJECT.replace("VERSION", str(version)))
+            shoal("up", "-n", "shop", "-f", str(file))
+        visit(browser, "project/shop/two", "[archive] version 2")
+        screenshot(browser, "admin-second-project")
+        check(texts(browser, "td[data-name=Service]") == ["archive", "my_api", "nightly"], "the services lack the names of the file")
+        check("pages" in texts(browser, "td[data-name=Name]"), "the volume lacks the name of the file")
+        check(any(url.startswith("http://") and url.endswith(":8098") for url in texts(browser, "td[data-name=URLs] a")), "the port is no link")
+        check(all(texts(browser, "td[data-name=Author]")), "a revision has no author")
+        current, command = texts(browser, "td[data-name='To roll back']")
+        check(current == "Current", "the newest revision is not the current one")
+        shoal(*command.split()[1:])
+        await_text(browser, "rollback to revision 1")
+        shoal("down", "--volumes", "-n", "shop", "-f", str(file))
 
 
 def applies_a_manifest_and_opens_a_shell(browser):
@@ -174,9 +204,9 @@ def main():
             visit(browser, route, word)
             screenshot(browser, f"admin-{name}")
             screenshot(browser, f"admin-{name}", dark=True, width=390)
-        for step in (shows_what_the_cli_shows, filters_by_namespace, finds_a_project_and_its_objects, applies_a_manifest_and_opens_a_shell,
-                     edits_every_kind, changes_workloads_and_nodes, previews_a_list_as_the_cli_reads_it, reveals_secrets_and_manages_credentials,
-                     runs_a_pipeline_by_keyboard):
+        for step in (shows_what_the_cli_shows, filters_by_namespace, finds_a_project_and_its_objects, speaks_of_a_second_project_as_compose_does,
+                     applies_a_manifest_and_opens_a_shell, edits_every_kind, changes_workloads_and_nodes, previews_a_list_as_the_cli_reads_it,
+                     reveals_secrets_and_manages_credentials, runs_a_pipeline_by_keyboard):
             step(browser)
         errors = console_errors(browser)
         check(not errors, f"browser errors: {errors}")

@@ -52,7 +52,7 @@ def a_viewer_sees_one_namespace_and_changes_nothing(browser):
         check(not texts(browser, "main button") and not texts(browser, "a[href^='#/node'], a[href^='#/edit'], .forbidden"), f"{name} offers something that is forbidden")
     visit(browser, "images", "shoal.example/web:1")  # Only the namespace's own images include it.
     check(texts(browser, ".filter option") == ["shop"], "the filter offers other namespaces")
-    check(not {"Alerts", "Gossip", "Credentials", "Apply"} & set(texts(browser, "nav a")), "the menu offers something that is forbidden")
+    check(not {"Nodes", "Alerts", "Gossip", "Credentials", "Apply"} & set(texts(browser, "nav a")), "the menu offers something that is forbidden")
     errors = console_errors(browser)
     check(not errors, f"browser errors: {errors}")
     for route in ("workload/Deployment/default/site", "node/m1", "credentials", "object/Secret/shop/database", "edit/Deployment/default/site"):

@@ -62,7 +62,7 @@ function workloads() {
 
 // A workload's pod count per node, such as "m1 ×2".
 const NODES_SHOWN = 5;
-function placement(workload) {
+export function placement(workload) {
   const counts = new Map();
   for (const { spec } of workload.kind === 'Pod' ? [workload] : podsOf(workload)) if (spec?.nodeName) counts.set(spec.nodeName, (counts.get(spec.nodeName) ?? 0) + 1);
   const more = counts.size - NODES_SHOWN;
@@ -70,12 +70,12 @@ function placement(workload) {
     ${more > 0 && html`<span>and ${more} more</span>`}</span>`;
 }
 
-function readiness(workload) {
+export function readiness(workload) {
   if (workload.kind === 'Pod') return podStatus(workload);
   return html`${workloadStatus(workload)}${workloadState(workload).rolling && html` <small>updating</small>`}`;
 }
 
-export const workloadColumns = () => [['Name', 3.4, (item) => html`${link(item)} <small>${item.kind}</small>`], namespaceColumn(), ['Status', 2.8, readiness], ['Nodes', 2, placement],
+const workloadColumns = () => [['Name', 3.4, (item) => html`${link(item)} <small>${item.kind}</small>`], namespaceColumn(), ['Status', 2.8, readiness], ['Nodes', 2, placement],
   ['Image', 3.4, (item) => html`<${Images} names=${images(item.kind === 'Pod' ? { spec: { template: item } } : item)} />`], ageColumn];
 
 function Workloads() {

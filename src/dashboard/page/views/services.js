@@ -1,7 +1,8 @@
 // Ingresses and Services, with the addresses at which they are reached.
 import { Link, Status } from '../components.js';
+import { schemeOf } from '../compose.js';
 import { html, unavailable } from '../known.js';
-import { byName } from '../model.js';
+import { byName, projectOf } from '../model.js';
 import { resourcePath } from '../resources.js';
 import { can, scope } from '../session.js';
 import { all, poll, within } from '../store.js';
@@ -37,10 +38,8 @@ function reachableUrl(url) {
   return `${scheme}://${/^([\d.]+|\*)$/.test(host) ? 'localhost' : host}${port === (scheme === 'http' ? 80 : 443) ? '' : `:${port}`}${path}`;
 }
 
-function address(route) {
-  const url = reachableUrl(route.url);
-  return url.includes('*') ? url : html`<a href=${url} target="_blank" rel="noreferrer">${url}</a>`;
-}
+const urlLink = (url) => (url.includes('*') || !/^https?:/.test(url) ? url : html`<a href=${url} target="_blank" rel="noreferrer">${url}</a>`);
+const address = (route) => urlLink(reachableUrl(route.url));
 
 const backend = (namespace) => ({ service }) => service && html`<${Link} kind="Service" namespace=${namespace} name=${service.name} />:${service.port?.number ?? service.port?.name}`;
 
@@ -63,7 +62,9 @@ const ports = ({ spec }) => lines((spec.ports ?? []).map(({ port, targetPort = p
 function external(service) {
   const { type, externalName, ports: list = [] } = service.spec;
   if (type === 'NodePort') return lines(list.map(({ nodePort }) => nodePort && `Port ${nodePort} of any node`));
-  return type === 'LoadBalancer' && publishedHost(service) ? lines(list.map(({ port }) => `${publishedHost(service)}:${port}`)) : externalName;
+  if (type !== 'LoadBalancer' || !publishedHost(service)) return externalName;
+  // The ports of a project get the URLs that `shoal up` prints.
+  return lines(list.map((port) => (projectOf(service) ? urlLink(`${schemeOf(port)}://${publishedHost(service)}:${port.port}`) : `${publishedHost(service)}:${port.port}`)));
 }
 
 function endpoints({ metadata: { namespace, name }, spec }) {
@@ -76,6 +77,10 @@ function endpoints({ metadata: { namespace, name }, spec }) {
 }
 
 // ---- the addresses of some Services
+
+// Returns the Services that select the pods of a workload.
+export const servicesOf = ({ metadata, spec }) => within('services', metadata.namespace).filter((service) =>
+  service.spec.selector && Object.entries(service.spec.selector).every(([key, value]) => spec.template?.metadata?.labels?.[key] === value));
 
 // Returns the URLs of the Ingresses that route to the Services, and the external ports of the Services.
 export function addressesOf(namespace, services) {

@@ -9,7 +9,7 @@ import { byName, bytes, claimNames, duration, nodeState, podState, quantity } fr
 import { BACKUPS_PATH, failOver, listBackups, restore } from '../procedures/volumes.js';
 import { can, canCall, scope } from '../session.js';
 import { all, around, find, poll } from '../store.js';
-import { List, Table, nameColumn, namespaceColumn } from '../table.js';
+import { List, Table, namespaceColumn } from '../table.js';
 import { DISKS_PATH, diskOf, disks } from '../usage.js';
 import { Files } from './runs.js';
 
@@ -43,8 +43,8 @@ function replicas({ status }) {
     ${' '}<small>${error ?? ago(time) ?? 'copying'}</small></div>`)}${replication.problem && html`<div class="warn">${replication.problem}</div>`}`;
 }
 
-export const Claims = ({ read }) => html`<${List} title="Volumes" description="Each PersistentVolumeClaim has a volume on one node, and may have replicas on others."
-  read=${() => byName(read())} empty="No PersistentVolumeClaims." columns=${[nameColumn(2), namespaceColumn(), ['Status', 1.4, phase],
+export const Claims = ({ read, name = link }) => html`<${List} title="Volumes" description="Each PersistentVolumeClaim has a volume on one node, and may have replicas on others."
+  read=${() => byName(read())} empty="No PersistentVolumeClaims." columns=${[['Name', 2, name], namespaceColumn(), ['Status', 1.4, phase],
     ['Node', 1, ({ status }) => nodeLink(status?.shoal?.node)], ['Used by', 2.4, users], ['Replicas', 2, replicas],
     ['>Backup', 1.3, ({ status }) => ago(status?.shoal?.lastBackupTime)], canCall('get', DISKS_PATH) && ['>Used', 1.2, used], ['>Size', 1.1, size]]} />`;
 

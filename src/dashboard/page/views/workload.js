@@ -9,10 +9,10 @@ import { claimNames, images, podState, revisionHash, revisionNumber, revisionTem
 import { Queue } from '../queue.js';
 import { RESOURCES, linkTo, resourceOf } from '../resources.js';
 import { can } from '../session.js';
-import { find, ownedBy, podsOf, within } from '../store.js';
+import { find, ownedBy, podsOf } from '../store.js';
 import { Revisions } from '../yaml.js';
 import { Run, isRun } from './runs.js';
-import { addressesOf } from './services.js';
+import { addressesOf, servicesOf } from './services.js';
 import { WorkloadServing } from './serving.js';
 
 const COMPACT_ABOVE = 200; // With more pods, the tiles are smaller.
@@ -54,9 +54,6 @@ function Actions({ workload, desired }) {
     <${Action} allowed=${kind in REVISIONS && canChange('patch', workload)} title=${`Restart ${name}`} run=${restart}>Restart<//>
     <${Delete} object=${workload} confirmation=${`Delete ${name} and its pods?`} />`;
 }
-
-const servicesOf = ({ metadata, spec }) => within('services', metadata.namespace).filter((service) =>
-  service.spec.selector && Object.entries(service.spec.selector).every(([key, value]) => spec.template?.metadata?.labels?.[key] === value));
 
 // The Services, addresses and volumes of a workload, as far as the user may list them.
 function Connections({ workload, services }) {
