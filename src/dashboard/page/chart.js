@@ -38,7 +38,8 @@ export function Chart({ title, points, format }) {
   const data = [points.map(([time]) => time), points.map(([, value]) => value)];
   useEffect(() => {
     plot.current = new uPlot(options(container.current, format), data, container.current);
-    const resize = new ResizeObserver(() => plot.current.setSize({ width: container.current.clientWidth, height: HEIGHT_PX }));
+    // The observer can fire after the chart was removed, when `container` is already empty.
+    const resize = new ResizeObserver(([{ target }]) => plot.current.setSize({ width: target.clientWidth, height: HEIGHT_PX }));
     resize.observe(container.current);
     return () => { resize.disconnect(); plot.current.destroy(); };
   }, [scheme.value]);
