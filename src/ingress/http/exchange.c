@@ -504,7 +504,10 @@ static void take_response(struct downstream *client)
     holding_end(client);
     forget_sent(client);
     client->status = head.status;
-    client->pod_closes = head.closes || is_event_stream(&head);
+    /* A model server may send further errors for a request that it could not parse. Another client
+     * must not get those. */
+    client->pod_closes = head.closes || is_event_stream(&head) ||
+                         (client->target->model != NULL && head.status / 100 == 4);
     http1_framing_init(&client->response_body, &head);
     struct stream *connection = client->connection; /* `pass_body` may free the client. */
     stream_cork(connection);

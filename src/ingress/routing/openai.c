@@ -207,10 +207,38 @@ static enum scan_state scan_json(struct openai_request *request, uint8_t byte)
     }
 }
 
+/* ---- Embedded requests */
+
+/* A server that rejects a head may continue to read the connection, wherever it has stopped.
+ * llama.cpp does so after a long header. It would then run a request that is embedded in a header
+ * or a form, whatever its path. JSON cannot hold one, because its strings have no line breaks. */
+static void reject_request_line(struct openai_request *request, uint8_t byte)
+{
+    static const char version[] = " HTTP/1.";
+    if (byte == ' ' || byte == '\t')
+        request->version_count = 1;
+    else if (byte != (uint8_t)version[request->version_count++])
+        request->version_count = 0;
+    if (version[request->version_count] != '\0')
+        return;
+    request->version_count = 0;
+    request->problem = "Headers and forms must not contain the request line of an HTTP request.";
+}
+
+static void check_header_values(struct openai_request *request, const struct http1_head *head)
+{
+    for (size_t i = 0; i < head->fields_count; i++) {
+        for (size_t at = 0; at < head->fields[i].value.size_bytes; at++)
+            reject_request_line(request, head->fields[i].value.data[at]);
+        request->version_count = 0;
+    }
+}
+
 /* ---- Forms */
 
 static void scan_form(struct openai_request *request, uint8_t byte)
 {
+    reject_request_line(request, byte);
     const enum form_event event = form_scan(&request->form, byte);
     if (event == FORM_MALFORMED)
         request->problem = malformed;
@@ -286,6 +314,7 @@ void openai_request_init(struct openai_request *request, const struct http1_head
         is_read && !may_have_body && read_catalog_path(request, buf_text(&target));
     if (!request->is_catalog)
         read_query(request, buf_text(&target) + strcspn(buf_text(&target), "?"));
+    check_header_values(request, head);
     if (may_have_body)
         read_fields(request, head);
 }

@@ -141,6 +141,18 @@ class Models(unittest.TestCase):
         self.assertEqual((seen.get_all("Content-Type"), seen["Content_Type"], seen["Upgrade"]), (["application/json"], None, None))
         self.assertEqual(self.ask(iter([b'{"model":', b'"chat"}'])), (200, "chat 16 None"))
 
+    def test_a_connection_is_not_reused_after_the_server_has_rejected_a_request(self):
+        pod = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        self.edge.feed(backend("chat", pod.getsockname()))
+        client = self.send(chat("chat"))
+        upstream = self.enterContext(pod.accept()[0])
+        upstream.settimeout(10)
+        upstream.recv(1)
+        upstream.sendall(b"HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\n\r\n")
+        self.assertEqual(client.getresponse().status, 400)
+        self.send(chat("chat"))
+        self.assertEqual(upstream.makefile("rb").read().count(b"Content-Length"), 1)
+
     def test_forms(self):
         file = ('name="file"; filename="a;b"', "\r\n--x-\r\r\n--x" * 20_000)
         for body in form(file, ('name="model"', "org/code")), form(("name=model", "org/code"), file):

@@ -25,6 +25,7 @@ struct openai_request {
     bool has_body, body_has_name;
     char text[OPENAI_NAME_CHARS_MAX + 1]; /* The start of the current string. */
     size_t text_bytes;                    /* Its whole length. */
+    uint8_t version_count; /* How much of the end of a request line has just been seen. */
     bool is_form;
     struct form form;
     /* JSON */
