@@ -249,9 +249,12 @@ static void respond_to_preflight(struct downstream *client)
 static bool apply_cors(struct downstream *client, const struct route *route,
                        const struct http1_head *head)
 {
-    return route->cors != NULL && client->state != CLIENT_MODEL &&
-           cors_write_edits(route->cors, head, &client->clearance.cors_edits) &&
-           bytes_equal_string(head->method, "OPTIONS");
+    if (route->cors == NULL || client->state == CLIENT_MODEL ||
+        !cors_write_edits(route->cors, head, &client->clearance.cors_edits))
+        return false;
+    if (route->model != NULL) /* Ollama would reject the origin, which it does not know. */
+        buf_append_text(&client->clearance.hidden_fields, "origin,");
+    return bytes_equal_string(head->method, "OPTIONS");
 }
 
 /* A client with an affinity cookie stays with its version, unless the canary has been stopped. */

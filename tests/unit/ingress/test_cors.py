@@ -59,6 +59,11 @@ class Cors(unittest.TestCase):
         for model, status in ("one", 200), ("two", 200), ("three", 404):
             self.assertEqual(self.ask("POST", "models", "https://a.example", f'{{"model":"{model}"}}'), (status, "https://a.example"))
 
+    def test_a_model_server_sees_only_the_origins_that_the_proxy_has_not_allowed(self):
+        for origin, seen in ("https://a.example", None), ("https://c.example", "https://c.example"):
+            self.assertEqual(self.ask("POST", "models", origin, '{"model":"two"}')[0], 200)
+            self.assertEqual(self.pod.last[1]["Origin"], seen)
+
 
 if __name__ == "__main__":
     unittest.main()
