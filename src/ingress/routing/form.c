@@ -34,7 +34,7 @@ static bool take_parameter(const char **text, struct parameter *ret_parameter)
     const char *value = end + 1 + is_quoted;
     const size_t value_bytes = strcspn(value, is_quoted ? "\"" : ";\" \t");
     const char *semicolon = memchr(value, ';', value_bytes);
-    if ((is_quoted && (value[value_bytes] != '"' || value[value_bytes - 1] == '\\')) ||
+    if ((is_quoted && (value[value_bytes] != '"' || (value + value_bytes)[-1] == '\\')) ||
         (semicolon != NULL && strcspn(semicolon, "=") < strcspn(semicolon, "\"")))
         return false;
     *ret_parameter = (struct parameter){{(const uint8_t *)key, (size_t)(end - key)},
