@@ -126,10 +126,37 @@ static int start_or_restart(const struct project *project, const struct cli_argu
                                         : fail_finished(project, json_array_get(objects, 0), error);
 }
 
+/* As in Compose, starting a service starts those that it depends on. They are added to the end of
+ * `objects`, so that their own dependencies are visited too. */
+static void add_stopped_dependencies(const struct project *project, const json_t *workloads,
+                                     json_t *objects)
+{
+    const json_t *services = json_object_get(project->compose->model, "services");
+    for (size_t i = 0; i < json_array_size(objects); i++) {
+        const json_t *object = json_array_get(objects, i);
+        if (project_find(workloads, object) == NULL)
+            continue;
+        const json_t *model = json_object_get(services, project_service_name(project, object));
+        JSON_ARRAY_FOREACH (other, workloads)
+            if (json_object_get(field_at(model, "depends_on"),
+                                project_service_name(project, other)) != NULL &&
+                stopping_is_stopped(other) && project_find(objects, other) == NULL)
+                json_array_append(objects, other);
+    }
+}
+
 static int start_all(const struct project *project, const struct cli_arguments *arguments,
                      const json_t *objects, struct error *error)
 {
-    return start_or_restart(project, arguments, objects, false, error);
+    json_auto_t *all = json_array(), *workloads = NULL;
+    JSON_ARRAY_FOREACH (object, objects)
+        json_array_append(all, object);
+    if (project->compose != NULL && cli_operands_count(arguments) > 0) {
+        if (project_list_workloads(project, &workloads, error) < 0)
+            return -1;
+        add_stopped_dependencies(project, workloads, all);
+    }
+    return start_or_restart(project, arguments, all, false, error);
 }
 
 static int restart_all(const struct project *project, const struct cli_arguments *arguments,
@@ -212,7 +239,7 @@ const struct cli_command command_start = {
     .name = "start",
     .synopsis = "[SERVICE...] | [KIND/]NAME...",
     .summary = "Start the services or workloads that were stopped",
-    .description = "Undoes `shoal stop`, and waits until the pods are ready.",
+    .description = "Undoes `shoal stop`, also for dependencies, and waits until the pods are ready.",
     .options = options,
     .operands = CLI_OPERANDS_OTHER,
     .remote = true,
