@@ -79,6 +79,9 @@ class History:
         self.edited = defaultdict(set)  # The local paths with a change that the project has not taken.
         self.is_rejected = False  # Shoal has refused a change for a listed reason, so the comparison ends.
         self.replicated = set()  # The services that have had several replicas.
+        # The services whose network another one in the file shared at their last `up`, and before this step.
+        self.providers, self.earlier_providers = set(), set()
+        self.renewed = set()  # The services whose containers only Shoal has replaced.
         self.outlived = set()  # The services whose anonymous volume only Shoal has kept.
 
     def advance(self, step, docker, shoal):
@@ -86,6 +89,7 @@ class History:
         self.diverged = {name: kind for name, kind in self.diverged.items() if self.differs(name)}
         self.docker, self.shoal, self.replaced = docker, shoal, dict(self.deployed)
         self.sent.clear()
+        self.earlier_providers = set(self.providers)
         for number, action in enumerate(self.actions):
             self.is_rejected |= shoal.get(f'{action.project} code {number}') == 1 and self.would_lose_anonymous_volume(action)
             self.model = self.model.after([action])
@@ -95,6 +99,9 @@ class History:
             entry = Entry(self, f'{name} running')
             if max(entry.count('running')) > 1:
                 self.replicated.add(name)
+            theirs, ours = entry.count('started')
+            if ours and not theirs:
+                self.renewed.add(name)
             if entry.theirs != entry.ours and (kind := self.first_match(DIVERGENCES, entry)):
                 self.diverged.setdefault(name, kind)
 
@@ -119,6 +126,9 @@ class History:
         if action.verb in ('up', 'run'):
             names = self.model.targets(action) - ({action.name} if action.verb == 'run' else set())
             self.deployed |= {f'{action.project}/{name}': self.model.services(action.project)[name] for name in names}
+            shared = {service.get('net') for service in self.model.services(action.project).values()}
+            self.providers -= {f'{action.project}/{name}' for name in names}
+            self.providers |= {f'{action.project}/{name}' for name in names & shared}
         elif action.verb == 'down':
             names = {name for name in self.deployed if name.startswith(action.project)}
             self.outlived = {name for name in self.outlived if name[0] != action.project} if 'volumes' in action.options else self.outlived | names
@@ -228,7 +238,8 @@ def restores_the_earlier_version(entry):
 
 @rule('new-containers')
 def loses_files_outside_volumes(entry):
-    return entry.ours is None and (entry.aspect == 'reused' or (entry.aspect, entry.detail) == ('file', '/tmp/own') and entry.count('reused')[0])
+    is_older = entry.count('reused')[0] or entry.subject in entry.history.renewed
+    return entry.ours is None and (entry.aspect == 'reused' or (entry.aspect, entry.detail) == ('file', '/tmp/own') and is_older)
 
 
 @rule('stable-names')
@@ -254,6 +265,13 @@ def reaches_an_address_without_a_common_network(entry):
         return False
     source, target = entry.history.network_of(entry), entry.history.network_of(Entry(entry.history, f'{entry.detail} running'))
     return 'inner' not in (source.get('networks'), target.get('networks')) and (entry.detail[0] != entry.project or 'port' in target)
+
+
+@rule('open-addresses')
+def reaches_an_address_from_a_network_of_its_own(entry):
+    networks = {network for name, service in entry.history.deployed.items() if name[0] == entry.project
+                for network in items(service, 'networks', 'default')}
+    return entry.aspect == 'reaches' and not entry.theirs and entry.is_one_off and len(networks) == 1 and networks != {'inner'}
 
 
 @rule('unhealthy')
@@ -297,8 +315,7 @@ def replaces_a_pod_that_gets_replicas_or_a_guest(entry):
     history, count = entry.history, entry.count('running')[1]
     if entry.aspect != 'started' or entry.ours not in (count, count + (entry.theirs or 0)) or not entry.did('up', 'run'):
         return False
-    had_guest, has_guest = (any(name[0] == entry.project and service.get('net') == entry.name for name, service in services.items())
-                            for services in (history.replaced, history.deployed))
+    had_guest, has_guest = (entry.subject in providers for providers in (history.earlier_providers, history.providers))
     return had_guest != has_guest or {history.before.get(f'{entry.subject} running'), count} in ({1, 2}, {1, 3})
 
 
@@ -310,8 +327,11 @@ def restarts_a_guest_before_up_replaces_it(entry):
 
 @rule('replacements')
 def keeps_containers_when_only_their_network_changes(entry):
-    old = entry.history.replaced.get(entry.subject)
-    changed = {key for key in old | entry.deployed if old.get(key) != entry.deployed.get(key)} if old is not None else set()
+    """Docker replaces the services that share the network of such a container too."""
+    history, changed = entry.history, set()
+    for name in {entry.subject, f'{entry.project}/{entry.deployed.get("net")}'} & history.replaced.keys() & history.deployed.keys():
+        old, new = history.replaced[name], history.deployed[name]
+        changed |= {key for key in old | new if old.get(key) != new.get(key)}
     return entry.aspect == 'started' and not entry.ours and changed and changed <= {'port', 'networks', 'alias'}
 
 
