@@ -370,8 +370,10 @@ def keeps_what_a_service_has_written(entry):
 @rule('bind-writes')
 def does_not_fetch_over_a_local_change(entry):
     history = entry.history
+    if entry.aspect != 'code':
+        return False
     fetches = entry.action.verb == 'fetch' or (entry.action.verb in ('run', 'exec') and (entry.theirs, entry.ours) == (0, 125))
-    return (entry.aspect == 'code' and fetches and
+    return (fetches and
             any(history.written[entry.project][path] for path in history.unfetched[entry.project] & history.edited[entry.project]))
 
 
