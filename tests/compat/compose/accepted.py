@@ -192,7 +192,8 @@ class History:
         entry = Entry(self, key)
         kind = self.kind_of(entry)
         mentions = ' '.join(self.shoal.get(f'{project} mentions', '') for project in self.model.directories).split()
-        return kind if kind not in MENTIONED or kind in mentions or 'profile' in entry.service and entry.is_one_off else None
+        is_unknown_to_up = entry.is_one_off and self.deployed.get(entry.subject) != entry.service
+        return kind if kind not in MENTIONED or kind in mentions or is_unknown_to_up else None
 
     def kind_of(self, entry):
         if self.is_rejected:
@@ -373,8 +374,7 @@ def does_not_fetch_over_a_local_change(entry):
     if entry.aspect != 'code':
         return False
     fetches = entry.action.verb == 'fetch' or (entry.action.verb in ('run', 'exec') and (entry.theirs, entry.ours) == (0, 125))
-    return (fetches and
-            any(history.written[entry.project][path] for path in history.unfetched[entry.project] & history.edited[entry.project]))
+    return fetches and any(history.written[entry.project][path] for path in history.unfetched[entry.project] & history.edited[entry.project])
 
 
 @rule('bind-writes')
