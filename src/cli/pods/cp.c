@@ -205,6 +205,7 @@ static int fetch_from_service(struct project *project, const struct cli_argument
         return error_set(error, ERROR_INVALID,
                          "the files of a service go to the directory of its project; to copy them "
                          "elsewhere, specify SERVICE:PATH");
+    context_activate(project, arguments, service);
     if (local_files_find(project, json_text(name), &mounts, error) < 0)
         return -1;
     if (json_array_size(mounts) == 0)

@@ -46,8 +46,10 @@ static int run_and_fetch(struct cli *cli, const struct cli_arguments *arguments)
     json_auto_t *pod = NULL, *mounts = NULL;
     int result = open_service_pod(&project, arguments, &pod, &error);
     const char *service = field_text(json_array_get(field_at(pod, "spec.containers"), 0), "name");
-    if (result == 0)
+    if (result == 0) {
+        context_activate(&project, arguments, service);
         result = local_files_find(&project, service, &mounts, &error);
+    }
     const struct bind_results binds = {cli,     arguments, project.client, project.namespace_name,
                                        service, mounts};
     const int code = result == 0 && bind_results_begin(&binds, &error) == 0

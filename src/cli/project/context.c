@@ -54,6 +54,21 @@ static int load_context(struct project *project, const struct cli_arguments *arg
     return project->compose != NULL ? 0 : -1;
 }
 
+void context_activate(struct project *project, const struct cli_arguments *arguments,
+                      const char *service)
+{
+    struct convert_storage storage;
+    struct compose_options loading = convert_options(project->cli, arguments, &storage);
+    if (json_object_get(field_at(project->compose->model, "services"), service) != NULL)
+        return;
+    loading.named_services = (struct compose_strings){&service, 1};
+    struct compose_project *extended = compose_project_load(&loading);
+    if (extended == NULL)
+        return;
+    compose_project_free(project->compose);
+    project->compose = extended;
+}
+
 int context_open(struct project *project, const struct cli_arguments *arguments,
                  struct error *error)
 {

@@ -12,6 +12,10 @@
  * not be a project, and `project->compose` is then NULL. Free it even after a failure. */
 int context_open(struct project *project, const struct cli_arguments *arguments,
                  struct error *error);
+/* Loads the open project again with the profiles of a service that no operand names, unless it is
+ * active. After an error, which is printed, the project stays as it was. */
+void context_activate(struct project *project, const struct cli_arguments *arguments,
+                      const char *service);
 /* Gets a new array of the workloads of the services that the operands name, or of all active ones.
  * Outside a project, an operand names a pod or a workload. Fails unless each one exists. */
 int context_select(const struct project *project, const struct cli_arguments *arguments,
