@@ -321,6 +321,15 @@ def replaces_a_pod_that_gets_replicas_or_a_guest(entry):
 
 
 @rule('replacements')
+def replaces_a_reader_whose_path_gets_a_writer(entry):
+    def is_written(services):
+        return any(is_related(mount.source[2:], bind_sources(entry.deployed)) for name, service in services.items() if name[0] == entry.project
+                   for mount in mounts_of(service) if mount.source.startswith('./') and not mount.is_read_only)
+    return (entry.aspect == 'started' and entry.ours == entry.count('running')[1] and
+            is_written(entry.history.deployed) and not is_written(entry.history.replaced))
+
+
+@rule('replacements')
 def restarts_a_guest_before_up_replaces_it(entry):
     provider = f'{entry.project}/{entry.deployed.get("net")}'
     return entry.aspect == 'started' and entry.ours == 2 and entry.history.shoal.get(f'{provider} started')

@@ -85,8 +85,9 @@ class Shoal:
         session.environment['KUBECONFIG'] = str(kubeconfig)
 
     def command(self, session, project, words):
-        """The user confirms what `up` asks, for example that several replicas may write to one volume."""
-        return [self.program, 'compose', '-p', project, *(part for word in words for part in (['up', '--yes'] if word == 'up' else [word]))]
+        """The user confirms what a command that starts pods asks, for example that several replicas may write to one volume."""
+        asks = ('up', 'start', 'restart')
+        return [self.program, 'compose', '-p', project, *(part for word in words for part in ([word, '--yes'] if word in asks else [word]))]
 
     def is_busy(self, session, probe_count):
         return False
