@@ -32,15 +32,14 @@ int author_identify(struct project *project, struct error *error)
     return 0;
 }
 
-/* To compare a file with its commit, git runs the filter that the repository configures for it. */
+/* To compare a file with its commit, git runs the filter that the file's attributes name. Even one
+ * of the user's own, such as Git LFS, may run programs that the repository chooses. */
 static bool may_run_programs(const char *top)
 {
-    buf_auto_t names = BUF_INIT;
-    return !git_query(
-               top, (const char *const[]){"config", "--list", "--show-scope", "--name-only", NULL},
-               &names) ||
-           strstr(buf_text(&names), "local\tfilter.") != NULL ||
-           strstr(buf_text(&names), "worktree\tfilter.") != NULL;
+    static const char *const words[] = {"--no-literal-pathspecs", "ls-files",
+                                        ":(exclude,attr:!filter)", NULL};
+    buf_auto_t filtered = BUF_INIT;
+    return !git_query(top, words, &filtered) || filtered.size_bytes > 0;
 }
 
 static const char *describe_changes(const char *top)
