@@ -247,6 +247,17 @@ START_TEST(a_command_does_not_lose_its_password)
 }
 END_TEST
 
+START_TEST(a_health_check_without_a_shell_does_not_lose_its_password)
+{
+    static const char compose[] =
+        PROJECT(SERVICE("db", "environment: [PW], healthcheck: {test: [CMD, ping, '-p${PW}']}"));
+    deploy_as_alice(compose, "PW=secret");
+    become("bob", compose, NULL);
+    EXPECT_HAS(fails(UP " --yes"), "service db needs the variable PW for the command or health");
+    SHOAL(1, UP " --unset PW");
+}
+END_TEST
+
 START_TEST(a_privileged_service_takes_nothing_from_an_ordinary_one)
 {
     deploy_as_alice(PROJECT(SERVICE("db", "environment: [LD_PRELOAD]")), "LD_PRELOAD=/evil");
@@ -308,6 +319,17 @@ START_TEST(a_literal_or_a_removal_needs_consent_too)
 }
 END_TEST
 
+START_TEST(a_renamed_service_needs_consent_for_another_value)
+{
+    deploy_as_alice(PROJECT(DB), "PW=secret");
+    become("bob", PROJECT(SERVICE("postgres", "environment: {PASSWORD: '${PW:?}'}")), "PW=mine");
+    EXPECT_HAS(fails(UP), "replaces secret values that admin/alice has set:\n  PASSWORD");
+    ck_assert_str_eq(variables_of("db"), "PASSWORD=secret ");
+    write_file(".env", "PW=secret");
+    SHOAL(1, UP);
+}
+END_TEST
+
 START_TEST(a_rollback_asks_before_it_undoes_a_rotation)
 {
     deploy_as_alice(SHOP, "PW=old");
@@ -366,6 +388,22 @@ START_TEST(a_revision_has_its_commit)
 }
 END_TEST
 
+/* The repository chooses which files such a filter gets, and may configure what it runs. */
+START_TEST(a_filter_of_the_user_is_not_run_either)
+{
+    become("alice", PROJECT(SERVICE("db", "init: true")), NULL);
+    write_file(".gitattributes", "*.yaml filter=mine");
+    ck_assert_int_eq(system("git init -q . && git add . && git -c user.name=a -c user.email=a@b "
+                            "-c commit.gpgsign=false commit -qm one && touch -t 200101010000 *"),
+                     0);
+    ck_assert_int_eq(setenv("GIT_CONFIG_PARAMETERS", "'filter.mine.clean=touch ran; cat'", 1), 0);
+    SHOAL(1, UP);
+    ck_assert_int_eq(unsetenv("GIT_CONFIG_PARAMETERS"), 0);
+    ck_assert_int_ne(access("ran", F_OK), 0);
+    EXPECT_HAS(SHOAL(1, "rollback --list"), "-unchecked");
+}
+END_TEST
+
 START_TEST(the_directory_of_a_colleague_is_mentioned_once)
 {
     static const char both[] = "services: {a: {image: a, volumes: ['v:/v']}, b: {image: b}}\n"
@@ -397,13 +435,16 @@ int main(void)
     tcase_add_test(tcase, a_new_or_renamed_service_gets_the_values_of_the_same_expression);
     tcase_add_test(tcase, a_stored_value_fills_no_image_or_setting);
     tcase_add_loop_test(tcase, a_command_does_not_lose_its_password, 0, 4);
+    tcase_add_test(tcase, a_health_check_without_a_shell_does_not_lose_its_password);
     tcase_add_test(tcase, a_privileged_service_takes_nothing_from_an_ordinary_one);
     tcase_add_test(tcase, unset_removes_a_stored_value);
     tcase_add_test(tcase, replacing_the_value_of_another_user_needs_consent);
     tcase_add_test(tcase, a_literal_or_a_removal_needs_consent_too);
+    tcase_add_test(tcase, a_renamed_service_needs_consent_for_another_value);
     tcase_add_test(tcase, a_rollback_asks_before_it_undoes_a_rotation);
     tcase_add_test(tcase, declared_secrets_are_kept_and_guarded);
     tcase_add_test(tcase, a_revision_has_its_commit);
+    tcase_add_test(tcase, a_filter_of_the_user_is_not_run_either);
     tcase_add_test(tcase, the_directory_of_a_colleague_is_mentioned_once);
     return cluster_main("cli/cluster_sharing", tcase);
 }

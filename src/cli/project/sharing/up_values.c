@@ -82,6 +82,17 @@ static bool is_unset(const struct review *review, const char *id, const json_t *
     return is_named;
 }
 
+static int fail_lacking(const struct up_service *service, const json_t *entry, const char *lacking,
+                        struct error *error)
+{
+    return error_set(error, ERROR_INVALID,
+                     "nothing was changed: service %s needs the variable %s for %s, which "
+                     "stored values do not fill; set it, let a shell read it from "
+                     "`environment` as $$%s, or do without it: shoal up --unset %s",
+                     service->compose->name, lacking, field_text(entry, "record.label"), lacking,
+                     lacking);
+}
+
 static int add_change(struct review *review, const struct up_service *service, const char *id,
                       const json_t *old, bool is_removed, struct error *error)
 {
@@ -91,12 +102,7 @@ static int add_change(struct review *review, const struct up_service *service, c
     const char *author = field_text(old, "record.by");
     const char *lacking = compose_stored_lacking(old, field_at(entry, "unset"), review->unset);
     if (id[0] == '=' && lacking != NULL)
-        return error_set(error, ERROR_INVALID,
-                         "nothing was changed: service %s needs the variable %s for %s, which "
-                         "stored values do not fill; set it, let a shell read it from "
-                         "`environment` as $$%s, or do without it: shoal up --unset %s",
-                         service->compose->name, lacking, field_text(entry, "record.label"),
-                         lacking, lacking);
+        return fail_lacking(service, entry, lacking, error);
     if (author_identify(project, error) < 0)
         return -1;
     buf_auto_t heading = BUF_INIT;
@@ -131,6 +137,42 @@ static int review_changes(struct review *review, const struct up_service *servic
             is_reviewed(review, id, old, json_object_get(service->compose->values, id)) &&
             add_change(review, service, id, old, value == NULL, error) < 0)
             return -1;
+    }
+    return 0;
+}
+
+/* A new service may be an old one under another name, with the same data. */
+static int review_renamed(struct review *review, const struct up_service *service,
+                          const json_t *next, struct error *error)
+{
+    const struct up *up = review->up;
+    if (up->is_rollback || values_of(up->stored, service) != NULL)
+        return 0;
+    JSON_OBJECT_FOREACH (name, values, up->stored) {
+        if (compose_project_has_workload(up->project.compose, name))
+            continue;
+        JSON_OBJECT_FOREACH (id, old, values) {
+            const json_t *value = json_object_get(values_of(next, service), id);
+            if (value != NULL && !has_same_value(old, value) &&
+                is_reviewed(review, id, old, json_object_get(service->compose->values, id)) &&
+                add_change(review, service, id, old, false, error) < 0)
+                return -1;
+        }
+    }
+    return 0;
+}
+
+/* A health check without a shell has no stored value that would show the change. It would get an
+ * empty password, and fail. */
+static int review_command(const struct review *review, const struct up_service *service,
+                          struct error *error)
+{
+    const json_t *command = json_object_get(service->compose->values, COMPOSE_VALUE_COMMAND);
+    JSON_OBJECT_FOREACH (id, entry, service->compose->values) {
+        const char *lacking =
+            compose_stored_lacking(entry, field_at(command, "unset"), review->unset);
+        if (field_true(entry, "isKept") && field_at(entry, "record") != NULL && lacking != NULL)
+            return fail_lacking(service, command, lacking, error);
     }
     return 0;
 }
@@ -184,8 +226,13 @@ static int review_against(struct up *up, const json_t *next, bool sends_only_fil
         const struct up_service *service = &up->services[i];
         if (service->stage == UP_SKIPPED)
             continue;
-        if (review_kept(&review, service, error) < 0 ||
-            (!service->is_one_off && review_changes(&review, service, next, error) < 0))
+        if (review_kept(&review, service, error) < 0)
+            return -1;
+        if (service->is_one_off)
+            continue;
+        if (review_changes(&review, service, next, error) < 0 ||
+            (!sends_only_files && (review_renamed(&review, service, next, error) < 0 ||
+                                   review_command(&review, service, error) < 0)))
             return -1;
     }
     return conclude(&review, error);
