@@ -28,7 +28,7 @@ static int load_or_find(const struct compose_options *options, bool is_optional,
     project->source->is_optional = is_optional;
     discover_project(project, options);
     const bool has_failed = project->source->errors_count > 0;
-    if (has_failed) /* An unset variable often causes the error. */
+    if (has_failed && options->err != NULL) /* An unset variable often causes the error. */
         compose_project_print_notes(project, true);
     *ret_project = has_failed || project->name == NULL ? NULL : project;
     if (*ret_project != NULL)

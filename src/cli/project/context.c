@@ -15,6 +15,7 @@
 #include "src/cli/objects/convert.h"
 #include "src/cli/output/output.h"
 #include "src/cli/pods/pod_select.h"
+#include "src/cli/project/clusters/clusters.h"
 #include "src/cli/project/home.h"
 
 #define project_auto_t __attribute__((cleanup(free_compose))) struct project
@@ -303,13 +304,24 @@ void context_explain_missing(struct cli *cli, const struct cli_arguments *argume
         (void)explain_missing(&project, typed, error);
 }
 
+/* A service has the same name in every cluster, so the name does not show which one is meant. */
+static int check_cluster(struct project *project, const struct cli_arguments *arguments,
+                         const char *typed, struct error *error)
+{
+    return workload_name_of(project, typed) != NULL || is_derived_name(project, typed)
+               ? clusters_check_quietly(project, arguments, error)
+               : 0;
+}
+
 /* Returns 1 if the first operand was a service. */
-static int resolve_first(struct cli *cli, struct cli_arguments *arguments, struct error *error)
+static int resolve_first(struct cli *cli, struct cli_arguments *arguments, bool may_change,
+                         struct error *error)
 {
     project_auto_t project = context_of(cli, arguments);
     json_auto_t *object = NULL;
     const char *pod = NULL, *typed = cli_operand(arguments, 0);
     if (load_context(&project, arguments) < 0 ||
+        (may_change && check_cluster(&project, arguments, typed, error) < 0) ||
         find_service_pod(&project, arguments, typed, &pod, error) < 0)
         return -1;
     if (pod != NULL)
@@ -327,7 +339,8 @@ static int resolve_first(struct cli *cli, struct cli_arguments *arguments, struc
 
 int context_resolve_pod(struct cli *cli, struct cli_arguments *arguments, struct error *error)
 {
-    return cli_operands_count(arguments) > 0 && resolve_first(cli, arguments, error) < 0 ? -1 : 0;
+    return cli_operands_count(arguments) > 0 && resolve_first(cli, arguments, false, error) < 0 ? -1
+                                                                                                : 0;
 }
 
 int context_resolve_workload(struct cli *cli, struct cli_arguments *arguments, struct error *error)
@@ -353,7 +366,8 @@ int context_resolve_workload(struct cli *cli, struct cli_arguments *arguments, s
 
 int context_resolve_exec(struct cli *cli, struct cli_arguments *arguments, struct error *error)
 {
-    const int result = cli_operands_count(arguments) > 1 ? resolve_first(cli, arguments, error) : 0;
+    const int result =
+        cli_operands_count(arguments) > 1 ? resolve_first(cli, arguments, true, error) : 0;
     if (result <= 0)
         return result;
     arguments_imply(arguments, "stdin", NULL);
@@ -371,7 +385,8 @@ int context_resolve_paths(struct cli *cli, struct cli_arguments *arguments, stru
         if (typed[length] != ':' || typed[0] == '.')
             continue;
         MEM_AUTO char *name = mem_strndup(typed, length);
-        if (load_context(&project, arguments) < 0)
+        if (load_context(&project, arguments) < 0 ||
+            (i > 0 && check_cluster(&project, arguments, name, error) < 0))
             return -1;
         /* Without a path, the source is the service's volumes, which need no pod. */
         if (i == 0 && typed[length + 1] == '\0' && workload_name_of(&project, name) != NULL) {

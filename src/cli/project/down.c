@@ -98,35 +98,36 @@ static bool is_of_active_service(const struct project *project, const json_t *cl
 
 /* Appends why the volume is kept. Appends nothing if it is to be deleted. */
 static void explain_keeping(const struct project *project, const json_t *claim, const json_t *users,
-                            bool deletes_volumes, struct buf *reason)
+                            const struct cli_arguments *arguments, struct buf *reason)
 {
+    const char *cluster = clusters_given_options(project->cli, arguments);
     const char *user = json_string_value(json_object_get(users, project_name(claim)));
     if (json_object_get(field_at(claim, "metadata.annotations"), MODEL_ANNOTATION_COMPOSE_BIND) !=
         NULL)
-        buf_printf(reason, "kept, like any bind mount; `shoal delete pvc %s` deletes its data",
-                   project_name(claim));
-    else if (!deletes_volumes)
-        buf_append_text(reason, "kept; `shoal down --volumes` deletes its data");
+        buf_printf(reason, "kept, like any bind mount; `shoal delete pvc %s%s` deletes its data",
+                   project_name(claim), cluster);
+    else if (!cli_flag(arguments, "volumes", false))
+        buf_printf(reason, "kept; `shoal down --volumes%s` deletes its data", cluster);
     else if (!is_of_active_service(project, claim))
         buf_printf(reason,
-                   "kept: no active service uses it; `shoal delete pvc %s` deletes its data",
-                   project_name(claim));
+                   "kept: no active service uses it; `shoal delete pvc %s%s` deletes its data",
+                   project_name(claim), cluster);
     else if (user != NULL)
         buf_printf(reason, "kept: %s, which is not part of the project, uses it", user);
 }
 
 static int remove_volumes(const struct project *project, const json_t *objects,
-                          bool deletes_volumes, struct error *error)
+                          const struct cli_arguments *arguments, struct error *error)
 {
     json_auto_t *users = json_object();
-    if (deletes_volumes && find_users(project, objects, users, error) < 0)
+    if (cli_flag(arguments, "volumes", false) && find_users(project, objects, users, error) < 0)
         return -1;
     json_auto_t *doomed = json_array();
     JSON_ARRAY_FOREACH (object, objects) {
         buf_auto_t reason = BUF_INIT;
         if (!is_volume_kind(project_kind(object)))
             continue;
-        explain_keeping(project, object, users, deletes_volumes, &reason);
+        explain_keeping(project, object, users, arguments, &reason);
         if (reason.size_bytes > 0)
             project_print(project, object, buf_text(&reason));
         else
@@ -163,7 +164,7 @@ static int remove_project(const struct project *project, const struct cli_argume
                       list_one_offs(project, objects, error) < 0 ||
                       project_delete(project, objects, project_is_running_kind, error) < 0 ||
                       project_delete(project, objects, project_is_supporting_kind, error) < 0 ||
-                      remove_volumes(project, objects, deletes_volumes, error) < 0 ||
+                      remove_volumes(project, objects, arguments, error) < 0 ||
                       (deletes_images && project_remove_images(project, neighbors, objects,
                                                                &images_count, error) < 0);
     if (!has_failed && json_array_size(objects) + images_count == 0)

@@ -154,6 +154,21 @@ static int check_cluster(struct project *project, const struct cli_arguments *ar
     return cli_flag(arguments, "list", false) ? 0 : clusters_check(project, arguments, error);
 }
 
+/* The user may name the project in one of its subdirectories, or together with --filename. */
+static int check_cluster_of_named(const struct project *project,
+                                  const struct cli_arguments *arguments, struct error *error)
+{
+    struct convert_storage storage;
+    struct compose_options loading = convert_options(project->cli, arguments, &storage);
+    struct project found = *project;
+    loading.named_services.count = 0;
+    loading.err = NULL;
+    (void)compose_project_find(&loading, &found.compose);
+    const int result = check_cluster(&found, arguments, error);
+    compose_project_free(found.compose);
+    return result;
+}
+
 /* ---- One service or workload */
 
 /* The operand of `arguments` is the workload. */
@@ -249,10 +264,12 @@ static int run_rollback(struct cli *cli, const struct cli_arguments *arguments)
     if (named.label == NULL && (loaded = convert_load_project(cli, arguments)) == NULL)
         return cli_usage_error(cli, arguments, "name the project to roll back without its files");
     project.compose = loaded != NULL ? loaded : &named;
-    const int result = check_cluster(&project, arguments, &error) < 0 ||
-                               home_connect(&project, arguments, &error) < 0
-                           ? -1
-                           : roll_back(&project, arguments, &error);
+    int result = loaded != NULL ? check_cluster(&project, arguments, &error)
+                                : check_cluster_of_named(&project, arguments, &error);
+    if (result == 0)
+        result = home_connect(&project, arguments, &error);
+    if (result == 0)
+        result = roll_back(&project, arguments, &error);
     if (result > 0 && cli_operands_count(arguments) == 1)
         code = roll_back_workload(cli, arguments, &error);
     else if (result != 0)

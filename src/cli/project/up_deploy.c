@@ -11,6 +11,7 @@
 #include "model/object/network_names.h"
 #include "src/cli/client/patch.h"
 #include "src/cli/output/output.h"
+#include "src/cli/project/clusters/clusters.h"
 #include "src/cli/project/history.h"
 #include "src/cli/project/networks/neighbors.h"
 #include "src/cli/project/sharing/author.h"
@@ -314,9 +315,10 @@ static void suggest_rollback(const struct up *up, const json_t *revisions)
         has_bad_template |= up->services[i].stage == UP_FAILED && up->services[i].is_replaced;
     if (previous != NULL && !up->is_rollback)
         fprintf(project->cli->io.err,
-                "%sTo go back to revision %ld, run: shoal rollback %s -n %s\n",
+                "%sTo go back to revision %ld, run: shoal rollback %s -n %s%s\n",
                 has_bad_template ? "Pods that are replaced may get the failed version. " : "",
-                project_history_number(previous), project->compose->label, project->namespace_name);
+                project_history_number(previous), project->compose->label, project->namespace_name,
+                clusters_given_options(project->cli, up->arguments));
 }
 
 static long newest_number(const json_t *revisions)

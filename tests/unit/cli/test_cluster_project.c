@@ -138,6 +138,18 @@ START_TEST(a_container_that_has_run_throughout_counts_after_a_reversal)
 }
 END_TEST
 
+START_TEST(a_suggested_command_goes_to_the_same_cluster)
+{
+    write_project("services: {api: {image: 'img/api:1', volumes: ['v:/v']}}\nvolumes: {v: {}}");
+    SHOAL(1, "up");
+    write_project("services: {api: {image: 'img/api:1', mem_reservation: 100g}}");
+    EXPECT_MATCH(FAILS("up --keep-failed --server unix:/other"),
+                 "run: shoal rollback shop -n default --server unix:/other\n");
+    EXPECT_MATCH(SHOAL(1, "down --server unix:/other"),
+                 "`shoal down --volumes --server unix:/other`");
+}
+END_TEST
+
 /* The second time, the service that fails is unchanged. */
 START_TEST(a_failed_up_leaves_the_schedule_alone)
 {
@@ -273,6 +285,7 @@ int main(void)
     tcase_add_test(tcase, messages_name_what_the_file_names);
     tcase_add_test(tcase, a_problem_names_the_service_and_its_setting);
     tcase_add_test(tcase, a_container_that_has_run_throughout_counts_after_a_reversal);
+    tcase_add_test(tcase, a_suggested_command_goes_to_the_same_cluster);
     tcase_add_loop_test(tcase, a_failed_up_leaves_the_schedule_alone, 0, 2);
     tcase_add_loop_test(tcase, an_image_that_has_not_run_is_reverted, 0, 3);
     tcase_add_test(tcase, a_reversal_names_the_migration_that_it_does_not_undo);

@@ -1,6 +1,7 @@
 /* Tests `shoal context`, and that a directory does not go to another cluster unnoticed. */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/text.h"
@@ -117,6 +118,9 @@ static const char *const changes[][4] = {
     {"start", "-n", "default"},
     {"rm", "-n", "default"},
     {"run", "web"},
+    {"exec", "web", "true"},
+    {"exec", "deployment/web", "true"},
+    {"cp", "compose.yaml", "web:/"},
 };
 
 START_TEST(a_deployed_directory_does_not_go_to_another_cluster)
@@ -140,6 +144,12 @@ START_TEST(the_record_belongs_to_the_directory_of_the_file)
     ck_assert(symlink(".", "link") == 0 && chdir("/") == 0);
     TEXT_FORMAT(file, "%s/link/compose.yaml", fake_directory());
     expect_err(FAKE_RUN_ALONE("down", "-f", file), "add --context prod");
+    expect_err(FAKE_RUN_ALONE("rollback", "-f", file, "-p", "shop"), "add --context prod");
+    ck_assert(chdir(fake_directory()) == 0 && mkdir("sub", 0700) == 0 && chdir("sub") == 0);
+    expect_err(FAKE_RUN_ALONE("rollback", "shop"), "add --context prod");
+    (void)fake_file("compose.yaml", "services: {web: {image: $UNSET, ports: 1}}");
+    expect_err(FAKE_RUN(reached, "rollback", "shop"), "reached");
+    ck_assert(chdir("..") == 0 && rmdir("sub") == 0);
 }
 END_TEST
 
@@ -150,6 +160,7 @@ START_TEST(consent_is_needed_once)
     expect_err(FAKE_RUN(reached, "down", "--context", "prod"), "reached");
     expect_err(FAKE_RUN(reached, "down", "--dry-run"), "but not to this cluster");
     expect_err(FAKE_RUN(reached, "rollback", "--list"), "reached");
+    expect_err(FAKE_RUN(reached, "cp", "-n", "default", "web:/file", "."), "reached");
     fake_input_terminal = true;
     fake_input = "n\n";
     expect_err(FAKE_RUN_ALONE("down"), "Cluster prod (https://prod): Use it for");

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json/dump.h"
 #include "base/json/list.h"
 #include "base/memory.h"
@@ -76,6 +77,7 @@ static int confirm_other(const struct project *project, const json_t *clusters, 
 {
     struct cli *cli = project->cli;
     buf_auto_t text = BUF_INIT;
+    cli_announce_cluster(cli);
     buf_append_text(&text, "this directory was deployed to ");
     if (field_find(clusters, "name", cli_cluster_name(cli)) != NULL) {
         buf_append_text(&text,
@@ -93,13 +95,12 @@ static int confirm_other(const struct project *project, const json_t *clusters, 
     return 0;
 }
 
-int clusters_check(struct project *project, const struct cli_arguments *arguments,
-                   struct error *error)
+int clusters_check_quietly(struct project *project, const struct cli_arguments *arguments,
+                           struct error *error)
 {
     buf_auto_t path = BUF_INIT;
     if (cli_connect(project->cli, arguments, &project->client, error) < 0)
         return -1;
-    cli_announce_cluster(project->cli);
     if (cli_value(arguments, "context") != NULL || cli_value(arguments, "server") != NULL ||
         !find_record(project, &path))
         return 0;
@@ -115,4 +116,24 @@ int clusters_check(struct project *project, const struct cli_arguments *argument
     if (id == NULL)
         return -1;
     return field_find(clusters, "id", id) != NULL ? 0 : confirm_other(project, clusters, error);
+}
+
+int clusters_check(struct project *project, const struct cli_arguments *arguments,
+                   struct error *error)
+{
+    if (cli_connect(project->cli, arguments, &project->client, error) < 0)
+        return -1;
+    cli_announce_cluster(project->cli);
+    return clusters_check_quietly(project, arguments, error);
+}
+
+const char *clusters_given_options(struct cli *cli, const struct cli_arguments *arguments)
+{
+    static const char *const names[] = {"kubeconfig", "context", "server"};
+    const char *options = "";
+    for (size_t i = 0; i < ARRAY_LENGTH(names); i++)
+        if (cli_value(arguments, names[i]) != NULL)
+            options =
+                cli_keep(cli, "%s --%s %s", options, names[i], cli_value(arguments, names[i]));
+    return options;
 }

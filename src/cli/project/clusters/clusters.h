@@ -12,6 +12,13 @@
  * dry run only warns. */
 int clusters_check(struct project *project, const struct cli_arguments *arguments,
                    struct error *error);
+/* The same, but prints the cluster only if it is another one, because the output of a command such
+ * as `shoal exec` belongs to the container. */
+int clusters_check_quietly(struct project *project, const struct cli_arguments *arguments,
+                           struct error *error);
+/* Returns the options by which the command line has chosen its cluster, each after a space. A
+ * suggested command needs them too, or it would change the current cluster instead. */
+const char *clusters_given_options(struct cli *cli, const struct cli_arguments *arguments);
 /* Records that the project's directory is deployed to the cluster. Prints a warning if it fails. */
 void clusters_remember(const struct project *project);
 
