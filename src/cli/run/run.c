@@ -7,11 +7,13 @@
 
 #include "base/array.h"
 #include "base/assert.h"
+#include "base/json_foreach.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "src/cli/client/resource.h"
 #include "src/cli/output/output.h"
 #include "src/cli/pods/forwarder.h"
+#include "src/cli/project/clusters/clusters.h"
 #include "src/cli/project/context.h"
 #include "src/cli/project/one_off.h"
 #include "src/cli/run/bind_results.h"
@@ -271,13 +273,29 @@ static int follow_service(const struct run *run)
     return bind_results_end(&binds, run_follow_pod(run, cli_flag(run->arguments, "rm", true)));
 }
 
+/* Sending a directory to a cluster counts as deploying it there. */
+static int check_cluster(const struct run *run, struct error *error)
+{
+    struct compose_project sent = {.directory = buf_text(&run->directory)};
+    struct project project = {.cli = run->cli, .compose = &sent};
+    JSON_ARRAY_FOREACH (upload, run->uploads) {
+        if (!field_true(upload, "isWorkspace"))
+            continue;
+        if (clusters_check(&project, run->arguments, error) < 0)
+            return -1;
+        clusters_remember(&project);
+    }
+    return 0;
+}
+
 static int submit(struct run *run)
 {
     struct error error = ERROR_INIT;
     json_auto_t *manifest = run->is_service ? json_incref(run->pod) : run_job_of(run);
     if (cli_flag(run->arguments, "dry-run", false))
         return run_print(run, manifest, &error) < 0 ? cli_fail(run->cli, &error) : CLI_OK;
-    if (note_bound_files(run, &error) < 0 || run_create(run, manifest, &run->job, &error) < 0) {
+    if (check_cluster(run, &error) < 0 || note_bound_files(run, &error) < 0 ||
+        run_create(run, manifest, &run->job, &error) < 0) {
         cli_fail(run->cli, &error);
         return RUN_CODE_NOT_RUN;
     }

@@ -153,6 +153,17 @@ START_TEST(the_record_belongs_to_the_directory_of_the_file)
 }
 END_TEST
 
+START_TEST(a_run_does_not_send_its_directory_to_another_cluster)
+{
+    ck_assert(mkdir("model", 0700) == 0 && chdir("model") == 0);
+    expect_err(FAKE_RUN(reached, "run", "--image=i"), "Cluster: local (https://local)\n");
+    use("prod");
+    expect_err(FAKE_RUN_ALONE("run", "--image=i"), "add --context prod");
+    expect_err(FAKE_RUN(reached, "run", "i"), "reached");
+    ck_assert(chdir("..") == 0 && rmdir("model") == 0);
+}
+END_TEST
+
 START_TEST(consent_is_needed_once)
 {
     deploy("local", "local");
@@ -221,6 +232,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_deployed_directory_does_not_go_to_another_cluster, 0,
                         ARRAY_LENGTH(changes));
     tcase_add_test(tcase, the_record_belongs_to_the_directory_of_the_file);
+    tcase_add_test(tcase, a_run_does_not_send_its_directory_to_another_cluster);
     tcase_add_test(tcase, consent_is_needed_once);
     tcase_add_test(tcase, a_new_local_cluster_is_the_same_but_a_reused_name_is_not);
     tcase_add_test(tcase, a_node_is_asked_for_its_cluster);
