@@ -65,11 +65,12 @@ static void append_line(struct buf *text, const json_t *line)
 /* ---- Reading */
 
 /* Leaves a line without an end for the next time, because its writer may not have finished.
- * Returns the number of bytes that it has used, and counts the lines that it has superseded. */
+ * Skips a damaged line, such as the zeros that a power failure can leave. Returns the number of
+ * bytes that it has used, and counts the lines that it has superseded. */
 static size_t parse_lines(const struct buf *text, json_t *lines, size_t *superseded_count)
 {
-    const char *start = buf_text(text), *at = start;
-    for (const char *end; (end = strchr(at, '\n')) != NULL; at = end + 1) {
+    const char *start = buf_text(text), *at = start, *limit = start + text->size_bytes;
+    for (const char *end; (end = memchr(at, '\n', (size_t)(limit - at))) != NULL; at = end + 1) {
         json_t *line = json_loadb(at, (size_t)(end - at), 0, NULL);
         const char *name = json_text(json_array_get(line, 0));
         *superseded_count += json_object_get(lines, name) != NULL;
