@@ -28,6 +28,8 @@
 #define FILE_COST_BYTES_MIN ((uint64_t)16 << 10)
 
 #define REASON_OUTRANKED "a lower rank has written it too"
+#define REASON_STALE                                                                               \
+    "it is omitted, so the file here is still an earlier result; name it, or delete that"
 
 /* ---- Local files */
 
@@ -169,6 +171,30 @@ static void want_result(struct results *results, const char *path, uint64_t size
     json_object_set_new(results->sizes, path, json_integer((json_int_t)size_bytes));
 }
 
+/* Returns the receipt of a local file that is still as it has arrived, and otherwise an empty one.
+ * Omitting its successor is a failure, because the user would take the old file for the new. */
+static struct receipt find_earlier_result(const struct results *results, const char *path)
+{
+    const struct receipt receipt = receipts_find(results->receipts, path);
+    return receipt.checksum[0] != '\0' &&
+                   string_equal(
+                       receipt.checksum,
+                       inspect_local(destination_fd(results->destination), path, true).checksum)
+               ? receipt
+               : (struct receipt){};
+}
+
+static void plan_omitted(struct results *results, const char *path, uint64_t size_bytes)
+{
+    const struct receipt earlier = find_earlier_result(results, path);
+    if (earlier.checksum[0] == '\0')
+        return;
+    if (earlier.size_bytes == size_bytes)
+        want_result(results, path, size_bytes, earlier.checksum);
+    else
+        reject_result(results, path, REASON_STALE);
+}
+
 /* Equal sizes prove nothing, so the node is asked to compare checksums. */
 static void plan_result(struct results *results, const char *path, uint64_t size_bytes)
 {
@@ -181,8 +207,10 @@ static void plan_result(struct results *results, const char *path, uint64_t size
         reject_result(results, path, "the path leaves the directory, or is too long");
         return;
     }
-    if (!destination_admits(results->destination, path))
+    if (!destination_admits(results->destination, path)) {
+        plan_omitted(results, path, size_bytes);
         return;
+    }
     const struct local local = inspect_local(destination_fd(results->destination), path, true);
     const struct receipt delivered = find_delivered(results, path, &local);
     const uint64_t cost_bytes = max_u64(size_bytes, FILE_COST_BYTES_MIN);
@@ -326,7 +354,9 @@ static int begin_result(void *user, const struct tar_member *sent, int *ret_fd, 
     results->spare_bytes -= growth_bytes;
     json_object_set_new(results->written, member->path, json_true());
     if (!destination_admits(results->destination, member->path))
-        return 0;
+        return find_earlier_result(results, member->path).checksum[0] != '\0'
+                   ? reject_result(results, member->path, REASON_STALE)
+                   : 0;
     if (member->type == TAR_LINK)
         json_object_set_new(receiver->links, member->path, json_string_nocheck(member->link));
     else if (member->type == TAR_FILE)

@@ -226,6 +226,40 @@ START_TEST(a_result_replaces_that_of_another_run)
 }
 END_TEST
 
+START_TEST(a_damaged_record_still_takes_receipts)
+{
+    receive_model();
+    SHELL("for f in $(grep -rl model .local); do { head -c 9 /dev/zero; echo; } >>$f; done");
+    offer("models/model", "second");
+    ck_assert_int_eq(transfer(), 0);
+    start_another_run();
+    offer("models/model", "the third");
+    ck_assert_int_eq(transfer(), 0);
+    SHELL("grep -q third p/models/model");
+}
+END_TEST
+
+START_TEST(an_omission_that_leaves_an_earlier_result_is_a_failure)
+{
+    const struct copy_request request = {
+        .remote = ".model", .local = "p", .environment = environment, .cluster = "a"};
+    offer(".model", "first");
+    ck_assert_int_eq(tar_writer_finish(writer, &ERROR_INIT), 0);
+    ck_assert_int_eq(lseek(stream_fd, 0, SEEK_SET), 0);
+    ck_assert_int_eq(copy_receive(&request, stream_fd, &ERROR_INIT), 0);
+    start_over();
+    list(".model", 5); /* The node does not send an equal file. */
+    ck_assert_int_eq(transfer(), 0);
+    expect_omitted(".model");
+
+    start_another_run();
+    offer(".model", versions[_i]);
+    (void)transfer();
+    SHELL("grep -q first p/.model");
+    EXPECT_HAS(json_text(json_object_get(results.rejected, ".model")), "earlier result");
+}
+END_TEST
+
 START_TEST(a_result_replaces_what_a_copy_has_brought)
 {
     const struct copy_request request = {
@@ -838,6 +872,9 @@ int main(void)
     tcase_add_test(tcase, a_file_outside_the_mount_is_rejected);
     tcase_add_test(tcase, a_later_version_replaces_an_earlier_result);
     tcase_add_loop_test(tcase, a_result_replaces_that_of_another_run, 0, ARRAY_LENGTH(versions));
+    tcase_add_test(tcase, a_damaged_record_still_takes_receipts);
+    tcase_add_loop_test(tcase, an_omission_that_leaves_an_earlier_result_is_a_failure, 0,
+                        ARRAY_LENGTH(versions));
     tcase_add_test(tcase, a_result_replaces_what_a_copy_has_brought);
     tcase_add_test(tcase, a_result_replaces_one_that_arrives_during_its_transfer);
     tcase_add_loop_test(tcase, the_result_of_another_cluster_stays, 0, ARRAY_LENGTH(versions));
