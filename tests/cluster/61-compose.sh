@@ -439,6 +439,13 @@ YAML
     compose_run made build -n default -t loose --label version=2 .
     expect_match "pruning an image that has lost its name" 'Removed 1 of' "$(compose_run made image prune -n default)"
 
+    for said in 'Pod, apiVersion: v1, spec: {containers: [{name: c, image: made-api}], nodeSelector: {absent: label}}' \
+        'StatefulSet, apiVersion: apps/v1, spec: {replicas: 0, selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}},
+            spec: {initContainers: [{name: i, image: docker.io/library/made-api}], containers: [{name: c, image: chosen}]}}}'; do
+        machine_exec m1 shoal apply -f - <<<"{metadata: {name: other}, kind: $said}"
+        expect_match "an image that a ${said%%,*} uses" 'made-api:latest kept: other' "$(compose_run made down -v --dry-run)"
+        machine_exec m1 shoal delete "${said%%,*}" other
+    done
     expect_match "a dry run" 'image made-api:latest deleted .dry run' "$(compose_run made down -v --dry-run)"
     compose_run made down -v
     expect_soon 30 "nothing uses the earlier builds" eval \

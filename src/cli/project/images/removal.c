@@ -2,12 +2,14 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "compose/groups.h"
 #include "model/encoding/json_field.h"
+#include "src/cli/client/resource.h"
 #include "src/cli/images/images.h"
 #include "src/cli/output/output.h"
 #include "src/cli/project/up.h"
@@ -16,21 +18,45 @@
 static bool refers_to(const char *image, const char *name)
 {
     const size_t length = strcspn(name, ":");
-    if (string_has_prefix(image, "localhost/"))
-        image += strlen("localhost/");
+    static const char *const prefixes[] = {"localhost/", "docker.io/", "library/"};
+    for (size_t i = 0; i < ARRAY_LENGTH(prefixes); i++)
+        if (string_has_prefix(image, prefixes[i]))
+            image += strlen(prefixes[i]);
     return strcspn(image, ":@") == length && strncmp(image, name, length) == 0;
+}
+
+static bool uses_image(const json_t *pod_spec, const char *name)
+{
+    static const char *const lists[] = {"containers", "initContainers", "volumes"};
+    for (size_t i = 0; i < ARRAY_LENGTH(lists); i++)
+        JSON_ARRAY_FOREACH (item, json_object_get(pod_spec, lists[i]))
+            if (refers_to(field_text(item, "image"), name) ||
+                refers_to(field_text(item, "image.reference"), name))
+                return true;
+    return false;
+}
+
+/* Adds the kinds that can use an image, but that no project has. */
+static int add_other_kinds(const struct project *project, json_t *neighbors, struct error *error)
+{
+    static const enum model_kind kinds[] = {MODEL_KIND_STATEFULSET, MODEL_KIND_POD};
+    for (size_t i = 0; i < ARRAY_LENGTH(kinds); i++) {
+        json_auto_t *items = NULL;
+        if (resource_list(project->client, model_kind_info(kinds[i]), project->namespace_name,
+                          &items, error) < 0)
+            return -1;
+        json_array_extend(neighbors, items);
+    }
+    return 0;
 }
 
 static const json_t *find_other_user(const struct project *project, const json_t *neighbors,
                                      const char *name)
 {
-    JSON_ARRAY_FOREACH (object, neighbors) {
-        if (string_equal(project_label(object, COMPOSE_LABEL_PROJECT), project->compose->label))
-            continue;
-        JSON_ARRAY_FOREACH (container, field_at(compose_pod_template(object), "spec.containers"))
-            if (refers_to(field_text(container, "image"), name))
-                return object;
-    }
+    JSON_ARRAY_FOREACH (object, neighbors)
+        if (!string_equal(project_label(object, COMPOSE_LABEL_PROJECT), project->compose->label) &&
+            uses_image(compose_pod_spec(object), name))
+            return object;
     return NULL;
 }
 
@@ -114,6 +140,8 @@ int project_remove_images(const struct project *project, json_t *neighbors, cons
 {
     if (compose_project_name_objects(project->compose, neighbors) < 0)
         return error_set(error, ERROR_INVALID, "cannot find the names of the project's images");
+    if (add_other_kinds(project, neighbors, error) < 0)
+        return error_prefix(error, "cannot find out what else uses the project's images");
     for (size_t i = 0; i < project->compose->services_count; i++) {
         const struct compose_service *service = &project->compose->services[i];
         if (service->build == NULL)

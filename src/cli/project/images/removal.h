@@ -12,8 +12,8 @@ bool project_has_builds(const struct project *project);
  * user's, and stays. So does one that another workload uses.
  *
  * `deleted` is from project_list(), and `neighbors` from project_list_namespace(), both before the
- * deletion. Replaces the manifests of the
- * converted project. Adds the number of removed names to `count`. */
+ * deletion. Extends `neighbors`, and replaces the manifests of the converted project. Adds the
+ * number of removed names to `count`. */
 int project_remove_images(const struct project *project, json_t *neighbors, const json_t *deleted,
                           size_t *count, struct error *error);
 
