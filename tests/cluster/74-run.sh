@@ -73,9 +73,14 @@ case_the_results_of_a_run_come_back() {
     _lab cp job/d:/workspace/.cache .
     _lab cp job/d:/workspace/tool .
     [[ -f $context/.cache && -x $context/tool ]] || fail "a file that was named did not arrive as it is"
+    _lab cp job/d: .
     _lab delete job d
+    # An omission fails the run only if it leaves an earlier result in the place of the new one.
+    expect_fail 125 _lab run --name stale --image "$image" -- sh -c 'echo 1 >.cache'
+    _lab delete job/stale pvc/workspace-stale-0
+    rm "$context/.cache"
     _lab run --rm --image "$image" -- sh -c 'echo 2 | tee .cache >step/.metadata'
-    expect_equal "a second run" 2 "$(cat "$context"/{.cache,step/.metadata})"
+    expect_equal "a second run" 2 "$(find "$context" \( -name .cache -o -name .metadata \) -exec cat {} +)"
 
     # A line without a value in another file would pass that variable to the next run.
     mkdir "$context/stages"
@@ -126,11 +131,14 @@ case_old_runs_make_room_for_new_ones() {
     write 2 --name a
     write 3 --name a -d
     _lab wait job/a --for=condition=Complete --timeout=60s
+    machine_exec m6 env USER=colleague "KUBECONFIG=$MACHINES_DIR/shared/lab.conf" shoal cp job/a: "$context.colleague"
     expect_fail 125 write 4 --name a
     expect_match "the error" 'have not come back.*shoal cp -n lab job/a: \.' "$output"
 
     machine_exec m1 shoal apply -n lab -f - <<<'{apiVersion: v1, kind: ResourceQuota, metadata: {name: few}, spec: {hard: {persistentvolumeclaims: 2}}}'
+    _lab run --name log-only "$image" echo accuracy
     for i in 5 6 7; do write "$i"; done
+    expect_equal "the log of a run that takes no room" accuracy "$(_lab logs job/log-only)"
     _lab cp job/a: .
     expect_equal "the result that had not come back" 3 "$(<"$context/out")"
     _lab delete jobs --all

@@ -134,7 +134,8 @@ static int copy_from_volume(struct files *files, struct cp_source *source, int *
     return result;
 }
 
-/* Once a finished run has nothing more to give, its workspace goes with its Job. */
+/* Once a finished run has nothing more to give, its workspace goes with its Job. A colleague's
+ * copy does not count, because the run's owner still lacks the results. */
 static int copy_results(struct cli *cli, const struct cli_arguments *arguments,
                         const struct cp_source *source, const char *directory, struct error *error)
 {
@@ -159,8 +160,9 @@ static int copy_results(struct cli *cli, const struct cli_arguments *arguments,
         fprintf(cli->io.err, "The run has not finished, so it may write more.\n");
     if (state == WORKSPACE_NEEDED)
         return error_set(error, ERROR_CONFLICT, "not all results have come back");
-    return state != WORKSPACE_DIVERGED ? workspace_release(&workspace, state, has_finished, error)
-                                       : 0;
+    return state != WORKSPACE_DIVERGED && workspace_is_own_run(cli, source->job)
+               ? workspace_release(&workspace, state, has_finished, error)
+               : 0;
 }
 
 static int copy(struct cli *cli, const struct cli_arguments *arguments, struct cp_source *source,

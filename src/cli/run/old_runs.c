@@ -150,8 +150,7 @@ void old_runs_follow_deletion(const struct old_runs *runs, const json_t *names)
 static bool is_own_finished_run(const struct old_runs *runs, const json_t *job)
 {
     return string_equal(metadata_text(job, "labels", MODEL_LABEL_RUN_JOB), "true") &&
-           string_equal(metadata_text(job, "annotations", MODEL_ANNOTATION_RUN_USER),
-                        string_or_empty(runs->cli->io.environment("USER"))) &&
+           workspace_is_own_run(runs->cli, job) &&
            (string_equal(field_condition(job, "Complete"), "True") ||
             string_equal(field_condition(job, "Failed"), "True"));
 }
@@ -207,7 +206,18 @@ static int compare_oldest_first(const void *a, const void *b)
                   field_text(*(const json_t *const *)b, "metadata.creationTimestamp"));
 }
 
-bool old_runs_remove_oldest(const struct old_runs *runs)
+static bool holds_claim(const struct old_runs *runs, const json_t *job)
+{
+    json_auto_t *names = workspace_claims(job);
+    JSON_ARRAY_FOREACH (name, names) {
+        json_auto_t *pvc = NULL;
+        if (find_claim(runs, json_text(name), &pvc, &ERROR_INIT) == 0 && pvc != NULL)
+            return true;
+    }
+    return false;
+}
+
+bool old_runs_remove_oldest(const struct old_runs *runs, bool must_free_claim)
 {
     json_auto_t *jobs = NULL;
     size_t count = 0;
@@ -219,7 +229,8 @@ bool old_runs_remove_oldest(const struct old_runs *runs)
             own[count++] = job;
     ARRAY_SORT(own, count, compare_oldest_first);
     for (size_t i = 0; i < count; i++)
-        if (remove_run(runs, own[i], &ERROR_INIT) > 0)
+        if ((!must_free_claim || holds_claim(runs, own[i])) &&
+            remove_run(runs, own[i], &ERROR_INIT) > 0)
             return true;
     return false;
 }

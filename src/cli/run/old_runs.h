@@ -18,8 +18,9 @@ struct old_runs {
 /* Deletes the user's finished run of this name, with its workspace. Fails with ERROR_EXISTS, and
  * says what to do, if the Job is anything else or has a result that has not come back. */
 int old_runs_free_name(const struct old_runs *runs, const char *name, struct error *error);
-/* Does the same for the oldest run for which it would succeed. Returns false if there is none. */
-bool old_runs_remove_oldest(const struct old_runs *runs);
+/* Does the same for the oldest run for which it would succeed. Returns false if there is none.
+ * With `must_free_claim`, a run without a workspace stays, because its log would go for nothing. */
+bool old_runs_remove_oldest(const struct old_runs *runs, bool must_free_claim);
 /* Deletes the PVC that a deleted run has left, and waits until it is gone. Fails like the first. */
 int old_runs_free_workspace(const struct old_runs *runs, const char *pvc_name, struct error *error);
 

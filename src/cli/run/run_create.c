@@ -176,7 +176,8 @@ static int post_manifest(const struct run *run, const json_t *manifest, const ch
 {
     const struct old_runs runs = old_runs_of(run);
     while (post_once(run, manifest, query, ret_created, error) < 0) {
-        if (!is_crowded_out(error) || !old_runs_remove_oldest(&runs))
+        if (!is_crowded_out(error) ||
+            !old_runs_remove_oldest(&runs, kind_of(manifest)->owns_volume_data))
             return -1;
         *error = ERROR_INIT;
     }

@@ -47,6 +47,13 @@ json_t *workspace_claims(const json_t *job)
     return names;
 }
 
+bool workspace_is_own_run(const struct cli *cli, const json_t *job)
+{
+    const json_t *user =
+        json_object_get(field_at(job, "metadata.annotations"), MODEL_ANNOTATION_RUN_USER);
+    return string_equal(json_text(user), string_or_empty(cli->io.environment("USER")));
+}
+
 /* ---- What was sent */
 
 static bool sent_path(const struct workspace *workspace, struct buf *path)

@@ -31,6 +31,8 @@ int workspace_upload(struct cli *cli, const struct cli_arguments *arguments, str
 const char *workspace_mount_path(const json_t *job);
 /* Returns a new array with the name of each rank's PVC. */
 json_t *workspace_claims(const json_t *job);
+/* Returns true if the Job's login name is the user's. */
+bool workspace_is_own_run(const struct cli *cli, const json_t *job);
 /* Stores `sent` on this computer, because a pod could forge it in its volume. A later
  * workspace_fetch() needs it to tell results from the files that were sent. Warns if it cannot. */
 void workspace_remember(const struct workspace *workspace);
