@@ -360,31 +360,28 @@ static int preview(struct up *up, const json_t *objects, const json_t *orphans, 
     return 0;
 }
 
-/* Says what a successful run has not shown. Returns false if there is any such thing. */
-static bool report_doubts(const struct up *up)
+static void report_unawaited(const struct up *up)
 {
     buf_auto_t names = BUF_INIT;
-    bool is_verified = up->waits;
     if (up_list_stage(up, UP_APPLIED, &names) > 0)
         project_print_unchecked(
             &up->project,
             cli_keep(up->project.cli,
                      "the start of %s, because the command did not wait; see `shoal ps`",
                      buf_text(&names)));
-    for (size_t i = 0; i < up->services_count; i++) {
-        if (!up_is_excused(up, &up->services[i]))
-            continue;
-        is_verified = false;
-        output_warning(
-            up->project.cli,
-            cli_keep(
-                up->project.cli,
-                "the other services are rolled back, but the earlier version of service %s has "
-                "failed, as "
-                "migration tools do on a newer schema; check that they work with the present data",
-                up->services[i].compose->name));
-    }
-    return is_verified;
+}
+
+/* Many migration tools reject a newer schema, so a rollback continues without them. The cause may
+ * also be one that breaks the other services, such as an earlier password, so the command fails. */
+static int check_excused(const struct up *up, struct error *error)
+{
+    for (size_t i = 0; i < up->services_count; i++)
+        if (up_is_excused(up, &up->services[i]))
+            return error_set(error, ERROR_UNAVAILABLE,
+                             "the other services are rolled back, but the earlier version of "
+                             "service %s has failed; check that they work with the present data",
+                             up->services[i].compose->name);
+    return 0;
 }
 
 int up_deploy(struct up *up, const json_t *objects, const json_t *orphans, const char *cause,
@@ -412,7 +409,9 @@ int up_deploy(struct up *up, const json_t *objects, const json_t *orphans, const
         handle_failure(up, revisions, newest_number(revisions) > last_number, objects, orphans);
         return -1;
     }
-    const char *outcome = report_doubts(up) ? HISTORY_COMPLETE : HISTORY_UNVERIFIED;
+    report_unawaited(up);
+    result = check_excused(up, error);
+    const char *outcome = up->waits && result == 0 ? HISTORY_COMPLETE : HISTORY_UNVERIFIED;
     finish_revision(up, revisions, is_proven ? outcome : HISTORY_PENDING);
-    return 0;
+    return result;
 }

@@ -200,14 +200,14 @@ START_TEST(a_reversal_names_the_migration_that_it_does_not_undo)
 }
 END_TEST
 
-START_TEST(a_rollback_succeeds_if_only_the_earlier_migration_fails)
+START_TEST(a_rollback_continues_if_only_the_earlier_migration_fails)
 {
     write_project(WITH_MIGRATION, 1, 1);
     SHOAL(1, "up");
     write_project(WITH_MIGRATION, 2, 2);
     SHOAL(1, "up");
     failing_image = "img/migrate:1";
-    EXPECT_MATCH(SHOAL(1, "rollback"), "api ready.*earlier version of service migrate has failed");
+    EXPECT_MATCH(FAILS("rollback"), "api ready.*earlier version of service migrate has failed");
     EXPECT_MATCH(SHOAL(1, "rollback --list"), "\n3 [^\n]* unverified ");
     SHOAL(1, "up");
     failing_image = ":1";
@@ -289,7 +289,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_failed_up_leaves_the_schedule_alone, 0, 2);
     tcase_add_loop_test(tcase, an_image_that_has_not_run_is_reverted, 0, 3);
     tcase_add_test(tcase, a_reversal_names_the_migration_that_it_does_not_undo);
-    tcase_add_test(tcase, a_rollback_succeeds_if_only_the_earlier_migration_fails);
+    tcase_add_test(tcase, a_rollback_continues_if_only_the_earlier_migration_fails);
     tcase_add_test(tcase, restart_waits_until_the_service_listens);
     tcase_add_test(tcase, the_rollback_of_one_service_waits_until_it_listens);
     tcase_add_test(tcase, what_was_not_observed_is_not_checked);
