@@ -81,6 +81,7 @@ class History:
         self.replicated = set()  # The services that have had several replicas.
         # The services whose network another one in the file shared at their last `up`, and before this step.
         self.providers, self.earlier_providers = set(), set()
+        self.stranded = set()  # The services that Docker has left in the network of a container that it has replaced.
         self.renewed = set()  # The services whose containers only Shoal has replaced.
         self.outlived = set()  # The services whose anonymous volume only Shoal has kept.
 
@@ -100,6 +101,10 @@ class History:
             if max(entry.count('running')) > 1:
                 self.replicated.add(name)
             theirs, ours = entry.count('started')
+            if theirs:
+                self.stranded.discard(name)
+            elif docker.get(f'{entry.project}/{entry.deployed.get("net")} started'):
+                self.stranded.add(name)
             if ours and not theirs:
                 self.renewed.add(name)
             if entry.theirs != entry.ours and (kind := self.first_match(DIVERGENCES, entry)):
@@ -327,6 +332,14 @@ def replaces_a_reader_whose_path_gets_a_writer(entry):
                    for mount in mounts_of(service) if mount.source.startswith('./') and not mount.is_read_only)
     return (entry.aspect == 'started' and entry.ours == entry.count('running')[1] and
             is_written(entry.history.deployed) and not is_written(entry.history.replaced))
+
+
+@rule('replacements')
+def moves_a_guest_to_the_new_container(entry):
+    stranded = entry.history.stranded
+    if entry.aspect == 'started':
+        return entry.subject in stranded and not entry.is_one_off
+    return entry.aspect in CONNECTIONS and (entry.subject in stranded and not entry.is_one_off or entry.peers() and entry.peers() <= stranded)
 
 
 @rule('replacements')
