@@ -212,7 +212,7 @@ case_a_fetch_changes_no_settings_and_deletes_nothing_later() {
 
     # The second checkout lacks the directory.
     expect_fail 1 _binds_in two cp app: .
-    expect_match "the hint" 'shoal cp app:/photos DESTINATION' "$output"
+    expect_match "the hint" 'shoal cp -n [a-z-]+ pvc/[a-z-]+-dir-photos:/ DESTINATION' "$output"
     _binds_in two up
     expect_equal "the files" '1 2' "$(_binds_show 'cat /photos/old /new/a')"
 }

@@ -186,7 +186,8 @@ static void warn_service(const struct project *project, const char *name, const 
     JSON_ARRAY_FOREACH (event, events) {
         const json_t *pod =
             field_find(pods, "metadata.uid", field_text(event, "involvedObject.uid"));
-        if (pod == NULL || !model_pod_belongs_to(pod, field_text(workload, "metadata.uid")))
+        if (pod == NULL || field_at(pod, "metadata.deletionTimestamp") != NULL ||
+            !model_pod_belongs_to(pod, field_text(workload, "metadata.uid")))
             continue;
         buf_auto_t text = BUF_INIT;
         buf_printf(&text, "service %s: %s", name, field_text(event, "message"));

@@ -227,12 +227,14 @@ static bool would_lack_sent_files(const struct bind_fetch *bind, const json_t *s
     return false;
 }
 
+/* The hint names the PVC, because the service may have no pod. */
 static void print_skipped_mount(const struct bind_fetch *bind, const char *reason)
 {
-    fprintf(bind->binds->cli->io.err,
-            "Not received: %s, because %s. To copy it, run: shoal cp %s:%s DESTINATION\n",
-            field_text(bind->mount, "path"), reason, bind->binds->service,
-            field_text(bind->mount, "target"));
+    fprintf(
+        bind->binds->cli->io.err,
+        "Not received: %s, because %s. To copy it, run: shoal cp -n %s pvc/%s:/%s DESTINATION\n",
+        field_text(bind->mount, "path"), reason, bind->binds->namespace_name,
+        field_text(bind->mount, "claim"), field_text(bind->mount, "subPath"));
 }
 
 /* ---- Fetching */

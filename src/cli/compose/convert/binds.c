@@ -307,6 +307,10 @@ static void deliver_to_claim(struct service *service, const char *from, const st
     json_t *entry = json_object_get(service->result->local_mounts, target);
     if (is_missing(from))
         return;
+    if (files->files_count > 0 && sender != NULL)
+        source_note(service->source, path,
+                    "the files of %s replace those that were sent from %.200s",
+                    field_text(entry, "path"), json_text(sender));
     if (files->files_count > 0 || sender == NULL) {
         copies_deliver(service, files, target, path);
         return;

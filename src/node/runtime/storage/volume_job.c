@@ -91,7 +91,8 @@ static void on_volumes_filled(void *context, int errnum)
         error_set_errno(&result.error, errnum, "cannot prepare the volumes");
     if (result.kept[0] != '\0') {
         TEXT_FORMAT(pod->warning,
-                    KEPT_FILES_PREFIX " (to replace one, use `shoal restart --overwrite`): %s",
+                    KEPT_FILES_PREFIX
+                    " (to replace one, give its local path to `shoal restart --overwrite`): %s",
                     result.kept);
         utf8_repair(pod->warning);
     }
