@@ -125,7 +125,7 @@ case_a_checkout_without_nested_data_deletes_none() {
     cp -a "$shared"/{one,clone}
     echo 1 >"$shared/one/src/data/set"
     _binds up
-    _binds_in clone run app sh -c 'echo 2 | tee /data/result /out/result'
+    expect_fail 125 _binds_in clone run app sh -c 'echo 2 | tee /data/result /out/result'
     _binds_in clone up
     expect_equal "the data" 1 "$(_binds_show 'cat /data/set')"
     expect_equal "a result beside no sent files" 2 "$(<"$shared/clone/src/out/result")"
