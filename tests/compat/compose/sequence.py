@@ -73,8 +73,7 @@ class Model:
     def targets(self, action):
         """Returns the services of the file that a command acts on."""
         services = self.services(action.project)
-        named = action.name or action.options.get('code')
-        names = [named] if named else [name for name in services if 'profile' not in services[name] or 'profile' in action.options]
+        names = [action.name] if action.name else [name for name in services if 'profile' not in services[name] or 'profile' in action.options]
         return self.closure(action.project, names) if action.verb in ('up', 'run', 'start') else set(names)
 
     def after(self, actions):
