@@ -56,7 +56,7 @@ static int uninstall(struct cli *cli, const struct installation *installation, b
     if (!force && agent_has_peers(installation->data_dir))
         return error_set(error, ERROR_CONFLICT,
                          "this node is still a member of a cluster with other nodes. Run `shoal "
-                         "leave` first, or use --force to stop it as if it had failed");
+                         "node leave` first, or use --force to stop it as if it had failed");
     if (stop_agent(installation->run_dir, error) < 0 ||
         agent_clean_host(installation->data_dir, installation->run_dir, installation->cgroup_parent,
                          error) < 0 ||
