@@ -256,7 +256,7 @@ def resolves_a_service_that_does_not_run(entry):
         return (entry.detail in (name[2:], service.get('alias'), service.get('container')) and 'net' not in service and
                 set.intersection(*networks) and not entry.history.shoal.get(f'{name} running'))
     return entry.aspect in ('name', 'resolver') and entry.ours == 'unreachable' and any(
-        is_idle_owner(*item) for item in (entry.history.one_offs | entry.history.deployed).items())
+        is_idle_owner(*item) for item in (*entry.history.one_offs.items(), *entry.history.deployed.items()))
 
 
 @rule('stable-names')
@@ -343,9 +343,9 @@ def moves_a_guest_to_the_new_container(entry):
 
 
 @rule('replacements')
-def restarts_a_guest_before_up_replaces_it(entry):
+def restarts_a_guest_once_more_with_its_provider(entry):
     provider = f'{entry.project}/{entry.deployed.get("net")}'
-    return entry.aspect == 'started' and entry.ours == 2 and entry.history.shoal.get(f'{provider} started')
+    return entry.aspect == 'started' and entry.ours == (entry.theirs or 0) + 1 and entry.history.shoal.get(f'{provider} started')
 
 
 @rule('replacements')
