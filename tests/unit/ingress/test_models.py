@@ -23,6 +23,9 @@ TOKEN = access(users=KEYS)
 FORM = {"Content-Type": 'multipart/form-data; charset=utf-8; boundary="x-1"'}
 MIB = 1 << 20
 
+# AddressSanitizer holds back 256 MB of freed memory by default, which would count toward the proxy's peak.
+os.environ["ASAN_OPTIONS"] = os.environ.get("ASAN_OPTIONS", "") + ":quarantine_size_mb=2"
+
 
 def model(name, order, to=None, rules=TOKEN, **options):
     return routes(f"me/{name}{order}", ("llm", "/", False, to or name), order=order * 1000, model=name, rules_of_access=rules, **options)
