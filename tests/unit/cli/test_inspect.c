@@ -667,10 +667,10 @@ START_TEST(test_image_list_shortens_a_digest_in_a_tag)
     static const struct fake_exchange script[] = {
         {.request = "GET /shoal/v1/images",
          .status = 200,
-         .body = "{\"items\":[{\"references\":\"namespaces.shoal.dev/shop:"
+         .body = "{\"items\":[{\"references\":\"files.example/shop:"
                  "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef b:2\"}]}"}};
     struct fake_run run = FAKE_RUN(script, "image", "list");
-    EXPECT_HAS(run.out, "\nnamespaces.shoal.dev/shop:0123456789ab... ");
+    EXPECT_HAS(run.out, "\nfiles.example/shop:0123456789ab... ");
     EXPECT_HAS(run.out, "\nb:2 ");
     fake_run_fini(&run);
 }
@@ -681,15 +681,22 @@ START_TEST(test_image_list)
     static const struct fake_exchange script[] = {
         {.request = "GET /shoal/v1/images",
          .status = 200,
-         .body = "{\"items\":[{\"id\":\"sha256:0123456789abcdef0123\",\"references\":\"a:1 b:2\","
-                 "\"sizeBytes\":1048576,\"containers\":3,\"loadedAt\":\"2026-01-31T11:00:00Z\"},{"
-                 "\"id\":"
-                 "\"sha256:ff\",\"references\":\"\"}]}"}};
+         .body =
+             "{\"items\":[{\"id\":\"sha256:0123456789abcdef0123\",\"references\":\"a:1 b:2\","
+             "\"sizeBytes\":1048576,\"containers\":3,\"loadedAt\":\"2026-01-31T11:00:00Z\"},{"
+             "\"id\":"
+             "\"sha256:ff\",\"references\":\"\"},"
+             "{\"id\":\"ee\",\"manifest\":\"m\",\"references\":\"namespaces.shoal.dev/shop:m\"}]}"},
+        {.request = "GET /apis/shoal.dev/v1/namespaces/shop/namespacedimages",
+         .status = 200,
+         .body = "{\"items\":[{\"manifest\":\"m\",\"references\":\"web:1\"}]}"}};
     struct fake_run run = FAKE_RUN(script, "image", "list");
-    ck_assert_str_eq(run.out, "REFERENCE   ID             SIZE   CONTAINERS   LOADED\n"
-                              "a:1         0123456789ab   1Mi    3            60m\n"
-                              "b:2         0123456789ab   1Mi    3            60m\n"
-                              "<none>      ff             0      0            <unknown>\n");
+    ck_assert_str_eq(run.out,
+                     "REFERENCE   ID             SIZE   CONTAINERS   LOADED      NAMESPACE\n"
+                     "a:1         0123456789ab   1Mi    3            60m         <all>\n"
+                     "b:2         0123456789ab   1Mi    3            60m         <all>\n"
+                     "<none>      ff             0      0            <unknown>   <all>\n"
+                     "web:1       ee             0      0            <unknown>   shop\n");
     fake_run_fini(&run);
 }
 END_TEST
