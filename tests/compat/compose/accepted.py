@@ -345,7 +345,7 @@ def moves_a_guest_to_the_new_container(entry):
 @rule('replacements')
 def restarts_a_guest_once_more_with_its_provider(entry):
     provider = f'{entry.project}/{entry.deployed.get("net")}'
-    return entry.aspect == 'started' and entry.ours == (entry.theirs or 0) + 1 and entry.history.shoal.get(f'{provider} started')
+    return entry.aspect == 'started' and entry.ours in (1, 2) and entry.ours > (entry.theirs or 0) and entry.history.shoal.get(f'{provider} started')
 
 
 @rule('replacements')
