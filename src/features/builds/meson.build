@@ -13,7 +13,6 @@ parts = {
     'agent/builder/build.c',
     'agent/builder/cache.c',
     'agent/builder/cache_key.c',
-    'agent/builder/context.c',
     'agent/builder/copy.c',
     'agent/builder/copy_step.c',
     'agent/builder/download.c',

@@ -288,11 +288,10 @@ void cache_close(struct cache *cache);
 const struct cached *cache_find(const struct cache *cache, const char *key);
 /* Formats the history comment that records a layer's cache key. */
 void cache_comment(const char *key, char comment[static IMAGE_DIGEST_BYTES_MAX + 16]);
-/* Returns a copy of a base image's history without cache keys. The image that is built on it would
- * otherwise vouch for keys that the base's author has chosen. */
-json_t *cache_strip_keys(const json_t *history);
+/* Precedes the cache key in the comment of a history entry. */
+#define CACHE_COMMENT_PREFIX "shoal.step "
 
-/* context.c: receives what the planned steps read, and fails if a source is missing. */
+/* inputs.c: receives what the planned steps read, and fails if a source is missing. */
 int context_receive(struct build *build, struct error *error);
 
 /* Defined in stage.c. */

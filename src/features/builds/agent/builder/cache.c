@@ -9,26 +9,15 @@
 #include "image/namespace.h"
 #include "src/features/builds/agent/builder/build_internal.h"
 
-#define COMMENT "shoal.step " /* Prefix of the history comment that holds a layer's cache key. */
-
 void cache_comment(const char *key, char comment[static IMAGE_DIGEST_BYTES_MAX + 16])
 {
-    snprintf(comment, IMAGE_DIGEST_BYTES_MAX + 16, COMMENT "%s", key);
-}
-
-json_t *cache_strip_keys(const json_t *history)
-{
-    json_t *stripped = json_deep_copy(history);
-    JSON_ARRAY_FOREACH (entry, stripped)
-        if (string_has_prefix(json_text(json_object_get(entry, "comment")), COMMENT))
-            json_object_del(entry, "comment");
-    return stripped;
+    snprintf(comment, IMAGE_DIGEST_BYTES_MAX + 16, CACHE_COMMENT_PREFIX "%s", key);
 }
 
 static void add(struct cache *cache, const char *comment, json_t *history, json_t *layer,
                 const char *diff_id)
 {
-    const char *key = comment + strlen(COMMENT);
+    const char *key = comment + strlen(CACHE_COMMENT_PREFIX);
     if (!image_digest_is_valid(key) || diff_id == NULL || !image_digest_is_valid(diff_id) ||
         !json_is_object(layer) || cache_find(cache, key) != NULL)
         return;
@@ -51,7 +40,7 @@ static void add_image(struct cache *cache, const json_t *config, const json_t *m
         const char *comment = json_string_value(json_object_get(entry, "comment"));
         if (json_is_true(json_object_get(entry, "empty_layer")))
             continue;
-        if (comment != NULL && string_has_prefix(comment, COMMENT))
+        if (comment != NULL && string_has_prefix(comment, CACHE_COMMENT_PREFIX))
             add(cache, comment, entry, json_array_get(layers, layer),
                 json_text(json_array_get(diff_ids, layer)));
         layer++;

@@ -33,6 +33,17 @@ static void extend_chain(struct tree *tree, const char *diff_id)
     digest_of(text, (size_t)length, tree->chain);
 }
 
+/* Returns a copy of a base image's history without cache keys. The image that is built on it would
+ * otherwise vouch for keys that the base's author has chosen. */
+static json_t *strip_cache_keys(const json_t *history)
+{
+    json_t *stripped = json_deep_copy(history);
+    JSON_ARRAY_FOREACH (entry, stripped)
+        if (string_has_prefix(json_text(json_object_get(entry, "comment")), CACHE_COMMENT_PREFIX))
+            json_object_del(entry, "comment");
+    return stripped;
+}
+
 /* Returns the image history, with one entry per layer. Generates one if the base image's history is
  * incomplete. */
 static json_t *history_of(const json_t *config, size_t layers_count)
@@ -42,7 +53,7 @@ static json_t *history_of(const json_t *config, size_t layers_count)
     JSON_ARRAY_FOREACH (item, history)
         count += !json_is_true(json_object_get(item, "empty_layer"));
     if (count == layers_count && json_is_array(history))
-        return cache_strip_keys(history);
+        return strip_cache_keys(history);
     history = json_array();
     for (size_t i = 0; i < layers_count; i++)
         json_array_append_new(history, json_pack("{s:s}", "created_by", "base image"));
