@@ -174,7 +174,7 @@ static json_t *prepare(struct up *up, json_t **ret_mounts, struct error *error)
     clusters_remember(&up->project);
     drop_needless(up, target);
     if (start_dependencies(up, target, error) < 0 || create_needs(up, target, error) < 0 ||
-        up_note_sent_files(up, target, error) < 0)
+        up_record_sender(up, error) < 0 || up_note_sent_files(up, target, error) < 0)
         return NULL;
     *ret_mounts = local_files_writable(target->compose);
     return pod_of(up, target->compose);

@@ -351,7 +351,7 @@ int up_apply_supporting(struct up *up, const json_t *objects, struct error *erro
         if (result < 0)
             return -1;
     }
-    return up_record_sender(up, error);
+    return 0;
 }
 
 int up_apply_routes(struct up *up, const struct up_service *service, struct error *error)

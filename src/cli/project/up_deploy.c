@@ -208,7 +208,8 @@ int up_replace_objects(struct up *up, const json_t *objects, const json_t *orpha
     bool has_failed = project_delete(project, early, project_is_running_kind, error) < 0 ||
                       project_delete(project, early, project_is_policy_kind, error) < 0 ||
                       up_update_neighbors(up, objects, orphans, false, error) < 0 ||
-                      up_apply_supporting(up, objects, error) < 0 || up_start(up, error) < 0 ||
+                      up_apply_supporting(up, objects, error) < 0 ||
+                      up_record_sender(up, error) < 0 || up_start(up, error) < 0 ||
                       project_delete(project, late, project_is_running_kind, error) < 0 ||
                       up_apply_policies(up, error) < 0 ||
                       up_update_neighbors(up, objects, orphans, true, error) < 0 ||
