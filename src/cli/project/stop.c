@@ -239,7 +239,8 @@ const struct cli_command command_start = {
     .name = "start",
     .synopsis = "[SERVICE...] | [KIND/]NAME...",
     .summary = "Start the services or workloads that were stopped",
-    .description = "Undoes `shoal stop`, also for dependencies, and waits until the pods are ready.",
+    .description =
+        "Undoes `shoal stop`, also for dependencies, and waits until the pods are ready.",
     .options = options,
     .operands = CLI_OPERANDS_OTHER,
     .remote = true,

@@ -45,7 +45,8 @@ static const char *fetch_command(const struct bind_results *binds, const json_t 
         advice_add_option(&options, "--env-file", project.env_files.items[i]);
     advice_add_option(&options, "-p", project.project_name);
     advice_add_option(&options, "--project-directory", project.project_directory);
-    advice_add_option(&options, "--profile", json_string_value(field_at(mount, "profile")));
+    if (json_is_string(field_at(mount, "profile")))
+        advice_add_option(&options, "--profile", field_text(mount, "profile"));
     buf_printf(&line, options.size_bytes > 0 ? "shoal compose %s cp" : "shoal%s cp",
                buf_text(&options));
     advice_add_scope(&line, binds->arguments, binds->namespace_name);

@@ -136,18 +136,18 @@ static bool may_replace(struct results *results, const char *path, const struct 
     return reason == NULL;
 }
 
-/* Returns the version that an earlier fetch from this volume has brought, which is no news even if
- * the user has edited it since. It is news if a command has just written it again, or if the user's
- * version has been sent to replace it. */
+/* Returns the version that an earlier fetch from this volume has brought, which is not an update
+ * even if the user has edited it since. It is one if a command has just written it again, or if the
+ * user's version has been sent to replace it. */
 static struct receipt find_delivered(const struct results *results, const char *path,
                                      const struct local *local)
 {
     const struct receipt receipt = receipts_find(results->receipts, path);
     const bool is_current = string_equal(local->checksum, receipt.checksum);
-    const bool is_news = results->before != NULL || is_overwritten(results, path) ||
-                         string_equal(local->checksum, sent_checksum(results, path));
+    const bool is_update = results->before != NULL || is_overwritten(results, path) ||
+                           string_equal(local->checksum, sent_checksum(results, path));
     return receipt.source == results->source && local->state == LOCAL_PRESENT &&
-                   (is_current || !is_news)
+                   (is_current || !is_update)
                ? receipt
                : (struct receipt){};
 }

@@ -15,11 +15,11 @@ static json_t *annotation_of(const json_t *object, const char *key)
     return json_object_get(field_at(object, "metadata.annotations"), key);
 }
 
-/* The Ingress of a Compose route has one rule with one path. A canary has no keys of its own. */
+/* Among a project's objects, only the Ingress of a route has rules: one, with one path. A canary
+ * has no keys of its own. */
 static const json_t *rule_of(const json_t *object)
 {
-    const bool is_route = string_equal(field_text(object, "kind"), "Ingress") &&
-                          annotation_of(object, MODEL_INGRESS_ANNOTATION "canary") == NULL;
+    const bool is_route = annotation_of(object, MODEL_INGRESS_ANNOTATION "canary") == NULL;
     return is_route ? json_array_get(field_at(object, "spec.rules"), 0) : NULL;
 }
 

@@ -100,7 +100,8 @@ static json_t *read_services(const struct project *project, const json_t *object
     struct reader reader = {.secrets = by_name, .records = records};
     json_t *services = json_object();
     JSON_ARRAY_FOREACH (secret, secrets) {
-        if (project_kind(secret) != model_kind_info(MODEL_KIND_SECRET))
+        static const bool secrets_only[MODEL_KINDS_COUNT] = {[MODEL_KIND_SECRET] = true};
+        if (!secrets_only[project_kind(secret)->kind])
             continue;
         json_object_set(by_name, project_name(secret), secret);
         json_object_set_new(records, project_name(secret), records_of(secret));

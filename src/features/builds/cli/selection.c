@@ -163,9 +163,10 @@ static void read_filter(struct selection *selection, const json_t *source,
                         struct selection_filter *filter)
 {
     const json_t *patterns = json_object_get(source, "exclude");
+    const json_t *include = json_object_get(source, "include");
     struct dockerfile_ignore *exclude = &filter->exclude;
     *filter = (struct selection_filter){
-        .include = json_string_value(json_object_get(source, "include")),
+        .include = json_is_string(include) ? json_text(include) : NULL,
         .exclude.patterns =
             arena_alloc(&selection->arena, json_array_size(patterns) + 1, sizeof(const char *))};
     JSON_ARRAY_FOREACH (pattern, patterns) {
