@@ -294,6 +294,18 @@ static void read_local(struct service *service, const char *from, const char *ta
         copies_note_foreign(service, from, path);
 }
 
+/* Returns the other checkout that has last sent files to the subPath, "" if that is unknown, or
+ * NULL if there is none. */
+static const char *other_sender(const struct conversion *conversion, const char *claim,
+                                const char *sub_path)
+{
+    const json_t *senders =
+        json_object_get(field_at(conversion->source->deployed, "senders"), claim);
+    const json_t *sender = json_object_get(senders, sub_path);
+    return json_string_value(sender != NULL ? sender
+                                            : json_object_get(senders, COMPOSE_ANY_SUB_PATH));
+}
+
 /* A checkout may lack a directory that Git ignores, or have it without any files. Neither means
  * that the user has deleted the files that another checkout has sent to the volume. */
 static void deliver_to_claim(struct service *service, const char *from, const struct files *files,
@@ -302,23 +314,24 @@ static void deliver_to_claim(struct service *service, const char *from, const st
     char name[NAME_BYTES_MAX];
     json_auto_t *holder = find_holder(service->conversion, from);
     json_auto_t *subpath = locate_in_claim(service->conversion, from, json_text(holder), name);
-    const json_t *senders = field_at(service->conversion->source->deployed, "senders");
-    const json_t *sender = json_object_get(json_object_get(senders, name), json_text(subpath));
+    const char *sender = other_sender(service->conversion, name, json_text(subpath));
+    const bool is_known = sender != NULL && sender[0] != '\0';
     json_t *entry = json_object_get(service->result->local_mounts, target);
     if (is_missing(from))
         return;
-    if (files->files_count > 0 && sender != NULL)
+    if (files->files_count > 0 && is_known)
         source_note(service->source, path,
                     "the files of %s replace those that were sent from %.200s",
-                    field_text(entry, "path"), json_text(sender));
+                    field_text(entry, "path"), sender);
     if (files->files_count > 0 || sender == NULL) {
         copies_deliver(service, files, target, path);
         return;
     }
     put(entry, "isMissing", json_true());
-    source_note(service->source, path,
-                "%s has no files here, so the service keeps those that were sent from %.200s",
-                field_text(entry, "path"), json_text(sender));
+    if (is_known)
+        source_note(service->source, path,
+                    "%s has no files here, so the service keeps those that were sent from %.200s",
+                    field_text(entry, "path"), sender);
 }
 
 static void mount_local(struct service *service, const char *from, const struct mount *mount,

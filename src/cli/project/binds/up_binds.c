@@ -20,7 +20,8 @@
 #include "src/cli/project/up_hosts.h"
 
 /* On the PVC of bind mounts. Maps each subPath to the checkout that has last sent files there, as
- * HOST:DIRECTORY. */
+ * HOST:DIRECTORY. COMPOSE_ANY_SUB_PATH is a key too if files may have been sent without a record.
+ */
 #define ANNOTATION_SENDER "compose.shoal.dev/files-sent-from"
 
 static json_t *this_checkout(const struct up *up)
@@ -30,10 +31,12 @@ static json_t *this_checkout(const struct up *up)
     return json_sprintf("%s:%s", host, up->project.compose->directory);
 }
 
+/* 0.4.0 recorded no senders, so any checkout may have filled a PVC that has no record. */
 static json_t *read_senders(const json_t *pvc)
 {
     json_auto_t *senders = json_loads(project_annotation(pvc, ANNOTATION_SENDER), 0, NULL);
-    return json_is_object(senders) ? json_incref(senders) : json_object();
+    return json_is_object(senders) ? json_incref(senders)
+                                   : json_pack("{s:s}", COMPOSE_ANY_SUB_PATH, "");
 }
 
 static json_t *other_senders(const json_t *pvc, const json_t *checkout)
@@ -41,8 +44,7 @@ static json_t *other_senders(const json_t *pvc, const json_t *checkout)
     json_auto_t *senders = read_senders(pvc);
     json_t *others = json_object();
     JSON_OBJECT_FOREACH (sub_path, sender, senders)
-        if (!json_equal(sender, checkout))
-            json_object_set(others, sub_path, sender);
+        json_object_set(others, sub_path, json_equal(sender, checkout) ? json_null() : sender);
     return others;
 }
 
@@ -179,10 +181,12 @@ int up_upload(struct up *up, struct error *error)
     return 0;
 }
 
-/* `sent` has the entries to set, or is NULL. */
+/* `sent` has the entries to set. A new PVC gets a record even if that is empty. */
 static int update_senders(const struct up *up, const json_t *pvc, json_t *sent, struct error *error)
 {
     json_auto_t *before = read_senders(pvc), *after = json_copy(before);
+    if (project_find(up->new_objects, pvc) != NULL)
+        json_object_del(after, COMPOSE_ANY_SUB_PATH);
     json_object_update(after, sent);
     if (json_equal(before, after))
         return 0;
@@ -201,12 +205,11 @@ int up_record_sender(const struct up *up, struct error *error)
         JSON_OBJECT_FOREACH (target, entry, service->local_mounts) {
             const char *claim = field_text(mounts_volume_at(service->workload, target),
                                            "persistentVolumeClaim.claimName");
-            if (up->services[i].stage == UP_SKIPPED || !field_true(entry, "hasFiles") ||
-                claim[0] == '\0')
+            if (up->services[i].stage == UP_SKIPPED || claim[0] == '\0')
                 continue;
-            json_auto_t *sent =
-                json_pack("{s:{s:O}}", claim,
-                          field_text(mounts_at(service->workload, target), "subPath"), checkout);
+            json_auto_t *sent = json_pack(
+                "{s:{s:O*}}", claim, field_text(mounts_at(service->workload, target), "subPath"),
+                field_true(entry, "hasFiles") ? checkout : NULL);
             json_object_update_recursive(claims, sent);
         }
     }
@@ -214,9 +217,11 @@ int up_record_sender(const struct up *up, struct error *error)
         return 0;
     if (project_list_kind(&up->project, &model_kind_persistentvolumeclaim, pvcs, error) < 0)
         return -1;
-    JSON_ARRAY_FOREACH (pvc, pvcs)
-        if (update_senders(up, pvc, json_object_get(claims, project_name(pvc)), error) < 0)
+    JSON_ARRAY_FOREACH (pvc, pvcs) {
+        json_t *sent = json_object_get(claims, project_name(pvc));
+        if (sent != NULL && update_senders(up, pvc, sent, error) < 0)
             return -1;
+    }
     return 0;
 }
 

@@ -431,14 +431,18 @@ START_TEST(a_bind_mount_stays_where_its_data_is)
 END_TEST
 
 static const struct {
-    const char *setup;
-    bool has_other_sender, is_sent;
+    const char *setup, *senders;
+    bool is_sent;
 } checkouts[] = {
-    {"mkdir p", false, true},
-    {"mkdir p", true, false},
-    {"mkdir -p p/raw && touch p/.gitignore p/raw/.gitkeep", true, false},
-    {"mkdir -p p/raw && touch p/raw/a", true, true},
-    {"mkdir p && ln -s a p/b", true, true},
+    {"mkdir p", "{}", true},
+    {"mkdir p", "{\"\": \"laptop:/shop\"}", false},
+    {"mkdir -p p/raw && touch p/.gitignore p/raw/.gitkeep", "{\"\": \"laptop:/shop\"}", false},
+    {"mkdir -p p/raw && touch p/raw/a", "{\"\": \"laptop:/shop\"}", true},
+    {"mkdir p && ln -s a p/b", "{\"\": \"laptop:/shop\"}", true},
+    /* A PVC of 0.4.0, before and after this checkout has sent files. */
+    {"mkdir p", "{\"/\": \"\"}", false},
+    {"mkdir p && touch p/a", "{\"/\": \"\"}", true},
+    {"mkdir p", "{\"/\": \"\", \"\": null}", true},
 };
 
 START_TEST(a_directory_without_files_deletes_none_of_another_checkout)
@@ -447,8 +451,7 @@ START_TEST(a_directory_without_files_deletes_none_of_another_checkout)
     ck_assert_int_eq(system(checkouts[_i].setup), 0);
     struct compose_project *project = convert();
     json_auto_t *deployed = json_pack("{s:{s:b}}", "claims", "shop-dir-p", true);
-    if (checkouts[_i].has_other_sender)
-        put(map_at(deployed, "senders"), "shop-dir-p", json_pack("{s:s}", "", "laptop:/shop"));
+    put(map_at(deployed, "senders"), "shop-dir-p", json_loads(checkouts[_i].senders, 0, nullptr));
     ck_assert_int_eq(compose_project_keep_storage(project, deployed), 0);
     ck_assert(has_key(field_at(project->services[0].workload, "spec.template.metadata.annotations"),
                       MODEL_ANNOTATION_COPY_FILES) == checkouts[_i].is_sent);

@@ -167,9 +167,11 @@ void compose_project_drop_notes(struct compose_project *project, const char *kin
  * `volumes` maps the names of services to lists of paths. The services keep their addresses and
  * images, but all JSON in them is replaced. Returns like compose_project_convert(). */
 int compose_project_add_image_volumes(struct compose_project *project, const json_t *volumes);
+#define COMPOSE_ANY_SUB_PATH "/"
 /* Converts the project again, so that each bind mount stays where its data is. `deployed` has:
  * - "claims", which maps the PVCs of bind mounts to whether a workload mounts them;
- * - "senders", which maps those PVCs, and then subPaths, to another checkout that last sent files;
+ * - "senders", which maps those PVCs, and then subPaths, to the checkout that last sent files. That
+ *   is null for this one, and "" for an unknown one. COMPOSE_ANY_SUB_PATH stands for the rest;
  * - "mounted", which maps paths to the `hostPath` that a workload has for them;
  * - "recorded", whose keys are the paths that the project has ever used on a node.
  * Otherwise like compose_project_add_image_volumes(). */
