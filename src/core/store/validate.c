@@ -248,7 +248,8 @@ void store_validate(const struct store *store)
     ASSERT(recount.assignments == store->assignments_count &&
            recount.released == store->assignments_released_count);
     ASSERT(recount.declines == store->declines_count);
-    ASSERT(store->assignments_count <= store->config.assignments_max + recount.own_assignments &&
+    ASSERT(store->assignments_count <=
+               store_with_reserve(store->config.assignments_max) + recount.own_assignments &&
            store->declines_count <= store->config.declines_max);
     ASSERT(recount.newest_hlc <= store->hlc.latest);
     tombstones_validate(store);

@@ -103,6 +103,19 @@ END_TEST
 
 /* ---- limits */
 
+START_TEST(the_assignments_of_peers_may_fill_the_reserve)
+{
+    store_free(store);
+    store =
+        make_store_with((struct store_config){.node = 1, .generation = 100, .assignments_max = 8});
+    for (uint8_t i = 1; i <= 10; i++) {
+        struct wire_assignment assignment = make_assignment(2, 5, i, i, 9, i);
+        ck_assert_int_eq(put_assignment(store, 0, &assignment), i <= 9 ? STORE_NEW : STORE_LIMIT);
+        store_validate(store);
+    }
+}
+END_TEST
+
 START_TEST(limits_have_a_verdict)
 {
     store_free(store);
@@ -226,6 +239,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     suite_add_tcase(suite, tcase);
     tcase_add_test(tcase, assignments_are_found_by_each_index);
+    tcase_add_test(tcase, the_assignments_of_peers_may_fill_the_reserve);
     tcase_add_test(tcase, limits_have_a_verdict);
     tcase_add_test(tcase, packed_assignments_are_lossless);
     tcase_add_test(tcase, an_assignment_that_was_read_can_be_packed);
