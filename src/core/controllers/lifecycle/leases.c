@@ -226,10 +226,10 @@ static boot_ms_t first_expiry(const struct reconcile_context *ctx, const struct 
         min_u64(replicated_boot_ms, attachments_until(ctx->control, pod));
     if (pod->lease == NULL)
         return volumes_boot_ms;
-    /* The end of a volume's lease is unknown, which normally means that the shim keeps its current
-     * deadline. But this pod has no deadline at all, so give it at least that of its own lease. */
-    if (pod->limit_boot_ms == BOOT_MS_NEVER && volumes_boot_ms == 0)
-        return until_of(pod);
+    /* If the end of a lease is unknown or assumed, the shim normally keeps its current deadline.
+     * But a pod that has run without a lease has none, and no estimate can postpone that. */
+    if (pod->limit_boot_ms == BOOT_MS_NEVER)
+        return volumes_boot_ms != 0 ? min_u64(volumes_boot_ms, until_of(pod)) : until_of(pod);
     const bool is_assumed =
         pod->lease->is_assumed || (pod->run_lease != NULL && pod->run_lease->is_assumed);
     return is_assumed ? 0 : min_u64(volumes_boot_ms, until_of(pod));

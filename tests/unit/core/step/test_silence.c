@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "model/pod/mirror.h"
 #include "shoal/shutdown.h"
 #include "tests/unit/core/step/silence_rig.h"
 
@@ -544,10 +545,33 @@ static void count_deadlines(const struct effects *effects)
         deadlines_count += effects->items[i].kind == EFFECT_POD_UNTIL;
 }
 
+#define POD_ON_FIRST_NODE(metadata)                                                                \
+    "{apiVersion: v1, kind: Pod, metadata: {name: s-0" metadata "}, spec: {nodeName: p0, " SMALL   \
+    "}}"
+
+/* If the agent hangs before a majority has granted the lease, only the shim can stop the pod. */
+START_TEST(a_running_pod_gets_a_deadline_as_soon_as_it_needs_a_lease)
+{
+    start(3);
+    c.step_ended = count_deadlines;
+    deadlines_count = 0;
+    apply("pods/default/s-0", POD_ON_FIRST_NODE(""));
+    report_running(0);
+    isolate(0, true);
+    run_s(10);
+    ck_assert_uint_eq(deadlines_count, 0);
+    apply("pods/default/s-0",
+          POD_ON_FIRST_NODE(", annotations: {" MODEL_ANNOTATION_LEASED_NAME ": 'true'}"));
+    EXPECT_PODS(1, 0);
+    ck_assert_uint_eq(deadlines_count, 1);
+}
+END_TEST
+
 START_TEST(a_pod_gets_a_deadline_when_a_second_node_joins)
 {
     start(1);
     c.step_ended = count_deadlines;
+    deadlines_count = 0;
     apply_statefulset(SMALL);
     c.now_ms += 900000; /* The agent hangs. */
     run_s(10);
@@ -587,6 +611,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_lease_outlasts_a_lost_switch_and_expires_with_the_wait, 0,
                         (int)ARRAY_LENGTH(leases));
     tcase_add_test(tcase, a_deleted_pod_keeps_its_lease_until_its_node_releases_it);
+    tcase_add_test(tcase, a_running_pod_gets_a_deadline_as_soon_as_it_needs_a_lease);
     tcase_add_test(tcase, a_pod_gets_a_deadline_when_a_second_node_joins);
     tcase_add_test(tcase, a_node_releases_its_leases_before_it_shuts_down);
     tcase_add_test(tcase, a_shared_lease_does_not_delay_a_shutdown);
