@@ -123,6 +123,29 @@ START_TEST(a_volume_is_never_overwritten)
 }
 END_TEST
 
+#define PVC_UID    "11111111-2222-4333-8444-555555555555"
+#define BOUND(uid) "{\"metadata\":{\"uid\":\"" uid "\"},\"status\":{\"phase\":\"Bound\"}}"
+
+/* A PVC that was created again since the backup has a volume too, but not the data. */
+START_TEST(only_a_pvc_that_lacks_its_data_counts_as_skipped)
+{
+    const bool is_same = _i == 0;
+    const struct fake_exchange script[] = {
+        OK(OPERATION "objects",
+           "{\"id\":\"01\"}\n" LINE("persistentvolumeclaims/default/data",
+                                    "\"uid\":\"" PVC_UID
+                                    "\",\"volume\":{\"subject\":\"0a\"},\"object\":{}") DONE),
+        OK("GET " CLAIMS "/data",
+           is_same ? BOUND(PVC_UID) : BOUND("99999999-2222-4333-8444-555555555555")),
+        OK("GET /version", "{}"),
+    };
+    struct fake_run run = FAKE_RUN(script, "restore", "--backup", "latest", "-n", "default");
+    ck_assert_int_eq(run.code, is_same ? 0 : 3);
+    EXPECT_HAS(run.out, is_same ? "kept: it still has its volume" : "skipped: it has a volume");
+    fake_run_fini(&run);
+}
+END_TEST
+
 START_TEST(no_object_takes_the_host_or_the_address_of_another)
 {
     static const struct fake_exchange script[] = {
@@ -823,6 +846,7 @@ int main(void)
     tcase_add_test(tcase, naming_a_stateful_set_does_not_start_it_empty);
     tcase_add_test(tcase, a_workload_of_0_2_0_keeps_the_image_of_its_namespace);
     tcase_add_test(tcase, a_volume_is_never_overwritten);
+    tcase_add_loop_test(tcase, only_a_pvc_that_lacks_its_data_counts_as_skipped, 0, 2);
     tcase_add_test(tcase, no_object_takes_the_host_or_the_address_of_another);
     tcase_add_test(tcase, no_earlier_object_is_given_the_address_of_a_gateway);
     tcase_add_loop_test(tcase, a_secret_without_values_stops_a_restore_only_until_it_exists, 0, 2);

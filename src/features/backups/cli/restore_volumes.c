@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_writer.h"
+#include "model/object/owner.h"
 #include "model/object/volume.h"
 #include "src/cli/client/patch.h"
 #include "src/cli/output/output.h"
@@ -95,6 +96,7 @@ static bool is_adopting(const json_t *pvc)
 static int skip_bound(struct volume_restore *restore, struct backup_object *pvc,
                       const json_t *current, struct error *error)
 {
+    char uid[MODEL_UID_TEXT_BYTES];
     json_object_set(restore->placed, field_text(pvc->volume, "node"),
                     field_at(current, "status.shoal.node"));
     /* An earlier run was interrupted just after it had bound the PVC. */
@@ -109,6 +111,13 @@ static int skip_bound(struct volume_restore *restore, struct backup_object *pvc,
                          "it has a volume, which is never overwritten; use --as NAME, or `shoal "
                          "volume restore %s --backup latest --replace -n %s`",
                          pvc->key.name, pvc->key.namespace_name);
+    /* The PVC from which the backup was made has its own data, which is newer. Any other PVC of
+     * this name lacks that data, unless an earlier run has restored it. */
+    if (string_equal(field_text(current, "metadata.uid"), model_uid_format(pvc->uid, uid))) {
+        print(restore, &pvc->key,
+              "kept: it still has its volume; `shoal volume restore` sets its data back");
+        return 0;
+    }
     pvc->is_skipped = !json_equal(
         field_at(restore->backup, "id"),
         json_object_get(field_at(current, "metadata.annotations"), ANNOTATION_RESTORED_FROM));
