@@ -11,6 +11,10 @@ bool core_restores_finished_pod(const struct core *core, const uint8_t pod_uid[s
 /* Takes an object of a workload's kind. Returns true if it is known to be a revision, a complete
  * Job, or the mirror of a finished pod. */
 bool core_is_passive(const struct core *core, const uint8_t uid[static 16]);
+/* Returns true for a finished pod that was deleted while its node is unreachable. Only that node
+ * can release the assignment, which stays until it returns or is forgotten. Readers must skip it.
+ */
+bool core_pod_is_deleted(const struct core *core, const struct wire_assignment *assignment);
 /* Returns true if a Job is known to be complete or failed, so that it starts no further pod. */
 bool core_job_has_ended(const struct core *core, const uint8_t uid[static 16]);
 /* Returns the workload's number of replicas if all are known to be Ready and its rollout has not

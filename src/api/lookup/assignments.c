@@ -59,6 +59,7 @@ static bool is_ambiguous(const struct api *api, const char *namespace_name, cons
 }
 
 struct assignment_search {
+    const struct core *core;
     const char *name;
     const char *uid; /* "" for any. */
     bool found;
@@ -70,6 +71,7 @@ static bool match_assignment(void *context, const struct wire_assignment *assign
     char uid[MODEL_UID_TEXT_BYTES];
     struct assignment_search *search = context;
     if (!bytes_equal_string(assignment->pod_name, search->name) ||
+        core_pod_is_deleted(search->core, assignment) ||
         (search->uid[0] != '\0' &&
          !string_equal(model_uid_format(assignment->pod_uid, uid), search->uid)))
         return true;
@@ -82,7 +84,8 @@ static bool match_assignment(void *context, const struct wire_assignment *assign
 bool pods_in_slot(struct api *api, const struct wire_slot *slot, const char *name,
                   struct wire_assignment *ret_assignment)
 {
-    struct assignment_search search = {.name = name, .uid = "", .assignment = ret_assignment};
+    struct assignment_search search = {
+        .core = api->host.core, .name = name, .uid = "", .assignment = ret_assignment};
     STORE_ASSIGNMENTS_FOREACH (assignment, core_store(api->host.core), .slot = slot)
         if (!match_assignment(&search, assignment))
             break;
@@ -95,6 +98,7 @@ static bool find_assignment(struct api *api, const char *namespace_name,
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
     struct wire_slot slot;
+    search.core = api->host.core;
     if (!model_key_set(&key, MODEL_KIND_POD, namespace_name, search.name))
         return false;
     if (changes_pod_slot(api, model_key_format(&key, text), &slot) &&

@@ -132,6 +132,7 @@ static bool add_pod(struct pod_listing *listing, const struct wire_assignment *a
                              memcmp(assignment->pod_uid, listing->at.pod_uid, 16) == 0;
     bool is_listed =
         !is_repeated && model_workload_key(assignment->workload_key, &key) &&
+        !core_pod_is_deleted(listing->api->host.core, assignment) &&
         !early_pods_contain(listing->api, assignment) &&
         lost_pods_find(listing->api, key.namespace_name, assignment->pod_name) == NULL &&
         !pods_is_shadowed(listing->api, &key, assignment);

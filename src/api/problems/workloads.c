@@ -187,6 +187,7 @@ void diagnose_assignments(struct problem_scan *scan)
             break;
         scan->assignment = pods_cursor_at(&assignment);
         if (assignment.state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
+            core_pod_is_deleted(scan->api->host.core, &assignment) ||
             !model_workload_key(assignment.workload_key, &key))
             continue;
         struct finding base = {.kind = model_kind_info(key.kind),

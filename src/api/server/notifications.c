@@ -12,6 +12,7 @@
 #include "model/object/owner.h"
 #include "model/object/status_register.h"
 #include "model/pod/mirror.h"
+#include "shoal/finished.h"
 #include "src/api/aggregation/aggregation.h"
 #include "src/api/auth/authorize.h"
 #include "src/api/autoscaling/rescaler.h"
@@ -149,16 +150,37 @@ static void note_assignment(struct api *api, enum effect_change change, struct b
         change_note_pod_part(api, text, EFFECT_TABLE_ASSIGNMENT);
 }
 
+struct deleted_search {
+    const struct core *core;
+    const char *name;
+    bool is_found;
+};
+
+static bool match_deleted(void *context, const struct wire_assignment *assignment)
+{
+    struct deleted_search *search = context;
+    search->is_found |= bytes_equal_string(assignment->pod_name, search->name) &&
+                        core_pod_is_deleted(search->core, assignment);
+    return !search->is_found;
+}
+
 /* Returns true if a Pod object was just stored for a workload's pod that has an assignment. Clients
  * have already seen that pod, so it is not new to them. */
 static bool was_shown(struct api *api, const char *text, const struct effect *effect)
 {
-    const struct model_kind_info *kind = model_key_kind(text);
-    const struct store_object *object = core_get(api->host.core, text);
+    const struct core *core = api->host.core;
+    struct model_key key;
     uint8_t uid[16];
-    return effect->change == EFFECT_APPEARED && kind != NULL && kind->standalone &&
-           object != NULL && model_pod_given_uid(object->body, uid) &&
-           core_assignment_of_pod(api->host.core, uid) != NULL;
+    if (effect->change != EFFECT_APPEARED || !model_key_parse(text, &key) ||
+        !model_kind_info(key.kind)->standalone)
+        return false;
+    const struct store_object *object = core_get(core, text);
+    if (object != NULL)
+        return model_pod_given_uid(object->body, uid) && core_assignment_of_pod(core, uid) != NULL;
+    /* The finished pod of a dead node is stored and deleted in one step. */
+    struct deleted_search search = {.core = core, .name = key.name};
+    core_each_assignment_by_name(core, key.namespace_name, key.name, match_deleted, &search);
+    return search.is_found;
 }
 
 /* Returns true for a deleted Pod that is still visible because its containers have not stopped. A

@@ -1,4 +1,5 @@
 /* Tests that a watch ends up equal to a list when a computed field changes without a write. */
+#include <stdio.h>
 #include <string.h>
 
 #include "base/array.h"
@@ -133,6 +134,72 @@ START_TEST(a_watch_shows_the_end_of_every_job)
     run_watch(10000);
     JSON_OBJECT_FOREACH (name, job, known)
         ck_assert_msg(field_at(job, "status.completionTime") != NULL, "%s has not ended", name);
+    expect_watch_equals_list();
+}
+END_TEST
+
+/* ---- The finished pods of a dead node */
+
+#define ON_LAST_NODE                                                                               \
+    "spec: {restartPolicy: Never, nodeSelector: {kubernetes.io/hostname: n5}, containers: "        \
+    "[{name: main, image: i}]}"
+#define ONE_JOB(spec)                                                                              \
+    "{apiVersion: batch/v1, kind: Job, metadata: {name: j}, spec: {" spec                          \
+    " template: {" ON_LAST_NODE "}}}"
+
+static const struct finished_pod {
+    const char *manifest;
+    bool fails, is_stored;
+    bool is_noticed_late; /* The node has failed, but is not known to be dead yet. */
+    const char *job_counts;
+} finished[] = {
+    {ONE_JOB(""), .job_counts = "^1/"},
+    {ONE_JOB("backoffLimit: 0,"), .fails = true, .job_counts = "^/1"},
+    {ONE_JOB(""), .is_stored = true, .job_counts = "^1/"},
+    {ONE_JOB(""), .is_noticed_late = true, .job_counts = "^1/"},
+    {.manifest = "{apiVersion: v1, kind: Pod, metadata: {name: p}, " ON_LAST_NODE "}"},
+};
+
+static void expect_finished_pod_is_gone(int last_node, const char *job_counts)
+{
+    for (int node = 1; node <= last_node; node++) {
+        EXPECT_MATCH(GET(node, PODS, ""), "\"items\":\\[\\]");
+        if (job_counts != NULL)
+            EXPECT_MATCH(SHOAL(node, "get job j -o jsonpath={.status.succeeded}/{.status.failed}"),
+                         job_counts);
+    }
+    ck_assert_uint_eq(json_object_size(known), 0);
+}
+
+/* The watching node either takes the deletion, or gets only its record. */
+START_TEST(a_finished_pod_is_deleted_without_its_node)
+{
+    const struct finished_pod *test = &finished[_i / 2];
+    char name[64];
+    started_count = 0;
+    nodes[NODES].rig.on_pod_effect = note_start;
+    APPLY(1, test->manifest);
+    cluster_run(3000);
+    ck_assert_uint_eq(started_count, 1);
+    if (test->fails)
+        started[0].end.pod.state = WIRE_ASSIGNMENT_STATE_FAILED;
+    cluster_event(NODES, &started[0].end);
+    cluster_run(3000);
+    ck_assert_int_eq(sscanf(SHOAL(1, "get pods -o name"), "pod/%63s", name), 1);
+    if (test->is_stored)
+        SHOAL(1, "label pod %s a=b", name);
+    nodes[NODES].is_suspended = true;
+    cluster_run(test->is_noticed_late ? 0 : 30000);
+    begin_watch(PODS);
+    ck_assert_uint_eq(json_object_size(known), 1);
+    SHOAL(_i % 2 == 0 ? WATCHING_NODE : 1, "delete pod %s --timeout 10s", name);
+    run_watch(3000);
+    expect_finished_pod_is_gone(NODES - 1, test->job_counts);
+    EXPECT_MATCH(shoal_exits(1, 3, NULL, "delete pod %s", name), "not found");
+    nodes[NODES].is_suspended = false;
+    run_watch(30000);
+    expect_finished_pod_is_gone(NODES, test->job_counts);
+    ck_assert_uint_eq(started_count, 1);
     expect_watch_equals_list();
 }
 END_TEST
@@ -409,6 +476,8 @@ int main(void)
 {
     TCase *tcase = tcase_create("watches");
     tcase_add_test(tcase, a_watch_shows_the_end_of_every_job);
+    tcase_add_loop_test(tcase, a_finished_pod_is_deleted_without_its_node, 0,
+                        2 * ARRAY_LENGTH(finished));
     tcase_add_loop_test(tcase, a_watch_shows_a_change_of_a_computed_field, 0,
                         ARRAY_LENGTH(changes));
     tcase_add_loop_test(tcase, a_watch_follows_two_creations_of_one_name, 0,

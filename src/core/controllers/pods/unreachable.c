@@ -8,7 +8,9 @@
 #include "src/core/controllers/pods/unreachable.h"
 
 #include "base/text.h"
+#include "controllers/pod_objects.h"
 #include "model/object/owner.h"
+#include "model/pod/mirror.h"
 #include "src/core/controllers/claims/constraints.h"
 #include "src/core/controllers/kinds/gang.h"
 #include "src/core/controllers/lifecycle/lifecycle.h"
@@ -30,14 +32,37 @@ bool unreachable_was_deleted(const struct store *store, const struct control_wor
                         model_uid_format(pod_uid, uid));
 }
 
-bool control_evict_awaited(struct control *control, const struct control_view *view, uint64_t node,
-                           const uint8_t pod_uid[static 16], const struct control_output *output)
+/* As in Kubernetes, a finished pod is deleted without its node. The record is the tombstone of its
+ * Pod object, which hides the pod (`core_pod_is_deleted`) and makes its node remove it on return.
+ * The assignment stays until then, so the pod still counts for its Job. */
+static bool delete_finished(const struct reconcile_context *ctx,
+                            const struct wire_assignment *assignment)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    buf_auto_t mirror = BUF_INIT;
+    const struct control_output *output = ctx->output;
+    model_pod_key(assignment->workload_key, assignment->pod_name, key);
+    if (store_is_deleted(ctx->view->store, key, assignment->pod_uid))
+        return true;
+    return store_raw_object(ctx->view->store, key) == NULL &&
+           control_pod_mirror(ctx->control, ctx->view, assignment, &mirror) &&
+           output->write_object(
+               output->context,
+               &(struct control_write){.key = key, .body = bytes_of_buf(&mirror)}) &&
+           output->write_object(output->context, &(struct control_write){.key = key});
+}
+
+bool control_evict_unreachable(struct control *control, const struct control_view *view,
+                               uint64_t node, const uint8_t pod_uid[static 16],
+                               const struct control_output *output)
 {
     const struct reconcile_context ctx = {.control = control, .view = view, .output = output};
     const struct wire_assignment *assignment = store_assignment(view->store, node, pod_uid);
     struct control_workload *workload =
         assignment != NULL ? workload_find(control, assignment->slot.workload_uid) : NULL;
     char uid[MODEL_UID_TEXT_BYTES];
+    if (assignment != NULL && !store_assignment_is_awaited(view->store, node, pod_uid))
+        return delete_finished(&ctx, assignment);
     if (workload == NULL)
         return false;
     uint32_t ordinal = assignment->slot.ordinal;

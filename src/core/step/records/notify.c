@@ -9,6 +9,8 @@
 #include "gateway/controller.h"
 #include "model/kind.h"
 #include "model/object/revision.h"
+#include "model/pod/mirror.h"
+#include "shoal/finished.h"
 #include "src/core/step/records/records.h"
 #include "store/pods.h"
 
@@ -89,10 +91,45 @@ static bool is_awaited(const struct core *core, const struct wire_assignment *as
     return store_assignment_is_awaited(core->store, assignment->node, assignment->pod_uid);
 }
 
+bool pod_is_left_behind(const struct core *core, const struct wire_assignment *assignment)
+{
+    return is_finished(assignment) && is_stale(core, assignment);
+}
+
+bool core_pod_is_deleted(const struct core *core, const struct wire_assignment *assignment)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    const bool is_standalone = bytes_have_prefix(assignment->workload_key, "pods/");
+    return pod_is_left_behind(core, assignment) &&
+           store_is_deleted(core->store,
+                            model_pod_key(assignment->workload_key, assignment->pod_name, key),
+                            is_standalone ? assignment->slot.workload_uid : assignment->pod_uid);
+}
+
 /* Readers have been told of a stale pod's end, unless it has finished or is waited for. */
 static bool is_shown(const struct core *core, const struct wire_assignment *assignment)
 {
-    return is_finished(assignment) || !is_stale(core, assignment) || is_awaited(core, assignment);
+    return (is_finished(assignment) && !core_pod_is_deleted(core, assignment)) ||
+           !is_stale(core, assignment) || is_awaited(core, assignment);
+}
+
+void notify_pod_tombstone(struct core *core, const char *key, const uint8_t uid[static 16])
+{
+    const struct model_kind_info *kind = model_key_kind(key);
+    if (kind == NULL || !kind->standalone)
+        return;
+    /* If this is the returning node, nothing else wakes the workload of its finished pod. */
+    const struct wire_assignment *own = store_assignment(core->store, core->node, uid);
+    if (own != NULL && is_finished(own))
+        control_assignments_changed(core->control, own->slot.workload_uid, core->now.boot_ms);
+    if (core->bootstrap.pending)
+        return;
+    STORE_ASSIGNMENTS_FOREACH (assignment, core->store, .workload_uid = uid)
+        if (core_pod_is_deleted(core, assignment))
+            notify_assignment(core, assignment, EFFECT_VANISHED);
+    const struct wire_assignment *of_workload = store_assignment_of_pod(core->store, uid);
+    if (of_workload != NULL && core_pod_is_deleted(core, of_workload))
+        notify_assignment(core, of_workload, EFFECT_VANISHED);
 }
 
 /* Returns what a new version of an assignment means to readers. It can hide a pod without releasing
@@ -157,11 +194,11 @@ void notify_staleness(struct core *core, uint64_t node, uint64_t lost_generation
     STORE_NODE_PODS_FOREACH (assignment, core->store, node) {
         if (is_awaited(core, assignment))
             notify_assignment(core, assignment, EFFECT_CHANGED);
-        else if (is_finished(assignment))
+        else if (is_finished(assignment) && !core_pod_is_deleted(core, assignment))
             continue;
         else if (!is_stale(core, assignment))
             notify_assignment(core, assignment, EFFECT_APPEARED);
-        else if (assignment->node_generation == lost_generation)
+        else if (assignment->node_generation == lost_generation && !is_finished(assignment))
             notify_lost(core, *assignment);
         else
             notify_assignment(core, assignment, EFFECT_VANISHED);

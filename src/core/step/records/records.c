@@ -192,6 +192,8 @@ static void apply_change(struct core *core, const struct store_change *change)
                      change->key, (unsigned long long)change->loser->version.node);
     if (change->visible)
         notify_change(core, change);
+    if (change->visible && change->before != NULL && change->object == NULL)
+        notify_pod_tombstone(core, change->key, change->before->uid);
     if (change->visible || change->spread)
         mark(core, change);
 }
@@ -415,6 +417,10 @@ static uint64_t apply(struct core *core, const struct wire_message *message, boo
         spread(core, &change, false);
     }
     apply_change(core, &change);
+    /* The tombstone of an object that this node never had changes no object that readers see. */
+    if (message->type == WIRE_MESSAGE_OBJECT && message->as.object.deleted && change.spread &&
+        !change.visible)
+        notify_pod_tombstone(core, change.key, message->as.object.uid);
     core->unknown_nodes_stale = core->unknown_nodes_stale || is_from_unknown_node(core, message);
     if (change.visible || change.spread)
         mark_slot(core, message, endpoint_change);

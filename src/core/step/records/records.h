@@ -32,6 +32,10 @@ void records_announce_complete(struct core *core);
 /* ---- notify.c */
 void notify_change(struct core *core, const struct store_change *change);
 /* Implements `control_output.await_assignment`. */
+/* Returns true for a finished pod whose node is unreachable. Readers still see it. */
+bool pod_is_left_behind(const struct core *core, const struct wire_assignment *assignment);
+/* Reports that such a pod is gone, if `key` and `uid` are those of its new tombstone. */
+void notify_pod_tombstone(struct core *core, const char *key, const uint8_t uid[static 16]);
 void notify_await_assignment(void *context, uint64_t node, const uint8_t pod_uid[static 16],
                              bool awaited);
 /* Notifies readers that a node's assignments up to `generation_max` were removed. O(assignments of

@@ -8,6 +8,7 @@
 #include "model/kind.h"
 #include "model/object/generation.h"
 #include "model/object/owner.h"
+#include "shoal/finished.h"
 #include "src/core/step/controllers.h"
 #include "src/core/step/members/members.h"
 #include "src/core/step/members/paths.h"
@@ -72,8 +73,8 @@ void replies_release(struct core *core)
 static bool match_pod(void *context, const struct wire_assignment *assignment)
 {
     struct pod_search *search = context;
-    if (search->found || assignment->pod_name.size_bytes != search->name.size_bytes ||
-        memcmp(assignment->pod_name.data, search->name.data, search->name.size_bytes) != 0)
+    if (search->found || !bytes_equal(assignment->pod_name, search->name) ||
+        core_pod_is_deleted(search->core, assignment))
         return true;
     search->found = true;
     search->is_of_workload = !bytes_have_prefix(assignment->workload_key, "pods/");
@@ -89,7 +90,7 @@ bool request_find_pod(const struct core *core, const struct core_request *reques
     struct model_key key;
     if (!model_key_parse(request->key, &key) || !model_kind_info(key.kind)->standalone)
         return false;
-    *ret_search = (struct pod_search){.name = {(const uint8_t *)key.name, strlen(key.name)}};
+    *ret_search = (struct pod_search){.core = core, .name = bytes_of_string(key.name)};
     store_each_assignment_by_name(core->store, key.namespace_name, key.name, match_pod, ret_search);
     return ret_search->found;
 }
@@ -112,11 +113,19 @@ void request_stop_pod(struct core *core, const struct pod_search *pod,
     }
 }
 
-bool request_evict_awaited(struct core *core, const struct pod_search *pod)
+bool request_pod_is_unreachable(const struct core *core, const struct pod_search *pod)
+{
+    const struct wire_assignment *assignment =
+        store_assignment(core->store, pod->node, pod->pod_uid);
+    return store_assignment_is_awaited(core->store, pod->node, pod->pod_uid) ||
+           (assignment != NULL && pod_is_left_behind(core, assignment));
+}
+
+bool request_evict_unreachable(struct core *core, const struct pod_search *pod)
 {
     struct control_view view = control_view_of(core);
-    return control_evict_awaited(core->control, &view, pod->node, pod->pod_uid,
-                                 &core->control_output);
+    return control_evict_unreachable(core->control, &view, pod->node, pod->pod_uid,
+                                     &core->control_output);
 }
 
 bool request_evict_pod(struct core *core, const struct core_request *request)
@@ -134,7 +143,7 @@ bool request_evict_pod(struct core *core, const struct core_request *request)
         request_reply_error(core, request->id, &error);
         return true;
     }
-    if (!request->dry_run && !store_assignment_is_awaited(core->store, pod.node, pod.pod_uid)) {
+    if (!request->dry_run && !request_pod_is_unreachable(core, &pod)) {
         request_stop_pod(core, &pod, request, (struct bytes){.data = NULL});
         /* After a crash, the next agent would adopt the pod unless its stop is on the disk. */
         if (pod.node == core->node && core->replies_count < REPLIES_MAX) {
@@ -143,7 +152,7 @@ bool request_evict_pod(struct core *core, const struct core_request *request)
             replies_release(core);
             return true;
         }
-    } else if (!request->dry_run && !request_evict_awaited(core, &pod)) {
+    } else if (!request->dry_run && !request_evict_unreachable(core, &pod)) {
         error_set(&error, ERROR_UNAVAILABLE,
                   "the pod's node is unreachable, and this node cannot record the deletion; "
                   "see shoal status");
@@ -163,7 +172,7 @@ static void stop_deleted_pod(struct core *core, const struct core_request *reque
     if (request->verb != CORE_DELETE || !request_find_pod(core, request, &pod))
         return;
     if (pod.is_of_workload && store_assignment_is_awaited(core->store, pod.node, pod.pod_uid))
-        (void)request_evict_awaited(core, &pod);
+        (void)request_evict_unreachable(core, &pod);
     else if (request->grace_ms != 0 || request->evicts)
         request_stop_pod(core, &pod, request, record);
 }

@@ -30,8 +30,7 @@ void pod_deletions_add(struct core *core, const struct core_request *request, bo
     struct pod_search pod;
     if (request->verb != CORE_DELETE || request->dry_run || request->commit == CORE_COMMIT_LOCAL ||
         request->id > SUBMISSION_ID_BASE || core->pod_deletions_count >= POD_DELETIONS_MAX ||
-        !request_find_pod(core, request, &pod) ||
-        store_assignment_is_awaited(core->store, pod.node, pod.pod_uid))
+        !request_find_pod(core, request, &pod) || request_pod_is_unreachable(core, &pod))
         return;
     pod.name = (struct bytes){.data = NULL};
     MEM_GROW(core->pod_deletions, core->pod_deletions_count, core->pod_deletions_capacity);
@@ -108,14 +107,13 @@ static bool pod_deletion_advance(struct core *core, struct pod_deletion *deletio
         request_stop_pod(core, pod, &deletion->request, (struct bytes){.data = NULL});
         return false;
     }
-    /* The pod's node has failed meanwhile, and its slot now waits for it. */
-    const bool is_awaited =
-        !deletion->has_object && store_assignment_is_awaited(core->store, pod->node, pod->pod_uid);
+    /* The pod's node has failed meanwhile, but the pod is still shown. */
+    const bool is_shown = !deletion->has_object && request_pod_is_unreachable(core, pod);
     /* Otherwise the pod is replaced, but may keep its slot if that node returns. */
     const bool may_return =
         !member_is_live(core->members, pod->node) &&
         may_be_lost(deletion, store_assignment(core->store, pod->node, pod->pod_uid));
-    if (is_unconfirmed || (is_awaited ? !request_evict_awaited(core, pod) : may_return))
+    if (is_unconfirmed || (is_shown ? !request_evict_unreachable(core, pod) : may_return))
         effects_reply(core->effects, deletion->request.id, ERROR_UNAVAILABLE,
                       (struct bytes){.data = NULL}, "%s",
                       "the pod's node has not confirmed the deletion; see shoal status");

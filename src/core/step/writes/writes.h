@@ -73,6 +73,7 @@ int request_check_features(const struct core *core, const struct core_request *r
 /* Replies once all writes so far are durable. Takes ownership of `payload`. */
 void reply_when_durable(struct core *core, uint64_t request, struct buf *payload);
 struct pod_search {
+    const struct core *core;
     struct bytes name;
     bool found;
     bool is_of_workload; /* It is not a standalone Pod. */
@@ -86,8 +87,11 @@ bool request_find_pod(const struct core *core, const struct core_request *reques
 /* Asks the pod's node to stop the pod. `record`, if not empty, is sent ahead of the request. */
 void request_stop_pod(struct core *core, const struct pod_search *pod,
                       const struct core_request *request, struct bytes record);
-/* Records the deletion of a pod whose slot waits for its node. Returns false on failure. */
-bool request_evict_awaited(struct core *core, const struct pod_search *pod);
+/* Returns true for a pod that readers see although its node is unreachable, because its slot waits
+ * for that node or because it has finished. */
+bool request_pod_is_unreachable(const struct core *core, const struct pod_search *pod);
+/* Records the deletion of such a pod. Returns false on failure. */
+bool request_evict_unreachable(struct core *core, const struct pod_search *pod);
 bool request_evict_pod(struct core *core, const struct core_request *request);
 void replies_release(struct core *core);
 

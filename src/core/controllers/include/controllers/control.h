@@ -289,10 +289,11 @@ void control_node_changed(struct control *control, const struct store *store, ui
  * that those pods never disappear from the API. O(assignments of the node). */
 void control_node_became_stale(struct control *control, const struct control_view *view,
                                uint64_t node, const struct control_output *output);
-/* Deletes a pod on an unreachable node. The pod is replaced now, and stopped if the node returns.
- * Returns false if the deletion could not be recorded. */
-bool control_evict_awaited(struct control *control, const struct control_view *view, uint64_t node,
-                           const uint8_t pod_uid[static 16], const struct control_output *output);
+/* Deletes a pod on an unreachable node, which removes it if it returns. An unfinished pod is
+ * replaced now. Returns false if the deletion could not be recorded. */
+bool control_evict_unreachable(struct control *control, const struct control_view *view,
+                               uint64_t node, const uint8_t pod_uid[static 16],
+                               const struct control_output *output);
 /* Returns the key of an active CronJob whose runs need a majority, valid until the store changes;
  * NULL if there is none. O(CronJobs). */
 const char *control_leased_cronjob(const struct store *store);
