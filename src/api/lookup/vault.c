@@ -7,12 +7,15 @@
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
 #include "model/encoding/json_writer.h"
 #include "model/object/reseal.h"
 #include "seal/at_rest.h"
 #include "shoal/data_key.h"
 
 #define LAST_APPLIED "kubectl.kubernetes.io/last-applied-configuration"
+/* The base64 digits at the start of a sealed value that hold the key's fingerprint. */
+#define FINGERPRINT_DIGITS 12
 
 /* Where a sealed value is stored, such as "secrets/default/db data password". The value can be
  * decrypted only there. */
@@ -64,17 +67,23 @@ static int seal_value(const struct location *location, const char *text, struct 
     return 0;
 }
 
+static uint64_t fingerprint_of(struct bytes sealed)
+{
+    uint64_t fingerprint = 0;
+    for (size_t i = 0; i < DATA_KEY_FINGERPRINT_BYTES && i < sealed.size_bytes; i++)
+        fingerprint = fingerprint << 8 | sealed.data[i];
+    return fingerprint;
+}
+
 /* Decrypts `sealed`, which starts with the key fingerprint. */
 static int open_bytes(const struct location *location, struct bytes sealed, struct buf *plain,
                       struct error *error)
 {
     struct wire_ring_key key;
     buf_auto_t name = BUF_INIT;
-    uint64_t fingerprint = 0;
     if (sealed.size_bytes < DATA_KEY_FINGERPRINT_BYTES)
         return error_set(error, ERROR_CORRUPT, "the encrypted value %s is corrupt", location->name);
-    for (size_t i = 0; i < DATA_KEY_FINGERPRINT_BYTES; i++)
-        fingerprint = fingerprint << 8 | sealed.data[i];
+    const uint64_t fingerprint = fingerprint_of(sealed);
     if (!location->host->keys->find(location->host->context, WIRE_KEY_PURPOSE_DATA, fingerprint,
                                     &key))
         return error_set(error, ERROR_UNAVAILABLE,
@@ -160,4 +169,31 @@ int vault_open(const struct api_host *host, const char *key, json_t *object, str
 {
     model_reseal_unmark(object);
     return convert_all(host, key, object, open_value, error);
+}
+
+bool vault_lacks_key(const struct api_host *host, struct bytes stored)
+{
+    struct slice_cursor cursor = {.object = slice_member(stored, "data")};
+    while (slice_next_member(&cursor)) {
+        char digits[FINGERPRINT_DIGITS + 1] = "";
+        buf_auto_t start = BUF_INIT;
+        struct wire_ring_key key;
+        /* A stored body is canonical, so no white space precedes a value. */
+        const size_t offset = (size_t)(cursor.key.data - cursor.object.data) +
+                              cursor.key.size_bytes + strlen("\":\"!");
+        if (offset + FINGERPRINT_DIGITS < cursor.offset)
+            memcpy(digits, cursor.object.data + offset, FINGERPRINT_DIGITS);
+        base64_decode(digits, &start);
+        if (!host->keys->find(host->context, WIRE_KEY_PURPOSE_DATA,
+                              fingerprint_of(bytes_of_buf(&start)), &key))
+            return true;
+        explicit_bzero(&key, sizeof(key));
+    }
+    return false;
+}
+
+bool vault_may_be_sealed(struct bytes text)
+{
+    static const char start[] = {':', '"', DATA_KEY_SEALED_MARK};
+    return memmem(text.data, text.size_bytes, start, sizeof(start)) != NULL;
 }

@@ -1,6 +1,5 @@
 /* Serves gets of single objects. */
 
-#include "api/vault.h"
 #include "base/bytes.h"
 #include "model/custom/definition.h"
 #include "model/object/harm.h"
@@ -11,6 +10,7 @@
 #include "src/api/read/read.h"
 #include "src/api/request/media_types.h"
 #include "src/api/request/pending.h"
+#include "src/api/resource/unreadable.h"
 #include "src/api/watch/flush.h"
 
 static void send_object(struct api_request *request, int status, json_t *object)
@@ -32,20 +32,6 @@ static bool takes_text(struct api_request *request, const struct view *view, str
            !present_has_diagnostics(request, view->kind, item.text->key);
 }
 
-/* Responds with a failure and returns true if a value of the Secret could not be decrypted. */
-static bool reject_unreadable(struct api_request *request, const struct view *view, json_t *secret)
-{
-    char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct error error = ERROR_INIT;
-    if (vault_open(&request->api->host, note_key_of(view->kind, secret, key), secret, &error) == 0)
-        return false;
-    const bool lacks_key = error.code == ERROR_UNAVAILABLE;
-    respond_failure(
-        request, lacks_key ? 503 : 500, lacks_key ? "ServiceUnavailable" : "InternalError", NULL,
-        "%s; if no other node can read the Secret, delete it and create it again", error.message);
-    return true;
-}
-
 /* Takes ownership of `item`. */
 static void send_found(struct api_request *request, const struct view *view, struct presented item)
 {
@@ -59,7 +45,7 @@ static void send_found(struct api_request *request, const struct view *view, str
         return;
     }
     json_t *json = view_tree(view, request->api, item);
-    if (view->kind->sealed && view_is_plain(view) && reject_unreadable(request, view, json)) {
+    if (unreadable_reject(request, view, json)) {
         json_decref(json);
         return;
     }

@@ -4,6 +4,7 @@
  * page, and takes the objects that change meanwhile from the log. */
 #include <inttypes.h>
 
+#include "api/vault.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "src/api/auth/authorize.h"
@@ -14,6 +15,7 @@
 #include "src/api/read/paged_lists.h"
 #include "src/api/read/read.h"
 #include "src/api/request/pending.h"
+#include "src/api/resource/unreadable.h"
 #include "src/api/watch/flush.h"
 #include "src/api/watch/snapshot.h"
 #include "src/api/watch/watches.h"
@@ -48,6 +50,8 @@ struct list_response {
     bool taken;             /* True if an item was processed in this event loop iteration. */
     bool listed;            /* The last item is in `queue` or has passed it. */
     bool has_items;         /* The text has an item. */
+    bool checks_keys;       /* See `check_key`, which uses `keys_cursor`. */
+    struct list_cursor keys_cursor;
     struct conversion_queue *queue;
     struct buf text;
 };
@@ -103,7 +107,7 @@ static void put_converted(void *state, unsigned tag, json_t *item, bool matches)
 {
     struct list_response *list_response = state;
     struct api_request *request = list_response->request;
-    if (!matches) {
+    if (!matches || unreadable_reject(request, &list_response->view, item)) {
         json_decref(item);
         return;
     }
@@ -130,7 +134,8 @@ static void put_prepared(struct list_response *list_response, struct presented i
 {
     const struct view *view = &list_response->view;
     struct api *api = list_response->request->api;
-    if ((item.text == NULL && !list_response->cursor.is_summary) || view->table || view->partial) {
+    if ((item.text == NULL && !list_response->cursor.is_summary) || view->table || view->partial ||
+        unreadable_matters(view)) {
         conversion_queue_push(list_response->queue, 0, view_tree(view, api, item));
     } else {
         put_separator(list_response);
@@ -161,7 +166,24 @@ static bool put_item(void *context, struct presented item)
     list_response->is_at_item = !list_response->snapshot->is_restoring;
     list_response->count++;
     put_prepared(list_response, item);
-    return true;
+    return request_is_running(list_response->request);
+}
+
+/* A list cannot report a failure after its first chunk. A list of Secrets therefore first looks for
+ * one whose key this node lacks. Returns false to pause, or after it has responded. */
+static bool check_key(void *context, struct presented item)
+{
+    struct list_response *list_response = context;
+    struct api *api = list_response->request->api;
+    const struct view *view = &list_response->view;
+    const bool has_turn = take_turn(list_response);
+    if (!has_turn || !view_matches(view, item) ||
+        (item.text != NULL && !vault_lacks_key(&api->host, item.text->body))) {
+        presented_release(item);
+        return has_turn;
+    }
+    json_auto_t *secret = view_tree(view, api, item);
+    return !unreadable_reject(list_response->request, view, secret);
 }
 
 /* ---- Later pages */
@@ -245,6 +267,11 @@ static bool pump(void *state)
     list_response->taken = false;
     if (conversion_queue_is_full(list_response->queue))
         return false;
+    if (list_response->checks_keys &&
+        !list_each_presented(list_response->request->api, &list_response->path,
+                             &list_response->keys_cursor, check_key, list_response))
+        return request_is_running(list_response->request);
+    list_response->checks_keys = false;
     /* A summary does not match the change log, and is no basis for a watch. */
     if (!list_response->listed && list_response->cursor.is_summary)
         list_response->listed =
@@ -255,6 +282,8 @@ static bool pump(void *state)
                                               &list_response->path, &list_response->view,
                                               &list_response->cursor, put_item, list_response) ||
                                 list_response->has_more;
+    if (!request_is_running(list_response->request))
+        return false;
     if (!list_response->listed && !conversion_queue_is_full(list_response->queue))
         return true;
     if (!conversion_queue_flush(list_response->queue))
@@ -330,6 +359,7 @@ static void put_list(struct api_request *request, const struct resource_path *pa
         .path = *path,
         .cursor = options->cursor,
         .after_item = options->cursor,
+        .checks_keys = unreadable_matters(view) && !options->continues,
         .limit = options->limit > 0 ? options->limit : UINT64_MAX,
         .own_snapshot = {.stage = has_revision ? SNAPSHOT_SCANNING : SNAPSHOT_OPENING,
                          .revision = options->revision,

@@ -1,12 +1,15 @@
 /* Decides which event a change means for a watch, and sends it in the client's format. */
 #include <string.h>
 
+#include "api/vault.h"
 #include "base/bytes.h"
 #include "base/text.h"
+#include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/encoding/json_writer.h"
 #include "src/api/changes/notes.h"
 #include "src/api/request/upgrade.h"
+#include "src/api/resource/unreadable.h"
 #include "src/api/watch/render.h"
 #include "src/api/watch/watch.h"
 #include "src/api/watch/watches.h"
@@ -45,6 +48,13 @@ enum { TAG_TYPE = 3, TAG_IS_SILENT = 4, TAG_MAY_HAVE_MATCHED = 8 };
 
 static void send_item(struct watch *watch, enum change_type type, json_t *item)
 {
+    json_t *failure = unreadable_status(watch->request->api, &watch->view, item);
+    if (failure != NULL) {
+        json_decref(item);
+        send_json(watch, "ERROR", failure);
+        respond_end(watch->request);
+        return;
+    }
     send_json(watch, type_names[type],
               view_standalone(&watch->view, watch->request->api, item, !watch->sent_any));
     watch->sent_any = true;
@@ -141,13 +151,16 @@ static void send_logged(struct watch *watch, enum change_type type, const struct
     struct api *api = watch->request->api;
     const struct model_kind_info *kind = watch->path.kind;
     buf_auto_t opened = BUF_INIT;
-    if (type == CHANGE_DELETED && change->type != CHANGE_DELETED)
+    if (type == CHANGE_DELETED && change->type != CHANGE_DELETED) {
         queue_item(watch, type, render_unselected(api, kind, change));
-    else if (!view_is_plain(&watch->view) || conversion_queue_is_active(watch->queue) ||
-             is_in_other_version(kind, change->text))
-        queue_item(watch, type, render_object(api, kind, change));
+        return;
+    }
+    const struct bytes text = render_text(api, kind, change, &opened);
+    if (!view_is_plain(&watch->view) || conversion_queue_is_active(watch->queue) ||
+        is_in_other_version(kind, text) || (kind->sealed && vault_may_be_sealed(text)))
+        queue_item(watch, type, model_body_parse(text));
     else
-        send_event(watch, type_names[type], render_text(api, kind, change, &opened), NULL);
+        send_event(watch, type_names[type], text, NULL);
 }
 
 /* ---- Selecting */

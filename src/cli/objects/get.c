@@ -82,10 +82,11 @@ static void print_error(struct get *get, const struct error *error)
     get->code = cli_fail(get->cli, error);
 }
 
-/* Only the agent knows the columns of a custom resource. */
+/* Only the agent knows the columns of a custom resource, and only a Table lists the Secrets that it
+ * cannot decrypt. */
 static bool needs_table(const struct get *get, const struct model_kind_info *kind)
 {
-    return kind->is_custom && get->found == NULL;
+    return (kind->is_custom || kind->sealed) && get->found == NULL;
 }
 
 /* Returns the object in a row of a Table, with the row's cells. */

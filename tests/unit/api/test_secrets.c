@@ -4,11 +4,12 @@
 
 #include "api/vault.h"
 #include "base/base64.h"
+#include "base/json/dump.h"
 #include "base/memory.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_writer.h"
-#include "tests/unit/api/client.h"
+#include "tests/unit/api/watcher.h"
 #include "tests/unit/core/existing_object.h"
 
 #define SECRETS "/api/v1/namespaces/default/secrets"
@@ -170,17 +171,70 @@ START_TEST(a_secret_is_usable_again_once_its_values_are_replaced)
 }
 END_TEST
 
-/* One such Secret must not keep clients from listing the others. */
-START_TEST(a_list_shows_an_unreadable_value_as_invalid_base64_that_cannot_be_written)
+#define UNREADABLE "Secret db in namespace default: password is encrypted with key"
+
+/* Stores readable Secrets that precede "db" in a list, and fill more than its first chunk. */
+static void add_large_secrets(void)
+{
+    for (int i = 0; i < 3; i++) {
+        buf_auto_t text = BUF_INIT;
+        buf_printf(&text, "{\"metadata\":{\"name\":\"a%d\"},\"stringData\":{\"a\":\"%050000d\"}}",
+                   i, 0);
+        again("POST", SECRETS, buf_text(&text), 201);
+    }
+}
+
+START_TEST(a_list_fails_and_names_the_unreadable_secret)
 {
     again("POST", SECRETS, SECRET(""), 201);
     rig.data_key = rig.data_key_first = 2;
+    if (_i == 1)
+        add_large_secrets();
+    again("GET", SECRETS, NULL, 503);
+    ck_assert_ptr_nonnull(strstr(at(&response, "message"), UNREADABLE));
+    again("GET", SECRETS "?fieldSelector=metadata.name!%3Ddb", NULL, 200);
+    rig.data_key_first = 1;
     again("GET", SECRETS, NULL, 200);
-    json_t *item = json_array_get(json_object_get(response.json, "items"), 0);
-    ck_assert(!base64_is_valid(field_text(item, "data.password")));
-    buf_auto_t text = BUF_INIT;
-    model_json_write(item, &text);
-    again("PUT", SECRETS "/db", buf_text(&text), 400);
+    ck_assert_uint_eq(json_array_size(field_at(response.json, "items")), _i == 1 ? 4 : 1);
+}
+END_TEST
+
+START_TEST(a_list_fails_for_a_corrupt_value)
+{
+    again("POST", SECRETS, SECRET(""), 201);
+    json_auto_t *stored = model_body_parse(existing_object(rig.core, "secrets/default/db").body);
+    json_t *data = json_object_get(stored, "data");
+    json_object_set(data, "copy", json_object_get(data, "password")); /* It is bound to its name. */
+    MEM_AUTO char *text = json_dump_text(stored, JSON_COMPACT | JSON_SORT_KEYS);
+    rig_store(&rig, "secrets/default/db", text);
+    again("GET", SECRETS, NULL, 500);
+    ck_assert_ptr_nonnull(strstr(at(&response, "message"), "copy is corrupt"));
+}
+END_TEST
+
+/* The Secret either exists when the watch begins, or arrives later. */
+START_TEST(a_watch_ends_with_an_error_at_an_unreadable_secret)
+{
+    struct rig_connection watch;
+    bool has_ended = false;
+    again("POST", SECRETS, SECRET(""), 201);
+    const struct bytes body = existing_object(rig.core, "secrets/default/db").body;
+    MEM_AUTO char *stored = mem_strndup((const char *)body.data, body.size_bytes);
+    if (_i == 1)
+        again("DELETE", SECRETS "/db", NULL, 200);
+    rig.data_key = rig.data_key_first = 2;
+    watcher_open(&rig, &watch, SECRETS, "", "");
+    rig_turn(&rig, 100);
+    if (_i == 1)
+        rig_store(&rig, "secrets/default/db", stored);
+    rig_turn(&rig, 100);
+    json_auto_t *events = watcher_take(&watch, &has_ended);
+    ck_assert(has_ended);
+    ck_assert_uint_eq(json_array_size(events), 1);
+    const json_t *event = json_array_get(events, 0);
+    ck_assert_str_eq(field_text(event, "type"), "ERROR");
+    ck_assert_ptr_nonnull(strstr(field_text(event, "object.message"), UNREADABLE));
+    rig_hang_up(&watch);
 }
 END_TEST
 
@@ -241,8 +295,9 @@ int main(void)
     tcase_add_test(tcase, without_a_key_nothing_is_written_or_shown);
     tcase_add_test(tcase, a_secret_is_usable_again_once_its_values_are_replaced);
     tcase_add_test(tcase, a_corrupt_value_is_an_internal_error);
-    tcase_add_test(tcase,
-                   a_list_shows_an_unreadable_value_as_invalid_base64_that_cannot_be_written);
+    tcase_add_loop_test(tcase, a_list_fails_and_names_the_unreadable_secret, 0, 2);
+    tcase_add_test(tcase, a_list_fails_for_a_corrupt_value);
+    tcase_add_loop_test(tcase, a_watch_ends_with_an_error_at_an_unreadable_secret, 0, 2);
     tcase_add_test(tcase, an_unreadable_secret_can_be_replaced_or_deleted);
     tcase_add_test(tcase, a_secret_may_hold_a_token_of_an_account);
     suite_add_tcase(suite, tcase);

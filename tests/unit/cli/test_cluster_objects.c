@@ -214,6 +214,16 @@ START_TEST(a_service_account_is_revoked_everywhere_within_two_seconds)
 }
 END_TEST
 
+START_TEST(a_table_lists_a_secret_that_cannot_be_decrypted)
+{
+    APPLY(1, "{apiVersion: v1, kind: Secret, metadata: {name: db}, stringData: {a: b}}");
+    nodes[1].rig.data_key = nodes[1].rig.data_key_first = 2;
+    EXPECT_MATCH(SHOAL(1, "get secrets"), "db +Opaque +1 ");
+    EXPECT_MATCH(shoal_exits(1, 1, NULL, "get secrets -o json"), "cannot read the Secret db");
+    SHOAL(1, "delete secret db");
+}
+END_TEST
+
 int main(void)
 {
     TCase *tcase = tcase_create("objects");
@@ -227,5 +237,6 @@ int main(void)
     tcase_add_test(tcase, a_write_that_lost_is_reported);
     tcase_add_test(tcase, a_credential_is_revoked_everywhere_within_two_seconds);
     tcase_add_test(tcase, a_service_account_is_revoked_everywhere_within_two_seconds);
+    tcase_add_test(tcase, a_table_lists_a_secret_that_cannot_be_decrypted);
     return cluster_main("cli/cluster_objects", tcase);
 }

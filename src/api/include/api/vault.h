@@ -23,5 +23,9 @@ int vault_seal(const struct api_host *host, const char *key, struct bytes canoni
  * annotation stays sealed, that is no error, because the values are usable without it. Removes the
  * mark of a rotation (model/object/reseal.h). */
 int vault_open(const struct api_host *host, const char *key, json_t *object, struct error *error);
+/* Returns true if this node lacks the key of a value of a stored Secret. Decrypts nothing. */
+bool vault_lacks_key(const struct api_host *host, struct bytes stored);
+/* Returns false if the JSON text of a Secret certainly has no sealed value. */
+bool vault_may_be_sealed(struct bytes text);
 
 #endif
