@@ -178,6 +178,9 @@ static const char *const templates[HINT_FIRST_CONDITION] = {
                          "delete the old pod.",
     [HINT_JOB_FAILED] = "Read why the Job failed with `shoal logs {object}`. Then remove it with "
                         "`shoal delete {object}`.",
+    [HINT_JOB_QUOTA] = "Waiting does not help. Ask an administrator to raise the quota, or create "
+                       "the Job again with smaller requests. "
+                       "`shoal describe resourcequota -n {namespace}` shows the limits.",
     [HINT_JOB_DEADLINE] = "Raise activeDeadlineSeconds in the Job's manifest. Remove the failed "
                           "Job with `shoal delete {object}`.",
 

@@ -224,6 +224,34 @@ START_TEST(a_table_lists_a_secret_that_cannot_be_decrypted)
 }
 END_TEST
 
+#define QUOTA(cpu)                                                                                 \
+    "{apiVersion: v1, kind: ResourceQuota, metadata: {name: q}, spec: {hard: {requests.cpu: " cpu  \
+    "}}}"
+#define JOB_OF_ONE_CPU(name)                                                                       \
+    "{apiVersion: batch/v1, kind: Job, metadata: {name: " name                                     \
+    "}, spec: {template: {spec: {restartPolicy: Never, containers: [{name: main, image: i, "       \
+    "resources: {requests: {cpu: 1}}}]}}}}"
+
+/* Kubernetes neither fails such a Job nor stops trying. */
+START_TEST(a_waiting_job_is_reported_when_its_quota_becomes_too_small)
+{
+    APPLY(1, QUOTA("1"));
+    APPLY(1, JOB_OF_ONE_CPU("first"));
+    cluster_run(3000);
+    APPLY(1, JOB_OF_ONE_CPU("second"));
+    cluster_run(10000);
+    ck_assert(!text_matches(SHOAL(1, "get events"), "FailedCreate"));
+    APPLY(2, QUOTA("500m"));
+    cluster_run(3000);
+    EXPECT_MATCH(SHOAL(1, "get events"),
+                 "FailedCreate +job/second +Error creating: exceeded quota: q: .* requests.cpu ");
+    EXPECT_MATCH(GET(1, "/shoal/v1/problems", ""), "second.*Waiting does not help");
+    APPLY(2, QUOTA("2"));
+    cluster_run(3000);
+    ck_assert_int_eq(ready_pods(1, NULL, 0), 2);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tcase = tcase_create("objects");
@@ -238,5 +266,6 @@ int main(void)
     tcase_add_test(tcase, a_credential_is_revoked_everywhere_within_two_seconds);
     tcase_add_test(tcase, a_service_account_is_revoked_everywhere_within_two_seconds);
     tcase_add_test(tcase, a_table_lists_a_secret_that_cannot_be_decrypted);
+    tcase_add_test(tcase, a_waiting_job_is_reported_when_its_quota_becomes_too_small);
     return cluster_main("cli/cluster_objects", tcase);
 }

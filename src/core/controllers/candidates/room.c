@@ -417,7 +417,7 @@ bool room_explain(const struct control *control, const struct control_view *view
     const struct place_node node = read_node(&reader, (size_t)(member - view->members));
     if (room.lacks_quota)
         snprintf(ret_reason, PLACE_REASON_BYTES, "ResourceQuota %.60s is %s (%.50s)",
-                 room.quota_name, room.exceeds_quota ? "too small for the Job" : "used up",
+                 room.quota_name, room.exceeds_quota ? POD_TEXT_QUOTA_TOO_SMALL : "used up",
                  room.quota_resource);
     else if (room.is_fetching)
         snprintf(ret_reason, PLACE_REASON_BYTES,

@@ -8,6 +8,7 @@
 #include "base/compare.h"
 #include "base/integer.h"
 #include "base/memory.h"
+#include "base/status/error_texts.h"
 #include "src/core/controllers/admission/admission.h"
 #include "src/core/controllers/candidates/quota_meter.h"
 #include "src/core/controllers/candidates/room.h"
@@ -336,6 +337,26 @@ static void yield_kept_places(const struct queue_pass *pass)
     workload_schedule(ctx->control, pass->workload, *until_boot_ms);
 }
 
+/* A Job that is larger than a whole quota is rejected when it is written, but the quota can come or
+ * shrink later, and a webhook can enlarge the pods. As in Kubernetes, the Job then waits, and gets
+ * a FailedCreate Event. */
+static void report_excess(const struct queue_pass *pass)
+{
+    const struct reconcile_context *ctx = pass->ctx;
+    struct control_workload *workload = pass->workload;
+    struct place_room room = {.exceeds_quota = false};
+    if (workload->controller->runs_to_completion && pass->meter->count > 0 && pass->count > 0 &&
+        pass->order[0]->room_boot_ms == BOOT_MS_NEVER && coordinates(ctx, workload->uid))
+        room = room_on_node(ctx->control, ctx->view, workload, workload->spec,
+                            pass->order[0]->ordinal, ctx->control->config.node);
+    if (room.exceeds_quota && !workload->exceeds_quota)
+        effects_object_event(ctx->output->effects, workload->key, true, "FailedCreate",
+                             "Error creating: " ERROR_TEXT_QUOTA_EXCEEDED
+                             ": %s: the Job needs more %s than the whole quota allows",
+                             room.quota_name, room.quota_resource);
+    workload->exceeds_quota = room.exceeds_quota;
+}
+
 void queue_update(const struct reconcile_context *ctx, struct control_workload *workload,
                   const struct workload_view *view, struct candidates *candidates)
 {
@@ -370,6 +391,7 @@ void queue_update(const struct reconcile_context *ctx, struct control_workload *
     add_vacancies(&pass, !workload->old_pods_first);
     place_account_commit(&workload->account);
     take_outcomes(&pass);
+    report_excess(&pass);
     if (workload->is_gang && pass.count > 0 && order[pass.count - 1]->room_boot_ms == BOOT_MS_NEVER)
         yield_kept_places(&pass);
     queue_schedule(ctx->control, ctx->view->now.boot_ms);

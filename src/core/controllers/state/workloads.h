@@ -205,6 +205,7 @@ struct control_workload {
     /* The vacancies at which interrupted offering and healing passes resume. */
     uint16_t next_offered, next_healed;
     bool old_pods_first; /* Its vacancies of old templates precede its others in the queue. */
+    bool exceeds_quota;  /* The Job cannot start unless a ResourceQuota is raised. */
     struct pod_size settled_size;  /* Of the last template that filled all slots. */
     struct place_account *account; /* NULL unless it runs pods or has some in the queue. */
     struct respread respread;

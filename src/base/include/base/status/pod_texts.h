@@ -23,8 +23,9 @@
 #define POD_TEXT_SHORTAGE "not enough " /* Begins every reason that reports a lack of capacity. */
 #define POD_TEXT_CORDONED "the node is cordoned"
 #define POD_TEXT_TAINTED  "the node has a taint"
-#define POD_TEXT_UNREGISTERED "is not registered"
-#define POD_TEXT_NO_YIELD     "yields only to a higher priority"
+#define POD_TEXT_UNREGISTERED    "is not registered"
+#define POD_TEXT_QUOTA_TOO_SMALL "too small for the Job"
+#define POD_TEXT_NO_YIELD        "yields only to a higher priority"
 
 /* Messages about a PVC begin with one of these, followed by its name. */
 #define POD_TEXT_PVC        "persistentvolumeclaim \""
