@@ -399,7 +399,8 @@ void list_handle(struct api_request *request, const struct resource_path *path)
     view_narrow(&view, &narrow);
     const bool reads_present =
         options.watch ? options.initial_events : !options.continues && !options.exact;
-    if (reads_present && pending_fetch_workload(request, &narrow)) {
+    if (reads_present && (pending_fetch_workload(request, &narrow) ||
+                          (!options.watch && revision_wait(request, path, &view)))) {
         view_fini(&view);
         return;
     }

@@ -11,6 +11,10 @@ void list_handle(struct api_request *request, const struct resource_path *path);
 /* Forwards a watch or a later page of a list to the node that issued its revision. Returns false if
  * this node must serve the request. */
 bool forward_to_issuer(struct api_request *request);
+/* Suspends a list of revisions, and returns true, if it would lack the latest ones of a workload
+ * that its label selector matches. The request is then restarted. */
+bool revision_wait(struct api_request *request, const struct resource_path *path,
+                   const struct view *view);
 void history_handle(struct api_request *request, const struct resource_path *path);
 void why_handle(struct api_request *request, const struct resource_path *path);
 void queue_handle(struct api_request *request);

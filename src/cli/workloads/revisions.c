@@ -17,10 +17,6 @@
 #include "src/cli/project/sharing/up_values.h"
 #include "src/cli/workloads/rollout.h"
 
-/* A controller records a revision after the write of its template, possibly on another node. */
-#define RECORDING_WAIT_MS 6000
-#define RECORDING_POLL_MS 100
-
 static const struct cli_option history_options[] = {
     CLI_OPTION_NAMESPACE,
     {.name = "revision", .value = "NUMBER", .help = "Print the pod template of this revision"},
@@ -98,16 +94,31 @@ static void subject_fini(struct subject *subject)
     json_decref(subject->revisions);
 }
 
-static int subject_refresh(struct subject *subject, const char *namespace_name, struct error *error)
+/* Appends a query that matches all revisions of the workload. With a selector, the agent waits for
+ * the revision of a change that was just made (api/read/revision_wait.c). */
+static void select_revisions(const json_t *workload, struct buf *query)
+{
+    buf_auto_t terms = BUF_INIT;
+    JSON_OBJECT_FOREACH (key, value, field_at(workload, "spec.selector.matchLabels"))
+        buf_printf(&terms, ",%s=%s", key, json_text(value));
+    JSON_ARRAY_FOREACH (expression, field_at(workload, "spec.selector.matchExpressions"))
+        if (STRING_IS_ONE_OF(field_text(expression, "operator"), "In", "Exists"))
+            buf_printf(&terms, ",%s", field_text(expression, "key"));
+    resource_query(query, "labelSelector", terms.size_bytes > 0 ? buf_text(&terms) + 1 : NULL);
+}
+
+static int subject_fetch(struct subject *subject, const char *namespace_name, struct error *error)
 {
     const struct resource *resource = &subject->resources.items[0];
     json_auto_t *workload = NULL, *all = NULL;
+    buf_auto_t query = BUF_INIT;
     if (resource_get(subject->client, resource->kind, namespace_name, resource->name, &workload,
-                     error) < 0 ||
-        resource_list(subject->client, resource->kind->revisions, namespace_name, &all, error) < 0)
+                     error) < 0)
         return -1;
-    json_decref(subject->revisions);
-    json_decref(subject->workload);
+    select_revisions(workload, &query);
+    if (resource_select(subject->client, resource->kind->revisions, namespace_name,
+                        buf_text(&query), &all, error) < 0)
+        return -1;
     subject->workload = json_incref(workload);
     subject->revisions = revisions_of(all, workload);
     subject->is_recorded = current_revision(resource->kind, subject->revisions, workload) != 0;
@@ -130,13 +141,7 @@ static int subject_read(struct cli *cli, const struct cli_arguments *arguments,
         result = error_set(error, ERROR_INVALID, "specify one workload, such as deployment NAME");
     if (result == 0)
         result = cli_connect(cli, arguments, &subject->client, error);
-    for (uint32_t waited_ms = 0; result == 0; waited_ms += RECORDING_POLL_MS) {
-        result = subject_refresh(subject, resource_namespace(arguments), error);
-        if (result < 0 || subject->is_recorded || waited_ms >= RECORDING_WAIT_MS)
-            break;
-        client_sleep(subject->client, RECORDING_POLL_MS);
-    }
-    return result;
+    return result < 0 ? -1 : subject_fetch(subject, resource_namespace(arguments), error);
 }
 
 /* Finds revision `number`, or the previous revision if `number` is NULL. Returns NULL on error. */

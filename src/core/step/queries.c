@@ -9,6 +9,7 @@
 #include "controllers/priority.h"
 #include "controllers/queue_report.h"
 #include "controllers/quota_usage.h"
+#include "controllers/revisions.h"
 #include "controllers/statuses.h"
 #include "controllers/successors.h"
 #include "controllers/volume_moves.h"
@@ -21,6 +22,7 @@
 #include "shoal/priority.h"
 #include "shoal/queue.h"
 #include "shoal/quotas.h"
+#include "shoal/revisions.h"
 #include "shoal/statuses.h"
 #include "shoal/stranded_pods.h"
 #include "shoal/successors.h"
@@ -477,6 +479,11 @@ bool core_is_passive(const struct core *core, const uint8_t uid[static 16])
 bool core_job_has_ended(const struct core *core, const uint8_t uid[static 16])
 {
     return !core->config.safe_mode && control_job_has_ended(core->control, uid);
+}
+
+bool core_lacks_revision(const struct core *core, const struct store_object *workload)
+{
+    return !core->config.safe_mode && control_lacks_revision(core->control, core->store, workload);
 }
 
 int64_t core_steady_replicas(const struct core *core, const struct store_object *object)

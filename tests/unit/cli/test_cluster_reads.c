@@ -67,6 +67,60 @@ START_TEST(undo_returns_to_the_version_before_the_write)
 }
 END_TEST
 
+#define REVISIONS(plural) "/apis/apps/v1/namespaces/default/" plural "?labelSelector=app%3Dweb"
+
+/* Makes the requests of `kubectl rollout undo`, which restores the second newest revision. */
+static const char *revisions_for_kubectl(int node, size_t kind)
+{
+    SHOAL(node, "get %s/web", kinds[kind]);
+    return GET(node, kind == 0 ? REVISIONS("replicasets") : REVISIONS("controllerrevisions"), "");
+}
+
+START_TEST(kubectl_finds_the_revision_of_the_write)
+{
+    const int node = update_unseen(kinds[_i]);
+    EXPECT_MATCH(revisions_for_kubectl(node, (size_t)_i), "web:3");
+}
+END_TEST
+
+/* The revision of the restored template exists, but has yet to get the highest number. */
+START_TEST(kubectl_finds_the_new_number_after_a_rollback)
+{
+    APPLY(1, WORKLOAD(.replicas = 1, .image = "web:1"));
+    cluster_run(3000);
+    for (int node = 2; node <= NODES; node++) {
+        char number[64];
+        APPLY(1, WORKLOAD(.replicas = 1, .image = "web:2"));
+        cluster_run(3000);
+        nodes[node].deaf_until_boot_ms = cluster_boot_ms + DEAF_MS;
+        APPLY(1, WORKLOAD(.replicas = 1, .image = "web:1"));
+        snprintf(number, sizeof(number), "revision\":\"%d\"", 2 * node - 1);
+        EXPECT_MATCH(revisions_for_kubectl(node, 0), number);
+        cluster_run(3000);
+    }
+}
+END_TEST
+
+START_TEST(a_list_does_not_wait_long_for_a_deleted_revision)
+{
+    char name[64];
+    APPLY(1, WORKLOAD(.replicas = 1, .image = "web:1"));
+    cluster_run(3000);
+    ck_assert_int_eq(sscanf(SHOAL(1, "get replicasets -o name"), "%63s", name), 1);
+    APPLY(1, WORKLOAD(.replicas = 1, .image = "web:2"));
+    cluster_run(3000);
+    SHOAL(1, "delete %s", name);
+    EXPECT_MATCH(revisions_for_kubectl(1, 0), "^HTTP/1.1 200.*may be missing.*web:2");
+    const boot_ms_t other_boot_ms = cluster_boot_ms;
+    EXPECT_MATCH(GET(1, REVISIONS("replicasets") "2", ""), "^HTTP/1.1 200");
+    ck_assert_uint_le(cluster_boot_ms - other_boot_ms, 10);
+    cluster_run(30000);
+    const boot_ms_t later_boot_ms = cluster_boot_ms;
+    EXPECT_MATCH(GET(1, REVISIONS("replicasets"), ""), "^HTTP/1.1 200");
+    ck_assert_uint_le(cluster_boot_ms - later_boot_ms, 10);
+}
+END_TEST
+
 START_TEST(the_history_ends_with_the_write)
 {
     const int node = update_unseen("Deployment");
@@ -123,6 +177,9 @@ int main(void)
     tcase_add_loop_test(tcase, rollout_status_does_not_report_the_previous_version, 0, 3);
     tcase_add_test(tcase, wait_does_not_accept_the_previous_version);
     tcase_add_loop_test(tcase, undo_returns_to_the_version_before_the_write, 0, 3);
+    tcase_add_loop_test(tcase, kubectl_finds_the_revision_of_the_write, 0, 3);
+    tcase_add_test(tcase, kubectl_finds_the_new_number_after_a_rollback);
+    tcase_add_test(tcase, a_list_does_not_wait_long_for_a_deleted_revision);
     tcase_add_test(tcase, the_history_ends_with_the_write);
     tcase_add_loop_test(tcase, every_read_by_name_includes_the_write, 0, ARRAY_LENGTH(urls));
     tcase_add_test(tcase, the_read_includes_the_write_after_its_coordinator_has_failed);

@@ -9,6 +9,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "controllers/revisions.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/adoption.h"
@@ -62,6 +63,40 @@ static void note_revision(struct revisions *revisions, const char *key)
     for (; at > 0 && revisions->items[at - 1].number < revision.number; at--)
         revisions->items[at] = revisions->items[at - 1];
     revisions->items[at] = revision;
+}
+
+/* Returns the workload's revisions, which the caller frees. They borrow `uid`. */
+static struct revisions *revisions_new(const struct control *control, const struct store *store,
+                                       const char *key, const uint8_t uid[static 16])
+{
+    struct revisions *revisions = MEM_NEW(struct revisions);
+    revisions->control = control;
+    revisions->store = store;
+    revisions->workload = model_key_kind(key);
+    revisions->owner_uid = uid;
+    OWNED_FOREACH (owned, &control->tasks, key)
+        note_revision(revisions, owned->child);
+    return revisions;
+}
+
+bool control_lacks_revision(const struct control *control, const struct store *store,
+                            const struct store_object *workload)
+{
+    const struct model_workload *spec = MODEL_WORKLOAD_OF(workload);
+    char hash[MODEL_REVISION_HASH_BYTES];
+    if (spec == NULL || spec->terminating)
+        return false;
+    MEM_AUTO struct revisions *revisions =
+        revisions_new(control, store, workload->key, workload->uid);
+    const struct revision *newest = &revisions->items[0];
+    (void)model_revision_hash(revisions->workload, spec->template_hash, hash);
+    if (revisions->count == 0 ||
+        (!string_equal(newest->hash, hash) &&
+         !adopted_is_current(store, workload->key, store_object(store, newest->key))))
+        return true;
+    /* Each revision gets the next number, and the oldest ones are deleted first. */
+    return newest->number > 1 && spec->revision_history_limit > 0 &&
+           (revisions->count == 1 || revisions->items[1].number < newest->number - 1);
 }
 
 /* ---- The images of a revision */
@@ -338,15 +373,10 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
     uint8_t uid[16];
     if (spec == NULL)
         return BOOT_MS_NEVER;
-    MEM_AUTO struct revisions *revisions = MEM_NEW(struct revisions);
     /* Copy the UID, because the object is valid only until the first write. */
     ARRAY_COPY(uid, view->object->uid);
-    revisions->control = view->control;
-    revisions->store = view->store;
-    revisions->workload = model_kind_info(spec->kind);
-    revisions->owner_uid = uid;
-    OWNED_FOREACH (owned, &view->control->tasks, view->object->key)
-        note_revision(revisions, owned->child);
+    MEM_AUTO struct revisions *revisions =
+        revisions_new(view->control, view->store, view->object->key, uid);
     (void)model_revision_hash(revisions->workload, spec->template_hash, hash);
     const uint64_t wait_ms = wait_for_change_ms(view, revisions, hash);
     if (wait_ms > 0)
