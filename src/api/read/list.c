@@ -86,11 +86,18 @@ static void flush(struct list_response *list_response)
     buf_clear(&list_response->text);
 }
 
+static bool must_check_keys(const struct list_response *list_response)
+{
+    return list_response->checks_keys && list_response->text.size_bytes > CHUNK_BYTES;
+}
+
 /* Returns false if the response must pause before it takes another item. */
 static bool take_turn(struct list_response *list_response)
 {
     const bool is_first = !list_response->taken;
     list_response->taken = true;
+    if (must_check_keys(list_response))
+        return false;
     if (list_response->text.size_bytes > CHUNK_BYTES)
         flush(list_response);
     return is_first || (work_has_budget(list_response->request->api) && !is_full(list_response));
@@ -169,14 +176,15 @@ static bool put_item(void *context, struct presented item)
     return request_is_running(list_response->request);
 }
 
-/* A list cannot report a failure after its first chunk. A list of Secrets therefore first looks for
- * one whose key this node lacks. Returns false to pause, or after it has responded. */
+/* A list cannot report a failure after its first chunk. Before a list of Secrets sends that, it
+ * looks for one whose key this node lacks. Returns false to pause, or after it has responded. */
 static bool check_key(void *context, struct presented item)
 {
     struct list_response *list_response = context;
     struct api *api = list_response->request->api;
     const struct view *view = &list_response->view;
-    const bool has_turn = take_turn(list_response);
+    const bool has_turn = !list_response->taken || work_has_budget(api);
+    list_response->taken = true;
     if (!has_turn || !view_matches(view, item) ||
         (item.text != NULL && !vault_lacks_key(&api->host, item.text->body))) {
         presented_release(item);
@@ -267,11 +275,12 @@ static bool pump(void *state)
     list_response->taken = false;
     if (conversion_queue_is_full(list_response->queue))
         return false;
-    if (list_response->checks_keys &&
-        !list_each_presented(list_response->request->api, &list_response->path,
-                             &list_response->keys_cursor, check_key, list_response))
+    if (must_check_keys(list_response)) {
+        list_response->checks_keys =
+            !list_each_presented(list_response->request->api, &list_response->path,
+                                 &list_response->keys_cursor, check_key, list_response);
         return request_is_running(list_response->request);
-    list_response->checks_keys = false;
+    }
     /* A summary does not match the change log, and is no basis for a watch. */
     if (!list_response->listed && list_response->cursor.is_summary)
         list_response->listed =
