@@ -95,16 +95,20 @@ static void set_key_name(struct downstream *client, struct bytes name)
 
 /* Keys are compared at once, so that no number of wrong ones makes a valid one wait. Some of
  * Anthropic's clients send both a bearer token and a key, of which one is a placeholder. */
-static bool has_valid_key(struct downstream *client, const struct access_policy *policy,
-                          const struct http1_head *head, const char *token)
+static void find_key(struct downstream *client, const struct access_policy *policy,
+                     const struct http1_head *head)
 {
-    struct bytes key, name;
-    if (!htpasswd_find_key(policy->users, bytes_of_string(token), &name) &&
-        !(fields_find(head, ACCESS_KEY_FIELD, &key) &&
-          htpasswd_find_key(policy->users, key, &name)))
-        return false;
-    set_key_name(client, name.size_bytes > 0 ? name : bytes_of_string(UNNAMED_KEY));
-    return true;
+    buf_auto_t credentials = BUF_INIT;
+    struct bytes user, key, name;
+    const char *token;
+    set_key_name(client, (struct bytes){0});
+    if (!policy->takes_keys)
+        return;
+    if ((access_read_credentials(head, &credentials, &user, &token) &&
+         bytes_equal_string(user, HTPASSWD_KEY_USER) &&
+         htpasswd_find_key(policy->users, bytes_of_string(token), &name)) ||
+        (fields_find(head, ACCESS_KEY_FIELD, &key) && htpasswd_find_key(policy->users, key, &name)))
+        set_key_name(client, name.size_bytes > 0 ? name : bytes_of_string(UNNAMED_KEY));
 }
 
 static bool authenticate(struct downstream *client, const struct route *route,
@@ -118,8 +122,6 @@ static bool authenticate(struct downstream *client, const struct route *route,
     const char *password = "";
     (void)access_read_credentials(head, &credentials, &user, &password);
     const bool has_key = policy->takes_keys && bytes_equal_string(user, HTPASSWD_KEY_USER);
-    if (policy->takes_keys && has_valid_key(client, policy, head, has_key ? password : ""))
-        return true;
     if (strlen(password) >= sizeof(attempt.password) ||
         !htpasswd_find(policy->users, user, attempt.hash) ||
         (has_key && string_has_prefix(attempt.hash, HTPASSWD_KEY_SCHEME))) {
@@ -136,18 +138,22 @@ static bool authenticate(struct downstream *client, const struct route *route,
     return true;
 }
 
+/* Requests with a valid key are counted apart, so that wrong keys from the same address, such as
+ * that of a NAT, cannot use up their limit. */
 static bool is_within_limits(struct downstream *client, const struct access_policy *policy,
                              const uint8_t ip[static 16])
 {
     struct http *http = client->http;
-    if (!rate_limits_exist(&policy->limits) || access_ranges_contain(policy->unlimited, ip))
+    struct rate_limits limits = policy->limits;
+    if (!rate_limits_exist(&limits) || access_ranges_contain(policy->unlimited, ip))
         return true;
     if (client->rate != NULL && client->rate_zone == policy->limits.zone)
         return true; /* The request was counted before its model was known. */
     if (client->rate != NULL)
         rate_limiter_end(http->limiter, client->rate);
     client->rate_zone = policy->limits.zone;
-    client->rate = rate_limiter_begin(http->limiter, &policy->limits, ip, uv_now(http->loop));
+    limits.zone += client->clearance.key_name != NULL;
+    client->rate = rate_limiter_begin(http->limiter, &limits, ip, uv_now(http->loop));
     return client->rate != NULL;
 }
 
@@ -182,12 +188,14 @@ bool access_control_begin(struct downstream *client, const struct route *route,
     if (policy->is_closed || address_parse(client->address, 0, &peer, &ignored) < 0)
         return reject(client, 503, "The access rules of this Ingress cannot be applied.");
     access_find_client(head, client->http->trusted.ranges, peer.ip);
+    const bool is_cleared = client->clearance.revision == policy->revision;
+    if (!is_cleared)
+        find_key(client, policy, head);
     if (!is_within_limits(client, policy, peer.ip))
         return reject(client, 503, "This address has exceeded a rate limit of the Ingress.");
-    if (client->clearance.revision == policy->revision)
+    if (is_cleared)
         return true; /* It passed these rules before its model was known. */
     client->clearance.revision = policy->revision;
-    set_key_name(client, (struct bytes){0});
     enum access_verdict verdict = access_decide(policy, peer.ip);
     if (verdict == ACCESS_FORBIDDEN)
         return reject(client, 403, "This address is not allowed.");
@@ -196,7 +204,8 @@ bool access_control_begin(struct downstream *client, const struct route *route,
         return subrequest_begin(client, route, head, from) ||
                reject(client, 500, "The authentication server of this Ingress is not available.");
     }
-    return verdict == ACCESS_GRANTED || authenticate(client, route, head, peer.ip);
+    return verdict == ACCESS_GRANTED || client->clearance.key_name != NULL ||
+           authenticate(client, route, head, peer.ip);
 }
 
 void access_control_end(struct downstream *client)

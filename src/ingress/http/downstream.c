@@ -86,9 +86,12 @@ static void add_cors_fields(const struct downstream *client, struct buf *respons
     buf_append_bytes(response, bytes_of_buf(&body));
 }
 
-/* Sends and frees a response of the proxy, and ends the request. */
+/* Sends and frees a response of the proxy, and ends the request. Anyone can get such a response, so
+ * one that stays unread is charged to the listener, where it displaces no admitted request. */
 static void send_response(struct downstream *client, unsigned status, struct buf *response)
 {
+    if (client->connection != NULL && client->charge->request == client)
+        charge_move(client->charge, budget_listener(client->http->budget), client->charge->address);
     if (client->clearance.cors_edits.size_bytes > 0)
         add_cors_fields(client, response);
     client->closes = must_close(client);

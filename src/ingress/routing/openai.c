@@ -260,10 +260,11 @@ static const char *unescape(struct openai_request *request, const char *text, co
     return text_take_bytes(request, bytes_of_buf(&decoded));
 }
 
-/* Some servers prefer the query to the body, and some split it at semicolons too. */
+/* Some servers prefer the query to the body, and some split it at semicolons too. A value can span
+ * the parameters that follow, so reading on after a second model would take quadratic time. */
 static void read_query(struct openai_request *request, const char *at)
 {
-    while (*at++ != '\0') {
+    while (request->problem == NULL && *at++ != '\0') {
         const char *end = at + strcspn(at, "=&;");
         if (is_model_key(request, unescape(request, at + strspn(at, "+"), "=&;+")))
             take_name(request, *end == '=' ? unescape(request, end + 1, "&") : "");

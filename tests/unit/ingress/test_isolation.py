@@ -287,6 +287,13 @@ class Isolation(unittest.TestCase):
         self.assertEqual(ask(self.edge.http, source="127.0.0.9", Host="site", X_Forwarded_For="10.0.0.1")[0], 503)
         self.assertEqual(ask(self.edge.http, source="127.0.0.9", Host="site", X_Forwarded_For="10.0.0.2")[0], 200)
 
+    def test_unread_rejections_of_keys_do_not_lock_out_a_valid_one_from_the_same_address(self):
+        self.start(self.route("site", rules_of_access=access(users="Bearer:{PLAIN}key\n")))
+        for _ in range(SLOTS):
+            with contextlib.suppress(ConnectionError):
+                self.connect(streams("a", 2)).recv(1)
+        self.assertEqual(ask(self.edge.http, Host="a", Authorization="Bearer key")[0], 200)
+
     def test_small_requests_do_not_displace_a_larger_one_of_another_address(self):
         self.start(self.route("site", model="chat"), files_max=None)
         body = b'{"a":"%s","model":"chat"}' % (b"a" * 3000000)

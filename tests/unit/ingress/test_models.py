@@ -277,6 +277,21 @@ class Models(unittest.TestCase):
         self.edge.feed(model("limited", 0, "other", access(users=KEYS, rpm=1, burst=1)))
         self.assertEqual([self.ask(chat("limited"))[0] for _ in range(3)], [200, 200, 503])
 
+    def test_wrong_keys_do_not_use_up_the_rate_limit_of_valid_ones(self):
+        self.edge.feed(model("limited", 0, "other", access(users=KEYS, rpm=1, burst=1)))
+        self.assertEqual([self.ask(chat("limited"), token="wrong")[0] for _ in range(3)], [401, 401, 503])
+        self.assertEqual(self.ask(chat("limited"))[0], 200)
+
+    def test_a_query_with_many_models_costs_no_more_than_another(self):
+        def cpu_time(query):
+            clock = pathlib.Path(f"/proc/{self.edge.process.pid}/schedstat")
+            before = int(clock.read_text().split()[0])
+            for _ in range(5):
+                self.assertEqual(self.ask(path="/v1/realtime?" + query * 1100, token="wrong")[0], 401)
+            return int(clock.read_text().split()[0]) - before
+
+        self.assertLess(cpu_time("model=;"), 10 * cpu_time("other=;"))
+
     def test_another_namespace_adds_no_model(self):
         self.edge.feed(model("foreign", 9, "other", owner="them"))
         self.assertNotIn("foreign", self.listed())
