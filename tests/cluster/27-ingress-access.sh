@@ -60,6 +60,6 @@ case_a_model_endpoint_has_named_keys_and_takes_large_bodies() {
     machine_exec m1 shoal access key team --revoke ann
     expect_soon 10 "the revoked key fails" _model_says invalid_api_key --oauth2-bearer "$ann" -d "$prompt"
     _model_says "$admitted" --oauth2-bearer "$bob" -d "$prompt" || fail "the other key no longer works"
-    machine_exec m1 shoal delete ingress/guarded secret/team
+    machine_exec m1 shoal delete ingress/guarded secret/team.bob
     rm -- "$photo"
 }

@@ -11,9 +11,9 @@
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
+#include "base/json_text.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "htpasswd/htpasswd.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
@@ -24,6 +24,7 @@
 #include "src/api/floating/floating.h"
 #include "src/api/hooks.h"
 #include "src/api/kinds/autoscalers.h"
+#include "src/api/kinds/ingress_access.h"
 #include "src/api/kinds/ingress_faults.h"
 #include "src/api/kinds/kinds.h"
 #include "src/api/lookup/lookup.h"
@@ -173,15 +174,6 @@ static void check_backend(struct api *api, const struct services *services,
                           "Service %s has no ready pods", route->service);
 }
 
-/* Appends the decoded value of a Secret key. */
-static void take_value(const json_t *secret, const char *name, struct buf *text)
-{
-    const json_t *data = json_object_get(secret, "data");
-    const char *encoded = json_string_value(json_object_get(data, name));
-    if (encoded != NULL)
-        base64_decode(encoded, text);
-}
-
 static void clear_pem(struct ingress_certificate *certificate)
 {
     if (certificate->key.data != NULL)
@@ -231,8 +223,9 @@ int ingress_certificate_read(const struct api_host *host, const char *namespace_
     json_auto_t *secret = model_stored_parse(object->body.data, object->body.size_bytes);
     int result = vault_open(host, text, secret, error);
     if (result == 0) {
-        take_value(secret, "tls.crt", &certificate->chain);
-        take_value(secret, "tls.key", &certificate->key);
+        const json_t *data = json_object_get(secret, "data");
+        base64_decode(json_text(json_object_get(data, "tls.crt")), &certificate->chain);
+        base64_decode(json_text(json_object_get(data, "tls.key")), &certificate->key);
         result = check_pem(certificate, error);
     }
     if (result < 0)
@@ -291,95 +284,6 @@ static void check_tls_hosts(const struct services *services, const struct model_
 
 /* ---- Access control */
 
-/* Appends the line for an API key, or returns false if it is not valid. The trailing line break
- * of a file is not part of the key. */
-static bool take_api_key(const json_t *secret, const char *name, struct buf *users)
-{
-    buf_auto_t key = BUF_INIT;
-    take_value(secret, name, &key);
-    while (key.size_bytes > 0 && memchr("\r\n", key.data[key.size_bytes - 1], 2) != NULL)
-        key.data[--key.size_bytes] = '\0';
-    if (strlen(buf_text(&key)) != key.size_bytes || !model_is_api_key(buf_text(&key)))
-        return false;
-    buf_printf(users, HTPASSWD_KEY_USER ":" HTPASSWD_KEY_SCHEME "%s:%s\n", buf_text(&key), name);
-    return true;
-}
-
-/* An invalid API key is left out and added to `faults`, which may be NULL. */
-static int take_users(const json_t *secret, const struct model_ingress_access *access,
-                      struct buf *users, struct ingress_faults *faults, struct error *error)
-{
-    const enum model_auth_secret format = access->secret_format;
-    json_t *data = json_object_get(secret, "data");
-    if (format == MODEL_AUTH_SECRET_FILE && json_object_get(data, "auth") == NULL)
-        return error_set(error, ERROR_NOT_FOUND, "it has no key named auth");
-    if (format == MODEL_AUTH_SECRET_FILE)
-        take_value(secret, "auth", users);
-    for (void *at = format != MODEL_AUTH_SECRET_FILE ? json_object_iter(data) : NULL;
-         at != NULL && users->size_bytes <= INGRESS_USERS_BYTES_MAX;
-         at = json_object_iter_next(data, at)) {
-        const char *name = json_object_iter_key(at);
-        if (format == MODEL_AUTH_SECRET_USERS) {
-            buf_printf(users, "%s:", name);
-            take_value(secret, name, users);
-            buf_append_byte(users, '\n');
-        } else if (!take_api_key(secret, name, users) && faults != NULL) {
-            ingress_fault_add(faults, INGRESS_FAULT_USERS, access->secret,
-                              "Secret %s: the API key %s must have 1 to %d ASCII characters, "
-                              "without spaces and colons",
-                              access->secret, name, MODEL_API_KEY_CHARS_MAX);
-        }
-    }
-    if (users->size_bytes <= INGRESS_USERS_BYTES_MAX)
-        return 0;
-    buf_clear(users);
-    return error_set(error, ERROR_LIMIT, "the users are limited to %zu KiB",
-                     INGRESS_USERS_BYTES_MAX >> 10);
-}
-
-static int read_users(const struct api_host *host, const struct model_ingress *ingress,
-                      struct buf *users, struct ingress_faults *faults, struct error *error)
-{
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key key;
-    const struct store_object *object = NULL;
-    if (!model_key_set(&key, MODEL_KIND_SECRET, ingress->namespace_name, ingress->access.secret) ||
-        (object = core_get(host->core, model_key_format(&key, text))) == NULL)
-        return ingress->access.secret_format == MODEL_AUTH_SECRET_KEYS
-                   ? error_set(error, ERROR_NOT_FOUND,
-                               "it does not exist; run: shoal access key %s --add NAME -n %s",
-                               ingress->access.secret, ingress->namespace_name)
-                   : error_set(error, ERROR_NOT_FOUND, "it does not exist");
-    json_auto_t *secret = model_stored_parse(object->body.data, object->body.size_bytes);
-    int result = vault_open(host, text, secret, error);
-    if (result == 0)
-        result = take_users(secret, &ingress->access, users, faults, error);
-    return result;
-}
-
-int ingress_users_read(const struct api_host *host, const struct model_ingress *ingress,
-                       struct buf *users, struct error *error)
-{
-    return read_users(host, ingress, users, NULL, error);
-}
-
-/* Having no API keys is not a fault, because the last one may have been revoked on purpose. */
-static void check_users(struct api *api, const struct model_ingress *ingress,
-                        struct ingress_faults *faults)
-{
-    buf_auto_t users = BUF_INIT;
-    struct error error = ERROR_INIT;
-    const bool has_keys = ingress->access.secret_format == MODEL_AUTH_SECRET_KEYS;
-    if (read_users(&api->host, ingress, &users, faults, &error) < 0)
-        ingress_fault_add(
-            faults, INGRESS_FAULT_USERS, ingress->access.secret,
-            "all requests are rejected, because the %s in Secret %s cannot be read: %s",
-            has_keys ? "API keys" : "users", ingress->access.secret, error.message);
-    else if (!has_keys && htpasswd_check(bytes_of_buf(&users), &error) < 0)
-        ingress_fault_add(faults, INGRESS_FAULT_USERS, ingress->access.secret, "Secret %s: %s",
-                          ingress->access.secret, error.message);
-}
-
 static void check_auth_server(struct api *api, const struct model_ingress *ingress,
                               struct ingress_faults *faults)
 {
@@ -417,7 +321,7 @@ static void check_access(struct api *api, const struct model_ingress *ingress,
         ingress_fault_add(faults, INGRESS_FAULT_SETTING, "", "%s; %s", access->problem,
                           access->is_closed ? "all requests are rejected" : "it is ignored");
     if (access->secret[0] != '\0')
-        check_users(api, ingress, faults);
+        ingress_check_users(api, ingress, faults);
     check_auth_server(api, ingress, faults);
 }
 
@@ -522,6 +426,7 @@ void ingress_faults_find(struct api *api, const struct store_object *object,
         services_each_ingress_problem(services, object->key, add_table_problem, faults);
         if (services_ingress_is_admitted(services, object->key)) {
             check_access(api, &ingress, faults);
+            ingress_check_endpoints(api, object->key, &ingress, faults);
             check_tls_hosts(services, &ingress, faults);
             for (size_t i = 0; i < ingress.routes_count; i++)
                 check_backend(api, services, ingress.namespace_name, &ingress.routes[i],

@@ -275,6 +275,8 @@ static const char *const templates[HINT_FIRST_CONDITION] = {
                                   "or run `shoal delete {object}`.",
     [HINT_INGRESS_USERS] =
         "Store valid htpasswd lines in the Secret `{other}` in namespace {namespace}.",
+    [HINT_INGRESS_KEYS] = "`shoal access key {other} -n {namespace}` lists the keys. Its options "
+                          "--add and --revoke change them.",
     [HINT_CANARY_STOPPED] = "Fix the canary's pods. Then resume it with `shoal annotate {object} "
                             "shoal.dev/canary-stopped-`.",
     [HINT_CANARY_WAITING] =

@@ -52,6 +52,8 @@ static enum hint hint_of_fault(enum ingress_fault fault)
         return HINT_INGRESS_NO_PODS;
     case INGRESS_FAULT_USERS:
         return HINT_INGRESS_USERS;
+    case INGRESS_FAULT_KEYS:
+        return HINT_INGRESS_KEYS;
     case INGRESS_FAULT_CANARY_STOPPED:
         return HINT_CANARY_STOPPED;
     case INGRESS_FAULT_CANARY_WAITING:

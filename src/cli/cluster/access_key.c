@@ -1,54 +1,90 @@
-/* Implements `shoal access key`, which edits the API keys of Ingresses. They are the entries of an
- * ordinary Secret that belongs to no project, so no deployment or rollback writes it. */
+/* Implements `shoal access key`, which creates and deletes the Secrets of API keys
+ * (model/object/api_key.h). They belong to no project, so no deployment or rollback writes them. */
 #include <sodium.h>
 #include <string.h>
 
 #include "base/ascii.h"
 #include "base/assert.h"
+#include "base/base64.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "model/decode/ingress.h"
 #include "model/encoding/json_field.h"
+#include "model/object/api_key.h"
+#include "model/validation/name.h"
 #include "src/cli/client/patch.h"
 
 #define KEY_PREFIX       "sk-" /* As in OpenAI's keys, so that secret scanners notice a leak. */
 #define KEY_RANDOM_BYTES 24
 
-struct key_set {
+struct key_group {
     struct cli *cli;
     struct client *client;
     const char *namespace_name, *name;
-    json_t *secret; /* NULL if it does not exist. */
+    json_t *values; /* The keys by name. */
 };
 
-static bool has_entry(const struct key_set *keys, const char *name)
+static int read_keys(struct key_group *keys, struct error *error)
 {
-    return json_object_get(field_at(keys->secret, "data"), name) != NULL;
+    json_auto_t *secrets = NULL;
+    buf_auto_t selector = BUF_INIT;
+    resource_query(&selector, "fieldSelector", "type=" MODEL_API_KEY_SECRET_TYPE);
+    if (resource_select(keys->client, &model_kind_secret, keys->namespace_name, buf_text(&selector),
+                        &secrets, error) < 0)
+        return -1;
+    JSON_ARRAY_FOREACH (secret, secrets) {
+        const char *name = model_api_key_name(keys->name, field_text(secret, "metadata.name"));
+        buf_auto_t key = BUF_INIT;
+        base64_decode(field_text(secret, "data." MODEL_API_KEY_ENTRY), &key);
+        if (name != NULL && field_at(secret, "metadata.deletionTimestamp") == NULL)
+            json_object_set_new(keys->values, name, json_string_nocheck(buf_text(&key)));
+    }
+    return 0;
 }
 
-/* Sends a merge patch, so that the other entries keep any changes made since they were read. Takes
- * ownership of `value`, which is null to remove the entry. */
-static int write_entry(const struct key_set *keys, const char *name, json_t *value,
-                       struct error *error)
+static int check_new_key(const struct key_group *keys, const char *name, const char *key,
+                         struct error *error)
 {
-    const bool exists = keys->secret != NULL;
+    size_t size_bytes = strlen(name) + strlen(key) + MODEL_API_KEY_OVERHEAD_BYTES;
+    if (!model_is_namespace_name(name))
+        return error_set(error, ERROR_INVALID,
+                         "the name of a key must have 1 to 63 lowercase letters, digits and inner "
+                         "hyphens");
+    if (!model_is_api_key(key))
+        return error_set(error, ERROR_INVALID,
+                         "the key must have 1 to %d ASCII characters, without spaces and colons",
+                         MODEL_API_KEY_CHARS_MAX);
+    if (json_object_get(keys->values, name) != NULL)
+        return error_set(error, ERROR_EXISTS,
+                         "%s already has a key named %s; revoke it first, or choose another name",
+                         keys->name, name);
+    JSON_OBJECT_FOREACH (other, value, keys->values)
+        size_bytes += strlen(other) + json_string_length(value) + MODEL_API_KEY_OVERHEAD_BYTES;
+    if (size_bytes > MODEL_API_KEYS_BYTES_MAX)
+        return error_set(error, ERROR_LIMIT, "%s has no room for another key; revoke one first",
+                         keys->name);
+    return 0;
+}
+
+/* The Secret is immutable, because replacing its value would not be final. */
+static int create_secret(const struct key_group *keys, const char *name, const char *key,
+                         struct error *error)
+{
     buf_auto_t path = BUF_INIT;
     json_auto_t *body =
-        json_pack("{s:s, s:s, s:{s:s}, s:{s:o}}", "apiVersion", "v1", "kind", "Secret", "metadata",
-                  "name", keys->name, json_is_null(value) ? "data" : "stringData", name, value);
-    if (body == NULL)
-        return error_set(error, ERROR_INVALID, "the name is not valid UTF-8");
-    resource_path(&model_kind_secret, keys->namespace_name, exists ? keys->name : NULL, &path);
-    const struct client_request request = {.method = exists ? "PATCH" : "POST",
+        json_pack("{s:s, s:s, s:{s:s++}, s:s, s:b, s:{s:s}}", "apiVersion", "v1", "kind", "Secret",
+                  "metadata", "name", keys->name, ".", name, "type", MODEL_API_KEY_SECRET_TYPE,
+                  "immutable", true, "stringData", MODEL_API_KEY_ENTRY, key);
+    resource_path(&model_kind_secret, keys->namespace_name, NULL, &path);
+    const struct client_request request = {.method = "POST",
                                            .path = buf_text(&path),
-                                           .content_type =
-                                               exists ? PATCH_MERGE : "application/json",
+                                           .content_type = "application/json",
                                            .json = body};
     return client_call(keys->client, &request, NULL, error);
 }
 
 /* Reminds the user of the remaining step, which also reveals a mistyped name or namespace. */
-static void note_if_unused(const struct key_set *keys)
+static void note_if_unused(const struct key_group *keys)
 {
     json_auto_t *ingresses = NULL;
     if (resource_list(keys->client, &model_kind_ingress, keys->namespace_name, &ingresses,
@@ -68,26 +104,18 @@ static void note_if_unused(const struct key_set *keys)
             keys->namespace_name, keys->name);
 }
 
-static int add_key(const struct key_set *keys, const char *name, bool reads_key,
+static int add_key(const struct key_group *keys, const char *name, bool reads_key,
                    struct error *error)
 {
     char key[MODEL_API_KEY_CHARS_MAX + sizeof("\r\n")] = KEY_PREFIX;
     uint8_t random[KEY_RANDOM_BYTES];
-    if (has_entry(keys, name))
-        return error_set(error, ERROR_EXISTS,
-                         "%s already has a key named %s; revoke it first, or choose another name",
-                         keys->name, name);
     ASSERT(sodium_init() >= 0);
     randombytes_buf(random, sizeof(random));
     hex_encode(random, sizeof(random), key + strlen(KEY_PREFIX));
     if (reads_key && fgets(key, sizeof(key), keys->cli->io.in) == NULL)
         key[0] = '\0';
     key[strcspn(key, "\r\n")] = '\0';
-    if (!model_is_api_key(key))
-        return error_set(error, ERROR_INVALID,
-                         "the key must have 1 to %d ASCII characters, without spaces and colons",
-                         MODEL_API_KEY_CHARS_MAX);
-    if (write_entry(keys, name, json_string(key), error) < 0)
+    if (check_new_key(keys, name, key, error) < 0 || create_secret(keys, name, key, error) < 0)
         return -1;
     fprintf(keys->cli->io.err, "Added the key %s to %s.\n", name, keys->name);
     note_if_unused(keys);
@@ -96,37 +124,41 @@ static int add_key(const struct key_set *keys, const char *name, bool reads_key,
     return 0;
 }
 
-static int revoke_key(const struct key_set *keys, const char *name, struct error *error)
+static int revoke_key(const struct key_group *keys, const char *name, struct error *error)
 {
-    json_t *data = field_at(keys->secret, "data");
-    if (!has_entry(keys, name))
+    buf_auto_t secret = BUF_INIT, path = BUF_INIT;
+    const json_t *key = json_object_get(keys->values, name);
+    if (key == NULL)
         return error_set(error, ERROR_NOT_FOUND,
                          "%s has no key named %s; to list its keys, run: shoal access key %s",
                          keys->name, name, keys->name);
-    if (write_entry(keys, name, json_null(), error) < 0)
+    buf_printf(&secret, "%s.%s", keys->name, name);
+    resource_path(&model_kind_secret, keys->namespace_name, buf_text(&secret), &path);
+    const struct client_request request = {.method = "DELETE", .path = buf_text(&path)};
+    if (client_call(keys->client, &request, NULL, error) < 0)
         return -1;
     fprintf(keys->cli->io.out, "Revoked the key %s of %s.\n", name, keys->name);
-    JSON_OBJECT_FOREACH (other, value, data)
-        if (!string_equal(other, name) && json_equal(value, json_object_get(data, name)))
+    JSON_OBJECT_FOREACH (other, value, keys->values)
+        if (!string_equal(other, name) && json_equal(value, key))
             fprintf(keys->cli->io.err, "Warning: the same key still works under the name %s\n",
                     other);
     return 0;
 }
 
-static int edit_keys(struct key_set *keys, const struct cli_arguments *arguments,
+static int edit_keys(struct key_group *keys, const struct cli_arguments *arguments,
                      struct error *error)
 {
     const char *added = cli_value(arguments, "add"), *revoked = cli_value(arguments, "revoke");
-    if (resource_get(keys->client, &model_kind_secret, keys->namespace_name, keys->name,
-                     &keys->secret, error) < 0 &&
-        (added == NULL || error->code != ERROR_NOT_FOUND))
+    if (read_keys(keys, error) < 0)
         return -1;
-    *error = ERROR_INIT;
     if (added != NULL)
         return add_key(keys, added, cli_flag(arguments, "stdin", false), error);
     if (revoked != NULL)
         return revoke_key(keys, revoked, error);
-    JSON_OBJECT_FOREACH (name, value, field_at(keys->secret, "data"))
+    if (json_object_size(keys->values) == 0)
+        fprintf(keys->cli->io.err, "%s has no keys in namespace %s.\n", keys->name,
+                keys->namespace_name);
+    JSON_OBJECT_FOREACH (name, value, keys->values)
         cli_print(keys->cli, name);
     return 0;
 }
@@ -136,17 +168,20 @@ static int run_access_key(struct cli *cli, const struct cli_arguments *arguments
     struct error error = ERROR_INIT;
     const bool adds = cli_value(arguments, "add") != NULL;
     if (cli_operands_count(arguments) != 1)
-        return cli_usage_error(cli, arguments, "specify the Secret that has the keys");
+        return cli_usage_error(cli, arguments, "specify the group of keys");
     if (adds && cli_value(arguments, "revoke") != NULL)
         return cli_usage_error(cli, arguments, "specify either --add or --revoke");
     if (!adds && cli_flag(arguments, "stdin", false))
         return cli_usage_error(cli, arguments, "--stdin requires --add");
-    struct key_set keys = {.cli = cli, .name = cli_operand(arguments, 0)};
+    struct key_group keys = {.cli = cli, .name = cli_operand(arguments, 0)};
+    if (!model_may_be_name(&model_kind_secret, keys.name))
+        return cli_usage_error(cli, arguments, "the group needs a name such as team or web-shop");
     if (cli_connect(cli, arguments, &keys.client, &error) < 0)
         return cli_fail(cli, &error);
     keys.namespace_name = resource_namespace(arguments);
+    keys.values = json_object();
     const int result = edit_keys(&keys, arguments, &error);
-    json_decref(keys.secret);
+    json_decref(keys.values);
     return result < 0 ? cli_fail(cli, &error) : CLI_OK;
 }
 
@@ -160,12 +195,12 @@ static const struct cli_option key_options[] = {
 
 const struct cli_command command_access_key = {
     .name = "access key",
-    .synopsis = "SECRET",
+    .synopsis = "GROUP",
     .summary = "List, add or revoke the API keys of a model endpoint",
     .description =
-        "The keys are the entries of a Secret, which the first --add creates. To require one of\n"
-        "them, set `keys: SECRET` in a Compose file's x-shoal.ingress. In an Ingress, set the\n"
-        "ingress-nginx annotations `auth-type: bearer` and `auth-secret: SECRET`.",
+        "Each key is stored in the Secret GROUP.NAME. To require a key of the group, set\n"
+        "`keys: GROUP` in a Compose file's x-shoal.ingress. In an Ingress, set the\n"
+        "ingress-nginx annotations `auth-type: bearer` and `auth-secret: GROUP`.",
     .examples = "shoal access key team --add alice\n"
                 "shoal access key team --revoke alice",
     .options = key_options,

@@ -80,7 +80,21 @@ static const json_t *find_target(const struct project *project, const json_t *re
     return target;
 }
 
-static int deploy_revision(struct up *up, const json_t *target, struct error *error)
+static void keep_route_keys(struct up *up, json_t *live, const json_t *revisions)
+{
+    json_auto_t *states = json_pack("[O]", live);
+    JSON_ARRAY_FOREACH (revision, revisions) {
+        json_auto_t *snapshot = project_history_snapshot(revision), *objects = json_array();
+        JSON_OBJECT_FOREACH (key, entry, snapshot)
+            json_array_append(objects, json_object_get(entry, "object"));
+        json_array_insert(states, 1, objects);
+    }
+    if (route_keys_keep(up->project.compose->objects, states))
+        cli_print(up->project.cli, "The routes keep their latest token or keys.");
+}
+
+static int deploy_revision(struct up *up, const json_t *revisions, const json_t *target,
+                           struct error *error)
 {
     const char *label = up->project.compose->label;
     long number = project_history_number(target);
@@ -99,8 +113,8 @@ static int deploy_revision(struct up *up, const json_t *target, struct error *er
     fprintf(up->project.cli->io.out, "Rolling back %s to revision %ld%s\n", label, number,
             up->project.is_dry_run ? " (dry run)" : "");
     int result = project_list(&up->project, &objects, error);
-    if (result == 0 && route_keys_keep(up->project.compose->objects, objects))
-        cli_print(up->project.cli, "The routes keep their current token or keys.");
+    if (result == 0)
+        keep_route_keys(up, objects, revisions);
     if (result == 0 && (result = up_check_references(up, error)) < 0)
         error_prefix(error, "nothing was changed: revision %ld is incomplete", number);
     else if (result < 0 || up_check_claim_owners(up, objects, error) < 0 ||
@@ -143,7 +157,7 @@ static int roll_back(const struct project *project, const struct cli_arguments *
                         .waits = cli_flag(arguments, "wait", true)};
         const json_t *target =
             find_target(project, revisions, cli_value(arguments, "to-revision"), error);
-        result = target != NULL ? deploy_revision(&up, target, error) : -1;
+        result = target != NULL ? deploy_revision(&up, revisions, target, error) : -1;
     }
     return result;
 }

@@ -14,6 +14,7 @@
 #include "src/cli/client/patch.h"
 #include "src/cli/output/output.h"
 #include "src/cli/project/history.h"
+#include "src/cli/project/networks/route_keys.h"
 #include "src/cli/project/up.h"
 
 /* The suffix of a name is random, because a hash would let users who cannot read a Secret guess its
@@ -58,8 +59,7 @@ static void each_reference(const struct up *up, reference_visitor *visit, void *
     }
     JSON_ARRAY_FOREACH (manifest, up->project.compose->objects) {
         json_t *annotations = field_at(manifest, "metadata.annotations");
-        if (json_object_get(annotations, COMPOSE_ANNOTATION_AUTH_SECRET) != NULL &&
-            up_is_route(manifest) && up_is_selected(up, manifest))
+        if (route_keys_has_token(manifest) && up_is_route(manifest) && up_is_selected(up, manifest))
             visit(context, model_kind_info(MODEL_KIND_SECRET), annotations,
                   COMPOSE_ANNOTATION_AUTH_SECRET);
     }

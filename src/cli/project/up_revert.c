@@ -10,6 +10,7 @@
 #include "model/object/revision.h"
 #include "src/cli/client/patch.h"
 #include "src/cli/output/output.h"
+#include "src/cli/project/networks/route_keys.h"
 #include "src/cli/project/stopping.h"
 #include "src/cli/project/up.h"
 #include "src/cli/workloads/rollout.h"
@@ -25,6 +26,7 @@ struct reversal {
     json_t *snapshot;
     json_t *changed; /* The manifests to restore. */
     json_t *added;   /* The objects to delete. */
+    bool keeps_keys; /* A route keeps the token or keys of the failed run. */
 };
 
 /* Volumes stay, and so do the versions of ConfigMaps and Secrets. Restoring a Job would run it. */
@@ -124,6 +126,9 @@ static void plan_object(struct reversal *reversal, const json_t *before, const j
         json_object_del(field_at(manifest, "spec"), "replicas");
         json_object_del(field_at(now, "spec"), "replicas");
     }
+    json_auto_t *restored = json_pack("[O]", manifest),
+                *states = json_pack("[O]", reversal->current);
+    reversal->keeps_keys |= is_involved && route_keys_keep(restored, states);
     bool is_changed = is_involved && !json_equal(manifest, now);
     char key[24];
     TEXT_FORMAT(key, "%zu", json_object_size(reversal->snapshot));
@@ -294,6 +299,8 @@ bool up_revert(const struct up *up, const json_t *before, const json_t *orphans)
     if (result == 0)
         plan(&reversal, before, orphans);
     const bool has_staying = result == 0 && print_staying(&reversal, before);
+    if (reversal.keeps_keys)
+        fprintf(cli->io.err, "The routes keep their new token or keys.\n");
     if (json_array_size(reversal.changed) + json_array_size(reversal.added) > 0) {
         fprintf(cli->io.err, "Reverting the changes. To debug the failed version instead, "
                              "run `shoal up --keep-failed`.\n");

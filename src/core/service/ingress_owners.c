@@ -191,6 +191,48 @@ bool services_ingress_is_admitted(const struct services *services, const char *k
     return record != NULL && record->is_admitted;
 }
 
+/* ---- Model endpoints */
+
+static bool has_place(const struct ingress_record *record, uint64_t place)
+{
+    for (size_t i = 0; i < record->places_count; i++)
+        if (record->places[i] == place)
+            return true;
+    return false;
+}
+
+static const struct ingress_record *older_of(const struct ingress_record *a,
+                                             const struct ingress_record *b)
+{
+    return ingress_compare_ages(a, b) < 0 ? a : b;
+}
+
+struct endpoint_rivals services_endpoint_rivals(const struct services *services, const char *key,
+                                                const struct model_ingress_route *route)
+{
+    const struct ingress_record *own = ingress_table_find(&services->ingresses, key);
+    const struct ingress_record *oldest = own, *namesake = own, *rules = own;
+    const uint64_t place = ingress_place_of(route);
+    if (own == NULL || !has_place(own, place))
+        return (struct endpoint_rivals){.receiver = NULL};
+    size_t count;
+    MEM_AUTO struct ingress_record **records =
+        list_records(&services->ingresses, own->namespace_name, &count);
+    for (size_t i = 0; i < count; i++) {
+        const struct ingress_record *other = records[i];
+        if (!other->is_admitted || !has_place(other, place))
+            continue;
+        oldest = older_of(oldest, other);
+        if (string_equal(other->model, own->model))
+            namesake = older_of(namesake, other);
+        if (other->model[0] != '\0' && other->restricts_access && own->restricts_access)
+            rules = older_of(rules, other);
+    }
+    const struct ingress_record *receiver = oldest->model[0] == '\0' ? oldest : namesake;
+    return (struct endpoint_rivals){.receiver = receiver != own ? receiver->key : NULL,
+                                    .rules = rules != own ? rules->key : NULL};
+}
+
 /* ---- Problems */
 
 static void put_foreign(const char *host, const struct host_owner *owner, struct buf *text)

@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "base/bisect.h"
+#include "base/bytes.h"
+#include "base/hash.h"
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/text.h"
@@ -112,6 +114,28 @@ static void read_gateway_object(struct ingress_record *record, enum model_gatewa
         record->usage.certificates_count += spec->listeners[i].is_https;
 }
 
+uint64_t ingress_place_of(const struct model_ingress_route *route)
+{
+    size_t path_bytes = strlen(route->path);
+    while (!route->exact && path_bytes > 1 && route->path[path_bytes - 1] == '/')
+        path_bytes--;
+    return secure_hash64((struct bytes){(const uint8_t *)route->path, path_bytes},
+                         secure_hash64(bytes_of_string(route->host), route->exact));
+}
+
+static void read_endpoints(struct ingress_record *record, const struct model_ingress *ingress)
+{
+    const struct model_ingress_access *access = &ingress->access;
+    record->model = keep(record, ingress->served_model);
+    record->restricts_access = access->is_closed || access->secret[0] != '\0' ||
+                               access->forward.path[0] != '\0' ||
+                               access->allowed.count + access->denied.count > 0;
+    record->places_count = ingress->canary.weight_total == 0 ? ingress->routes_count : 0;
+    record->places = arena_alloc(&record->arena, record->places_count + 1, sizeof(uint64_t));
+    for (size_t i = 0; i < record->places_count; i++)
+        record->places[i] = ingress_place_of(&ingress->routes[i]);
+}
+
 struct ingress_record *ingress_record_new(const struct store_object *object)
 {
     const enum model_gateway_kind kind = model_gateway_kind_of(object->key);
@@ -144,6 +168,7 @@ struct ingress_record *ingress_record_new(const struct store_object *object)
     for (size_t i = 0; i < ingress.hosts_count; i++)
         record->hosts[i] = (struct model_ingress_host){keep(record, ingress.hosts[i].name),
                                                        ingress.hosts[i].is_fallback};
+    read_endpoints(record, &ingress);
     model_ingress_fini(&ingress);
     return record;
 }

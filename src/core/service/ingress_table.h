@@ -26,6 +26,10 @@ struct ingress_record {
     wall_ms_t created_wall_ms;
     struct model_ingress_host *hosts;
     size_t hosts_count;
+    uint64_t *places; /* The `ingress_place_of` each route. A canary has none. */
+    size_t places_count;
+    const char *model; /* "" if it gets all requests. */
+    bool restricts_access;
     json_t *dates; /* See claim_dates.c. May be NULL. */
     struct ingress_usage usage;
     size_t body_bytes;
@@ -86,6 +90,8 @@ struct ingress_record *ingress_record_draft(const struct ingress_record *stored,
 void ingress_record_free(struct ingress_record *record);
 /* Returns the floating address that a Gateway has stored; 0 for none or for another object. */
 uint32_t ingress_record_ip(const struct ingress_record *record);
+/* Returns a hash that is equal for routes that match the same requests. */
+uint64_t ingress_place_of(const struct model_ingress_route *route);
 /* Returns true if the record, which may be NULL, names the host. */
 bool ingress_record_has_host(const struct ingress_record *record, const char *host);
 /* Returns the time of the record's claim to a host. If it has counted only since `start_wall_ms`,

@@ -8,7 +8,7 @@
 
 /* A namespace chooses its routes and the names of its keys, so its counters are limited. */
 #define COUNTERS_MAX 4096
-/* Stands for all further keys. No entry of a Secret can have this name. */
+/* Stands for all further keys. No Secret can have this name. */
 #define OTHER_KEYS "(other)"
 
 struct key_counter {

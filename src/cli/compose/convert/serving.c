@@ -69,7 +69,7 @@ static void require_token(struct service *service, const char *token,
     put(ingress->annotations, COMPOSE_ANNOTATION_AUTH_SECRET, json_string(name));
 }
 
-/* The Secret is not part of the project, so no revision has a copy that could restore a key. */
+/* The keys are not part of the project, so no revision has a copy that could restore a key. */
 static void require_keys(struct service *service, const json_t *route, json_t *annotations,
                          const struct model_path *path)
 {

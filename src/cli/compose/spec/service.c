@@ -232,7 +232,7 @@ static const struct spec_field ingress[] = {
     {MAP("cors", cors, 0), HONORED(NULL, "lets the scripts of other sites [call the route](ingress.md#cors)")},
     {IS("host", TEXT, REQUIRED), HONORED(NULL, "the host name that every node serves")},
     {IS("issuer", TEXT, 0), HONORED(NULL, "the ACMEIssuer of the certificate")},
-    {IS("keys", TEXT, ZERO), HONORED(NULL, "the Secret with the [API keys](../how-to/openai-endpoint.md) of which requests must have one")},
+    {IS("keys", TEXT, ZERO), HONORED(NULL, "the group of [API keys](../how-to/openai-endpoint.md) of which requests must have one")},
     {IS("model", TEXT, 0), HONORED(NULL, "the model whose OpenAI requests the route gets; other models can share its host")},
     {IS("path", TEXT, 0), HONORED(NULL, "a path prefix; the default is `/`")},
     {DISTINCT("paths", LIST), HONORED(NULL, "with `model`, the paths to forward besides [those for inference](ingress.md#paths)")},

@@ -2,13 +2,15 @@
 
 #include "base/array.h"
 #include "base/json_foreach.h"
+#include "base/json_text.h"
 #include "base/text.h"
 #include "compose/project.h"
 #include "model/decode/ingress.h"
 #include "model/encoding/json_field.h"
 
-static const char *const credentials[] = {MODEL_INGRESS_ANNOTATION "auth-type",
-                                          COMPOSE_ANNOTATION_AUTH_SECRET};
+#define AUTH_TYPE MODEL_INGRESS_ANNOTATION "auth-type"
+
+static const char *const credentials[] = {AUTH_TYPE, COMPOSE_ANNOTATION_AUTH_SECRET};
 
 static json_t *annotation_of(const json_t *object, const char *key)
 {
@@ -45,13 +47,25 @@ static const json_t *find_protected(const json_t *live, const json_t *manifest)
     return found;
 }
 
-bool route_keys_keep(json_t *manifests, const json_t *live)
+/* The history covers a token that was replaced before its route was removed or opened. */
+static const json_t *find_latest(const json_t *states, const json_t *manifest)
+{
+    const bool is_protected = annotation_of(manifest, COMPOSE_ANNOTATION_AUTH_SECRET) != NULL;
+    JSON_ARRAY_FOREACH (objects, states) {
+        const json_t *found = find_protected(objects, manifest);
+        if (found != NULL || !is_protected)
+            return found;
+    }
+    return NULL;
+}
+
+bool route_keys_keep(json_t *manifests, const json_t *states)
 {
     bool has_changed = false;
     JSON_ARRAY_FOREACH (manifest, manifests) {
-        const json_t *current = find_protected(live, manifest);
-        for (size_t i = 0; i < ARRAY_LENGTH(credentials) && current != NULL; i++) {
-            json_t *value = annotation_of(current, credentials[i]);
+        const json_t *latest = find_latest(states, manifest);
+        for (size_t i = 0; i < ARRAY_LENGTH(credentials) && latest != NULL; i++) {
+            json_t *value = annotation_of(latest, credentials[i]);
             json_auto_t *patch =
                 json_pack("{s:{s:{s:O*}}}", "metadata", "annotations", credentials[i], value);
             has_changed =
@@ -60,4 +74,10 @@ bool route_keys_keep(json_t *manifests, const json_t *live)
         }
     }
     return has_changed;
+}
+
+bool route_keys_has_token(const json_t *manifest)
+{
+    return annotation_of(manifest, COMPOSE_ANNOTATION_AUTH_SECRET) != NULL &&
+           !string_equal(json_text(annotation_of(manifest, AUTH_TYPE)), MODEL_AUTH_TYPE_KEYS);
 }

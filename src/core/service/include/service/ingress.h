@@ -34,6 +34,15 @@ bool services_ingress_is_admitted(const struct services *services, const char *k
 bool services_ingress_routes(const struct services *services, const char *key, struct bytes body,
                              struct arena *arena, struct model_ingress *ret_ingress);
 
+/* The keys of the older Ingresses that decide about a model's route. Either may be NULL. */
+struct endpoint_rivals {
+    const char *receiver; /* Gets the model's requests, because it names the same model or none. */
+    const char *rules;    /* Has the endpoint's access rules, if the model's restrict access too. */
+};
+/* Takes a route of the model's Ingress, which has `key`. O(routes of its namespace). */
+struct endpoint_rivals services_endpoint_rivals(const struct services *services, const char *key,
+                                                const struct model_ingress_route *route);
+
 /* Visits the problems that keep the Ingress from being served as written. `reason` is an Event
  * reason. */
 typedef void ingress_problem_visit(void *context, const char *reason, const char *message);
