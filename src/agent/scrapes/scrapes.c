@@ -12,6 +12,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "http1/purpose.h"
 #include "http1/request.h"
 #include "model/encoding/json_slice.h"
 #include "model/encoding/json_writer.h"
@@ -89,8 +90,8 @@ static bool send_request(struct scrape *scrape, const char *namespace_name, uint
     http1_request_begin(&request, "GET", NULL, "%s", path);
     buf_printf(&request,
                "Host: %s:%u\r\nAccept: text/plain;version=0.0.4\r\nUser-Agent: "
-               "shoal\r\nConnection: close\r\n",
-               inet_ntop(AF_INET, &address.sin_addr, host, sizeof(host)), port);
+               "shoal\r\n" HTTP1_SCRAPE_FIELD ": %d\r\nConnection: close\r\n",
+               inet_ntop(AF_INET, &address.sin_addr, host, sizeof(host)), port, ROUND_MS / 1000);
     http1_request_end(&request, HTTP1_BODY_NONE, 0);
     const struct tcp_query_options options = {.address = (const struct sockaddr *)&address,
                                               .fd = -1,

@@ -7,7 +7,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include <linux/netlink.h>
 #include <sys/socket.h>
 
 #include "base/assert.h"
@@ -31,7 +30,7 @@ int netns_open(pid_t pause_pid, const char *pod_id, struct error *error)
     return fd;
 }
 
-int netns_socket(int netns_fd, int family, struct error *error)
+int netns_socket(int netns_fd, int family, int type, int protocol, struct error *error)
 {
     int own_fd = open("/proc/thread-self/ns/net", O_RDONLY | O_CLOEXEC);
     if (own_fd < 0)
@@ -40,10 +39,7 @@ int netns_socket(int netns_fd, int family, struct error *error)
     if (setns(netns_fd, CLONE_NEWNET) < 0) {
         error_set_errno(error, errno, "cannot enter the pod's network namespace");
     } else {
-        fd =
-            socket(family,
-                   (family == AF_NETLINK ? SOCK_DGRAM : SOCK_STREAM) | SOCK_NONBLOCK | SOCK_CLOEXEC,
-                   family == AF_NETLINK ? NETLINK_SOCK_DIAG : 0);
+        fd = socket(family, type | SOCK_NONBLOCK | SOCK_CLOEXEC, protocol);
         if (fd < 0)
             error_set_errno(error, errno, "cannot create a socket");
         /* The thread must never stay in the pod's namespace. */

@@ -10,9 +10,8 @@
  * exited. */
 int netns_open(pid_t pause_pid, const char *pod_id, struct error *error);
 
-/* Creates a nonblocking, close-on-exec socket in the namespace: one for sock_diag(7) if `family` is
- * AF_NETLINK, and otherwise a stream. Only the calling thread
- * enters it, briefly. */
-int netns_socket(int netns_fd, int family, struct error *error);
+/* Creates a nonblocking, close-on-exec socket in the namespace, as socket(2) does. Only the calling
+ * thread enters it, briefly. */
+int netns_socket(int netns_fd, int family, int type, int protocol, struct error *error);
 
 #endif

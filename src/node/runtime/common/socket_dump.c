@@ -51,7 +51,9 @@ int socket_dump(pid_t pause_pid, const char *pod_id, uint32_t states, socket_dum
 {
     struct dump_visitor visitor = {.visit = visit, .context = context};
     fd_auto_t netns_fd = netns_open(pause_pid, pod_id, error);
-    fd_auto_t fd = netns_fd >= 0 ? netns_socket(netns_fd, AF_NETLINK, error) : -1;
+    fd_auto_t fd = netns_fd >= 0
+                       ? netns_socket(netns_fd, AF_NETLINK, SOCK_DGRAM, NETLINK_SOCK_DIAG, error)
+                       : -1;
     if (fd < 0 || dump_sockets(&visitor, fd, AF_INET, states, error) < 0)
         return -1;
     return dump_sockets(&visitor, fd, AF_INET6, states, error);

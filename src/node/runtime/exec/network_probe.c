@@ -137,8 +137,8 @@ static int target_of(const struct action_run *run, struct http_url *url, union s
     (void)ip_format(&address, url->host);
     address.port = url->port;
     (void)sockaddr_from(&address, sockaddr_family(&address), ret_to);
-    /* A probe from the node would look like a request, and the model would never be idle. */
-    return wanted != NULL || open_requests_count_packets(run->container->pod);
+    /* A probe from the node could look like a request, and the model would never be idle. */
+    return wanted != NULL || open_requests_are_watched(run->container->pod);
 }
 
 /* Creates a socket in the pod's network namespace. */
@@ -147,7 +147,7 @@ static int open_inside(const struct managed_pod *pod, int family, struct error *
     int netns_fd = netns_open(pod->pause_pid, pod->spec.id, error);
     if (netns_fd < 0)
         return -1;
-    int fd = netns_socket(netns_fd, family, error);
+    int fd = netns_socket(netns_fd, family, SOCK_STREAM, 0, error);
     close(netns_fd);
     return fd;
 }

@@ -150,7 +150,7 @@ int runtime_dial_open(struct runtime *runtime, const char *pod_id,
     int netns_fd = netns_open(pod->pause_pid, pod->spec.id, error);
     if (netns_fd < 0)
         return -1;
-    int fd = netns_socket(netns_fd, AF_INET, error);
+    int fd = netns_socket(netns_fd, AF_INET, SOCK_STREAM, 0, error);
     close(netns_fd);
     if (fd < 0)
         return -1;

@@ -1,10 +1,8 @@
-/* Reads the sockets of a pod whose stop waits for its requests. */
+/* Reads the sockets of a model's pod, and of any pod whose stop waits for its requests. */
 #include "src/node/runtime/lifecycle/open_requests.h"
 
-#include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -14,15 +12,12 @@
 
 #include "base/array.h"
 #include "base/memory.h"
-#include "base/text.h"
-#include "os/file.h"
 #include "runtime/traffic.h"
 #include "src/node/runtime/common/socket_dump.h"
+#include "src/node/runtime/lifecycle/request_tap.h"
 #include "src/node/runtime/policy/connection_use.h"
 #include "src/node/runtime/runtime_internal.h"
 
-/* A whole connection takes at least this many, and an ARP reply or a keepalive fewer. */
-#define REQUEST_PACKETS_MIN 3
 /* Data that was sent this recently shows that a pod is in use. */
 #define RECENT_DATA_MS 1000
 
@@ -43,6 +38,7 @@ union kernel_tcp_info {
 
 struct tracked_connection {
     uint64_t cookie; /* The kernel's ID of the socket. */
+    struct tap_client client;
     struct connection_use use;
 };
 
@@ -50,8 +46,8 @@ struct open_requests {
     struct tracked_connection *items; /* Sorted by cookie. */
     size_t count;
     uint64_t measured_ms;
-    uint64_t packets_count;
-    bool are_finished, has_failed, counts_packets;
+    struct request_tap *tap; /* NULL until the first survey, and on the host's network. */
+    bool are_finished, has_failed, are_watched;
 };
 
 struct socket_survey {
@@ -60,6 +56,7 @@ struct socket_survey {
     struct tracked_connection *items;
     size_t count, capacity;
     bool listens;
+    bool was_used; /* A request has arrived since the last survey, or may have. */
 };
 
 static int compare_cookies(const void *a, const void *b)
@@ -93,11 +90,16 @@ static void note_served_port(struct socket_survey *survey, uint16_t port)
     survey->served_ports[port / 8] |= (uint8_t)(1u << port % 8);
 }
 
+static bool is_served_port(const void *context, uint16_t port)
+{
+    const struct socket_survey *survey = context;
+    return (survey->served_ports[port / 8] >> port % 8 & 1) != 0;
+}
+
 /* Connections between the pod's own containers serve a request that is counted already. */
 static bool is_from_client(const struct socket_survey *survey, const struct inet_diag_msg *diag)
 {
-    const uint16_t port = ntohs(diag->id.idiag_sport);
-    return (survey->served_ports[port / 8] >> port % 8 & 1) != 0 &&
+    return is_served_port(survey, ntohs(diag->id.idiag_sport)) &&
            (survey->pod->spec.host_network ||
             memcmp(diag->id.idiag_src, diag->id.idiag_dst, sizeof(diag->id.idiag_src)) != 0);
 }
@@ -112,7 +114,10 @@ static void note_socket(void *context, struct nlmsghdr *header)
         survey->listens = true;
     } else if (is_from_client(survey, diag)) {
         const struct connection_counters counters = counters_of(header);
-        struct tracked_connection connection;
+        /* An IPv6 socket has the address of an IPv4 client in the last word. */
+        struct tracked_connection connection = {
+            .client = {diag->id.idiag_dst[diag->idiag_family == AF_INET6 ? 3 : 0],
+                       diag->id.idiag_dport}};
         memcpy(&connection.cookie, diag->id.idiag_cookie, sizeof(connection.cookie));
         const struct tracked_connection *before =
             requests->count > 0 ? bsearch(&connection, requests->items, requests->count,
@@ -125,6 +130,18 @@ static void note_socket(void *context, struct nlmsghdr *header)
     }
 }
 
+/* The tap gets a segment before its socket does. Read after the dump, it therefore knows the
+ * purpose of every request that the dump has shown. */
+static void omit_monitors(struct socket_survey *survey, struct request_tap *tap)
+{
+    size_t count = 0;
+    survey->was_used = request_tap_read(tap, is_served_port, survey);
+    for (size_t i = 0; i < survey->count; i++)
+        if (!request_tap_is_monitor(tap, survey->items[i].client))
+            survey->items[count++] = survey->items[i];
+    survey->count = count;
+}
+
 static int survey_sockets(struct socket_survey *survey, struct error *error)
 {
     const struct managed_pod *pod = survey->pod;
@@ -132,7 +149,33 @@ static int survey_sockets(struct socket_survey *survey, struct error *error)
     const uint32_t states = STATES_SENDING | (pod->spec.host_network ? 0 : 1u << TCP_LISTEN);
     for (size_t i = 0; i < pod->spec.ports_count; i++)
         note_served_port(survey, pod->spec.ports[i].pod_port);
-    return socket_dump(pod->pause_pid, pod->spec.id, states, note_socket, survey, error);
+    struct open_requests *requests = pod->open_requests;
+    if (socket_dump(pod->pause_pid, pod->spec.id, states, note_socket, survey, error) < 0)
+        return -1;
+    if (pod->spec.host_network)
+        return 0;
+    if (requests->tap == NULL)
+        requests->tap = request_tap_new(pod->pause_pid, pod->spec.id, error);
+    if (requests->tap == NULL)
+        return -1;
+    omit_monitors(survey, requests->tap);
+    return 0;
+}
+
+/* Returns false if the survey is incomplete. The pod then counts as busy. */
+static bool survey_or_report(struct managed_pod *pod, struct socket_survey *survey)
+{
+    struct open_requests *requests = pod->open_requests;
+    struct error error = ERROR_INIT;
+    const bool is_complete = survey_sockets(survey, &error) == 0;
+    /* Too many sockets are no fault of the node. */
+    const bool has_failed = !is_complete && (error.code != ERROR_LIMIT || error.errnum != 0);
+    if (has_failed && !requests->has_failed) {
+        error_prefix(&error, "cannot see open requests, so the pod counts as busy");
+        runtime_problem(pod->runtime, pod->spec.id, &error);
+    }
+    requests->has_failed = has_failed;
+    return is_complete;
 }
 
 /* Returns true if no request is open. */
@@ -140,16 +183,7 @@ static bool measure_requests(struct managed_pod *pod, uint32_t idle_ms)
 {
     struct open_requests *requests = pod->open_requests;
     struct socket_survey survey = {.pod = pod};
-    struct error error = ERROR_INIT;
-    const bool is_complete = survey_sockets(&survey, &error) == 0;
-    /* A pod with too many sockets counts as busy. */
-    const bool has_failed = !is_complete && (error.code != ERROR_LIMIT || error.errnum != 0);
-    if (has_failed && !requests->has_failed) {
-        error_prefix(&error, "cannot see open requests, so waiting for the grace period");
-        runtime_problem(pod->runtime, pod->spec.id, &error);
-    }
-    requests->has_failed = has_failed;
-    bool are_finished = is_complete;
+    bool are_finished = survey_or_report(pod, &survey);
     for (size_t i = 0; i < survey.count && are_finished; i++)
         are_finished =
             !connection_has_request(&survey.items[i].use, idle_ms, requests->measured_ms);
@@ -174,29 +208,12 @@ bool open_requests_remain(struct managed_pod *pod)
     return !requests->are_finished;
 }
 
-/* A connection that opens and closes between two surveys leaves only this trace. */
-static uint64_t count_sent_packets(const struct managed_pod *pod)
-{
-    char path[64], text[8192];
-    TEXT_FORMAT(path, "/proc/%d/net/dev", (int)pod->pause_pid);
-    char *at =
-        file_read_string(AT_FDCWD, path, text, sizeof(text)) > 0 ? strstr(text, " eth0:") : NULL;
-    uint64_t count = 0;
-    at = at != NULL ? strchr(at, ':') + 1 : NULL;
-    for (int column = 0; at != NULL && column < 10; column++)
-        count = strtoull(at, &at, 10);
-    return count;
-}
-
 static struct runtime_traffic survey_traffic(struct managed_pod *pod)
 {
     struct socket_survey survey = {.pod = pod};
-    const uint64_t packets_count = count_sent_packets(pod);
-    const bool is_unknown = pod->spec.host_network || survey_sockets(&survey, &ERROR_INIT) < 0;
-    bool is_busy =
-        is_unknown || packets_count - pod->open_requests->packets_count >= REQUEST_PACKETS_MIN;
-    pod->open_requests->packets_count = packets_count;
-    pod->open_requests->counts_packets = !is_unknown;
+    const bool is_unknown = pod->spec.host_network || !survey_or_report(pod, &survey);
+    bool is_busy = is_unknown || survey.was_used;
+    pod->open_requests->are_watched = !is_unknown;
     /* No proxy probes this pod's connections yet, so it does not matter when they were heard. */
     for (size_t i = 0; i < survey.count && !is_busy; i++)
         is_busy = connection_has_request(&survey.items[i].use, RECENT_DATA_MS, UINT64_MAX);
@@ -220,14 +237,16 @@ struct runtime_traffic runtime_pod_traffic(struct runtime *runtime, const char *
                                     !measure_requests(pod, own_ms > 0 ? own_ms : drain_idle_ms)};
 }
 
-bool open_requests_count_packets(const struct managed_pod *pod)
+bool open_requests_are_watched(const struct managed_pod *pod)
 {
-    return pod->open_requests != NULL && pod->open_requests->counts_packets;
+    return pod->open_requests != NULL && pod->open_requests->are_watched;
 }
 
 void open_requests_free(struct open_requests *requests)
 {
-    if (requests != NULL)
-        mem_free(requests->items);
+    if (requests == NULL)
+        return;
+    request_tap_free(requests->tap);
+    mem_free(requests->items);
     mem_free(requests);
 }

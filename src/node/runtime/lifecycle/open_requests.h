@@ -12,8 +12,8 @@ struct open_requests;
  * returned false, it always does. If the sockets cannot be read, it reports that and returns
  * true. */
 bool open_requests_remain(struct managed_pod *pod);
-/* Returns true if the pod counts as busy whenever it sends packets out of its network namespace. */
-bool open_requests_count_packets(const struct managed_pod *pod);
+/* Returns true if requests from outside its network namespace keep the pod from being idle. */
+bool open_requests_are_watched(const struct managed_pod *pod);
 void open_requests_free(struct open_requests *requests); /* Accepts NULL. */
 
 #endif

@@ -371,6 +371,8 @@ void managed_pod_check(struct managed_pod *pod)
 void managed_pod_clear(struct managed_pod *pod)
 {
     pod->stage = POD_CLEAR;
+    open_requests_free(pod->open_requests); /* It would keep the network namespace alive. */
+    pod->open_requests = NULL;
     pod->epoch++;
     host_paths_cancel(pod);
     volume_job_cancel(pod);

@@ -17,6 +17,7 @@
 #include "base/text.h"
 #include "network/podnet.h"
 #include "os/file.h"
+#include "runtime/traffic.h"
 #include "src/node/runtime/common/fs.h"
 #include "src/node/runtime/pod/pod_store.h"
 #include "tests/unit/node/runtime/rig.h"
@@ -954,6 +955,63 @@ START_TEST(a_stop_waits_for_an_open_request)
 }
 END_TEST
 
+#define HEALTH_CHECK "GET /health HTTP/1.1\r\nHost: a\r\n"
+
+/* Sends the text on the connection. The server waits for the end of the head, so it owes a
+ * response. */
+static void send_text(int fd, const char *text)
+{
+    ck_assert_int_eq(write(fd, text, strlen(text)), (ssize_t)strlen(text));
+    rig_wait(&rig, has_come, &(uint64_t){uv_now(&rig.loop) + 100}, "a pause");
+}
+
+static int connect_to_pod(uint16_t port)
+{
+    struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons(port)};
+    memcpy(&to.sin_addr, rig_pod(&rig, 1)->status.ip.ip + 12, 4);
+    const int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    ck_assert_int_eq(connect(fd, (struct sockaddr *)&to, sizeof(to)), 0);
+    return fd;
+}
+
+static bool is_busy(uint32_t drain_idle_ms)
+{
+    return runtime_pod_traffic(rig.runtime, rig_id(1), drain_idle_ms).is_busy;
+}
+
+static void request_and_close(const char *text)
+{
+    char response[4096];
+    fd_auto_t fd = connect_to_pod(8080);
+    send_text(fd, text);
+    while (read(fd, response, sizeof(response)) > 0) {
+    }
+}
+
+START_TEST(only_requests_that_use_a_pod_keep_it_busy)
+{
+    struct rig_spec spec;
+    rig_script(&rig, &spec, 1,
+               "httpd -f -p 8080 & while :; do wget -qO- http://127.0.0.1:8080/; sleep 0.1; done");
+    make_probe(&spec.containers[0].readiness_probe, RUNTIME_ACTION_TCP);
+    rig_start(&rig, &spec);
+    wait_ready(1);
+    (void)is_busy(0);
+    request_and_close(HEALTH_CHECK "\r\n");
+    request_and_close("GET /gauges HTTP/1.1\r\nX-Prometheus-Scrape-Timeout-Seconds: 9\r\n\r\n");
+    ck_assert(!is_busy(0));
+    request_and_close("GET /work HTTP/1.1\r\n\r\n"); /* It ends between two surveys. */
+    ck_assert(is_busy(0));
+    ck_assert(!is_busy(0));
+
+    fd_auto_t fd = connect_to_pod(8080);
+    send_text(fd, HEALTH_CHECK);
+    ck_assert(!is_busy(0) && !is_busy(60000));
+    send_text(fd, "Other: data\r\n");
+    ck_assert(is_busy(0) && is_busy(0) && is_busy(60000));
+}
+END_TEST
+
 static Suite *suite(void)
 {
     Suite *s = suite_create("node/runtime/network");
@@ -990,6 +1048,7 @@ static Suite *suite(void)
     tcase_add_loop_test(c, a_joined_pod_loses_the_address_with_its_provider, 0, 2);
     tcase_add_test(c, fifty_pods);
     tcase_add_loop_test(c, a_stop_waits_for_an_open_request, 0, 3);
+    tcase_add_test(c, only_requests_that_use_a_pod_keep_it_busy);
     suite_add_tcase(s, c);
     c = tcase_create("cgroup v1");
     tcase_set_timeout(c, 120);

@@ -21,7 +21,8 @@ typedef void (*pod_watch_visit)(void *context, const struct pod_watch *watch);
 struct pod_use {
     uint8_t pod_uid[16];
     bool listens;
-    /* It has an open request or, unless it is draining, has had one since the last report. */
+    /* It has an open request or, unless it is draining, has had one since the last report. Health
+     * checks and scrapes are not requests. */
     bool is_busy;
     bool is_draining, needs_files; /* These three are copied from the watch. */
     uint64_t update_hash;
