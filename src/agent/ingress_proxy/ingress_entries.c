@@ -11,6 +11,8 @@
 #include "base/json_text.h"
 #include "base/text.h"
 #include "ingress/feed.h"
+#include "model/decode/workload.h"
+#include "model/pod/huge_pages.h"
 #include "routing/openai.h"
 #include "routing/routes.h"
 #include "service/ingress.h"
@@ -271,17 +273,38 @@ static void note_waiting_service(void *context, const struct service *service,
         json_object_set_new(context, buf_text(&name), json_string(target_key));
 }
 
+static bool has_devices(const struct model_workload *spec)
+{
+    for (size_t i = 0; spec != NULL && i < spec->requests.extended_count; i++)
+        if (model_huge_page_bytes(spec->requests.extended[i].name) == 0)
+            return true;
+    return false;
+}
+
+/* Returns the keys of the models among the values of `woken`, as the keys of an object. */
+static json_t *find_models(const struct core *core, json_t *woken)
+{
+    json_t *models = json_object();
+    JSON_OBJECT_FOREACH (name, key, woken) {
+        const struct model_workload *spec = MODEL_WORKLOAD_OF(core_get(core, json_text(key)));
+        if (has_devices(spec))
+            json_object_set_new(models, json_text(key), json_true());
+    }
+    return models;
+}
+
 void table_entries_on_demand(struct core *core, const char *namespace_name, struct buf *frames)
 {
     json_auto_t *names = json_object();
     core_each_on_demand(core, namespace_name, note_on_demand, names);
+    json_auto_t *models = find_models(core, names);
     core_each_on_demand_service(core, core_services(core), namespace_name, note_waiting_service,
                                 names);
     JSON_OBJECT_FOREACH (name, target_key, names) {
         buf_auto_t value = BUF_INIT;
         wall_ms_t until_wall_ms = 0;
         const char *failure = core_model_backoff(core, json_text(target_key), &until_wall_ms);
-        buf_append_byte(&value, '1');
+        buf_append_byte(&value, json_object_get(models, json_text(target_key)) != NULL ? 'm' : '1');
         if (failure != NULL) {
             ingress_put_u64(&value, until_wall_ms);
             ingress_put_string(&value, failure);

@@ -227,15 +227,12 @@ static void redirect(struct downstream *client, struct bytes host, struct bytes 
     send_response(client, 308, &response);
 }
 
-/* Responds to an open ACME challenge. The redirects and access rules of its host do not apply. */
-static void respond_to_challenge(struct downstream *client, const char *text)
+void downstream_respond_ok(struct downstream *client, const char *type, const char *body)
 {
     struct buf response = BUF_INIT;
-    buf_printf(&response,
-               "HTTP/1.1 200 OK\r\nContent-Type: application/octet-stream\r\n"
-               "Content-Length: %zu\r\n%s\r\n%s",
-               strlen(text), must_close(client) ? "Connection: close\r\n" : "",
-               client->head_only ? "" : text);
+    buf_printf(&response, "HTTP/1.1 200 OK\r\nContent-Type: %s\r\nContent-Length: %zu\r\n%s\r\n%s",
+               type, strlen(body), must_close(client) ? "Connection: close\r\n" : "",
+               client->head_only ? "" : body);
     send_response(client, 200, &response);
 }
 
@@ -459,8 +456,8 @@ static void route_request(struct downstream *client, const struct http1_head *he
         models_end(client);
     if (http->dispatch != NULL)
         dispatch_begin(client, head);
-    else if (challenge != NULL)
-        respond_to_challenge(client, challenge);
+    else if (challenge != NULL) /* The redirects and access rules of its host do not apply. */
+        downstream_respond_ok(client, "application/octet-stream", challenge);
     else if (request.work > ROUTE_REQUEST_WORK_MAX)
         downstream_respond(client, 431, "The request is too large for the routes of this host.");
     else if (is_evasive)

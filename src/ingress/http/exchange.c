@@ -7,6 +7,7 @@
 #include "base/array.h"
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "http1/purpose.h"
 #include "src/ingress/http/api_dispatch.h"
 #include "src/ingress/http/http_internal.h"
 
@@ -265,14 +266,28 @@ static bool try_version(struct downstream *client)
     return true;
 }
 
+/* Returns true for a health check or a scrape that is no demand for the route's pods. */
+static bool is_ignored_check(const struct downstream *client)
+{
+    return client->version->ignores_checks &&
+           http1_purpose_of(bytes_of_buf(&client->sent)) == HTTP1_PURPOSE_CHECK;
+}
+
 void exchange_begin(struct downstream *client)
 {
-    set_open(client, true);
+    /* A load balancer would never send the first request to a model that failed its check while
+     * asleep. To a scraper, the body is a comment. */
+    if (is_ignored_check(client) && holding_awaits_start(client) &&
+        holding_failure(client->target) == NULL) {
+        downstream_respond_ok(client, "text/plain", "# The model starts on demand.\n");
+        return;
+    }
+    set_open(client, !is_ignored_check(client));
     if (holding_join(client) || try_version(client))
         return;
     if (client->version != client->target) { /* A canary falls back to the main version. */
         exchange_choose(client, client->target);
-        set_open(client, true);
+        set_open(client, !is_ignored_check(client));
         if (try_version(client))
             return;
     }

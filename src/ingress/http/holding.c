@@ -24,6 +24,7 @@
 struct on_demand_key {
     RB_ENTRY(on_demand_key) node;
     char *key;
+    bool is_model;
     struct backoff backoff;
 };
 
@@ -53,6 +54,7 @@ bool http_set_on_demand(void *context, struct bytes key, struct bytes value)
     struct http *http = context;
     struct on_demand_key *entry = MEM_NEW(struct on_demand_key);
     entry->key = mem_strndup((const char *)key.data, key.size_bytes);
+    entry->is_model = value.size_bytes > 0 && value.data[0] == 'm';
     if (value.size_bytes > 1) {
         struct ingress_reader reader = {value.data + 1, value.data + value.size_bytes, false};
         entry->backoff.until_wall_ms = ingress_take_number(&reader, 8);
@@ -90,6 +92,7 @@ void holding_configure(struct http *http, struct target *target, const char *rou
     if (entry == NULL)
         entry = find_key(http, "r/", routes_key, strlen(routes_key));
     target->is_on_demand = entry != NULL;
+    target->ignores_checks = entry != NULL && entry->is_model;
     mem_free(target->backoff.reason);
     target->backoff = (struct backoff){.reason = NULL};
     if (entry != NULL && entry->backoff.reason != NULL)

@@ -102,6 +102,7 @@ struct target {
     uint64_t admitted_count, open_count, open_ms, open_changed_ms;
     struct key_counts keys;
     bool is_on_demand;
+    bool ignores_checks; /* Health checks and scrapes are no demand for its pods. */
     struct backoff backoff;
     struct hold_queue held;
     uint32_t queued_count; /* Requests that wait because of a concurrency limit. */
@@ -296,7 +297,7 @@ void target_report(struct http *http, struct target *target);
 
 /* holding.c */
 void holding_init(struct http *http);
-/* Sets `is_on_demand` and `backoff`. */
+/* Sets `is_on_demand`, `ignores_checks` and `backoff`. */
 void holding_configure(struct http *http, struct target *target, const char *routes_key,
                        const char *backend_key);
 /* Returns why the route's requests must not wait for a pod now, or NULL. */
@@ -396,6 +397,8 @@ void downstream_ready(struct downstream *client);
 void downstream_unready(struct downstream *client);
 /* Continues a request that has passed its route's access rules. May free the client. */
 void downstream_admit(struct downstream *client);
+/* Sends status 200 with this body, and ends the request. */
+void downstream_respond_ok(struct downstream *client, const char *type, const char *body);
 void downstream_accept(struct http *http, int fd, bool secure);
 /* Creates a client on the stream. `charge` must stay open until the client releases the stream. */
 struct downstream *downstream_begin(struct http *http, struct stream *stream, struct charge *charge,

@@ -144,6 +144,29 @@ class Holding(unittest.TestCase):
         self.send()
         self.await_load(3, 1, 1)
 
+    def test_checks_neither_wake_a_model_nor_count_as_its_requests(self):
+        check = GET.replace(b"/ ", b"/health ")
+        self.feed()
+        self.edge.feed(frame(ON_DEMAND, b"b/red/web", b"m"))
+        self.assertRegex(self.send(1, check)[0].recv(4096), rb"(?s)^HTTP/1.1 200 .*starts on demand")
+        self.await_load(0, 0, 0)
+        clients = self.send(1, GET.replace(b"/ ", b"/v1/models "))  # Only the server knows the response.
+        self.await_load(1, 1, 1)
+        self.pod.listen()
+        threading.Thread(target=serve, args=(self.pod,), daemon=True).start()
+        self.add_pod()
+        self.assertEqual(statuses(clients), {200: 1})
+        self.assertRegex(self.send(1, check)[0].recv(4096), rb"(?s)^HTTP/1.1 200 .*Content-Length: 0")
+        self.await_load(1, 0, 0)
+
+    def test_a_check_shows_that_a_model_fails_and_wakes_any_other_workload(self):
+        check, until = GET.replace(b"/ ", b"/health "), int((time.time() + 60) * 1000).to_bytes(8, "big")
+        self.feed()
+        clients = self.send(1, check)
+        self.await_load(1, 1, 1)
+        self.edge.feed(frame(ON_DEMAND, b"b/red/web", b"m" + until + b"it crashes\0"))
+        self.assertEqual(statuses(clients + self.send(1, check)), {503: 2})
+
     def test_a_request_waits_again_if_its_pod_terminates_while_it_connects(self):
         self.feed()
         self.pod.listen(0)

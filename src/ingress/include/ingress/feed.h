@@ -77,7 +77,8 @@ enum ingress_frame_kind {
      * connections with a PROXY protocol header. */
     INGRESS_PROXY_PROTOCOL,
     /* Key: "r/" and the key of some routes, or "b/" and the key of a backend without its ":PORT".
-     * Value: any byte. The pods of these routes start on demand, so requests wait for them.
+     * Value: the byte 'm' for a model, or any other. The pods of these routes start on demand, so
+     * requests wait for them. Health checks and scrapes neither start a model nor keep it running.
      * If a u64 time in Unix milliseconds and a string follow, they fail with that reason until
      * then. */
     INGRESS_ON_DEMAND,
