@@ -110,6 +110,7 @@ struct sim_pod {
     uint64_t ends_ms;  /* When the `--queue` mode lets it succeed, or 0. */
     struct {           /* For the `--models` mode. */
         uint64_t started_ms, busy_until_ms, fetched_ms;
+        uint64_t idle_ms; /* The last time at which it was idle; or 0. */
         bool must_serve, has_stopped;
     } model;
     struct {                        /* For the `--blips` mode. */

@@ -12,14 +12,16 @@
 #define FIRST_TURN_MS   20000U
 #define SHORT_TURN_MS   120000
 #define SHORT_TURNS_MAX 4
-/* A model's times are multiples of its load time, but at least these. Each multiple is at least 1,
- * so no pattern of requests keeps a device loading for more than half of the time. */
-#define TURN_LOADS   2
-#define TURN_MS_MIN  10000
-#define IDLE_LOADS   1
-#define IDLE_MS_MIN  2000
-#define SPARE_LOADS  3
-#define SPARE_MS_MIN 10000
+/* A model's times are percentages of its load time, but at least these. Its turn keeps the swaps
+ * of busy models from taking more than a third of the time. An idle model waits only for the next
+ * request of a client that sends one after another, which adds little to the swap. A Job has no
+ * client that waits, and loses more if it is displaced again. */
+#define TURN_PERCENT  200
+#define TURN_MS_MIN   10000
+#define IDLE_PERCENT  10
+#define IDLE_MS_MIN   2000
+#define SPARE_PERCENT 300
+#define SPARE_MS_MIN  10000
 /* One crash may be the predecessor's fault, whose memory the driver has yet to free. */
 #define CRASHES_MAX    2
 #define LOAD_S_DEFAULT 600
@@ -123,16 +125,17 @@ void turn_describe_failure(const struct wire_assignment *assignment, struct buf 
 
 /* ---- A model that serves */
 
-static uint64_t length_ms(const struct pod_turn *turn, uint32_t setting_ms, uint64_t loads_count,
+static uint64_t length_ms(const struct pod_turn *turn, uint32_t setting_ms, uint64_t percent,
                           uint64_t ms_min)
 {
     return setting_ms != 0 ? setting_ms
-                           : min_u64(max_u64(loads_count * turn->load_ms, ms_min), TURN_MS_MAX);
+                           : min_u64(max_u64(turn->load_ms * percent / 100, ms_min), TURN_MS_MAX);
 }
 
 static uint64_t turn_ms_of(const struct control_pod *pod)
 {
-    return length_ms(&pod->turn, pod->workload->yielding.settings.turn_ms, TURN_LOADS, TURN_MS_MIN);
+    return length_ms(&pod->turn, pod->workload->yielding.settings.turn_ms, TURN_PERCENT,
+                     TURN_MS_MIN);
 }
 
 /* An adopted pod has the assignment that it started with, and the time when it became Ready. */
@@ -161,7 +164,7 @@ static enum wire_turn turn_of(const struct control_pod *pod, boot_ms_t now_boot_
     const uint32_t setting_ms = pod->workload->yielding.settings.idle_ms;
     const boot_ms_t quiet_boot_ms = max_u64(turn->began_boot_ms, turn->used_boot_ms);
     /* The requests that woke the pod get time to arrive. */
-    const uint64_t idle_ms = max_u64(length_ms(turn, setting_ms, IDLE_LOADS, IDLE_MS_MIN),
+    const uint64_t idle_ms = max_u64(length_ms(turn, setting_ms, IDLE_PERCENT, IDLE_MS_MIN),
                                      turn->used_boot_ms == 0 ? TURN_MS_MIN : 0);
     if (now_boot_ms < quiet_boot_ms + idle_ms) {
         *ret_since_boot_ms = turn->began_boot_ms;
@@ -169,7 +172,7 @@ static enum wire_turn turn_of(const struct control_pod *pod, boot_ms_t now_boot_
                                                                    : WIRE_TURN_OVER;
     }
     *ret_since_boot_ms = quiet_boot_ms;
-    return now_boot_ms < quiet_boot_ms + length_ms(turn, setting_ms, SPARE_LOADS, SPARE_MS_MIN)
+    return now_boot_ms < quiet_boot_ms + length_ms(turn, setting_ms, SPARE_PERCENT, SPARE_MS_MIN)
                ? WIRE_TURN_IDLE
                : WIRE_TURN_SPARE;
 }

@@ -12,17 +12,22 @@ bool yielding_benefits(const struct control *control, const struct control_workl
            (control->has_models && workload->has_devices && place_is_batch(workload->spec));
 }
 
-/* Returns true if `owner` may lend its devices to `taker`. Both must belong to one tenant. A taker
- * of lower priority must also tolerate being displaced again, unless the pod has failed and cannot
- * use the devices. */
+static bool shares_tenant(const struct control_view *view, const struct yield_taker *taker,
+                          const struct control_workload *owner)
+{
+    return taker->benefits && keys_share_tenant(view->store, owner->key, taker->workload->key);
+}
+
+/* Returns true if the model `owner` may lend its devices to `taker`. A taker of lower priority must
+ * tolerate being displaced again, as every model does, unless the pod has failed and cannot use
+ * the devices. */
 static bool lends(const struct control_view *view, const struct yield_taker *taker,
                   const struct control_workload *owner, const struct wire_assignment *pod,
                   int32_t priority)
 {
-    return taker->benefits &&
-           (priority <= taker->priority.value || taker->workload->resumes ||
-            pod->turn == WIRE_TURN_FAILED) &&
-           keys_share_tenant(view->store, owner->key, taker->workload->key);
+    return shares_tenant(view, taker, owner) &&
+           (priority <= taker->priority.value || taker->workload->yielding.is_model ||
+            taker->workload->resumes || pod->turn == WIRE_TURN_FAILED);
 }
 
 /* A Job that has run no container, such as for lack of a Secret, has no work to lose. */
@@ -41,7 +46,7 @@ struct yield_terms yielding_terms(const struct control_view *view, const struct 
     /* Any client can start a model, so only a model has to respect turns. */
     const bool takes_turns = taker->workload->yielding.is_model;
     const bool is_due = outranks && !(takes_turns && turn_is_running(view, pod));
-    if (takes_turns && is_stuck(owner, pod) && lends(view, taker, owner, pod, priority))
+    if (takes_turns && priority <= own && is_stuck(owner, pod) && shares_tenant(view, taker, owner))
         return (struct yield_terms){YIELD_NOW, YIELD_PRICE_IDLE};
     if (!owner->yielding.is_model || owner == taker->workload)
         return (struct yield_terms){is_due     ? YIELD_NOW
@@ -54,7 +59,7 @@ struct yield_terms yielding_terms(const struct control_view *view, const struct 
         return (struct yield_terms){YIELD_NOW, YIELD_PRICE_IDLE};
     if (!takes_turns && outranks)
         return (struct yield_terms){YIELD_NOW, priority};
-    if (!takes_turns || !taker->priority.preempts || own == INT32_MIN)
+    if (!takes_turns || !taker->priority.preempts || priority > own || own == INT32_MIN)
         return (struct yield_terms){YIELD_WHEN_IDLE, YIELD_PRICE_IDLE};
     /* A model that is in use is the most expensive victim. */
     return (struct yield_terms){

@@ -298,7 +298,7 @@ static void update_model(struct models *models)
         sim_break(sim, "invariant 277: w1 is not started and updated");
 }
 
-/* A model of higher priority arrives while all others are busy. */
+/* A model of higher priority arrives while all others are busy, and then falls idle. */
 static void send_urgent(struct models *models)
 {
     models->is_updating = models->is_calm = false;
@@ -307,6 +307,8 @@ static void send_urgent(struct models *models)
     write_autoscaler(models->sim, WORK_URGENT);
     models->percents[WORK_URGENT] = 100;
     send_bursts(models, 100, 2 * models_turn_ms(models, 3));
+    models->percents[WORK_URGENT] = 0;
+    send_bursts(models, 100, 40000);
 }
 
 /* A Job without retries gets a GPU that no model holds, and loses it to the next requests. */

@@ -8,6 +8,16 @@
 /* Covers the reports of use and of requests, and an assignment's round. */
 #define SLACK_MS 2000
 
+/* Returns from when a model's pod is idle, unless it gets another request. */
+static uint64_t idle_from_ms(const struct sim *sim, const struct sim_pod *pod)
+{
+    const uint64_t load_ms = models_load_ms(sim, models_work_of(pod));
+    const uint64_t pause_ms = max_u64(2000, load_ms / 10);
+    return pod->model.busy_until_ms != 0
+               ? pod->model.busy_until_ms + pause_ms
+               : pod->model.started_ms + load_ms + max_u64(pause_ms, 10000);
+}
+
 static void check_model_stop(const struct models *models, const struct sim_pod *pod)
 {
     struct sim *sim = models->sim;
@@ -23,9 +33,11 @@ static void check_model_stop(const struct models *models, const struct sim_pod *
     else if (models->is_updating &&
              (pod->model.fetched_ms == 0 || pod->model.fetched_ms > sim->now_ms))
         sim_break(sim, "invariant 279: w%d stops before its update is fetched", work);
-    else if (!models->is_updating &&
+    else if (!models->is_updating && sim->now_ms > pod->model.idle_ms + MODELS_DRAIN_MS &&
              sim->now_ms < pod->model.started_ms + 2 * models_load_ms(sim, work))
-        sim_break(sim, "invariant 282: w%d was loading for more than half of its time", work);
+        sim_break(sim,
+                  "invariant 282: w%d is in use, but was loading for more than half of its time",
+                  work);
 }
 
 static bool lacks_files(const struct models *models, const struct sim_node *node, int work)
@@ -49,6 +61,8 @@ void models_check_pods(struct models *models, struct sim_node *node)
                 sim_break(sim, "invariant 280: w%d gets a GPU of m%u without its files", work,
                           node->index);
         }
+        if (sim->now_ms >= idle_from_ms(sim, pod))
+            pod->model.idle_ms = sim->now_ms;
         if (pod->stopping && !pod->model.has_stopped && models->is_exact)
             check_model_stop(models, pod);
         pod->model.has_stopped = pod->stopping;
@@ -85,8 +99,9 @@ static bool is_unplaced(const struct models *models, int model)
     return waits;
 }
 
-/* On a node with one GPU, no earlier request can need a pod of lower priority to stay. */
-static void check_lower_pods(const struct models *models, int model, struct sim_node *node)
+/* On a node with one GPU, no earlier request can need an idle model or a pod of lower priority
+ * to stay. */
+static void check_yielding_pods(const struct models *models, int model, struct sim_node *node)
 {
     struct sim *sim = models->sim;
     for (struct sim_pod *pod = sim_pods_first(node); pod != NULL; pod = sim_pods_next(pod)) {
@@ -97,6 +112,10 @@ static void check_lower_pods(const struct models *models, int model, struct sim_
         if (is_lower && !pod->finished && sim->now_ms > due_ms + SLACK_MS + MODELS_DRAIN_MS)
             sim_break(sim, "invariant 281: w%d waits longer than a turn and a drain for w%d", model,
                       work);
+        const uint64_t idle_ms = max_u64(models->unplaced_ms[model], idle_from_ms(sim, pod));
+        if (work < MODELS_COUNT && !pod->finished &&
+            sim->now_ms > idle_ms + SLACK_MS + MODELS_DRAIN_MS)
+            sim_break(sim, "invariant 281: w%d waits for w%d, which is idle", model, work);
     }
 }
 
@@ -112,6 +131,6 @@ void models_check_waits(struct models *models)
         *since_ms = !is_unplaced(models, model) ? 0 : *since_ms != 0 ? *since_ms : sim->now_ms;
         for (uint32_t i = 1; i < MODELS_NODES && i < sim->options.nodes; i++)
             if (*since_ms != 0 && models_gpus_of_work(sim, model) == 1)
-                check_lower_pods(models, model, &sim->nodes[i]);
+                check_yielding_pods(models, model, &sim->nodes[i]);
     }
 }

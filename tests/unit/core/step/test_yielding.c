@@ -23,6 +23,8 @@ static struct cluster c;
 
 /* The namespace of the objects that are written next. */
 static const char *space;
+/* More fields for the pods of the servers that are written next. */
+static const char *server_pod_fields;
 
 /* The format has single quotes in place of double quotes, and a "@" for each use of the name. */
 static void put(const char *resource, char name, const char *format)
@@ -56,9 +58,9 @@ static void put_server_with(char name, const char *fields, const char *resource,
     TEXT_FORMAT(text,
                 "{'apiVersion':'apps/v1','kind':'Deployment','metadata':{'name':'@'},'spec':{%s"
                 "'selector':{'matchLabels':{'app':'@'}},'template':{'metadata':{'labels':{"
-                "'app':'@'}},'spec':{'containers':[{'name':'c','image':'a/b:%d','resources':{"
+                "'app':'@'}},'spec':{%s'containers':[{'name':'c','image':'a/b:%d','resources':{"
                 "'limits':{'%s':'%d'}}}]}}}}",
-                fields, version, resource, count);
+                fields, server_pod_fields, version, resource, count);
     put("deployments.apps", name, text);
 }
 
@@ -245,19 +247,50 @@ START_TEST(a_model_that_is_never_ready_yields_after_its_progress_deadline)
 }
 END_TEST
 
-START_TEST(the_idle_time_follows_the_load_time)
+/* The first model has run for 5 s when both exist. */
+static void load_slowly(uint64_t load_ms)
 {
     is_loading = true;
     put_models();
-    (void)survey(15000, false);
+    (void)survey(load_ms - 5000, false);
     is_loading = false;
     (void)survey(100, true);
-    ck_assert_int_eq(wait_for_stop("services/default/b", 10, false), 10);
+}
+
+START_TEST(an_idle_model_yields_during_its_turn)
+{
+    load_slowly(_i == 0 ? 20000 : 35000);
+    ck_assert_int_eq(wait_for_stop("services/default/b", 60, false), _i == 0 ? 3 : 4);
+}
+END_TEST
+
+START_TEST(a_lower_model_takes_only_an_idle_gpu_and_only_within_its_tenant)
+{
+    put_model('a');
+    if (_i == 1)
+        enter_tenant('b');
+    server_pod_fields = "'priorityClassName':'shoal-preemptible',";
+    put_model('b');
+    const char *service = _i == 1 ? "services/tb/b" : "services/default/b";
+    ck_assert_int_eq(wait_for_stop(service, 40, true), 40);
+    if (_i == 0)
+        expect_why("deployments.apps/default/b", "reason", "deployment/a to become idle");
+    ck_assert_int_eq(wait_for_stop(service, 20, false), _i == 0 ? 3 : 20);
+}
+END_TEST
+
+START_TEST(the_turn_of_a_busy_model_follows_its_load_time)
+{
+    load_slowly(20000);
+    ck_assert_int_eq(wait_for_stop("services/default/b", 10, true), 10);
     expect_why("deployments.apps/default/b", "reason",
                "waiting for deployment/a to finish its turn");
     expect_why("deployments.apps/default/b", "next", "the turn has at most 31 s left");
     ck_assert(awaits_turn("deployments.apps/default/b"));
-    ck_assert_int_eq(wait_for_stop("services/default/b", 60, false), 11);
+    (void)wait_for_stop("services/default/b", 29, true);
+    ck_assert(runs("deployments.apps/default/a"));
+    (void)wait_for_stop("services/default/b", 3, true);
+    ck_assert_ptr_null(pod_of("deployments.apps/default/a"));
 }
 END_TEST
 
@@ -880,7 +913,7 @@ START_TEST(a_lost_replica_goes_first_only_once)
     (void)survey(5000, false);
     ck_assert(runs("deployments.apps/ta/a"));
     put_server('a', "'replicas':0,", "example.com/gpu", 1);
-    space = "default";
+    server_pod_fields = "";
     put_job('k', "");
     (void)survey(10000, false);
     ck_assert(runs("jobs.batch/default/k"));
@@ -905,7 +938,7 @@ START_TEST(a_declined_pod_counts_toward_the_share)
         "{'apiVersion':'batch/"
         "v1','kind':'Job','metadata':{'name':'j'},'spec':{'template':{'spec':{" ON_PORT_80
         ",'resources':{'limits':{'example.com/gpu':'1'}}}]}}}}");
-    space = "default";
+    server_pod_fields = "";
     put_job('i', "");
     enter_tenant('a');
     put_job('k', "");
@@ -992,6 +1025,7 @@ END_TEST
 static void setup(void)
 {
     space = "default";
+    server_pod_fields = "";
     is_loading = false;
     download = "1 of 2 MB";
     start_cluster(false);
@@ -1011,7 +1045,10 @@ int main(void)
     tcase_add_test(tcase, an_idle_model_is_replaced_within_200_ms);
     tcase_add_test(tcase, a_request_that_arrives_during_the_drain_finishes);
     tcase_add_test(tcase, a_model_that_is_never_ready_yields_after_its_progress_deadline);
-    tcase_add_test(tcase, the_idle_time_follows_the_load_time);
+    tcase_add_loop_test(tcase, an_idle_model_yields_during_its_turn, 0, 2);
+    tcase_add_loop_test(tcase, a_lower_model_takes_only_an_idle_gpu_and_only_within_its_tenant, 0,
+                        2);
+    tcase_add_test(tcase, the_turn_of_a_busy_model_follows_its_load_time);
     tcase_add_test(tcase, a_request_that_was_abandoned_displaces_nothing);
     tcase_add_test(tcase, nothing_is_displaced_or_reserved_during_a_download);
     tcase_add_test(tcase, a_model_whose_download_fails_backs_off);
