@@ -158,6 +158,7 @@ struct core_pod {
     const char *message; /* May be NULL. */
     const struct wire_container_status *containers;
     size_t containers_count;
+    uint32_t held_gpus; /* Those that its containers have, as in `wire_assignment`; or 0. */
 };
 
 enum core_verb {
@@ -496,6 +497,14 @@ void core_each_assignment_by_name(const struct core *core, const char *namespace
                                   const char *pod_name, core_assignment_visit visit, void *context);
 const struct wire_assignment *core_assignment_of_pod(const struct core *core,
                                                      const uint8_t pod_uid[static 16]);
+
+/* The GPUs that this node has reserved for a pod, as in `wire_assignment`. They can be newer than
+ * the assignment's, because a pod gets other GPUs if one fails before it starts. */
+struct core_pod_gpus {
+    uint32_t held;
+    uint64_t card;
+};
+struct core_pod_gpus core_gpus_of_pod(const struct core *core, const uint8_t pod_uid[static 16]);
 
 /* Returns the workload version that the pod runs, as canonical JSON. Later edits to the workload do
  * not affect it. Empty if the version has left the history or the workload is deleted. */

@@ -215,6 +215,7 @@ model_lib = static_library('model', model_protobuf_schema, kube_types, feature_s
     'pod/identity.c',
     'pod/labels.c',
     'pod/mirror.c',
+    'pod/gpu_sharing.c',
     'pod/huge_pages.c',
     'pod/process.c',
     'pod/pvc_templates.c',

@@ -15,7 +15,7 @@ foreach nodes : ['2', '3']
 endforeach
 test('sim/cron', sim_run, args: ['--nodes', '1', '--cron-runs', '120', '--cron-forbids', '--quiet'], suite: 'sim', timeout: 300)
 test('sim/on-demand', sim_run, args: ['--on-demand', '--nodes', '3', '--no-faults', '--loss', '0', '--quiet'], suite: 'sim', timeout: 300)
-test('sim/cards', sim_run, args: ['--cards', '--nodes', '3', '--quiet'], suite: 'sim', timeout: 300)
+test('sim/cards', sim_run, args: ['--cards', '--nodes', '3', '--first-seed', '1', '--seeds', '4', '--quiet'], suite: 'sim', timeout: 300)
 test('sim/models', sim_run, args: ['--models', '--nodes', '3', '--no-faults', '--loss', '0', '--quiet'], suite: 'sim', timeout: 300)
 test('sim/models-faults', sim_run, args: ['--models', '--nodes', '3', '--quiet'], suite: 'sim', timeout: 300)
 test('sim/csi', sim_run, args: ['--csi', '--nodes', '3', '--duration', '20', '--faults', 'partition,stall,crash,power', '--no-shrink', '--quiet'], suite: 'sim', timeout: 300)

@@ -30,7 +30,8 @@ static size_t block_bytes(const struct wire_member *value)
 {
     return sizeof(struct record) + value->labels_count * sizeof(*value->labels) +
            value->taints_count * sizeof(*value->taints) + value->keys_count * sizeof(*value->keys) +
-           value->capacity.devices_count * sizeof(*value->capacity.devices);
+           value->capacity.devices_count * sizeof(*value->capacity.devices) +
+           value->capacity.gpus_count * sizeof(*value->capacity.gpus);
 }
 
 static void fill(struct record *record)
@@ -46,6 +47,8 @@ static void fill(struct record *record)
     copy->taints = take_list(&lists, copy->taints, copy->taints_count, sizeof(*copy->taints));
     copy->capacity.devices = take_list(&lists, copy->capacity.devices, copy->capacity.devices_count,
                                        sizeof(*copy->capacity.devices));
+    copy->capacity.gpus = take_list(&lists, copy->capacity.gpus, copy->capacity.gpus_count,
+                                    sizeof(*copy->capacity.gpus));
     ASSERT(lists == record->encoded.data);
     wire_arena_fini(&arena);
 }

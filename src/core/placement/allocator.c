@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "base/text.h"
 #include "model/admission/pod_security.h"
 #include "model/pod/gpu_sharing.h"
@@ -26,6 +27,7 @@ static void entry_free(struct place_entry *entry)
         memcpy(&host_ip, &entry->host_ports[i].host_ip, sizeof(host_ip));
     }
     mem_free(entry->host_ports);
+    mem_free(entry->gpu_ids);
     mem_free(entry);
 }
 
@@ -34,7 +36,8 @@ void place_allocator_init(struct place_allocator *allocator, const struct wire_r
     *allocator = (struct place_allocator){.capacity = *capacity};
     RB_INIT(&allocator->entries);
     allocator->capacity.devices = NULL;
-    allocator->capacity.devices_count = 0;
+    allocator->capacity.gpus = NULL;
+    allocator->capacity.devices_count = allocator->capacity.gpus_count = 0;
     allocator->capacity.unknown = (struct bytes){.data = NULL};
     place_allocator_set_devices(allocator, capacity);
 }
@@ -65,7 +68,9 @@ void place_allocator_set_devices(struct place_allocator *allocator,
         if (at < PLACE_DEVICES_MAX)
             allocator->devices[at].capacity = capacity->devices[i].count;
     }
-    shared_gpus_settle(allocator);
+    mem_free(allocator->gpus.items);
+    allocator->gpus = place_gpus_copy(place_gpus_of(capacity));
+    held_gpus_settle(allocator);
 }
 
 void place_allocator_fini(struct place_allocator *allocator)
@@ -74,6 +79,7 @@ void place_allocator_fini(struct place_allocator *allocator)
         RB_REMOVE(place_entries, &allocator->entries, entry);
         entry_free(entry);
     }
+    mem_free(allocator->gpus.items);
 }
 
 static struct place_entry *find(const struct place_allocator *allocator,
@@ -85,13 +91,37 @@ static struct place_entry *find(const struct place_allocator *allocator,
     return RB_FIND(place_entries, &entries, &key);
 }
 
-static const struct place_device *device_of(const struct place_allocator *allocator,
-                                            const char *name)
+/* Returns how much of a kind counts against the capacity. On a node that lists its GPUs, their
+ * memory is checked for each GPU instead. */
+static uint64_t devices_used(const struct place_allocator *allocator, size_t at)
 {
-    for (size_t i = 0; i < allocator->devices_count; i++)
-        if (string_equal(allocator->devices[i].name, name))
-            return &allocator->devices[i];
-    return NULL;
+    const struct place_device *device = &allocator->devices[at];
+    if (allocator->gpus.count > 0 && string_equal(device->name, MODEL_GPU_MEMORY))
+        return 0;
+    return string_equal(device->name, MODEL_GPU)
+               ? device->used - min_u64(device->used, held_gpus_lost_count(allocator, false))
+               : device->used;
+}
+
+static bool lacks_devices(const struct place_allocator *allocator,
+                          const struct model_workload *workload, char *reason)
+{
+    const struct model_requests *requests = &workload->requests;
+    const bool joins = shared_gpus_have_room(allocator, workload);
+    for (size_t i = 0; i < requests->extended_count; i++) {
+        const struct model_resource *request = &requests->extended[i];
+        const size_t at = place_allocator_device_index(allocator, request->name);
+        const bool is_known = at < PLACE_DEVICES_MAX,
+                   is_gpu = string_equal(request->name, MODEL_GPU);
+        if (is_gpu && joins)
+            continue;
+        if ((is_gpu && held_gpus_are_short(allocator, requests, reason)) ||
+            is_short_of(request->name, AMOUNT_COUNT, request->count,
+                        is_known ? devices_used(allocator, at) : 0,
+                        is_known ? allocator->devices[at].capacity : 0, reason))
+            return true;
+    }
+    return false;
 }
 
 bool place_allocator_yield_ports(struct place_allocator *allocator,
@@ -157,15 +187,8 @@ bool place_allocator_fits(const struct place_allocator *allocator,
         is_short_of("ephemeral storage", AMOUNT_BYTES, requests->ephemeral_bytes,
                     allocator->ephemeral_bytes, capacity->ephemeral_bytes, reason))
         return false;
-    for (size_t i = 0; i < requests->extended_count; i++) {
-        const struct place_device *device = device_of(allocator, requests->extended[i].name);
-        if (string_equal(requests->extended[i].name, MODEL_GPU) &&
-            shared_gpus_have_room(allocator, workload))
-            continue;
-        if (is_short_of(requests->extended[i].name, AMOUNT_COUNT, requests->extended[i].count,
-                        device ? device->used : 0, device ? device->capacity : 0, reason))
-            return false;
-    }
+    if (lacks_devices(allocator, workload, reason))
+        return false;
     const struct model_host_port *port =
         taken_port(allocator, NULL, string_or_empty(workload->namespace_name), workload->host_ports,
                    workload->host_ports_count);
@@ -206,8 +229,10 @@ static void reserve(struct place_allocator *allocator, struct place_entry *entry
     ASSERT(RB_INSERT(place_entries, &allocator->entries, entry) == NULL);
     entry->gpu_group = requests->gpu_group;
     entry->gpu_memory_mib = model_requests_count(requests, MODEL_GPU_MEMORY);
-    if (entry->gpu_group != 0)
-        shared_gpus_add(allocator, entry, 0);
+    entry->gpus_count = model_requests_count(requests, MODEL_GPU);
+    entry->gpu_ids = requests->gpu_ids != NULL ? mem_strdup(requests->gpu_ids) : NULL;
+    if (entry->gpus_count > 0)
+        held_gpus_add(allocator, entry);
 }
 
 bool place_allocator_admit(struct place_allocator *allocator, const uint8_t pod_uid[static 16],
@@ -273,7 +298,9 @@ void place_allocator_release(struct place_allocator *allocator, const uint8_t po
     if (entry == NULL)
         return;
     ASSERT(allocator->pods > 0);
-    shared_gpus_remove(allocator, entry);
+    const bool had_gpus = entry->gpus_count > 0;
+    if (had_gpus)
+        held_gpus_remove(allocator, entry);
     allocator->pods--;
     allocator->cpu_milli -= entry->cpu_milli;
     allocator->memory_bytes -= entry->memory_bytes;
@@ -282,7 +309,8 @@ void place_allocator_release(struct place_allocator *allocator, const uint8_t po
         allocator->devices[i].used -= entry->devices[i];
     RB_REMOVE(place_entries, &allocator->entries, entry);
     entry_free(entry);
-    shared_gpus_settle(allocator);
+    if (had_gpus)
+        held_gpus_settle(allocator);
     ASSERT(allocator->pods > 0 || (allocator->cpu_milli == 0 && allocator->memory_bytes == 0 &&
                                    allocator->ephemeral_bytes == 0));
 }
@@ -318,9 +346,10 @@ void place_allocator_save_card(const struct place_allocator *allocator,
                                struct wire_assignment *assignment)
 {
     const struct place_entry *entry =
-        allocator->sharing != NULL ? find(allocator, assignment->pod_uid) : NULL;
+        allocator->gpu_holders != NULL ? find(allocator, assignment->pod_uid) : NULL;
     if (entry == NULL)
         return;
+    assignment->held_gpus = entry->gpus;
     assignment->gpu_card = entry->gpu_card;
     assignment->gpu_group = entry->gpu_group;
 }
@@ -328,13 +357,32 @@ void place_allocator_save_card(const struct place_allocator *allocator,
 void place_allocator_restore_card(struct place_allocator *allocator,
                                   const struct wire_assignment *assignment)
 {
-    struct place_entry *entry =
-        assignment->gpu_card != 0 ? find(allocator, assignment->pod_uid) : NULL;
-    if (entry == NULL || assignment->gpu_group == 0)
+    struct place_entry *entry = find(allocator, assignment->pod_uid);
+    if (entry == NULL || entry->gpus_count == 0)
         return;
-    shared_gpus_remove(allocator, entry);
-    entry->gpu_group = assignment->gpu_group;
-    shared_gpus_add(allocator, entry, assignment->gpu_card);
+    if (assignment->gpu_card != 0 && assignment->gpu_group != 0) {
+        shared_gpus_leave(allocator, entry);
+        entry->gpus = 0;
+        entry->has_started = false;
+        entry->gpu_group = assignment->gpu_group;
+        shared_gpus_enter(allocator, entry, assignment->gpu_card);
+    }
+    if (assignment->held_gpus != 0)
+        held_gpus_confirm(allocator, entry, assignment->held_gpus);
+    else
+        held_gpus_settle(allocator);
+}
+
+bool place_allocator_confirm_gpus(struct place_allocator *allocator,
+                                  const uint8_t pod_uid[static 16], place_gpu_set_t gpus)
+{
+    struct place_entry *entry = gpus != 0 ? find(allocator, pod_uid) : NULL;
+    if (entry == NULL || entry->gpus_count == 0)
+        return false;
+    const bool differs = entry->gpus != gpus;
+    if (differs || !entry->has_started)
+        held_gpus_confirm(allocator, entry, gpus);
+    return differs;
 }
 
 bool place_allocator_is_clear(const struct place_allocator *allocator,
@@ -343,12 +391,13 @@ bool place_allocator_is_clear(const struct place_allocator *allocator,
     const struct place_entry *own = find(allocator, pod_uid);
     const struct wire_resources *capacity = &allocator->capacity;
     if (own == NULL || (own->gpu_group != 0 && own->gpu_card == 0) ||
+        (own->gpus_count > 0 && own->gpus == 0 && allocator->gpus.count > 0) ||
         allocator->pods > capacity->pods || allocator->cpu_milli > capacity->cpu_milli ||
         allocator->memory_bytes > capacity->memory_bytes ||
         allocator->ephemeral_bytes > capacity->ephemeral_bytes)
         return false;
     for (size_t i = 0; i < allocator->devices_count; i++)
-        if (own->devices[i] > 0 && allocator->devices[i].used > allocator->devices[i].capacity)
+        if (own->devices[i] > 0 && devices_used(allocator, i) > allocator->devices[i].capacity)
             return false;
     return taken_port(allocator, own, own->namespace_name, own->host_ports,
                       own->host_ports_count) == NULL;
@@ -377,6 +426,7 @@ void place_allocator_validate(const struct place_allocator *allocator)
     ASSERT(memory_bytes == allocator->memory_bytes);
     ASSERT(ephemeral_bytes == allocator->ephemeral_bytes);
     ASSERT(pods == allocator->pods);
+    held_gpus_validate(allocator);
 }
 
 static void report_device(struct wire_resources *resources, const char *name, uint64_t count)
@@ -426,9 +476,15 @@ void place_allocator_report(const struct place_allocator *allocator, struct plac
     status->shared_gpus_count = 0;
     const uint64_t staying_count = shared_gpus_report(allocator, status);
     for (size_t i = 0; i < allocator->devices_count; i++) {
-        if (staying_count > 0 && string_equal(allocator->devices[i].name, MODEL_GPU))
-            devices[i] -= staying_count;
-        report_device(&status->allocated, allocator->devices[i].name, allocator->devices[i].used);
-        report_device(&status->ending, allocator->devices[i].name, devices[i]);
+        const struct place_device *device = &allocator->devices[i];
+        const bool is_gpu = string_equal(device->name, MODEL_GPU);
+        if (is_gpu)
+            devices[i] -=
+                min_u64(devices[i], staying_count + held_gpus_lost_count(allocator, true));
+        report_device(&status->allocated, device->name,
+                      is_gpu ? devices_used(allocator, i) : device->used);
+        report_device(&status->ending, device->name, devices[i]);
     }
+    status->allocated.held_gpus = held_gpus_all(allocator) | held_gpus_awaited(allocator);
+    status->ending.held_gpus = held_gpus_ending(allocator);
 }

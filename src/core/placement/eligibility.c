@@ -172,7 +172,9 @@ bool place_is_short(const struct model_requests *requests, const struct wire_res
         is_short_of("ephemeral storage", AMOUNT_BYTES, requests->ephemeral_bytes,
                     used->ephemeral_bytes, capacity->ephemeral_bytes, reason))
         return true;
-    if (requests->gpu_group != 0 &&
+    if (place_gpus_are_short(place_gpus_of(capacity), requests, used->held_gpus, reason))
+        return true;
+    if (requests->gpu_group != 0 && capacity->gpus_count == 0 &&
         is_short_of(MODEL_GPU_MEMORY, AMOUNT_COUNT,
                     model_requests_count(requests, MODEL_GPU_MEMORY), 0,
                     place_card_mib(place_count_devices(capacity, MODEL_GPU_MEMORY),
@@ -181,9 +183,10 @@ bool place_is_short(const struct model_requests *requests, const struct wire_res
         return true;
     for (size_t i = 0; i < requests->extended_count; i++) {
         const char *name = requests->extended[i].name;
+        const bool is_per_gpu = capacity->gpus_count > 0 && string_equal(name, MODEL_GPU_MEMORY);
         if (is_short_of(name, AMOUNT_COUNT, requests->extended[i].count,
-                        place_count_devices(used, name), place_count_devices(capacity, name),
-                        reason))
+                        is_per_gpu ? 0 : place_count_devices(used, name),
+                        place_count_devices(capacity, name), reason))
             return true;
     }
     return false;

@@ -2,10 +2,13 @@ placement_inc = include_directories('include')
 placement_lib = static_library('placement', files(
     'allocator.c',
     'eligibility.c',
+    'gpus.c',
     'health.c',
+    'held_gpus.c',
     'preemption.c',
     'preference_list.c',
     'queue/accounts.c',
+    'queue/gpus.c',
     'queue/nodes.c',
     'queue/order.c',
     'queue/outcomes.c',

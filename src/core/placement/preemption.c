@@ -44,6 +44,42 @@ void place_amounts_of(const struct place_need *need, const struct wire_resources
             place_count_devices(resources, need->requests->extended[i - PLACE_EXTENDED_AT].name);
 }
 
+void place_capacity_of(const struct place_need *need, const struct wire_resources *capacity,
+                       uint64_t ret_amounts[static PLACE_AMOUNTS_MAX])
+{
+    const struct place_gpus gpus = place_gpus_of(capacity);
+    place_amounts_of(need, capacity, ret_amounts);
+    if (need->gpus_at == 0 || gpus.count == 0)
+        return;
+    const place_gpu_set_t suitable = place_gpus_suitable(gpus, place_gpu_need_of(need->requests));
+    ret_amounts[need->gpus_at] = place_gpus_count(suitable);
+    if (need->gpu_memory_at != 0)
+        ret_amounts[need->gpu_memory_at] = place_gpus_memory_mib(gpus, suitable);
+}
+
+void place_occupant_limit_gpus(const struct place_need *need, const struct wire_resources *capacity,
+                               place_gpu_set_t held, const struct model_requests *requests,
+                               struct place_occupant *occupant)
+{
+    const struct place_gpus gpus = place_gpus_of(capacity);
+    if (need->gpus_at == 0 || gpus.count == 0)
+        return;
+    const place_gpu_set_t suitable = place_gpus_suitable(gpus, place_gpu_need_of(need->requests));
+    uint64_t *count = &occupant->amounts[need->gpus_at];
+    if (held != 0) {
+        *count = place_gpus_count(held & suitable);
+    } else if (requests != NULL) { /* It counts as far as it cannot go elsewhere. */
+        const place_gpu_set_t own = place_gpus_suitable(gpus, place_gpu_need_of(requests));
+        *count = place_gpus_count(own) < *count
+                     ? 0
+                     : *count - min_u64(*count, place_gpus_count(own & ~suitable));
+    }
+    occupant->card_mib = place_gpus_memory_mib(gpus, held);
+    occupant->is_in_group &= *count > 0;
+    if (*count == 0 && need->gpu_memory_at != 0)
+        occupant->amounts[need->gpu_memory_at] = 0;
+}
+
 bool place_cost_is_less(const struct place_cost *a, const struct place_cost *b)
 {
     if (a->protected_count != b->protected_count)
@@ -185,6 +221,8 @@ bool place_choose_victims(const struct place_need *need, const uint64_t *capacit
     for (size_t i = 0; i < count; i++) {
         if (!is_first_on_card(original, i) || !may_join_card(original, count, original[i].gpu_card))
             continue;
+        if (need->gpu_memory_at != 0 && original[i].card_mib != 0)
+            one_card[need->gpu_memory_at] = original[i].card_mib;
         MEM_AUTO struct place_occupant *trial = mem_dup(original, size_bytes);
         struct place_cost cost;
         if (!try_card(need, one_card, original[i].gpu_card, trial, count, &cost) ||

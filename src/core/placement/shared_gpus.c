@@ -1,47 +1,48 @@
 /* Packs the pods of a group onto shared GPUs (docs/adr/0321). A *card* is a number that its pods
- * have in common. The agent maps it to a device. The functions take O(pods that share ^ 2). */
+ * have in common. It stands for the GPU that they hold, or on a node that lists none, for a device
+ * that the agent chooses. The functions take O(pods with GPUs ^ 2). */
 #include "base/hash.h"
 #include "base/text.h"
 #include "model/pod/gpu_sharing.h"
 #include "src/core/placement/allocator_internal.h"
 #include "src/core/placement/published_hash.h"
 
-#define SHARING_FOREACH(entry, allocator)                                                          \
-    for (struct place_entry *entry = (allocator)->sharing; entry != NULL;                          \
-         entry = entry->next_sharing)
-
-/* Returns PLACE_DEVICES_MAX if the node has never had the resource. */
-static size_t device_index(const struct place_allocator *allocator, const char *name)
-{
-    for (size_t i = 0; i < allocator->devices_count; i++)
-        if (string_equal(allocator->devices[i].name, name))
-            return i;
-    return PLACE_DEVICES_MAX;
-}
-
 static bool is_overcommitted(const struct place_allocator *allocator)
 {
-    const size_t at = device_index(allocator, MODEL_GPU);
-    return at == PLACE_DEVICES_MAX || allocator->devices[at].used > allocator->devices[at].capacity;
+    const size_t at = place_allocator_device_index(allocator, MODEL_GPU);
+    return at == PLACE_DEVICES_MAX ||
+           allocator->devices[at].used >
+               allocator->devices[at].capacity + held_gpus_lost_count(allocator, false);
 }
 
-static uint64_t card_mib(const struct place_allocator *allocator)
+static uint64_t card_mib(const struct place_allocator *allocator, const struct place_entry *holder)
 {
-    const size_t gpus = device_index(allocator, MODEL_GPU),
-                 memory = device_index(allocator, MODEL_GPU_MEMORY);
+    if (allocator->gpus.count > 0)
+        return place_gpus_memory_mib(allocator->gpus, holder->gpus);
+    const size_t gpus = place_allocator_device_index(allocator, MODEL_GPU),
+                 memory = place_allocator_device_index(allocator, MODEL_GPU_MEMORY);
     return gpus == PLACE_DEVICES_MAX || memory == PLACE_DEVICES_MAX
                ? 0
                : place_card_mib(allocator->devices[memory].capacity,
                                 allocator->devices[gpus].capacity);
 }
 
-static uint64_t free_mib(const struct place_allocator *allocator, uint64_t card)
+/* Returns the memory that is left on the holder's card. */
+static uint64_t free_mib(const struct place_allocator *allocator, const struct place_entry *holder)
 {
-    const uint64_t size_mib = card_mib(allocator);
+    const uint64_t size_mib = card_mib(allocator, holder);
     uint64_t used_mib = 0;
-    SHARING_FOREACH(entry, allocator)
-    used_mib += entry->gpu_card == card ? entry->gpu_memory_mib : 0;
+    GPU_HOLDERS_FOREACH (entry, allocator)
+        used_mib += entry->gpu_card == holder->gpu_card ? entry->gpu_memory_mib : 0;
     return used_mib < size_mib ? size_mib - used_mib : 0;
+}
+
+static bool card_suits(const struct place_allocator *allocator, const struct place_entry *holder,
+                       struct place_gpu_need need)
+{
+    return allocator->gpus.count > 0
+               ? (holder->gpus & place_gpus_suitable(allocator->gpus, need)) != 0
+               : need.ids == NULL;
 }
 
 /* Returns true if all pods on the card are in the namespace. A tenant can choose a name that gives
@@ -50,24 +51,24 @@ static uint64_t free_mib(const struct place_allocator *allocator, uint64_t card)
 static bool card_belongs_to(const struct place_allocator *allocator, uint64_t card,
                             const char *namespace_name)
 {
-    SHARING_FOREACH(entry, allocator)
-    if (entry->gpu_card == card && !string_equal(entry->namespace_name, namespace_name))
-        return false;
+    GPU_HOLDERS_FOREACH (entry, allocator)
+        if (entry->gpu_card == card && !string_equal(entry->namespace_name, namespace_name))
+            return false;
     return true;
 }
 
-/* Returns the fullest card of the namespace's group that has room, or 0. */
+/* Returns the fullest card of the namespace's group that suits the pod and has room, or 0. */
 static uint64_t find_card(const struct place_allocator *allocator, const char *namespace_name,
-                          uint64_t group, uint64_t mib)
+                          uint64_t group, struct place_gpu_need need)
 {
     uint64_t best = 0, best_mib = UINT64_MAX;
-    SHARING_FOREACH(entry, allocator)
-    {
+    GPU_HOLDERS_FOREACH (entry, allocator) {
         if (entry->gpu_card == 0 || entry->gpu_group != group ||
+            !card_suits(allocator, entry, need) ||
             !card_belongs_to(allocator, entry->gpu_card, namespace_name))
             continue;
-        const uint64_t left_mib = free_mib(allocator, entry->gpu_card);
-        if (mib <= left_mib && left_mib < best_mib) {
+        const uint64_t left_mib = free_mib(allocator, entry);
+        if (need.memory_mib <= left_mib && left_mib < best_mib) {
             best = entry->gpu_card;
             best_mib = left_mib;
         }
@@ -77,69 +78,46 @@ static uint64_t find_card(const struct place_allocator *allocator, const char *n
 
 static struct place_entry *find_on_card(const struct place_allocator *allocator, uint64_t card)
 {
-    SHARING_FOREACH(entry, allocator)
-    if (entry->gpu_card == card && card != 0)
-        return entry;
+    GPU_HOLDERS_FOREACH (entry, allocator)
+        if (entry->gpu_card == card && card != 0)
+            return entry;
     return NULL;
 }
 
-static void enter_card(struct place_allocator *allocator, struct place_entry *entry, uint64_t card)
+void shared_gpus_enter(struct place_allocator *allocator, struct place_entry *entry, uint64_t card)
 {
-    const size_t at = device_index(allocator, MODEL_GPU);
-    if (at < PLACE_DEVICES_MAX && find_on_card(allocator, card) != NULL) {
+    const size_t at = place_allocator_device_index(allocator, MODEL_GPU);
+    const struct place_entry *other = find_on_card(allocator, card);
+    if (at < PLACE_DEVICES_MAX && other != NULL) {
         allocator->devices[at].used -= entry->devices[at];
         entry->devices[at] = 0;
+        entry->gpus = other->gpus;
     }
     entry->gpu_card = card;
 }
 
-/* While pods are preempted, the room that they leave is not free for others. */
-bool shared_gpus_have_room(const struct place_allocator *allocator,
-                           const struct model_workload *workload)
+bool shared_gpus_join(struct place_allocator *allocator, struct place_entry *entry)
 {
-    const struct model_requests *requests = &workload->requests;
-    return requests->gpu_group != 0 && !is_overcommitted(allocator) &&
-           find_card(allocator, workload->namespace_name, requests->gpu_group,
-                     model_requests_count(requests, MODEL_GPU_MEMORY)) != 0;
+    shared_gpus_enter(
+        allocator, entry,
+        find_card(allocator, entry->namespace_name, entry->gpu_group, place_entry_gpu_need(entry)));
+    return entry->gpu_card != 0;
 }
 
-void shared_gpus_settle(struct place_allocator *allocator)
+void shared_gpus_open(struct place_allocator *allocator, struct place_entry *entry)
 {
-    SHARING_FOREACH(entry, allocator)
-    if (entry->gpu_card == 0)
-        enter_card(
-            allocator, entry,
-            find_card(allocator, entry->namespace_name, entry->gpu_group, entry->gpu_memory_mib));
-    SHARING_FOREACH(entry, allocator)
-    {
-        if (entry->gpu_card != 0 || is_overcommitted(allocator))
-            continue;
-        uint64_t card = hash64(entry->pod_uid, sizeof(entry->pod_uid), 0) | 1;
-        while (find_on_card(allocator, card) != NULL) /* The pod may have opened a card before. */
-            card += 2;
-        enter_card(allocator, entry, card);
-    }
+    uint64_t card = hash64(entry->pod_uid, sizeof(entry->pod_uid), 0) | 1;
+    while (find_on_card(allocator, card) != NULL) /* The pod may have opened a card before. */
+        card += 2;
+    shared_gpus_enter(allocator, entry, card);
 }
 
-void shared_gpus_add(struct place_allocator *allocator, struct place_entry *entry, uint64_t card)
+void shared_gpus_leave(struct place_allocator *allocator, struct place_entry *entry)
 {
-    entry->next_sharing = allocator->sharing;
-    allocator->sharing = entry;
-    enter_card(allocator, entry, card);
-    shared_gpus_settle(allocator);
-}
-
-void shared_gpus_remove(struct place_allocator *allocator, struct place_entry *entry)
-{
-    struct place_entry **link = &allocator->sharing;
-    if (entry->gpu_group == 0)
-        return;
-    while (*link != entry)
-        link = &(*link)->next_sharing;
-    *link = entry->next_sharing;
-    const size_t at = device_index(allocator, MODEL_GPU);
-    struct place_entry *other = find_on_card(allocator, entry->gpu_card);
+    const size_t at = place_allocator_device_index(allocator, MODEL_GPU);
+    const uint64_t card = entry->gpu_card;
     entry->gpu_card = 0;
+    struct place_entry *other = find_on_card(allocator, card);
     if (other == NULL || at == PLACE_DEVICES_MAX)
         return;
     other->devices[at] |= entry->devices[at];
@@ -147,36 +125,63 @@ void shared_gpus_remove(struct place_allocator *allocator, struct place_entry *e
     allocator->devices[at].used++;
 }
 
+/* While pods are preempted, the room that they leave is not free for others. */
+bool shared_gpus_have_room(const struct place_allocator *allocator,
+                           const struct model_workload *workload)
+{
+    const struct model_requests *requests = &workload->requests;
+    if (requests->gpu_group == 0 || is_overcommitted(allocator))
+        return false;
+    const struct place_entry *holder =
+        find_on_card(allocator, find_card(allocator, workload->namespace_name, requests->gpu_group,
+                                          place_gpu_need_of(requests)));
+    return holder != NULL && (holder->gpus & held_gpus_awaited(allocator)) == 0;
+}
+
+void shared_gpus_settle(struct place_allocator *allocator)
+{
+    GPU_HOLDERS_FOREACH (entry, allocator)
+        if (entry->gpu_group != 0 && entry->gpu_card == 0)
+            (void)shared_gpus_join(allocator, entry);
+    GPU_HOLDERS_FOREACH (entry, allocator)
+        if (entry->gpu_group != 0 && entry->gpu_card == 0 && !is_overcommitted(allocator))
+            shared_gpus_open(allocator, entry);
+}
+
 static void report_card(const struct place_allocator *allocator, const struct place_entry *entry,
                         struct wire_node_status *status)
 {
-    if (!card_belongs_to(allocator, entry->gpu_card, entry->namespace_name))
+    if (!card_suits(allocator, entry, (struct place_gpu_need){}) ||
+        !card_belongs_to(allocator, entry->gpu_card, entry->namespace_name))
         return;
-    const uint64_t group = published_hash(entry->namespace_name, entry->gpu_group);
-    const uint32_t left_mib = (uint32_t)free_mib(allocator, entry->gpu_card);
+    const struct wire_shared_gpu card = {
+        .group = published_hash(entry->namespace_name, entry->gpu_group),
+        .free_mib = (uint32_t)free_mib(allocator, entry),
+        .held_gpus = allocator->gpus.count > 0 ? entry->gpus : 0};
     size_t at = 0;
-    while (at < status->shared_gpus_count && status->shared_gpus[at].group != group)
+    while (at < status->shared_gpus_count && (status->shared_gpus[at].group != card.group ||
+                                              status->shared_gpus[at].held_gpus != card.held_gpus))
         at++;
     if (at == status->shared_gpus_count && at < WIRE_NODE_STATUS_SHARED_GPUS_COUNT_MAX)
-        status->shared_gpus[status->shared_gpus_count++] = (struct wire_shared_gpu){.group = group};
-    if (at < status->shared_gpus_count && left_mib > status->shared_gpus[at].free_mib)
-        status->shared_gpus[at].free_mib = left_mib;
+        status->shared_gpus[status->shared_gpus_count++] = card;
+    if (at < status->shared_gpus_count && card.free_mib > status->shared_gpus[at].free_mib)
+        status->shared_gpus[at] = card;
 }
 
 uint64_t shared_gpus_report(const struct place_allocator *allocator,
                             struct wire_node_status *status)
 {
-    const size_t at =
-        allocator->sharing != NULL ? device_index(allocator, MODEL_GPU) : PLACE_DEVICES_MAX;
+    const size_t at = allocator->gpu_holders != NULL
+                          ? place_allocator_device_index(allocator, MODEL_GPU)
+                          : PLACE_DEVICES_MAX;
     uint64_t staying_count = 0;
-    SHARING_FOREACH(entry, allocator)
-    {
+    GPU_HOLDERS_FOREACH (entry, allocator) {
         bool stays = false;
         if (entry->gpu_card == 0 || at == PLACE_DEVICES_MAX || entry->devices[at] == 0)
             continue;
         report_card(allocator, entry, status);
-        SHARING_FOREACH(other, allocator)
-        stays = stays || (other->gpu_card == entry->gpu_card && !place_entry_is_ending(other));
+        GPU_HOLDERS_FOREACH (other, allocator)
+            stays = stays || (other->gpu_card == entry->gpu_card && !place_entry_is_ending(other));
         staying_count += stays && place_entry_is_ending(entry);
     }
     return staying_count;

@@ -105,6 +105,7 @@ static struct wire_assignment assignment_of_pod(const struct core_pod *pod)
         .reason = utf8_prefix(pod->reason ? pod->reason : "", WIRE_ASSIGNMENT_REASON_BYTES_MAX),
         .message = utf8_prefix(pod->message ? pod->message : "", WIRE_ASSIGNMENT_MESSAGE_BYTES_MAX),
         .containers_count = pod->containers_count,
+        .held_gpus = pod->held_gpus,
     };
     ARRAY_COPY(assignment.pod_uid, pod->pod_uid);
     if (!ARRAY_EQUAL(none, pod->ip))

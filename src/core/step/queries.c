@@ -114,6 +114,14 @@ const struct wire_assignment *core_assignment_of_pod(const struct core *core,
     return store_assignment_of_pod(core->store, pod_uid);
 }
 
+struct core_pod_gpus core_gpus_of_pod(const struct core *core, const uint8_t pod_uid[static 16])
+{
+    struct wire_assignment assignment = {};
+    memcpy(assignment.pod_uid, pod_uid, sizeof(assignment.pod_uid));
+    place_allocator_save_card(control_allocator(core->control), &assignment);
+    return (struct core_pod_gpus){assignment.held_gpus, assignment.gpu_card};
+}
+
 struct bytes core_assignment_body(struct core *core, const struct wire_assignment *assignment)
 {
     if (core->config.safe_mode)

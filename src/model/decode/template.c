@@ -373,6 +373,9 @@ void derive_template(struct derivation *decoder, const struct kube_pod_template_
                                                                  : MODEL_RESTART_ALWAYS;
     add_pod_requests(decoder, spec, &workload->requests);
     workload->requests.gpu_group = gpu_group_of(template->metadata, workload);
+    const char *ids = model_pairs_text(&template->metadata->annotations, MODEL_ANNOTATION_GPU_IDS);
+    if (ids[0] != '\0' && model_requests_count(&workload->requests, MODEL_GPU) > 0)
+        workload->requests.gpu_ids = derive_text(decoder, ids);
     derive_host_ports(decoder, spec, workload);
     derive_tolerations(&decoder->arena, spec, workload);
     derive_affinity(&decoder->arena, spec, workload);

@@ -21,10 +21,10 @@ struct node_merge {
 
 static bool describes_host(const char *name)
 {
-    static const char *const names[] = {"kubernetes.io/hostname",   "kubernetes.io/os",
-                                        "kubernetes.io/arch",       MODEL_LABEL_GPU_PRODUCT,
-                                        MODEL_LABEL_GPU_MEMORY,     MODEL_LABEL_GPU_COUNT,
-                                        MODEL_TAINT_MEMORY_PRESSURE};
+    static const char *const names[] = {
+        "kubernetes.io/hostname", "kubernetes.io/os",           "kubernetes.io/arch",
+        MODEL_LABEL_GPU_PRODUCT,  MODEL_LABEL_GPU_MEMORY,       MODEL_LABEL_GPU_COUNT,
+        MODEL_LABEL_GPU_DRIVER,   MODEL_LABEL_GPU_DRIVER_MAJOR, MODEL_TAINT_MEMORY_PRESSURE};
     for (size_t i = 0; i < ARRAY_LENGTH(names); i++)
         if (string_equal(names[i], name))
             return true;

@@ -160,17 +160,24 @@ static bool form_sized_cluster(int count, char **sizes)
 {
     static struct wire_resources capacities[NODES_MAX];
     static struct wire_device_count gpus[NODES_MAX];
+    static struct wire_gpu cards[WIRE_RESOURCES_GPUS_COUNT_MAX];
+    for (uint8_t i = 0; i < WIRE_RESOURCES_GPUS_COUNT_MAX; i++)
+        cards[i] = (struct wire_gpu){.number = i, .index = i, .healthy = true};
     for (int i = 0; i < count; i++) {
         uint64_t cpu_milli, mib;
-        if (i == NODES_MAX || sscanf(sizes[i], "%" SCNu64 ",%" SCNu64 ",%" SCNu32, &cpu_milli, &mib,
-                                     &gpus[i].count) != 3)
+        if (i == NODES_MAX ||
+            sscanf(sizes[i], "%" SCNu64 ",%" SCNu64 ",%" SCNu32, &cpu_milli, &mib,
+                   &gpus[i].count) != 3 ||
+            gpus[i].count > WIRE_RESOURCES_GPUS_COUNT_MAX)
             return false;
         gpus[i].name = bytes_of_string("nvidia.com/gpu");
         capacities[i] = (struct wire_resources){.cpu_milli = cpu_milli,
                                                 .memory_bytes = mib << 20,
                                                 .pods = 110,
                                                 .devices = &gpus[i],
-                                                .devices_count = 1};
+                                                .devices_count = 1,
+                                                .gpus = cards,
+                                                .gpus_count = gpus[i].count};
     }
     cluster_form(count, capacities);
     return true;

@@ -106,9 +106,10 @@ struct sim_pod {
     struct wire_slot slot;
     uint64_t generation, template_hash;
     uint64_t cpu_milli, memory_bytes;
-    uint64_t gpu_card; /* For the `--cards` mode. */
-    uint64_t ends_ms;  /* When the `--queue` mode lets it succeed, or 0. */
-    struct {           /* For the `--models` mode. */
+    uint64_t gpu_card; /* This and the next are for the `--cards` mode. */
+    uint32_t held_gpus;
+    uint64_t ends_ms; /* When the `--queue` mode lets it succeed, or 0. */
+    struct {          /* For the `--models` mode. */
         uint64_t started_ms, busy_until_ms, fetched_ms;
         uint64_t idle_ms; /* The last time at which it was idle; or 0. */
         bool must_serve, has_stopped;
@@ -326,9 +327,9 @@ struct sim {
     struct sim_blips *blips;               /* NULL without `options.blips`. */
     struct sim_edits *edits;               /* NULL without `options.edits`. */
     struct models *models;                 /* NULL without `options.models`. */
-    struct wire_resources gpus; /* The devices of the first two nodes, with `options.cards`. */
-    struct sim_queue *queue;    /* NULL without `options.queue`. */
-    struct sim_copy *copy;      /* The disk copy being checked (checks/copied_disks.c), or NULL. */
+    struct cards *cards;                   /* NULL without `options.cards`. */
+    struct sim_queue *queue;               /* NULL without `options.queue`. */
+    struct sim_copy *copy; /* The disk copy being checked (checks/copied_disks.c), or NULL. */
     struct sim_rollout rollout;
     struct sim_drain *drain;  /* NULL unless draining is being checked (checks/drain.c). */
     uint64_t broken_template; /* A template whose pods never become Ready. */
@@ -553,6 +554,8 @@ void slowness_check_stop(struct sim *sim, const struct sim_node *node, const str
 void on_demand_run(struct sim *sim);
 
 /* ---- workloads/cards.c, for `options.cards` */
+/* Gives the first two nodes their GPUs. */
+void cards_configure(struct sim *sim, const struct sim_node *node, struct wire_member *record);
 void cards_run(struct sim *sim);
 
 /* ---- workloads/models.c, for `options.models` */

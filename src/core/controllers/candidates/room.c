@@ -363,6 +363,17 @@ bool room_allows_preemption(const struct reconcile_context *ctx,
     return !place_queue_is_due(ctx->control->queue, &seeker, node, taken);
 }
 
+void room_spare_gpus(const struct reconcile_context *ctx, const struct control_workload *workload,
+                     const struct model_workload *spec)
+{
+    struct control *control = ctx->control;
+    if (control->allocator.gpus.count == 0 || !place_requests_devices(&spec->requests))
+        return;
+    control->run_bytes += room_plan(control, ctx->view);
+    control->allocator.spared_gpus =
+        place_queue_allotted_gpus(control->queue, workload->account, control->config.node);
+}
+
 void room_take(struct control_workload *workload, uint32_t ordinal, uint64_t template_hash)
 {
     const struct vacancy *vacancy = vacancy_find(workload, ordinal, template_hash);

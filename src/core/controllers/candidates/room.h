@@ -10,6 +10,10 @@ struct preferences;
 
 /* Returns the work that it took; see RUN_BYTES_MAX. */
 size_t room_plan(const struct control *control, const struct control_view *view);
+/* Tells the allocator which GPUs of this node the other workloads in the queue need. Call it before
+ * admitting a pod of `spec`. */
+void room_spare_gpus(const struct reconcile_context *ctx, const struct control_workload *workload,
+                     const struct model_workload *spec);
 /* Returns true for a replica with a nodeName. It skips the queue, and a full node fails it, as a
  * kubelet does. A Pod or a Job would lose an attempt that way, and waits instead. So does anything
  * of a tenant. */

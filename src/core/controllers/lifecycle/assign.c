@@ -256,6 +256,8 @@ static bool assign(const struct reconcile_context *ctx, struct control_workload 
     }
     const uint32_t hold_ms = objection_ms(ctx, workload, version, ordinal, options, reason);
     const bool may_run = hold_ms == 0;
+    if (may_run)
+        room_spare_gpus(ctx, workload, spec);
     const bool fits =
         may_run && reserve(ctx, spec, ordinal, assignment.pod_uid, options->preempts, reason);
     if (!fits && (hold_ms == REFUSAL_HOLD_MS ? options->is_offered : options->is_queued))

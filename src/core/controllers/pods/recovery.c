@@ -81,6 +81,10 @@ static struct control_pod *reserve_recovered(const struct reconcile_context *ctx
     struct model_workload sized = version.spec != NULL ? *version.spec : bare;
     if (assignment->has_resize)
         sized.requests = bare.requests;
+    if (version.spec != NULL) {
+        sized.requests.gpu_group = version.spec->requests.gpu_group;
+        sized.requests.gpu_ids = version.spec->requests.gpu_ids;
+    }
     const struct model_workload *spec = &sized;
     struct control_pod *pod = NULL;
     /* A gang keeps its reservation while the pods that it preempted are still stopping. */
@@ -93,7 +97,8 @@ static struct control_pod *reserve_recovered(const struct reconcile_context *ctx
     if ((state_is_finished(assignment->state) && !keeps) ||
         place_allocator_admit(&control->allocator, assignment->pod_uid, spec,
                               is_running || preempts || keeps, reason)) {
-        place_allocator_restore_card(&control->allocator, assignment);
+        if (is_running) /* Otherwise its GPU may have failed, or have another number by now. */
+            place_allocator_restore_card(&control->allocator, assignment);
         control->allocator_changed = true;
         pod = pod_find(control, assignment->pod_uid);
         if (pod == NULL)
@@ -152,10 +157,12 @@ void control_adopt(struct control *control, const struct control_view *view,
                    const struct wire_assignment *status, const struct control_output *output)
 {
     const struct reconcile_context ctx = {.control = control, .view = view, .output = output};
-    struct control_pod *pod = reserve_recovered(&ctx, assignment, true);
+    struct wire_assignment adopted = *assignment;
+    if (status->held_gpus != 0) /* An agent of 0.4.0 has not recorded them. */
+        adopted.held_gpus = status->held_gpus;
+    struct control_pod *pod = reserve_recovered(&ctx, &adopted, true);
     ASSERT(pod != NULL);
     lease_adopt(&ctx, pod, assignment);
-    struct wire_assignment adopted = *assignment;
     adopted.adopted = true;
     adopted.ready_wall_ms = last != NULL ? last->ready_wall_ms : 0;
     adopted.ended_attempt = (last != NULL ? last : assignment)->ended_attempt;

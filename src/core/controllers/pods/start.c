@@ -119,6 +119,9 @@ void pod_rebind(const struct reconcile_context *ctx, struct control_pod *pod,
 void pod_apply_status(const struct reconcile_context *ctx, struct control_pod *pod,
                       struct wire_assignment *assignment, const struct wire_assignment *status)
 {
+    if (place_allocator_confirm_gpus(&ctx->control->allocator, pod->uid, status->held_gpus))
+        ctx->control->allocator_changed = ctx->control->capacity_freed = true;
+    place_allocator_save_card(&ctx->control->allocator, assignment);
     pod->containers_ready = status->ready;
     readiness_apply(ctx, pod, assignment);
     phase_advance(assignment, status);

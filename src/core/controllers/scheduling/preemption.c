@@ -183,7 +183,8 @@ static bool is_in_gpu_group(const struct model_workload *spec,
  * anyway. Only a gang counts them, as its cheapest victims, because it needs all of its places at
  * once. A gang's pod that has succeeded but still holds its resources is the cheapest victim for
  * any preemptor. */
-static void add_occupant(struct preemptor *preemptor, const struct wire_assignment *assignment)
+static void add_occupant(struct preemptor *preemptor, const struct control_member *member,
+                         const struct wire_assignment *assignment)
 {
     const bool is_stopping = assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING;
     const bool is_idle = assignment_keeps_resources(assignment);
@@ -211,6 +212,8 @@ static void add_occupant(struct preemptor *preemptor, const struct wire_assignme
                                                 other->host_ports, other->host_ports_count) != NULL;
     ARRAY_COPY(occupant->pod_uid, assignment->pod_uid);
     place_amounts_of(&preemptor->need, &assignment->requests, occupant->amounts);
+    place_occupant_limit_gpus(&preemptor->need, &member->record->capacity, assignment->held_gpus,
+                              other != NULL ? &other->requests : NULL, occupant);
     if ((is_stopping || is_idle) && occupant->priority < preemptor->need.priority)
         occupant->priority = INT32_MIN;
     else if (profile != NULL)
@@ -301,7 +304,7 @@ static bool choose_victims(struct preemptor *preemptor, const struct control_mem
     uint64_t capacity[PLACE_AMOUNTS_MAX] = {0};
     preemptor->count = 0;
     STORE_NODE_PODS_FOREACH (assignment, preemptor->ctx->view->store, member->node)
-        add_occupant(preemptor, assignment);
+        add_occupant(preemptor, member, assignment);
     if (mark_obstacles(preemptor, member) == OBSTACLE_ELSEWHERE)
         return false;
     for (size_t i = 0; i < preemptor->affinity.count; i++)
@@ -309,7 +312,7 @@ static bool choose_victims(struct preemptor *preemptor, const struct control_mem
             protect_affinity_target(preemptor, &preemptor->affinity.rules[i],
                                     (size_t)(member - preemptor->ctx->view->members));
     mark_protected(preemptor, member->node);
-    place_amounts_of(&preemptor->need, &member->record->capacity, capacity);
+    place_capacity_of(&preemptor->need, &member->record->capacity, capacity);
     place_unused_amounts(&preemptor->need, capacity, preemptor->occupants, preemptor->count,
                          preemptor->unused);
     return place_choose_victims(&preemptor->need, capacity, preemptor->occupants, preemptor->count,
@@ -325,13 +328,13 @@ bool preemption_is_only_obstacle(const struct reconcile_context *ctx,
     uint64_t capacity[PLACE_AMOUNTS_MAX] = {0};
     struct place_cost cost;
     STORE_NODE_PODS_FOREACH (assignment, ctx->view->store, self->node)
-        add_occupant(&preemptor, assignment);
+        add_occupant(&preemptor, self, assignment);
     if (mark_obstacles(&preemptor, self) == OBSTACLE_ELSEWHERE)
         return false;
     for (size_t i = 0; i < preemptor.count; i++)
         preemptor.occupants[i].priority =
             memcmp(preemptor.occupants[i].pod_uid, old_uid, 16) == 0 ? INT32_MIN : INT32_MAX;
-    place_amounts_of(&preemptor.need, &self->record->capacity, capacity);
+    place_capacity_of(&preemptor.need, &self->record->capacity, capacity);
     return place_choose_victims(&preemptor.need, capacity, preemptor.occupants, preemptor.count,
                                 &cost) &&
            cost.count == 1;
@@ -360,8 +363,8 @@ bool preemption_would_fit(const struct reconcile_context *ctx,
         uint64_t left[PLACE_AMOUNTS_MAX] = {0}, count = demand->traits.is_exclusive ? 1 : SLOTS_MAX;
         preemptor.count = 0;
         STORE_NODE_PODS_FOREACH (assignment, ctx->view->store, member->node)
-            add_occupant(&preemptor, assignment);
-        place_amounts_of(&preemptor.need, &member->record->capacity, left);
+            add_occupant(&preemptor, member, assignment);
+        place_capacity_of(&preemptor.need, &member->record->capacity, left);
         for (size_t j = 0; j < preemptor.need.count; j++) {
             for (size_t k = 0; k < preemptor.count; k++)
                 if (preemptor.occupants[k].priority >= demand->priority)

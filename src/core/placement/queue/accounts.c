@@ -7,6 +7,7 @@
 #include "base/integer.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "src/core/placement/published_hash.h"
 #include "src/core/placement/queue/queue_internal.h"
 
@@ -26,7 +27,9 @@ static int compare_shapes(const struct shape *a, const struct shape *b)
     if (order == 0)
         order = compare_u64(a->files_hash, b->files_hash);
     if (order == 0)
-        order = compare_u64(a->gpu_group, b->gpu_group);
+        order = compare_u64(a->gpus.group, b->gpus.group);
+    if (order == 0)
+        order = strcmp(string_or_empty(a->gpus.need.ids), string_or_empty(b->gpus.need.ids));
     if (order == 0)
         order = needs_compare(a->needs, b->needs);
     return order != 0 || a->set == b->set ? order : compare_sets(a->set, b->set);
@@ -77,7 +80,11 @@ static struct shape *hold_shape(const struct place_account *account, struct shap
 {
     struct shape *shape = RB_FIND(shapes, &account->tenant->shapes, &probe);
     if (shape == NULL) {
-        shape = mem_dup(&probe, sizeof(probe));
+        const char *ids = probe.gpus.need.ids;
+        shape = mem_alloc(1, sizeof(*shape) + (ids != NULL ? strlen(ids) + 1 : 0));
+        *shape = probe;
+        if (ids != NULL)
+            shape->gpus.need.ids = memcpy(shape + 1, ids, strlen(ids) + 1);
         shape->users_count = 0;
         shape->needs = needs_copy(probe.needs);
         for (size_t i = COLUMN_EXTENDED; i < COLUMNS_MAX; i++)
@@ -230,13 +237,12 @@ uint32_t place_account_add(struct place_account *account, const struct place_dem
     queue_add_columns(queue, demand->requests);
     const struct needs needs = needs_of_demand(account->tenant, demand);
     struct shape *shape = hold_shape(
-        account,
-        (struct shape){.requests = queue_amounts(queue, demand->requests),
-                       .needs = needs,
-                       .files_hash = published_hash(namespace_name, demand->files_hash),
-                       .gpu_group = published_hash(namespace_name, demand->requests->gpu_group),
-                       .set = ensure_set(queue, demand->nodes, demand->nodes_count),
-                       .traits = demand->traits});
+        account, (struct shape){.requests = queue_amounts(queue, demand->requests),
+                                .needs = needs,
+                                .files_hash = published_hash(namespace_name, demand->files_hash),
+                                .gpus = gpu_demand_of(namespace_name, demand->requests),
+                                .set = ensure_set(queue, demand->nodes, demand->nodes_count),
+                                .traits = demand->traits});
     needs_free(account->tenant, needs);
     for (uint32_t i = 0; i < account->entries_count; i++) {
         struct entry *entry = account->entries[i];

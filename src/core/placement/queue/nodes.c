@@ -7,6 +7,7 @@
 #include "base/integer.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "model/pod/gpu_sharing.h"
 #include "model/pod/huge_pages.h"
 #include "src/core/placement/queue/queue_internal.h"
@@ -28,6 +29,10 @@ static void add_column(struct place_queue *queue, struct bytes name)
         return;
     char *text = mem_strndup((const char *)name.data, name.size_bytes);
     queue->is_device[queue->columns_count] = model_extended_unit_bytes(text) == 0;
+    if (string_equal(text, MODEL_GPU))
+        queue->gpus_column = queue->columns_count;
+    if (string_equal(text, MODEL_GPU_MEMORY))
+        queue->gpu_memory_column = queue->columns_count;
     queue->names[queue->columns_count++] = text;
     queue->knows_nodes = false;
 }
@@ -128,24 +133,6 @@ uint32_t queue_free_devices(const struct place_queue *queue, const int64_t *row,
     return saturate_u32(count);
 }
 
-bool queue_add_shared_gpu(const struct place_queue *queue, size_t node, uint64_t group,
-                          const struct amounts *requests, struct amounts *row)
-{
-    const struct queue_node *known = &queue->nodes[node];
-    for (size_t i = 0; i < known->shared_gpus_count && group != 0; i++) {
-        if (known->shared_gpus[i].group != group)
-            continue;
-        const size_t gpus = queue_column_of(queue, bytes_of_string(MODEL_GPU)),
-                     memory = queue_column_of(queue, bytes_of_string(MODEL_GPU_MEMORY));
-        if (gpus == queue->columns_count || (memory < queue->columns_count &&
-                                             requests->of[memory] > known->shared_gpus[i].free_mib))
-            return false;
-        row->of[gpus]++;
-        return true;
-    }
-    return false;
-}
-
 bool queue_node_is_fetching(const struct queue_node *node, const struct shape *shape)
 {
     for (uint32_t i = 0; i < node->fetching_count; i++)
@@ -159,6 +146,7 @@ void queue_free_nodes(struct place_queue *queue)
     for (size_t i = 0; i < queue->nodes_count; i++) {
         mem_free(queue->nodes[i].fetching);
         mem_free(queue->nodes[i].shared_gpus);
+        mem_free(queue->nodes[i].gpus.items);
     }
     mem_free(queue->nodes);
     mem_free(queue->rows);
@@ -204,6 +192,7 @@ static bool take_shared_gpus(struct queue_node *known, const struct place_node *
     bool differs = known->shared_gpus_count != count;
     for (size_t i = 0; i < count && !differs; i++)
         differs = known->shared_gpus[i].group != node->shared_gpus[i].group ||
+                  known->shared_gpus[i].held_gpus != node->shared_gpus[i].held_gpus ||
                   known->shared_gpus[i].free_mib != node->shared_gpus[i].free_mib;
     if (!differs)
         return false;
@@ -211,6 +200,22 @@ static bool take_shared_gpus(struct queue_node *known, const struct place_node *
     known->shared_gpus =
         count > 0 ? mem_dup(node->shared_gpus, count * sizeof(node->shared_gpus[0])) : NULL;
     known->shared_gpus_count = count;
+    return true;
+}
+
+static bool take_gpus(struct queue_node *known, const struct place_node *node)
+{
+    const struct place_gpus gpus = place_gpus_of(&node->capacity);
+    const place_gpu_set_t healthy = place_gpus_healthy(gpus),
+                          unused = healthy & ~node->allocated.held_gpus,
+                          eventual = unused | (healthy & node->ending.held_gpus);
+    if (known->free_gpus == unused && known->eventual_gpus == eventual &&
+        place_gpus_equal(known->gpus, gpus))
+        return false;
+    mem_free(known->gpus.items);
+    known->gpus = place_gpus_copy(gpus);
+    known->free_gpus = unused;
+    known->eventual_gpus = eventual;
     return true;
 }
 
@@ -224,8 +229,12 @@ static void take_node(struct place_queue *queue, size_t at, const struct place_n
     bool differs = queue->nodes[at].has_pressure != node->has_pressure;
     differs |= take_fetching(&queue->nodes[at], node);
     differs |= take_shared_gpus(&queue->nodes[at], node);
+    differs |= take_gpus(&queue->nodes[at], node);
     for (size_t i = 0; i < queue->columns_count; i++) {
-        const int64_t amount = capacity.of[i] - allocated.of[i];
+        /* The memory of listed GPUs is checked for each GPU, so its sum must not be a limit. */
+        const bool is_per_gpu =
+            node->capacity.gpus_count > 0 && i != 0 && i == queue->gpu_memory_column;
+        const int64_t amount = is_per_gpu ? (int64_t)AMOUNT_MAX : capacity.of[i] - allocated.of[i];
         differs |= unused[i] != amount || eventual[i] != amount + ending.of[i];
         unused[i] = amount;
         eventual[i] = amount + ending.of[i];

@@ -246,7 +246,7 @@ bool place_account_will_fit(const struct place_account *account, uint32_t entry_
         if (node == SIZE_MAX || (queue->nodes[node].has_pressure && !shape->traits.has_volumes))
             continue;
         uint32_t count =
-            queue_places(queue, queue_row(queue, node, ROW_EVENTUAL), &shape->requests);
+            shape_places(queue, shape, node, queue_whole_row(queue, node, ROW_EVENTUAL));
         count = shape->traits.is_exclusive && count > 1 ? 1 : count;
         missing_count -=
             min_u64(missing_count, account_places_left(account, queue->nodes[node].id, count));

@@ -1,12 +1,9 @@
 /* Answers queries about the current plan: how many pods of a workload have a place, how much room a
  * node has for them, and which workloads must be woken because that has changed. */
-#include <string.h>
-
 #include "base/assert.h"
 #include "base/bisect.h"
 #include "base/bytes.h"
 #include "base/text.h"
-#include "src/core/placement/published_hash.h"
 #include "src/core/placement/queue/queue_internal.h"
 
 static void note_reported(struct entry *entry)
@@ -118,19 +115,17 @@ struct place_room place_queue_room(const struct place_queue *queue,
     const struct amounts requests =
         own != NULL ? own->shape->requests : queue_amounts(queue, seeker->requests);
     struct place_room room = {.ahead = NULL};
-    struct amounts left;
     const struct allotment *ahead = NULL;
     if (index == SIZE_MAX || (queue->nodes[index].has_pressure && !seeker->has_volumes))
         return room;
     room.is_fetching = own != NULL && queue_node_is_fetching(&queue->nodes[index], own->shape);
     if (own != NULL && own->shape->lacking != NULL && own->plan.outcome.placed_count == 0)
         note_lack_of_quota(own, &room);
-    memcpy(left.of, queue_row(queue, index, ROW_FREE), queue->columns_count * sizeof(left.of[0]));
-    const uint64_t group =
-        own != NULL ? own->shape->gpu_group
-                    : published_hash(seeker->namespace_name, seeker->requests->gpu_group);
-    const bool joins = queue_add_shared_gpu(queue, index, group, &requests, &left);
-    if (room.is_fetching || room.lacks_quota || !queue_fits(queue, left.of, &requests))
+    const struct gpu_demand gpus =
+        own != NULL ? own->shape->gpus : gpu_demand_of(seeker->namespace_name, seeker->requests);
+    struct pod_row left = queue_whole_row(queue, index, ROW_FREE);
+    if (room.is_fetching || room.lacks_quota ||
+        !queue_fits(queue, queue_row_for(queue, index, &gpus, left).amounts.of, &requests))
         return room;
     for (uint32_t at = queue->nodes[index].last_allotment; at != 0;
          at = queue->allotments[at - 1].previous) {
@@ -140,19 +135,21 @@ struct place_room place_queue_room(const struct place_queue *queue,
         if (allotment->entry == own || at >= horizon)
             continue;
         for (size_t i = 0; i < queue->columns_count; i++)
-            left.of[i] -= allotment->entry->shape->requests.of[i] * allotment->count;
+            left.amounts.of[i] -= allotment_amount(queue, allotment, i);
+        left.allotted_gpus |= allotment->gpus;
         ahead = allotment;
     }
-    room.places_count = queue_places(queue, left.of, &requests);
-    room.free_devices = queue_free_devices(queue, left.of, &requests);
+    left = queue_row_for(queue, index, &gpus, left);
+    room.places_count = queue_places(queue, left.amounts.of, &requests);
+    room.free_devices = queue_free_devices(queue, left.amounts.of, &requests);
     if (room.places_count < room.planned_count) /* A reservation came between two of its pods. */
         room.places_count = room.planned_count;
     if (own != NULL && !own->account->has_waited &&
         queue_free_devices(queue, queue_row(queue, index, ROW_FREE), &requests) == 0)
         room.planned_count = 0; /* The load is a better guide while nobody competes. */
     if (own == NULL || !own->account->has_waited)
-        room.free_devices += count_strandable_kinds(queue, left.of, &requests);
-    if (joins)
+        room.free_devices += count_strandable_kinds(queue, left.amounts.of, &requests);
+    if (left.joins)
         room.free_devices = 0; /* No other node packs better. */
     if (room.places_count == 0 && ahead != NULL) {
         room.ahead = ahead->entry->account->uid;
@@ -178,7 +175,7 @@ bool place_queue_is_due(const struct place_queue *queue, const struct place_seek
             string_equal(allotment->entry->account->tenant->name, seeker->namespace_name))
             continue;
         for (size_t i = 0; i < queue->columns_count; i++)
-            due.of[i] += allotment->entry->shape->requests.of[i] * allotment->count;
+            due.of[i] += allotment_amount(queue, allotment, i);
     }
     for (size_t i = COLUMN_CPU; i < queue->columns_count; i++)
         if ((i < COLUMN_EXTENDED || queue->is_device[i]) && wanted.of[i] > 0 && due.of[i] > 0 &&

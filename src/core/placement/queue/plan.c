@@ -1,6 +1,5 @@
 /* Divides the free capacity among the first pods of the queue. */
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/array.h"
 #include "base/assert.h"
@@ -53,25 +52,24 @@ static uint64_t seed_of(const struct entry *entry, uint32_t placed_count)
     return hash64(entry->account->uid, sizeof(entry->account->uid), entry->ordinal + placed_count);
 }
 
-/* Returns `space` instead of the node's row if the shape can join a shared GPU there. */
+/* Returns the node's row as a pod of the shape sees it. The result may point into `space`. */
 static const int64_t *row_for(const struct place_queue *queue, const struct shape *shape,
-                              uint32_t node, enum row row, struct amounts *space)
+                              uint32_t node, enum row row, struct pod_row *space)
 {
-    const int64_t *plain = queue_row(queue, node, row);
-    if (shape->gpu_group == 0)
-        return plain;
-    memcpy(space->of, plain, queue->columns_count * sizeof(plain[0]));
-    return queue_add_shared_gpu(queue, node, shape->gpu_group, &shape->requests, space) ? space->of
-                                                                                        : plain;
+    space->joins = false;
+    if (gpu_demand_is_plain(&shape->gpus))
+        return queue_row(queue, node, row);
+    *space = queue_row_for(queue, node, &shape->gpus, queue_whole_row(queue, node, row));
+    return space->amounts.of;
 }
 
 static struct option option_of(const struct place_queue *queue, const struct shape *shape,
                                uint32_t node, uint32_t earlier_count, uint64_t seed)
 {
     const struct amounts *requests = &shape->requests;
-    struct amounts space;
+    struct pod_row space;
     const int64_t *row = row_for(queue, shape, node, ROW_UNALLOTTED, &space);
-    const uint32_t devices = row == space.of ? 0 : queue_free_devices(queue, row, requests);
+    const uint32_t devices = space.joins ? 0 : queue_free_devices(queue, row, requests);
     struct option option = {.order = devices > 0 ? devices : earlier_count,
                             .hash = hash64_pair(seed, queue->nodes[node].id),
                             .node = node};
@@ -104,7 +102,7 @@ static uint32_t places_on(const struct place_queue *queue, const struct entry *e
                           enum row row)
 {
     const struct shape *shape = entry->shape;
-    struct amounts space;
+    struct pod_row space;
     uint32_t count =
         queue_places(queue, row_for(queue, shape, node, row, &space), &shape->requests);
     count = shape->traits.is_exclusive && count > 1 ? 1 : count;
@@ -126,19 +124,23 @@ static void allot_place(struct place_queue *queue, struct entry *entry, uint32_t
                         bool is_reservation)
 {
     ASSERT(node < queue->nodes_count);
-    const struct amounts *requests = &entry->shape->requests;
     uint32_t *last = &queue->nodes[node].last_allotment;
     if (*last == 0 || queue->allotments[*last - 1].entry != entry ||
         queue->allotments[*last - 1].is_reservation != is_reservation) {
         MEM_GROW(queue->allotments, queue->allotments_count, queue->allotments_capacity);
         queue->allotments[queue->allotments_count++] =
-            (struct allotment){entry, node, 0, *last, is_reservation};
+            (struct allotment){entry, node, .previous = *last, .is_reservation = is_reservation};
         *last = queue->allotments_count;
     }
-    queue->allotments[*last - 1].count++;
+    struct allotment *allotment = &queue->allotments[*last - 1];
+    const struct allotment before = *allotment;
+    allotment_add_gpus(queue, allotment);
+    allotment->count++;
     for (size_t i = 0; i < queue->columns_count; i++) {
-        queue_row(queue, node, ROW_UNALLOTTED)[i] -= requests->of[i];
-        queue_row(queue, node, ROW_UNPLANNED)[i] -= is_reservation ? 0 : requests->of[i];
+        const int64_t amount =
+            allotment_amount(queue, allotment, i) - allotment_amount(queue, &before, i);
+        queue_row(queue, node, ROW_UNALLOTTED)[i] -= amount;
+        queue_row(queue, node, ROW_UNPLANNED)[i] -= is_reservation ? 0 : amount;
     }
     entry->plan.nodes_hash += is_reservation ? 0 : hash64_pair(queue->nodes[node].id, 1);
 }
@@ -204,17 +206,17 @@ static uint32_t place_pod(struct planner *planner, struct entry *entry, uint32_t
 static void blame_on_node(const struct place_queue *queue, const struct entry *denied,
                           uint32_t node)
 {
-    const struct amounts *requests = &denied->shape->requests;
-    struct amounts space, left;
-    memcpy(left.of, row_for(queue, denied->shape, node, ROW_UNALLOTTED, &space),
-           queue->columns_count * sizeof(left.of[0]));
+    struct pod_row left = queue_whole_row(queue, node, ROW_UNALLOTTED);
     for (uint32_t at = queue->nodes[node].last_allotment; at != 0;
          at = queue->allotments[at - 1].previous) {
         const struct allotment *allotment = &queue->allotments[at - 1];
-        const uint32_t places_count = queue_places(queue, left.of, requests);
-        for (size_t i = 0; i < queue->columns_count && allotment->is_reservation; i++)
-            left.of[i] += allotment->entry->shape->requests.of[i] * allotment->count;
-        if (queue_places(queue, left.of, requests) > places_count) {
+        if (!allotment->is_reservation)
+            continue;
+        const uint32_t places_count = shape_places(queue, denied->shape, node, left);
+        for (size_t i = 0; i < queue->columns_count; i++)
+            left.amounts.of[i] += allotment_amount(queue, allotment, i);
+        left.allotted_gpus &= ~allotment->gpus;
+        if (shape_places(queue, denied->shape, node, left) > places_count) {
             allotment->entry->plan.keeps_idle = true;
             allotment->entry->plan.delays_service |= !denied->account->is_batch;
         }
@@ -330,7 +332,7 @@ static uint32_t plan_step(void *context, struct entry *entry, uint32_t placed_co
     }
     const bool reserves = may_reserve(planner, entry);
     planner->nodes_count = 0;
-    if (reserves || entry->shape->gpu_group != 0 ||
+    if (reserves || entry->shape->gpus.group != 0 ||
         queue_places(queue, planner->most_free.of, &entry->shape->requests) > 0)
         select_nodes(planner, entry->shape);
     const uint32_t count =

@@ -80,11 +80,18 @@ struct needs {
     size_t count;
 };
 
+/* What a pod needs of GPUs, apart from their number. */
+struct gpu_demand {
+    uint64_t group; /* As nodes publish it; see `published_hash`. */
+    struct place_gpu_need need;
+};
+
 struct shape {
     RB_ENTRY(shape) link;
     struct amounts requests;
-    struct needs needs;             /* Owned. */
-    uint64_t files_hash, gpu_group; /* As nodes publish them; see `published_hash`. */
+    struct needs needs;     /* Owned. */
+    uint64_t files_hash;    /* As nodes publish it; see `published_hash`. */
+    struct gpu_demand gpus; /* Its IDs follow the shape in the same allocation. */
     struct node_set *set;
     struct place_traits traits;
     uint32_t gang_count;
@@ -162,6 +169,10 @@ struct allotment {
     struct entry *entry;
     uint32_t node, count;
     uint32_t previous; /* The number of the node's previous allotment, from 1; or 0. */
+    /* The GPUs that it sets aside, if its pods cannot use just any. Those that are in use do not
+     * reduce the number of free ones. */
+    place_gpu_set_t gpus;
+    uint32_t used_gpus_count;
     bool is_reservation;
 };
 
@@ -177,6 +188,8 @@ struct queue_node {
     uint64_t id, holder_hash;
     struct wire_shared_gpu *shared_gpus; /* Owned. */
     size_t shared_gpus_count;
+    struct place_gpus gpus; /* Owned. */
+    place_gpu_set_t free_gpus, eventual_gpus;
     uint64_t *fetching; /* Owned. */
     uint32_t fetching_count, last_allotment;
     bool has_pressure, is_stale;
@@ -189,6 +202,7 @@ struct place_queue {
     char *names[COLUMNS_MAX];
     bool is_device[COLUMNS_MAX];
     size_t columns_count;
+    size_t gpus_column, gpu_memory_column; /* 0 if there is none. */
 
     struct queue_node *nodes;
     size_t nodes_count;
@@ -229,16 +243,39 @@ uint32_t account_places_left(const struct place_account *account, uint64_t node,
                              uint32_t places_count);
 uint32_t queue_free_devices(const struct place_queue *queue, const int64_t *row,
                             const struct amounts *requests);
-/* If the pod can join a shared GPU of the node, adds that to `row` as a free one and returns true.
- */
-bool queue_add_shared_gpu(const struct place_queue *queue, size_t node, uint64_t group,
-                          const struct amounts *requests, struct amounts *row);
 bool queue_node_is_fetching(const struct queue_node *node, const struct shape *shape);
 void queue_free_nodes(struct place_queue *queue);
 /* Returns the node's index, or SIZE_MAX. */
 size_t queue_find_node(const struct place_queue *queue, uint64_t id);
 /* Reads the nodes that are stale, and discards the plan if one has changed. */
 void queue_read_nodes(struct place_queue *queue, const struct place_cluster *cluster);
+
+/* ---- gpus.c */
+/* A row as one pod sees it, and the GPUs that are set aside in it. */
+struct pod_row {
+    struct amounts amounts;
+    place_gpu_set_t allotted_gpus;
+    bool is_eventual;
+    bool joins; /* `amounts` count a shared GPU that the pod can join as a free one. */
+};
+struct gpu_demand gpu_demand_of(const char *namespace_name, const struct model_requests *requests);
+static inline bool gpu_demand_is_plain(const struct gpu_demand *demand)
+{
+    return demand->group == 0 && demand->need.ids == NULL;
+}
+/* Returns the row with all of the node's GPUs. */
+struct pod_row queue_whole_row(const struct place_queue *queue, size_t node, enum row row);
+/* Returns `row` with only the GPUs that such a pod can use. */
+struct pod_row queue_row_for(const struct place_queue *queue, size_t node,
+                             const struct gpu_demand *demand, struct pod_row row);
+/* Returns how many pods of the shape fit in a whole row. */
+uint32_t shape_places(const struct place_queue *queue, const struct shape *shape, size_t node,
+                      struct pod_row row);
+/* Returns what the allotment takes from the free amount of a column. */
+int64_t allotment_amount(const struct place_queue *queue, const struct allotment *allotment,
+                         size_t column);
+/* Chooses the GPUs for one more pod of the allotment, if it cannot use just any. */
+void allotment_add_gpus(const struct place_queue *queue, struct allotment *allotment);
 
 /* ---- quotas.c */
 void account_clear_charges(struct place_account *account);

@@ -47,7 +47,8 @@ static size_t combine(const struct wire_resources *devices, struct model_pairs w
 
 static bool has_same_devices(const struct wire_resources *a, const struct wire_resources *b)
 {
-    bool same = a->devices_count == b->devices_count;
+    bool same = a->devices_count == b->devices_count &&
+                place_gpus_equal(place_gpus_of(a), place_gpus_of(b));
     for (size_t i = 0; i < a->devices_count && same; i++)
         same = bytes_equal(a->devices[i].name, b->devices[i].name) &&
                a->devices[i].count == b->devices[i].count;
@@ -68,6 +69,8 @@ void resources_publish(struct core *core)
         struct wire_member record = *self.record;
         record.capacity.devices = all;
         record.capacity.devices_count = combine(&devices, written_capacity(core), all);
+        record.capacity.gpus = devices.gpus;
+        record.capacity.gpus_count = devices.gpus_count;
         if (!has_same_devices(&record.capacity, &self.record->capacity)) {
             control_set_devices(core->control, &record.capacity);
             swim_update_self(core, &record);

@@ -10,6 +10,7 @@
 #include "model/object/owner.h"
 #include "model/pod/compose_network.h"
 #include "model/pod/compose_settings.h"
+#include "model/pod/gpu_sharing.h"
 #include "model/pod/secret_scripts.h"
 #include "model/pod/seed_volumes.h"
 #include "src/core/step/core_internal.h"
@@ -38,6 +39,9 @@ static const struct core_feature features[] = {
     {.name = "`shoal restart --overwrite`",
      .schema = 14,
      .text = "\"" MODEL_ANNOTATION_OVERWRITE_FILES "\""},
+    {.name = "GPUs that are selected by ID, as in `device_ids`,",
+     .schema = 14,
+     .text = "\"" MODEL_ANNOTATION_GPU_IDS "\""},
     {.name = "named API keys",
      .schema = 14,
      .kind = &model_kind_ingress,

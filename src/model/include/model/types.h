@@ -69,6 +69,7 @@ struct model_requests {
     size_t extended_count;
     /* A hash of the pods with which its one GPU may be shared (model/pod/gpu_sharing.h), or 0. */
     uint64_t gpu_group;
+    const char *gpu_ids; /* The GPUs that it may get (model/pod/gpu_sharing.h), or NULL for any. */
 };
 
 /* Returns the count of an extended resource, which may be 0. */

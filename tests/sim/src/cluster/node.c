@@ -308,10 +308,7 @@ void node_boot(struct sim *sim, struct sim_node *node)
     edits_configure(sim, node, &config->self);
     queue_configure(sim, node, &config->self);
     models_configure(sim, node, &config->self);
-    if (sim->options.cards && node->index < 2) {
-        config->self.capacity.devices = sim->gpus.devices;
-        config->self.capacity.devices_count = sim->gpus.devices_count;
-    }
+    cards_configure(sim, node, &config->self);
     node->core = core_new(config, node_now(sim, node));
     node->inbox = inbox_new();
     node->is_inbox_due = false;

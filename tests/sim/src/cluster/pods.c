@@ -155,6 +155,8 @@ static void report_pod(struct sim *sim, struct sim_node *node, enum event_kind k
                        struct bytes tag)
 {
     struct event event = {.kind = kind, .payload = tag, .pod = {.state = state, .ready = ready}};
+    const struct sim_pod *pod = sim_pods_find(node, uid);
+    event.pod.held_gpus = pod != NULL ? pod->held_gpus : 0;
     memcpy(event.pod.pod_uid, uid, 16);
     event.pod.ip[10] = event.pod.ip[11] = 0xff;
     event.pod.ip[12] = 10;

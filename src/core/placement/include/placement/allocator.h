@@ -10,6 +10,7 @@
 
 #include "base/tree.h"
 #include "model/decode/workload.h"
+#include "placement/gpus.h"
 #include "wire/wire.h"
 
 #define PLACE_DEVICES_MAX     32
@@ -31,7 +32,7 @@ struct place_device {
 };
 
 struct place_allocator {
-    struct wire_resources capacity; /* Without devices, which are in `devices`. */
+    struct wire_resources capacity; /* Without `devices` and `gpus`, which are below. */
     model_privileges_t forbidden;   /* Privileges that no pod on this node may have. */
     /* Why user namespaces (hostUsers: false) are unavailable; "" if they work. */
     char userns_problem[PLACE_REASON_BYTES];
@@ -40,10 +41,13 @@ struct place_allocator {
     struct place_device devices[PLACE_DEVICES_MAX];
     size_t devices_count;
     struct place_entries entries;
-    struct place_entry *sharing; /* A list of the entries that share GPUs. */
+    struct place_gpus gpus; /* Owned. */
+    /* Pods in the queue need these GPUs, so a pod that has a choice gets others. */
+    place_gpu_set_t spared_gpus;
+    struct place_entry *gpu_holders; /* A list of the entries that request GPUs, oldest first. */
 };
 
-/* Returns the memory of one GPU, from a node's capacity. */
+/* Returns the memory of one GPU, from the capacity of a node that does not list them. */
 static inline uint64_t place_card_mib(uint64_t memory_mib, uint64_t gpus_count)
 {
     return gpus_count > 0 ? memory_mib / gpus_count : 0;
@@ -96,11 +100,15 @@ bool place_allocator_set_yielding(struct place_allocator *allocator,
  * workload's files. */
 void place_allocator_nominate(struct place_allocator *allocator, const uint8_t pod_uid[static 16],
                               const struct model_workload *workload);
-/* Copies a pod's shared GPU to its assignment, or after a restart back from there. */
+/* Copies a pod's GPUs to its assignment, or after a restart back to a pod that is still running. */
 void place_allocator_save_card(const struct place_allocator *allocator,
                                struct wire_assignment *assignment);
 void place_allocator_restore_card(struct place_allocator *allocator,
                                   const struct wire_assignment *assignment);
+/* Records the GPUs that the runtime has given to a pod, unless `gpus` is 0. Pods that have not
+ * started make way. Returns true if that may have changed which GPUs are held. */
+bool place_allocator_confirm_gpus(struct place_allocator *allocator,
+                                  const uint8_t pod_uid[static 16], place_gpu_set_t gpus);
 /* While a pod yields, its host ports exclude only pods of its own namespace. Returns true if that
  * has freed any. */
 bool place_allocator_yield_ports(struct place_allocator *allocator,

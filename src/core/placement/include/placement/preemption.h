@@ -6,6 +6,7 @@
 #include <stdint.h>
 
 #include "model/types.h"
+#include "placement/gpus.h"
 #include "wire/wire.h"
 
 /* Amounts are in this order: CPU, memory, ephemeral storage, pods, and the extended resources that
@@ -33,11 +34,23 @@ struct place_occupant {
     uint64_t created_wall_ms;
     uint64_t turn_wall_ms; /* Of a pod that yields, or 0. The earlier one is the cheaper victim. */
     uint64_t gpu_card;     /* See `wire_assignment`. */
+    uint64_t card_mib;     /* The memory of that card; 0 if the node does not list its GPUs. */
     bool is_in_group;      /* It has the namespace and the GPU group of the new pod. */
     bool conflicts;        /* The new pod cannot run beside this one, whatever their resources. */
     bool is_protected;     /* Preempting it would violate a PodDisruptionBudget. */
     bool is_victim;        /* Output: the pod is a victim. */
 };
+
+/* For a pod that requests GPUs, a node is only as large as the GPUs that suit the pod. These two
+ * functions leave out all others, so that their holders neither count as obstacles nor become
+ * victims for them. The first one replaces `place_amounts_of`. */
+void place_capacity_of(const struct place_need *need, const struct wire_resources *capacity,
+                       uint64_t ret_amounts[static PLACE_AMOUNTS_MAX]);
+/* The occupant has its amounts, and holds the GPUs `held`. If it still waits for its GPUs, its
+ * `requests` decide, which may be NULL. */
+void place_occupant_limit_gpus(const struct place_need *need, const struct wire_resources *capacity,
+                               place_gpu_set_t held, const struct model_requests *requests,
+                               struct place_occupant *occupant);
 
 /* The cost of a preemption. Fields are compared in order, and lower is better. */
 struct place_cost {

@@ -10,6 +10,7 @@
 
 #include "base/time.h"
 #include "model/types.h"
+#include "placement/gpus.h"
 #include "placement/quota.h"
 #include "wire/wire.h"
 
@@ -179,6 +180,10 @@ bool place_queue_is_due(const struct place_queue *queue, const struct place_seek
                         uint64_t node, const struct model_requests *taken);
 /* Returns the UID of the first workload that reserves the node and has a ticket, or NULL. */
 const uint8_t *place_queue_reserved_for(const struct place_queue *queue, uint64_t node);
+/* Returns the GPUs of the node that the plan sets aside for pods that cannot use just any, apart
+ * from those of `except`, which may be NULL. */
+place_gpu_set_t place_queue_allotted_gpus(const struct place_queue *queue,
+                                          const struct place_account *except, uint64_t node);
 /* Returns true if the pod requests a device. Huge pages are none. */
 bool place_requests_devices(const struct model_requests *requests);
 

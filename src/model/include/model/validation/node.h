@@ -13,9 +13,11 @@
 /* The size of the labels, and of the annotations, as compact JSON. */
 #define MODEL_NODE_MAP_BYTES_MAX 32768
 
-#define MODEL_LABEL_GPU_PRODUCT "nvidia.com/gpu.product"
-#define MODEL_LABEL_GPU_MEMORY  "nvidia.com/gpu.memory"
-#define MODEL_LABEL_GPU_COUNT   "nvidia.com/gpu.count"
+#define MODEL_LABEL_GPU_PRODUCT      "nvidia.com/gpu.product"
+#define MODEL_LABEL_GPU_MEMORY       "nvidia.com/gpu.memory"
+#define MODEL_LABEL_GPU_COUNT        "nvidia.com/gpu.count"
+#define MODEL_LABEL_GPU_DRIVER       "nvidia.com/cuda.driver-version.full"
+#define MODEL_LABEL_GPU_DRIVER_MAJOR "nvidia.com/cuda.driver-version.major"
 
 /* Parses the annotations in a member record. Returns NULL if there are none, or they are invalid.
  */

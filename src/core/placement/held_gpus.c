@@ -1,0 +1,178 @@
+/* Decides which of a node's listed GPUs each pod holds (docs/adr/0321).
+ *
+ * A choice is provisional until the runtime reports the pod's GPUs. A pod whose GPU fails before
+ * that gets another one. Afterward the report is the fact, also for pods that an earlier agent has
+ * started. The functions take O(pods with GPUs ^ 2). */
+#include "base/assert.h"
+#include "model/pod/gpu_sharing.h"
+#include "src/core/placement/allocator_internal.h"
+#include "src/core/placement/shortage.h"
+
+static place_gpu_set_t suitable_for(const struct place_allocator *allocator,
+                                    const struct place_entry *entry)
+{
+    return place_gpus_suitable(allocator->gpus, place_entry_gpu_need(entry));
+}
+
+static bool could_ever_fit(const struct place_allocator *allocator, const struct place_entry *entry)
+{
+    return place_gpus_count(suitable_for(allocator, entry)) >= entry->gpus_count;
+}
+
+static bool are_on_one_card(const struct place_entry *a, const struct place_entry *b)
+{
+    return a == b || (a->gpu_card != 0 && a->gpu_card == b->gpu_card);
+}
+
+place_gpu_set_t held_gpus_all(const struct place_allocator *allocator)
+{
+    place_gpu_set_t held = 0;
+    GPU_HOLDERS_FOREACH (entry, allocator)
+        held |= entry->gpus;
+    return held;
+}
+
+place_gpu_set_t held_gpus_ending(const struct place_allocator *allocator)
+{
+    place_gpu_set_t staying = 0;
+    GPU_HOLDERS_FOREACH (entry, allocator)
+        staying |= place_entry_is_ending(entry) ? 0 : entry->gpus;
+    return held_gpus_all(allocator) & ~staying;
+}
+
+place_gpu_set_t held_gpus_awaited(const struct place_allocator *allocator)
+{
+    place_gpu_set_t awaited = 0;
+    GPU_HOLDERS_FOREACH (entry, allocator)
+        if (entry->gpus == 0 && could_ever_fit(allocator, entry) &&
+            suitable_for(allocator, entry) != place_gpus_healthy(allocator->gpus))
+            awaited |= suitable_for(allocator, entry);
+    return awaited;
+}
+
+bool held_gpus_are_short(const struct place_allocator *allocator,
+                         const struct model_requests *requests, char *reason)
+{
+    const place_gpu_set_t healthy = place_gpus_healthy(allocator->gpus),
+                          taken = held_gpus_all(allocator) | held_gpus_awaited(allocator);
+    return place_gpus_are_short(allocator->gpus, requests, taken, reason) ||
+           (held_gpus_awaited(allocator) != 0 &&
+            is_short_of(MODEL_GPU, AMOUNT_COUNT, model_requests_count(requests, MODEL_GPU),
+                        place_gpus_count(healthy & taken), place_gpus_count(healthy), reason));
+}
+
+uint64_t held_gpus_lost_count(const struct place_allocator *allocator, bool only_ending)
+{
+    const size_t at = place_allocator_device_index(allocator, MODEL_GPU);
+    if (allocator->gpus.count == 0 || at == PLACE_DEVICES_MAX)
+        return 0;
+    const place_gpu_set_t held =
+        only_ending ? held_gpus_ending(allocator) : held_gpus_all(allocator);
+    uint64_t count = place_gpus_count(held & ~place_gpus_healthy(allocator->gpus));
+    GPU_HOLDERS_FOREACH (entry, allocator)
+        if (entry->gpus == 0 && !could_ever_fit(allocator, entry) &&
+            (!only_ending || place_entry_is_ending(entry)))
+            count += entry->devices[at];
+    return count;
+}
+
+static void set_gpus(struct place_allocator *allocator, const struct place_entry *entry,
+                     place_gpu_set_t gpus)
+{
+    GPU_HOLDERS_FOREACH (other, allocator)
+        if (are_on_one_card(entry, other) && !other->has_started)
+            other->gpus = gpus;
+}
+
+static bool must_give_up(const struct place_allocator *allocator, const struct place_entry *entry)
+{
+    place_gpu_set_t usable = suitable_for(allocator, entry);
+    GPU_HOLDERS_FOREACH (other, allocator)
+        if (other->has_started && !are_on_one_card(entry, other))
+            usable &= ~other->gpus;
+    return !entry->has_started && (entry->gpus & ~usable) != 0;
+}
+
+/* Gives GPUs to an entry that has none, if enough are free and outside `awaited`. */
+static void take_gpus(struct place_allocator *allocator, struct place_entry *entry,
+                      place_gpu_set_t awaited)
+{
+    if (entry->gpu_group != 0 && entry->gpu_card == 0 && shared_gpus_join(allocator, entry))
+        return;
+    const place_gpu_set_t chosen =
+        place_gpus_choose(allocator->gpus, place_entry_gpu_need(entry),
+                          suitable_for(allocator, entry) & ~held_gpus_all(allocator) & ~awaited,
+                          allocator->spared_gpus, entry->gpus_count);
+    if (place_gpus_count(chosen) < entry->gpus_count)
+        return;
+    if (entry->gpu_group != 0 && entry->gpu_card == 0)
+        shared_gpus_open(allocator, entry);
+    set_gpus(allocator, entry, chosen);
+}
+
+void held_gpus_settle(struct place_allocator *allocator)
+{
+    if (allocator->gpus.count == 0) {
+        shared_gpus_settle(allocator);
+        return;
+    }
+    GPU_HOLDERS_FOREACH (entry, allocator) {
+        if (!must_give_up(allocator, entry))
+            continue;
+        shared_gpus_leave(allocator, entry);
+        entry->gpus = 0;
+    }
+    /* Pods with the fewest choices go first. One that must still wait, such as a preemptor with
+     * several victims, keeps its GPUs from the pods that have other choices. */
+    place_gpu_set_t awaited = 0;
+    for (unsigned choices = 1; choices <= allocator->gpus.count; choices++) {
+        place_gpu_set_t missed = 0;
+        GPU_HOLDERS_FOREACH (entry, allocator) {
+            if (entry->gpus != 0 || place_gpus_count(suitable_for(allocator, entry)) != choices)
+                continue;
+            take_gpus(allocator, entry, awaited);
+            if (entry->gpus == 0 && could_ever_fit(allocator, entry))
+                missed |= suitable_for(allocator, entry);
+        }
+        awaited |= missed;
+    }
+}
+
+void held_gpus_confirm(struct place_allocator *allocator, struct place_entry *entry,
+                       place_gpu_set_t gpus)
+{
+    set_gpus(allocator, entry, gpus);
+    entry->gpus = gpus;
+    entry->has_started = true;
+    held_gpus_settle(allocator);
+}
+
+void held_gpus_add(struct place_allocator *allocator, struct place_entry *entry)
+{
+    struct place_entry **link = &allocator->gpu_holders;
+    while (*link != NULL)
+        link = &(*link)->next_gpu_holder;
+    *link = entry;
+    held_gpus_settle(allocator);
+}
+
+void held_gpus_remove(struct place_allocator *allocator, struct place_entry *entry)
+{
+    struct place_entry **link = &allocator->gpu_holders;
+    shared_gpus_leave(allocator, entry);
+    while (*link != entry)
+        link = &(*link)->next_gpu_holder;
+    *link = entry->next_gpu_holder;
+}
+
+void held_gpus_validate(const struct place_allocator *allocator)
+{
+    if (allocator->gpus.count == 0)
+        return;
+    GPU_HOLDERS_FOREACH (entry, allocator) {
+        ASSERT(!must_give_up(allocator, entry));
+        GPU_HOLDERS_FOREACH (other, allocator)
+            ASSERT((entry->gpus & other->gpus) == 0 || are_on_one_card(entry, other) ||
+                   (entry->has_started && other->has_started));
+    }
+}
