@@ -11,6 +11,7 @@
 #include "src/agent/jobs.h"
 #include "src/agent/pods/pods.h"
 #include "src/agent/podspec/devices.h"
+#include "src/agent/podspec/gpu_checks.h"
 #include "src/agent/state/problems.h"
 
 #define PROBLEM_REASON "DevicesUnavailable"
@@ -20,6 +21,7 @@
 struct device_scan {
     struct agent *agent;
     const struct device_table *previous; /* Stays valid until the scan has ended. */
+    enum device_scan_depth depth;
     struct device_table found;
 };
 
@@ -29,6 +31,10 @@ static void report_device_problems(struct agent *agent)
     buf_auto_t all = BUF_INIT;
     buf_auto_t message = BUF_INIT;
     device_table_explain(devices_inventory(agent), &all);
+    if (all.size_bytes == 0) {
+        agent_problem(agent, PROBLEM_REASON, PROBLEM_WARNING, devices_inventory(agent)->warning);
+        return;
+    }
     const size_t first_bytes = strcspn(buf_text(&all), "\n");
     buf_append(&message, all.data, first_bytes);
     if (first_bytes + 1 < all.size_bytes)
@@ -39,7 +45,7 @@ static void report_device_problems(struct agent *agent)
 static void run_device_scan(void *context)
 {
     struct device_scan *scan = context;
-    device_table_find(scan->agent->options->hides_devices ? NULL : "", scan->previous,
+    device_table_find(scan->agent->options->hides_devices ? NULL : "", scan->previous, scan->depth,
                       &scan->found);
 }
 
@@ -61,6 +67,8 @@ static void on_device_scan_ended(void *context)
     struct device_scan *scan = context;
     scan->agent->device_scan_boot_ms = 0;
     update_inventory(scan->agent, &scan->found);
+    if (gpu_checks_are_awaited(scan->agent)) /* A pod has arrived during a quiet scan. */
+        device_scan_start(scan->agent);
     mem_free(scan);
 }
 
@@ -76,6 +84,7 @@ void device_scan_start(struct agent *agent)
     struct device_scan *scan = MEM_NEW(struct device_scan);
     scan->agent = agent;
     scan->previous = devices_inventory(agent);
+    scan->depth = gpu_checks_depth(agent);
     if (jobs_start(agent->jobs, run_device_scan, on_device_scan_ended, scan))
         agent->device_scan_boot_ms = now_boot_ms;
     else
@@ -100,6 +109,7 @@ bool device_scan_open_plugins(struct agent *agent)
     const struct device_plugins_callbacks callbacks = {agent, on_plugin_devices,
                                                        on_plugin_allocation};
     struct error error = ERROR_INIT;
+    gpu_checks_open(agent, device_scan_start);
     const bool is_open = devices_open_plugins(agent, &callbacks, &error) == 0;
     if (!is_open)
         agent_log("device plugins cannot register with this agent: %s", error.message);

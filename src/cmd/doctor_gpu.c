@@ -41,8 +41,9 @@ static void print_gpus(struct cli *cli, const struct device_table *table)
         print_finding(cli, "warn", "driver", "the NVIDIA kernel module is not loaded");
     for (const struct device_gpu *gpu = table->gpus; gpu < table->gpus + table->gpus_count; gpu++)
         if (gpu->is_present)
-            print_finding(cli, gpu->problem != NULL ? "FAIL" : "ok", "gpu", "%s, %s, %s%s%s",
-                          gpu->bus, gpu->node.path, gpu->model, gpu->has_mig ? ", MIG mode" : "",
+            print_finding(cli, gpu->problem != NULL ? "FAIL" : "ok", "gpu", "%u: %s, %s, %s%s%s",
+                          gpu->index, gpu->bus, gpu->node.path, gpu->model,
+                          gpu->has_mig ? ", MIG mode" : "",
                           gpu->memory_total_bytes < 0 ? ", no usage from nvidia-smi" : "");
 }
 
@@ -63,6 +64,8 @@ static bool print_inventory(struct cli *cli, const struct device_table *table)
     MEM_AUTO char *lines = mem_strdup(buf_text(&problems));
     TOKENS_FOREACH (line, lines, "\n")
         print_finding(cli, "FAIL", "devices", "%s", line);
+    if (table->warning != NULL)
+        print_finding(cli, "warn", "devices", "%s", table->warning);
     return problems.size_bytes == 0;
 }
 
@@ -70,8 +73,9 @@ int doctor_check_gpu(struct cli *cli, const struct cli_arguments *arguments)
 {
     const char *image = cli_value(arguments, "image");
     struct device_table first, table;
-    device_table_find("", NULL, &first);
-    device_table_find("", &first, &table); /* Only a second scan runs nvidia-smi. */
+    device_table_find("", NULL, DEVICE_SCAN_QUIET, &first);
+    device_table_find("", &first, DEVICE_SCAN_CHECK,
+                      &table); /* Only a second scan runs nvidia-smi. */
     print_gpus(cli, &table);
     const bool is_complete = print_inventory(cli, &table);
     device_table_fini(&first);

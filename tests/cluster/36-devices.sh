@@ -172,7 +172,7 @@ case_gpus_keep_their_holders_through_changes() {
     expect_soon 30 "status names the failed GPU" status_mentions "nvidia.com/gpu 1 is unavailable: nvidia-smi"
     expect_soon 5 "one GPU is offered" eval '[[ $(gpu_count m1 m2) == 1 ]]'
     gpu_pod second
-    machine_exec m2 sh -c 'echo "00000000:4C:00.0, 0, 0, 81920, Disabled" >/run/gpu/smi'
+    gpu_report m2 3B:81920 4C:81920
     await_ready m1 2
     expect_equal "the node with the GPUs' labels" node/m2 \
         "$(machine_exec m2 shoal get nodes -o name -l nvidia.com/gpu.product=NVIDIA-A100,nvidia.com/gpu.memory=81920,nvidia.com/gpu.count=2)"
@@ -210,7 +210,7 @@ case_small_pods_share_a_gpu_by_memory() {
     gpu_install m2
     gpu_plug m2 3b 0
     gpu_plug m2 4c 1
-    machine_exec m2 sh -c 'printf "00000000:%s:00.0, 0, 0, 24576, Disabled\n" 3B 4C >/run/gpu/smi'
+    gpu_report m2 3B:24576 4C:24576
     gpu_rescan m2
     small_pod a 14
     expect_gpu a GPU-3b
@@ -231,6 +231,77 @@ case_small_pods_share_a_gpu_by_memory() {
     expect_soon_equal 30 "the GPU of d" GPU-3b machine_exec m1 shoal logs -n kube-public d
     machine_exec m1 shoal delete pod -n kube-public d
     machine_exec m1 shoal delete pod b
+    then_clean
+    gpu_uninstall m2
+}
+
+# named_pod NAME IDS
+named_pod() {
+    machine_exec m1 shoal apply -f - <<YAML
+apiVersion: v1
+kind: Pod
+metadata: {name: $1, annotations: {shoal.dev/gpu-ids: '$2'}}
+spec:
+  terminationGracePeriodSeconds: 0
+  containers:
+  - name: main
+    image: shoal.example/busybox:1
+    command: [sh, -c, 'echo \$NVIDIA_VISIBLE_DEVICES; exec sleep 3600']
+    resources: {limits: {nvidia.com/gpu: 1}}
+YAML
+}
+
+case_unequal_gpus_are_chosen_by_memory_and_index() {
+    given_cluster
+    gpu_install m2
+    gpu_report m2 3B:2048 4C:24564 5D:24564
+    gpu_plug m2 3b 2
+    gpu_plug m2 4c 1
+    gpu_plug m2 5d 0
+    gpu_rescan m2
+    named_pod named 1
+    expect_gpu named GPU-4c
+    gpu_rescan m2
+    small_pod large 16
+    expect_gpu large GPU-5d
+    named_pod second GPU-4c
+    expect_soon 10 "the reason of the pod whose GPU is taken" status_mentions "0 of the 1 that it can use are free"
+    expect_match "describe" '0 +NVIDIA A100 +2048Mi +free +GPU-3b.*1 +NVIDIA A100 +24564Mi +allocated +GPU-4c' \
+        "$(machine_exec m1 shoal describe node m2)"
+    named_pod display 0
+    expect_gpu display GPU-3b
+    machine_exec m1 shoal delete pod named
+    expect_gpu second GPU-4c
+    machine_exec m1 shoal delete pod large second display
+    then_clean
+    gpu_uninstall m2
+}
+
+case_idle_gpus_are_checked_only_for_a_new_pod() {
+    local calls
+    given_cluster
+    gpu_install m2
+    gpu_report m2 3B:24564 4C:24564
+    gpu_plug m2 3b 0
+    gpu_plug m2 4c 1
+    gpu_rescan m2
+    expect_soon 15 "the first check" eval '[[ $(machine_exec m1 shoal describe node m2) == *24564Mi* ]]'
+    calls=$(machine_exec m2 cat /run/gpu/calls | wc -l)
+    gpu_report m2 4C:24564
+    sleep 21 # Two scans.
+    expect_equal "the runs of nvidia-smi" "$calls" "$(machine_exec m2 cat /run/gpu/calls | wc -l)"
+    small_pod first 16
+    expect_gpu first GPU-4c
+    expect_soon 5 "status names the GPU" status_mentions "0000:3b:00.0 is unavailable: nvidia-smi does not list it"
+    machine_exec m1 shoal delete pod first
+    gpu_report m2 3B:24564 4C:24564
+    expect_soon 60 "the repaired GPU is offered" eval '[[ $(gpu_count m1 m2) == 2 ]]'
+    machine_exec m2 touch /run/gpu/hang
+    sleep 11 # The last check is no longer current.
+    small_pod second 16
+    expect_gpu second GPU-3b
+    machine_exec m2 rm /run/gpu/hang
+    machine_exec m1 shoal delete pod second
     then_clean
     gpu_uninstall m2
 }

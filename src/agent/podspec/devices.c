@@ -1,5 +1,5 @@
-/* Holds the node's inventory of devices, and chooses those of each pod. The core only counts
- * devices; which ones a pod gets is decided here. */
+/* Holds the node's inventory of devices, and chooses those of each pod. The core reserves whole
+ * GPUs by number, and only counts all other devices. Which of those a pod gets is decided here. */
 #include "src/agent/podspec/devices.h"
 
 #include <inttypes.h>
@@ -10,8 +10,8 @@
 #include "base/bytes.h"
 #include "base/integer.h"
 #include "base/memory.h"
-#include "base/minmax.h"
 #include "base/text.h"
+#include "base/utf8.h"
 #include "device/gpu_labels.h"
 #include "device/plugins.h"
 #include "device/shares.h"
@@ -23,9 +23,11 @@
 #include "src/agent/agent_internal.h"
 #include "src/agent/images/pulls.h"
 #include "src/agent/podspec/devices_internal.h"
+#include "src/agent/podspec/gpu_checks.h"
 #include "src/agent/podspec/grant.h"
 #include "src/agent/podspec/pod_table.h"
 
+static_assert(DEVICE_WHOLE_GPUS_MAX == WIRE_RESOURCES_GPUS_COUNT_MAX, "every GPU is published");
 static_assert(AGENT_SHARES_MAX <= DEVICE_SHARES_MAX, "every allowed share must fit");
 
 /* ---- The inventory */
@@ -39,25 +41,29 @@ static uint32_t shares_of(const struct agent_options *options, const char *kind)
     return shares;
 }
 
-/* Returns the GPU memory that pods can request. Slices of a GPU have none that could be counted. */
-static uint32_t count_gpu_memory(const struct agent *agent)
+/* Lists the whole GPUs, and returns the memory of those that are offered. Slices of a GPU have
+ * none that could be counted. */
+static uint32_t list_gpus(const struct agent *agent)
 {
     struct devices *devices = agent->devices;
-    const struct device_kind *kind = device_table_get(&devices->table, MODEL_GPU);
-    uint32_t least_mib = UINT32_MAX;
-    bool is_sliced = shares_of(agent->options, MODEL_GPU) > 1;
-    for (size_t i = 0; i < devices->table.gpus_count; i++) {
-        const struct device_gpu *gpu = &devices->table.gpus[i];
-        is_sliced = is_sliced || gpu->has_mig;
-        if (gpu->memory_total_bytes > 0)
-            least_mib = (uint32_t)min_u64(least_mib, (uint64_t)gpu->memory_total_bytes /
-                                                         MODEL_GPU_MEMORY_UNIT_BYTES);
+    struct device_whole_gpu found[DEVICE_WHOLE_GPUS_MAX];
+    uint64_t total_mib = 0;
+    devices->gpus_count = shares_of(agent->options, MODEL_GPU) > 1
+                              ? 0
+                              : device_list_whole_gpus(&devices->table, found);
+    for (size_t i = 0; i < devices->gpus_count; i++) {
+        const struct device_gpu *gpu = found[i].gpu;
+        const int64_t bytes = gpu->memory_total_bytes > 0 ? gpu->memory_total_bytes : 0;
+        devices->gpus[i] = (struct wire_gpu){
+            .number = (uint8_t)gpu->node.minor,
+            .index = (uint8_t)gpu->index,
+            .uuid = utf8_prefix(gpu->uuid, WIRE_GPU_UUID_BYTES_MAX),
+            .model = utf8_prefix(gpu->model, WIRE_GPU_MODEL_BYTES_MAX),
+            .memory_mib = saturate_u32((uint64_t)bytes / MODEL_GPU_MEMORY_UNIT_BYTES),
+            .healthy = found[i].is_offered};
+        total_mib += found[i].is_offered ? devices->gpus[i].memory_mib : 0;
     }
-    if (least_mib != UINT32_MAX)
-        devices->card_mib = least_mib;
-    return kind == NULL || is_sliced
-               ? 0
-               : saturate_u32(device_kind_offered_count(kind) * devices->card_mib);
+    return saturate_u32(total_mib);
 }
 
 static void count_devices(const struct agent *agent)
@@ -72,7 +78,7 @@ static void count_devices(const struct agent *agent)
                                            .count = (uint32_t)device_kind_offered_count(kind) *
                                                     shares_of(agent->options, kind->name)};
     }
-    const uint32_t memory_mib = count_gpu_memory(agent);
+    const uint32_t memory_mib = list_gpus(agent);
     if (memory_mib > 0 && devices->counts_count < DEVICE_KINDS_MAX)
         devices->counts[devices->counts_count++] = (struct wire_device_count){
             .name = bytes_of_string(MODEL_GPU_MEMORY), .count = memory_mib};
@@ -90,6 +96,10 @@ static void describe_devices(const struct agent *agent, struct buf *out)
     for (size_t i = 0; i < devices->counts_count; i++)
         buf_printf(out, "this node offers %s: %" PRIu32 "\n",
                    (const char *)devices->counts[i].name.data, devices->counts[i].count);
+    for (const struct wire_gpu *gpu = devices->gpus; gpu < devices->gpus + devices->gpus_count;
+         gpu++)
+        buf_printf(out, "GPU %u is /dev/nvidia%u: %.*s, %" PRIu32 " MiB, %.*s\n", gpu->index,
+                   gpu->number, BYTES_ARGS(gpu->model), gpu->memory_mib, BYTES_ARGS(gpu->uuid));
     for (size_t i = 0; i < agent->options->shared_kinds_count; i++)
         if (device_table_get(&devices->table, agent->options->shared_kinds[i].name) == NULL)
             buf_printf(out, "--time-slicing names %s, which this node does not have\n",
@@ -122,7 +132,8 @@ void devices_open(struct agent *agent)
     agent->devices = MEM_NEW(struct devices);
     if (!agent->options->hides_devices)
         read_huge_pages(agent->devices);
-    device_table_find(agent->options->hides_devices ? NULL : "", NULL, &agent->devices->table);
+    device_table_find(agent->options->hides_devices ? NULL : "", NULL, DEVICE_SCAN_QUIET,
+                      &agent->devices->table);
     count_devices(agent);
     describe_devices(agent, &description);
     log_devices(&description);
@@ -158,21 +169,22 @@ const struct device_table *devices_inventory(const struct agent *agent)
 
 bool devices_replace(struct agent *agent, const struct device_table *table)
 {
+    struct devices *devices = agent->devices;
     buf_auto_t before = BUF_INIT;
     buf_auto_t after = BUF_INIT;
-    const bool is_first_check =
-        table != NULL && !agent->devices->is_checked && table->gpus_count > 0;
+    const bool is_check = table != NULL && table->is_checked;
+    const bool was_awaited = is_check && gpu_checks_note(devices, table);
     describe_devices(agent, &before);
     if (table != NULL) {
-        device_table_fini(&agent->devices->table);
-        agent->devices->table = *table;
-        agent->devices->is_checked = true;
+        device_table_fini(&devices->table);
+        devices->table = *table;
     }
-    device_plugins_publish(agent->devices->plugins, &agent->devices->table);
+    device_plugins_publish(devices->plugins, &devices->table);
     count_devices(agent);
     describe_devices(agent, &after);
     if (string_equal(buf_text(&before), buf_text(&after)))
-        return is_first_check;
+        return was_awaited;
+    devices->recheck_ms = 0;
     log_devices(&after);
     return true;
 }
@@ -181,6 +193,8 @@ void devices_advertise(const struct agent *agent, struct wire_resources *capacit
 {
     capacity->devices = agent->devices->counts;
     capacity->devices_count = agent->devices->counts_count;
+    capacity->gpus = agent->devices->gpus;
+    capacity->gpus_count = agent->devices->gpus_count;
 }
 
 json_t *devices_labels(const struct agent *agent, const json_t *previous)
@@ -306,28 +320,40 @@ static int grant_shares(const struct agent *agent, struct podspec *podspec,
     return 0;
 }
 
-/* `card` is the shared GPU that the core has chosen, or 0. */
-static int grant_kind(const struct agent *agent, const struct device_kind *kind, uint64_t card,
-                      struct podspec *podspec, struct pulls_wait *wait, struct error *error)
+/* Returns the number of shares that it has chosen, which are from the GPUs that the core has
+ * reserved, if the node lists them. */
+static size_t choose_shares(const struct agent *agent, const struct device_kind *kind,
+                            struct core_pod_gpus gpus, const struct held *held, size_t needed,
+                            struct podspec *podspec, struct device_share **ret_chosen)
+{
+    const bool is_gpu = string_equal(kind->name, MODEL_GPU);
+    const uint32_t shares = shares_of(agent->options, kind->name);
+    if (is_gpu && agent->devices->gpus_count > 0)
+        kind = device_kind_select_gpus(&agent->devices->table, kind, gpus.held, &podspec->arena);
+    return is_gpu && gpus.card != 0 && needed == 1
+               ? device_choose_shared(kind, shares, held->holders, held->count, gpus.card,
+                                      podspec->id, &podspec->arena, ret_chosen)
+               : device_choose(kind, shares, held->holders, held->count, needed, &podspec->arena,
+                               ret_chosen);
+}
+
+static int grant_kind(struct agent *agent, const struct device_kind *kind,
+                      struct core_pod_gpus gpus, struct podspec *podspec, struct pulls_wait *wait,
+                      struct error *error)
 {
     size_t begins[RUNTIME_CONTAINERS_MAX];
     const size_t needed = divide(podspec, kind->name, begins);
-    const uint32_t shares = shares_of(agent->options, kind->name);
-    const size_t offered_count = device_kind_offered_count(kind) * shares;
+    const size_t offered_count =
+        device_kind_offered_count(kind) * shares_of(agent->options, kind->name);
     struct device_share *chosen = NULL;
     if (needed == 0)
         return 0;
-    if (!agent->devices->is_checked && agent->devices->table.gpus_count > 0) {
+    if (string_has_prefix(kind->name, "nvidia.com/") && gpu_checks_must_wait(agent)) {
         TEXT_FORMAT(wait->reason, "ContainerCreating");
         return error_set(error, ERROR_UNAVAILABLE, "waiting for the health check of the GPUs");
     }
     const struct held held = find_held(agent, podspec->id);
-    const size_t free_count =
-        card != 0 && needed == 1 && string_equal(kind->name, MODEL_GPU)
-            ? device_choose_shared(kind, shares, held.holders, held.count, card, podspec->id,
-                                   &podspec->arena, &chosen)
-            : device_choose(kind, shares, held.holders, held.count, needed, &podspec->arena,
-                            &chosen);
+    const size_t free_count = choose_shares(agent, kind, gpus, &held, needed, podspec, &chosen);
     mem_free(held.holders);
     if (needed > offered_count)
         return error_set(error, ERROR_UNAVAILABLE,
@@ -336,10 +362,11 @@ static int grant_kind(const struct agent *agent, const struct device_kind *kind,
     if (needed > free_count && held.has_terminating)
         TEXT_FORMAT(wait->reason, DEVICES_WAIT_REASON);
     if (needed > free_count)
-        return error_set(error, ERROR_UNAVAILABLE,
-                         "the pod needs %zu %s, but only %zu of %zu are free; the rest are held by "
-                         "pods that have not terminated",
-                         needed, kind->name, free_count, offered_count);
+        return error_set(
+            error, ERROR_UNAVAILABLE,
+            "the pod needs %zu %s, but only %zu of %zu are free; the rest do not suit it, "
+            "or are held by pods that have not terminated",
+            needed, kind->name, free_count, offered_count);
     for (size_t i = 0; i < podspec->images_count; i++) {
         const struct device_request request = {
             podspec->id, i, kind, chosen + begins[i],
@@ -373,15 +400,14 @@ int devices_grant(struct agent *agent, const uint8_t pod_uid[static 16], struct 
                   struct pulls_wait *wait, struct error *error)
 {
     const struct device_table *table = &agent->devices->table;
-    const struct wire_assignment *assignment = core_assignment_of_pod(agent->core, pod_uid);
-    const uint64_t card = assignment != NULL ? assignment->gpu_card : 0;
+    const struct core_pod_gpus gpus = core_gpus_of_pod(agent->core, pod_uid);
     pod_id_format(pod_uid, podspec->id);
     for (size_t i = 0; i < podspec->images_count; i++)
         if (check_resources_exist(agent, podspec->spec.all_containers.items[i], error) < 0)
             return -1;
     for (size_t i = 0; i < table->kinds_count; i++)
         if (device_table_get(table, table->kinds[i].name) == &table->kinds[i] &&
-            grant_kind(agent, &table->kinds[i], card, podspec, wait, error) < 0)
+            grant_kind(agent, &table->kinds[i], gpus, podspec, wait, error) < 0)
             return -1;
     return 0;
 }

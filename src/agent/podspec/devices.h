@@ -24,8 +24,8 @@ int devices_open_plugins(struct agent *agent, const struct device_plugins_callba
 void devices_close_plugins(struct agent *agent);
 const struct device_table *devices_inventory(const struct agent *agent);
 /* Takes ownership of `table` as the new inventory, unless it is NULL, and adds the current devices
- * of plugins. Returns true if the capacity or the problems have changed, which it logs, or if this
- * is the first check of the GPUs. */
+ * of plugins. Returns true if the capacity or the problems have changed, which it logs, or if pods
+ * have waited for this check of the GPUs. */
 bool devices_replace(struct agent *agent, const struct device_table *table);
 /* Adds the devices to the node's capacity. The result is valid until the inventory is replaced. */
 void devices_advertise(const struct agent *agent, struct wire_resources *capacity);

@@ -12,6 +12,7 @@
 #include "image/shared_digest.h"
 #include "network/podnet.h"
 #include "src/agent/agent_internal.h"
+#include "src/agent/podspec/gpu_checks.h"
 #include "src/agent/podspec/pod_table.h"
 
 static void container_status(const struct runtime_container_status *from,
@@ -228,6 +229,7 @@ void pod_status_from_runtime(struct agent *agent, const struct runtime_status *s
         .refused = is_rejected(status),
         .containers = report->containers,
         .containers_count = count,
+        .held_gpus = report->devices_bytes > 0 ? gpus_held_by(agent, status->id) : 0,
     };
     memcpy(ret_pod->pod_uid, uid, sizeof(uid));
     static const uint8_t none[16];

@@ -192,6 +192,22 @@ static json_t *node_features(const struct wire_member *record)
                      (int)record->has_user_namespaces);
 }
 
+static json_t *node_gpus(const struct wire_resources *capacity,
+                         const struct wire_resources *allocated)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < capacity->gpus_count; i++) {
+        const struct wire_gpu *gpu = &capacity->gpus[i];
+        const bool is_held = allocated != NULL && (allocated->held_gpus >> gpu->number & 1) != 0;
+        json_array_append_new(list, json_pack("{s:i, s:o, s:o, s:I, s:b, s:b}", "index",
+                                              (int)gpu->index, "uuid", present_text(gpu->uuid),
+                                              "model", present_text(gpu->model), "memoryMiB",
+                                              (json_int_t)gpu->memory_mib, "healthy",
+                                              (int)gpu->healthy, "allocated", (int)is_held));
+    }
+    return list;
+}
+
 json_t *nodes_present(struct api *api, const struct core_member *member)
 {
     const struct core_member_details details = core_member_details(api->host.core, member->node);
@@ -225,6 +241,8 @@ json_t *nodes_present(struct api *api, const struct core_member *member)
         json_object_set_new(own, "temporary", json_true());
     if (details.allocated != NULL)
         json_object_set_new(own, "allocated", resources(details.allocated));
+    if (record->capacity.gpus_count > 0)
+        json_object_set_new(own, "gpus", node_gpus(&record->capacity, details.allocated));
     json_object_set_new(status, "shoal", own);
     json_t *node = json_pack("{s:s, s:s, s:{s:o, s:s, s:o, s:o, s:o}, s:o, s:o}", "apiVersion",
                              "v1", "kind", "Node", "metadata", "name", present_text(record->name),

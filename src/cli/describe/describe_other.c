@@ -205,6 +205,30 @@ static void capacity(const struct describe *describe, json_t *allocatable, const
     table_print(&table, describe->cli, true);
 }
 
+static void gpus(const struct describe *describe, const json_t *list)
+{
+    table_auto_t table = {.indent = "  "};
+    if (json_array_size(list) == 0)
+        return;
+    TABLE_COLUMNS(&table, "INDEX", "MODEL", "MEMORY", "STATE", "UUID");
+    JSON_ARRAY_FOREACH (gpu, list) {
+        const long long memory_mib = field_number(gpu, "memoryMiB", 0);
+        table_cell(&table, TONE_NONE, "%lld", (long long)field_number(gpu, "index", 0));
+        table_cell(&table, TONE_NONE, "%s", field_text(gpu, "model"));
+        if (memory_mib > 0)
+            table_cell(&table, TONE_NONE, "%lldMi", memory_mib);
+        else
+            table_cell(&table, TONE_NONE, "unknown");
+        table_cell(&table, TONE_NONE, "%s",
+                   !field_true(gpu, "healthy")    ? "unavailable"
+                   : field_true(gpu, "allocated") ? "allocated"
+                                                  : "free");
+        table_cell(&table, TONE_NONE, "%s", field_text(gpu, "uuid"));
+    }
+    describe_heading(describe, "GPUs");
+    table_print(&table, describe->cli, true);
+}
+
 static void taints(const struct describe *describe, const json_t *node)
 {
     const json_t *list = field_at(node, "spec.taints");
@@ -234,6 +258,7 @@ int describe_node(const struct describe *describe, const json_t *node, struct er
     taints(describe, node);
     capacity(describe, field_at(node, "status.allocatable"),
              field_at(node, "status.shoal.allocated"));
+    gpus(describe, field_at(node, "status.shoal.gpus"));
     return describe_pods(describe, NULL, field_text(node, "metadata.name"), NULL, error);
 }
 

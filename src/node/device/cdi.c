@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "base/ascii.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -38,14 +37,6 @@ static bool has_same_variables(const struct device_edits *a, const struct device
         same = string_equal(a->variables[i].name, b->variables[i].name) &&
                string_equal(a->variables[i].value, b->variables[i].value);
     return same;
-}
-
-bool device_is_mig_slice(const struct device *device)
-{
-    for (size_t i = 0; i < device->edits.nodes_count; i++)
-        if (string_has_prefix(device->edits.nodes[i].path, "/dev/nvidia-caps/"))
-            return true;
-    return false;
 }
 
 /* Vendors list a device by its index and by its UUID. In one file, the longer name is the stable
@@ -83,6 +74,9 @@ static void mark_aliases(struct device_kind *kind)
             for (const struct device *other = kind->items; other < end && !device->is_alias;
                  other++)
                 device->is_alias = !other->is_alias && rules[i](device, other);
+    /* On WSL 2, "all" is the only name of the GPU. */
+    if (kind->count == 1)
+        kind->items[0].is_alias = false;
 }
 
 /* ---- Health */
@@ -102,7 +96,7 @@ static const char *check_gpu(struct device_table *table, const struct device *de
 {
     for (size_t i = 0; i < device->edits.nodes_count && table->gpus_count > 0; i++) {
         const char *path = device->edits.nodes[i].path;
-        if (!string_has_prefix(path, "/dev/nvidia") || !is_digit(path[strlen("/dev/nvidia")]))
+        if (!device_is_gpu_file(path))
             continue;
         const struct device_gpu *gpu = gpu_at(table, path);
         if (gpu == NULL)
@@ -160,6 +154,7 @@ static int add_devices(struct device_table *table, const char *root, const char 
         device->problem = common_problem != NULL ? common_problem
                           : own_problem != NULL  ? own_problem
                                                  : check_gpu(table, device, file);
+        device->is_outdated = common_problem != NULL || own_problem != NULL;
     }
     return 0;
 }

@@ -26,28 +26,40 @@ static json_t *product_label(const char *model, const char *suffix)
     return count > 0 ? json_sprintf("%.*s%s", (int)count, value, suffix) : NULL;
 }
 
-json_t *device_gpu_labels(const struct device_table *table, bool is_shared, const json_t *previous)
+/* Returns the first of the GPUs with the most memory, or NULL. */
+static const struct device_gpu *find_largest(const struct device_table *table)
 {
-    const char *model = NULL;
-    size_t count = 0;
-    int64_t memory_bytes = 0;
+    const struct device_gpu *largest = NULL;
     for (size_t i = 0; i < table->gpus_count; i++) {
         const struct device_gpu *gpu = &table->gpus[i];
-        if (!gpu->is_present || string_equal(gpu->model, "Unknown") ||
-            (model != NULL && !string_equal(gpu->model, model)))
-            continue;
-        model = gpu->model;
-        count++;
-        if (memory_bytes <= 0)
-            memory_bytes = gpu->memory_total_bytes;
+        if (gpu->is_present && !string_equal(gpu->model, "Unknown") &&
+            (largest == NULL || gpu->memory_total_bytes > largest->memory_total_bytes))
+            largest = gpu;
     }
-    if (model == NULL)
+    return largest;
+}
+
+json_t *device_gpu_labels(const struct device_table *table, bool is_shared, const json_t *previous)
+{
+    const struct device_gpu *largest = find_largest(table);
+    const char *version = table->driver_version;
+    size_t count = 0;
+    if (largest == NULL)
         return table->gpus_count > 0 && previous != NULL ? json_deep_copy(previous) : json_object();
-    json_t *product = product_label(model, is_shared ? "-SHARED" : ""), *memory = NULL;
-    if (memory_bytes > 0)
-        memory = json_sprintf("%" PRId64, memory_bytes >> 20);
+    for (size_t i = 0; i < table->gpus_count; i++)
+        count += table->gpus[i].is_present && string_equal(table->gpus[i].model, largest->model);
+    json_t *product = product_label(largest->model, is_shared ? "-SHARED" : ""), *memory = NULL;
+    if (largest->memory_total_bytes > 0)
+        memory = json_sprintf("%" PRId64, largest->memory_total_bytes >> 20);
     else if (json_equal(product, json_object_get(previous, MODEL_LABEL_GPU_PRODUCT)))
         memory = json_incref(json_object_get(previous, MODEL_LABEL_GPU_MEMORY));
-    return json_pack("{s:o*, s:o*, s:o}", MODEL_LABEL_GPU_PRODUCT, product, MODEL_LABEL_GPU_MEMORY,
-                     memory, MODEL_LABEL_GPU_COUNT, json_sprintf("%zu", count));
+    json_t *labels =
+        json_pack("{s:o*, s:o*, s:o}", MODEL_LABEL_GPU_PRODUCT, product, MODEL_LABEL_GPU_MEMORY,
+                  memory, MODEL_LABEL_GPU_COUNT, json_sprintf("%zu", count));
+    if (version[0] != '\0') {
+        json_object_set_new(labels, MODEL_LABEL_GPU_DRIVER, product_label(version, ""));
+        json_object_set_new(labels, MODEL_LABEL_GPU_DRIVER_MAJOR,
+                            json_stringn(version, strcspn(version, ".")));
+    }
+    return labels;
 }

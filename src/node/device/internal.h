@@ -21,14 +21,16 @@ void *device_grow(struct arena *arena, void *items, size_t count, size_t item_by
 
 /* ---- table.c */
 
+bool device_is_mig_slice(const struct device *device);
+/* Returns true for a path such as /dev/nvidia0. */
+bool device_is_gpu_file(const char *path);
 const char *device_format(struct device_table *table, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
 /* ---- The sources */
 
 void device_find_nvidia(struct device_table *table, const char *root,
-                        const struct device_table *previous);
-bool device_is_mig_slice(const struct device *device);
+                        const struct device_table *previous, enum device_scan_depth depth);
 /* Requires the table's GPUs. */
 void device_find_cdi(struct device_table *table, const char *root);
 /* Adds the "containerEdits" of a CDI spec or device. */
@@ -39,9 +41,14 @@ int cdi_add_edits(struct arena *arena, struct device_edits *edits, const char *r
 
 /* Fills in the table's GPUs and the driver's version. */
 void nvidia_list_gpus(struct device_table *table, const char *root,
-                      const struct device_table *previous);
+                      const struct device_table *previous, enum device_scan_depth depth);
 /* Looks up a character device's major number in /proc/devices. Returns 0 if it is not there. */
 uint32_t nvidia_major_of(const char *root, const char *name);
+
+/* ---- nvidia_smi.c */
+
+/* Updates the health, memory and usage of the table's GPUs. */
+void nvidia_check_gpus(struct device_table *table, const char *root);
 
 /* ---- nvidia_files.c */
 

@@ -38,9 +38,9 @@ static const char *add_driver(struct device_table *table, struct device_edits *e
 }
 
 void device_find_nvidia(struct device_table *table, const char *root,
-                        const struct device_table *previous)
+                        const struct device_table *previous, enum device_scan_depth depth)
 {
-    nvidia_list_gpus(table, root, previous);
+    nvidia_list_gpus(table, root, previous, depth);
     if (table->gpus_count == 0)
         return;
     struct device_kind *kind = device_kind_add(table, "nvidia.com/gpu", DEVICE_SOURCE_DRIVER);

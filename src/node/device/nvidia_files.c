@@ -14,6 +14,8 @@
 #include "base/text.h"
 #include "src/node/device/internal.h"
 
+#define DEBIAN_LIBRARIES ARCHITECTURE_LIBRARIES "/nvidia/current"
+
 /* A directory of the host whose files are added to `edits`. */
 struct driver_dir {
     struct device_table *table;
@@ -25,7 +27,7 @@ const char *nvidia_find_libraries(const char *root, const char *version, bool *r
 {
     static const char *const dirs[] = {
         ARCHITECTURE_LIBRARIES,
-        ARCHITECTURE_LIBRARIES "/nvidia/current",
+        DEBIAN_LIBRARIES,
         "/usr/lib64",
         "/usr/lib64/nvidia",
         "/usr/lib",
@@ -134,6 +136,9 @@ void nvidia_add_files(struct device_table *table, struct device_edits *edits, co
         "run/nvidia-fabricmanager/socket",
     };
     const struct driver_dir top = {table, edits, root, ""};
+    /* Debian keeps most of the libraries in a subdirectory, but not all. */
+    if (string_equal(dir, DEBIAN_LIBRARIES))
+        add_libraries(&(struct driver_dir){table, edits, root, ARCHITECTURE_LIBRARIES});
     add_libraries(&(struct driver_dir){table, edits, root, dir});
     add_firmware(top);
     for (size_t i = 0; i < ARRAY_LENGTH(paths); i++)

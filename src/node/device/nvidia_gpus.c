@@ -1,4 +1,4 @@
-/* Lists the NVIDIA GPUs of the host, with their health and usage. */
+/* Lists the NVIDIA GPUs of the host, from the files of the kernel module. */
 #include <dirent.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -9,7 +9,6 @@
 #include "base/array.h"
 #include "base/ascii.h"
 #include "base/integer.h"
-#include "base/memory.h"
 #include "base/text.h"
 #include "os/file.h"
 #include "os/program.h"
@@ -18,15 +17,11 @@
 #define MAJOR_DEFAULT    195 /* From the kernel's Documentation/admin-guide/devices.txt. */
 #define TEXT_BYTES_MAX   8192
 #define MODPROBE_MS_MAX  10000
-#define SMI_MS_MAX       30000 /* Without nvidia-persistenced, it initializes every GPU. */
-#define SMI_BYTES_MAX    ((size_t)64 << 10)
+#define GPUS_PATH        "/proc/driver/nvidia/gpus"
 #define PCI_DEVICES_PATH "/sys/bus/pci/devices"
 
 static const char disappeared[] =
     "it has disappeared; see `dmesg`, or restart the agent if you have removed it";
-
-static const char has_failed[] = "nvidia-smi reports that it has failed; look for Xid errors in "
-                                 "`dmesg`, and reset the GPU or reboot";
 
 /* Reads the start of a small file, or "" if it is missing. */
 static void read_host_file(const char *root, const char *dir, const char *name, const char *rest,
@@ -74,34 +69,62 @@ static void add_gpu(struct device_table *table, const char *bus, struct device_g
         DEVICE_APPEND(&table->arena, table->gpus, table->gpus_count, gpu);
 }
 
-/* Adds a GPU that the driver lists, unless the administrator has excluded it. */
-static void add_managed(struct device_table *table, const char *root, const char *bus)
+static struct device_gpu *find_present(const struct device_table *table, const char *bus)
+{
+    for (size_t i = 0; i < table->gpus_count; i++)
+        if (table->gpus[i].is_present && string_equal(table->gpus[i].bus, bus))
+            return &table->gpus[i];
+    return NULL;
+}
+
+/* Reads a GPU's model, UUID and minor number. Returns false if it has no device file, or the
+ * administrator has excluded it. */
+static bool read_information(const char *root, const char *bus, struct device_gpu *gpu)
 {
     char text[TEXT_BYTES_MAX], excluded[4] = "";
-    struct device_gpu gpu = {
-        .node = {.major = nvidia_major_of(root, "nvidia-frontend"), .mode = DEVICE_PERMISSIONS}};
-    if (gpu.node.major == 0)
-        gpu.node.major = nvidia_major_of(root, "nvidia");
-    if (gpu.node.major == 0)
-        gpu.node.major = MAJOR_DEFAULT;
-    read_host_file(root, "/proc/driver/nvidia/gpus", bus, "/information", text);
+    bool has_minor = false;
+    read_host_file(root, GPUS_PATH, bus, "/information", text);
     TOKENS_FOREACH (line, text, "\n") {
-        (void)sscanf(line, "Model: %95[ -~]", gpu.model);
-        (void)sscanf(line, "GPU UUID: %63[!-~]", gpu.uuid);
+        (void)sscanf(line, "Model: %95[ -~]", gpu->model);
+        (void)sscanf(line, "GPU UUID: %63[!-~]", gpu->uuid);
         (void)sscanf(line, "GPU Excluded: %3s", excluded);
-        gpu.is_present |= sscanf(line, "Device Minor: %" SCNu32, &gpu.node.minor) == 1;
+        has_minor |= sscanf(line, "Device Minor: %" SCNu32, &gpu->node.minor) == 1;
     }
     /* Until a GPU is first used, the driver shows its UUID as question marks. */
-    if (!string_has_prefix(gpu.uuid, "GPU-") || strchr(gpu.uuid, '?') != NULL)
-        gpu.uuid[0] = '\0';
-    gpu.node.path = device_format(table, "/dev/nvidia%" PRIu32, gpu.node.minor);
-    if (gpu.is_present && !string_equal(excluded, "Yes"))
-        add_gpu(table, bus, gpu);
+    if (!string_has_prefix(gpu->uuid, "GPU-") || strchr(gpu->uuid, '?') != NULL)
+        gpu->uuid[0] = '\0';
+    return has_minor && !string_equal(excluded, "Yes");
+}
+
+struct listing {
+    struct device_table *table;
+    const char *root;
+    /* The information of its GPUs is not read again, which could wake them. May be NULL. */
+    const struct device_table *known;
+};
+
+/* Adds a GPU that the driver lists. */
+static void add_managed(const struct listing *listing, const char *bus)
+{
+    const struct device_gpu *known =
+        listing->known != NULL ? find_present(listing->known, bus) : NULL;
+    struct device_gpu gpu = known != NULL ? *known : (struct device_gpu){.is_present = true};
+    if (known == NULL && !read_information(listing->root, bus, &gpu))
+        return;
+    gpu.node.major = nvidia_major_of(listing->root, "nvidia-frontend");
+    if (gpu.node.major == 0)
+        gpu.node.major = nvidia_major_of(listing->root, "nvidia");
+    if (gpu.node.major == 0)
+        gpu.node.major = MAJOR_DEFAULT;
+    gpu.node.mode = DEVICE_PERMISSIONS;
+    gpu.node.path = device_format(listing->table, "/dev/nvidia%" PRIu32, gpu.node.minor);
+    add_gpu(listing->table, bus, gpu);
 }
 
 /* Adds a PCI device if it is an NVIDIA GPU that no driver has claimed. */
-static void add_unclaimed(struct device_table *table, const char *root, const char *bus)
+static void add_unclaimed(const struct listing *listing, const char *bus)
 {
+    const char *root = listing->root;
     char vendor[TEXT_BYTES_MAX], class[TEXT_BYTES_MAX], driver[DEVICE_PATH_BYTES_MAX];
     read_host_file(root, PCI_DEVICES_PATH, bus, "/vendor", vendor);
     if (!string_has_prefix(vendor, "0x10de"))
@@ -109,23 +132,23 @@ static void add_unclaimed(struct device_table *table, const char *root, const ch
     read_host_file(root, PCI_DEVICES_PATH, bus, "/class", class);
     TEXT_FORMAT(driver, "%s" PCI_DEVICES_PATH "/%s/driver", root, bus);
     if (string_has_prefix(class, "0x03") && access(driver, F_OK) < 0)
-        add_gpu(table, bus,
+        add_gpu(listing->table, bus,
                 (struct device_gpu){.problem = "it has no driver; run `modprobe nvidia`, and "
                                                "reinstall the driver if that fails"});
 }
 
-static void add_each(struct device_table *table, const char *root, const char *dir,
-                     void (*add)(struct device_table *table, const char *root, const char *bus))
+static void add_each(const struct listing *listing, const char *dir,
+                     void (*add)(const struct listing *listing, const char *bus))
 {
     char path[DEVICE_PATH_BYTES_MAX];
-    TEXT_FORMAT(path, "%s%s", root, dir);
-    DIR *listing = opendir(path);
-    if (listing == NULL)
+    TEXT_FORMAT(path, "%s%s", listing->root, dir);
+    DIR *entries = opendir(path);
+    if (entries == NULL)
         return;
-    for (const struct dirent *entry; (entry = readdir(listing)) != NULL;)
+    for (const struct dirent *entry; (entry = readdir(entries)) != NULL;)
         if (entry->d_name[0] != '.')
-            add(table, root, entry->d_name);
-    closedir(listing);
+            add(listing, entry->d_name);
+    closedir(entries);
 }
 
 static int compare_gpus(const void *a, const void *b)
@@ -135,84 +158,75 @@ static int compare_gpus(const void *a, const void *b)
     return order != 0 ? order : strcmp(left->bus, right->bus);
 }
 
-/* Parses a column of nvidia-smi, which is "[N/A]" for an unknown value. */
-static int64_t parse_column(const char *text, int64_t unit)
-{
-    return is_digit(text[0]) ? saturate_u32(strtoull(text, NULL, 10)) * unit : -1;
-}
-
-/* Parses "00000000:3B:00.0, 45, 1024, 81920, Disabled", or an error message about the GPU. */
-static void parse_smi_line(const char *line, struct device_gpu *gpu)
-{
-    static const char *const failures[] = {"Unable to determine the device handle", "GPU is lost",
-                                           "GPU requires reset"};
-    char columns[4][32];
-    bool is_failure = false;
-    for (size_t i = 0; i < ARRAY_LENGTH(failures); i++)
-        is_failure = is_failure || strstr(line, failures[i]) != NULL;
-    const bool is_row = sscanf(line, "%*[^,], %31[^,], %31[^,], %31[^,], %31s", columns[0],
-                               columns[1], columns[2], columns[3]) == 4;
-    if (is_failure || is_row)
-        gpu->problem = is_failure ? has_failed : NULL;
-    if (!is_row)
-        return;
-    gpu->utilization_percent = parse_column(columns[0], 1);
-    gpu->memory_used_bytes = parse_column(columns[1], 1 << 20);
-    gpu->memory_total_bytes = parse_column(columns[2], 1 << 20);
-    gpu->has_mig = string_equal(columns[3], "Enabled");
-}
-
-/* A static program cannot load NVML, so this runs nvidia-smi. A GPU that it does not mention keeps
- * its state, because the program is optional, and may hang on a GPU that has failed. */
-static void query_gpus(struct device_table *table, const char *root)
-{
-    struct error error = ERROR_INIT;
-    buf_auto_t command = BUF_INIT;
-    buf_auto_t output = {.limit_bytes = SMI_BYTES_MAX};
-    buf_printf(&command,
-               "%s/usr/bin/nvidia-smi --format=csv,noheader,nounits --query-gpu=pci.bus_id,"
-               "utilization.gpu,memory.used,memory.total,mig.mode.current",
-               root);
-    (void)program_read_within(buf_text(&command), SMI_MS_MAX, &output, &error);
-    MEM_AUTO char *text = mem_strdup(buf_text(&output));
-    TOKENS_FOREACH (line, text, "\n")
-        for (size_t i = 0; i < table->gpus_count; i++)
-            if (table->gpus[i].is_present && strcasestr(line, table->gpus[i].bus) != NULL)
-                parse_smi_line(line, &table->gpus[i]);
-}
-
 /* Returns true if the driver manages a GPU. */
-static bool list_installed(struct device_table *table, const char *root)
+static bool list_installed(struct listing *listing)
 {
     bool matches;
-    table->gpus_count = 0;
-    add_each(table, root, "/proc/driver/nvidia/gpus", add_managed);
-    const bool has_managed = table->gpus_count > 0;
+    listing->table->gpus_count = 0;
+    add_each(listing, GPUS_PATH, add_managed);
+    const bool has_managed = listing->table->gpus_count > 0;
     /* Also list the GPUs that the driver does not manage, but only if its libraries are installed.
      * Otherwise those GPUs are not meant to be used. */
-    if (nvidia_find_libraries(root, "", &matches) != NULL)
-        add_each(table, root, PCI_DEVICES_PATH, add_unclaimed);
+    if (nvidia_find_libraries(listing->root, "", &matches) != NULL)
+        add_each(listing, PCI_DEVICES_PATH, add_unclaimed);
     return has_managed;
 }
 
-/* Keeps a GPU's problem and MIG mode from the previous scan, and records it if the GPU has
- * disappeared. */
+/* Keeps what nvidia-smi has reported about a GPU, and records it if the GPU has disappeared. */
 static void remember_gpu(struct device_table *table, const struct device_gpu *earlier)
 {
-    for (struct device_gpu *gpu = table->gpus; gpu != NULL && gpu < table->gpus + table->gpus_count;
-         gpu++)
-        if (gpu->is_present && earlier->is_present && string_equal(gpu->bus, earlier->bus)) {
-            gpu->problem = earlier->problem; /* NULL or `has_failed`. */
-            gpu->has_mig = earlier->has_mig;
-        }
+    struct device_gpu *gpu = find_present(table, earlier->bus);
+    if (gpu != NULL && earlier->is_present) {
+        gpu->problem = earlier->problem; /* NULL or a static string of nvidia_smi.c. */
+        gpu->has_mig = earlier->has_mig;
+        gpu->is_reported = earlier->is_reported;
+        gpu->memory_total_bytes = earlier->memory_total_bytes;
+    }
     if (earlier->is_present || earlier->problem == disappeared)
         add_gpu(table, earlier->bus, (struct device_gpu){.problem = disappeared});
 }
 
-void nvidia_list_gpus(struct device_table *table, const char *root,
-                      const struct device_table *previous)
+/* Numbers the GPUs by PCI address, as nvidia-smi and Docker do. A GPU that has failed or
+ * disappeared still counts, so that a pod that selects a later one does not suddenly get another.
+ */
+static void assign_indexes(struct device_table *table)
 {
-    bool has_managed = list_installed(table, root);
+    for (size_t i = 0; i < table->gpus_count; i++) {
+        table->gpus[i].index = 0;
+        for (const struct device_gpu *other = table->gpus; other < table->gpus + table->gpus_count;
+             other++)
+            table->gpus[i].index += (other->is_present || other->problem == disappeared) &&
+                                    strcmp(other->bus, table->gpus[i].bus) < 0;
+    }
+}
+
+static bool has_new_hardware(const struct device_table *table, const struct device_table *previous)
+{
+    bool is_new = !string_equal(table->driver_version, previous->driver_version);
+    for (size_t i = 0; i < table->gpus_count; i++)
+        is_new |= table->gpus[i].is_present && find_present(previous, table->gpus[i].bus) == NULL;
+    return is_new;
+}
+
+static void check_gpus(struct device_table *table, const char *root)
+{
+    table->is_checked = true;
+    nvidia_check_gpus(table, root);
+    /* The driver learns the UUID and the model when a GPU is first used, which may be just now. */
+    for (size_t i = 0; i < table->gpus_count; i++)
+        if (table->gpus[i].is_present && table->gpus[i].uuid[0] == '\0')
+            (void)read_information(root, table->gpus[i].bus, &table->gpus[i]);
+}
+
+void nvidia_list_gpus(struct device_table *table, const char *root,
+                      const struct device_table *previous, enum device_scan_depth depth)
+{
+    struct listing listing = {.table = table, .root = root};
+    read_version(table, root);
+    if (previous != NULL && depth == DEVICE_SCAN_QUIET &&
+        string_equal(table->driver_version, previous->driver_version))
+        listing.known = previous;
+    bool has_managed = list_installed(&listing);
     /* On a host, the first CUDA program loads nvidia-uvm, but a container cannot. The module pulls
      * in the driver, which after the first scan may have been unloaded for an upgrade. */
     if ((has_managed || (previous == NULL && table->gpus_count > 0)) &&
@@ -220,13 +234,17 @@ void nvidia_list_gpus(struct device_table *table, const char *root,
         struct error error = ERROR_INIT;
         buf_auto_t output = BUF_INIT;
         if (program_read_within("modprobe nvidia-uvm", MODPROBE_MS_MAX, &output, &error) == 0)
-            has_managed = list_installed(table, root);
+            has_managed = list_installed(&listing);
+        read_version(table, root);
     }
-    read_version(table, root);
     if (table->gpus_count > 0)
         ARRAY_SORT(table->gpus, table->gpus_count, compare_gpus);
     for (size_t i = 0; previous != NULL && i < previous->gpus_count; i++)
         remember_gpu(table, &previous->gpus[i]);
-    if (previous != NULL && has_managed)
-        query_gpus(table, root);
+    assign_indexes(table);
+    if (previous == NULL || !has_managed)
+        return;
+    table->smi = previous->smi;
+    if (depth == DEVICE_SCAN_CHECK || has_new_hardware(table, previous))
+        check_gpus(table, root);
 }

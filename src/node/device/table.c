@@ -2,6 +2,7 @@
 #include <stdarg.h>
 #include <string.h>
 
+#include "base/ascii.h"
 #include "base/assert.h"
 #include "base/text.h"
 #include "src/node/device/internal.h"
@@ -44,6 +45,19 @@ struct device *device_add(struct device_table *table, struct device_kind *kind, 
     device.listed_name = device.name;
     DEVICE_APPEND(&table->arena, kind->items, kind->count, device);
     return &kind->items[kind->count - 1];
+}
+
+bool device_is_mig_slice(const struct device *device)
+{
+    for (size_t i = 0; i < device->edits.nodes_count; i++)
+        if (string_has_prefix(device->edits.nodes[i].path, "/dev/nvidia-caps/"))
+            return true;
+    return false;
+}
+
+bool device_is_gpu_file(const char *path)
+{
+    return string_has_prefix(path, "/dev/nvidia") && is_digit(path[strlen("/dev/nvidia")]);
 }
 
 size_t device_kind_offered_count(const struct device_kind *kind)

@@ -16,6 +16,7 @@
 #include "device/device.h"
 #include "device/gpu_labels.h"
 #include "device/shares.h"
+#include "device/whole_gpus.h"
 #include "dirtree/dirtree.h"
 
 #define GPU_3B "/proc/driver/nvidia/gpus/0000:3b:00.0/information"
@@ -130,15 +131,20 @@ static const struct runtime_device *node_at(const struct device_edits *edits, co
     return NULL;
 }
 
-/* Scans the host, as the agent does at startup and then periodically. */
-static void scan(void)
+static void scan_to(enum device_scan_depth depth)
 {
     struct device_table next;
-    device_table_find(root, has_table ? &table : NULL, &next);
+    device_table_find(root, has_table ? &table : NULL, depth, &next);
     if (has_table)
         device_table_fini(&table);
     table = next;
     has_table = true;
+}
+
+/* Scans the host, as the agent does at startup and then while pods have GPUs. */
+static void scan(void)
+{
+    scan_to(DEVICE_SCAN_CHECK);
 }
 
 static const char *problems(void)
@@ -279,15 +285,27 @@ static const struct {
      "0000:0a:00.0", "0000:3b:00.0 is unavailable: nvidia-smi reports"},
     {"/smi-output", "00000000:0A:00.0, [GPU requires reset], 2, 3, Disabled\n", "0000:3b:00.0",
      "0000:0a:00.0 is unavailable: nvidia-smi reports"},
-    {"/smi-output", "00000000:0A:00.0, [N/A], 2, 3, Enabled\n", "0000:3b:00.0", "MIG mode"},
+    {"/smi-output", "00000000:3B:00.0" SMI_ROW "00000000:0A:00.0, [N/A], 2, 3, Enabled\n",
+     "0000:3b:00.0", "MIG mode"},
+    /* The following outputs are from users' reports. Some drivers stop at the GPU that is lost. */
+    {"/smi-output", "Unable to determine the device handle for GPU 0000:3B:00.0: Unknown Error\n",
+     "0000:0a:00.0", "0000:3b:00.0 is unavailable: nvidia-smi reports"},
+    {"/smi-output", "Unable to determine the device handle for gpu 0000:3B:00.0: Not Found\n",
+     "0000:0a:00.0", "0000:3b:00.0 is unavailable: nvidia-smi reports"},
+    {"/smi-output", "Unable to detect the device handle for GPU0000:3B:00.0: Unknown Error\n",
+     "0000:0a:00.0", "0000:3b:00.0 is unavailable: nvidia-smi reports"},
+    {"/smi-output", "00000000:0A:00.0" SMI_ROW, "0000:0a:00.0",
+     "0000:3b:00.0 is unavailable: nvidia-smi does not list it"},
+    {"/usr/bin/nvidia-smi", "#!/bin/sh\necho No devices were found; exit 6\n", "",
+     "2 nvidia.com/gpu are unavailable: nvidia-smi does not list it"},
+    {"/usr/bin/nvidia-smi",
+     "#!/bin/sh\necho \"NVIDIA-SMI has failed because it couldn't communicate with the NVIDIA "
+     "driver.\"; exit 9\n",
+     "", "2 nvidia.com/gpu are unavailable: nvidia-smi does not list it"},
     {"/run/cdi/a.yaml", NVIDIA_SPEC DEVICE("GPU-aaaa", NVIDIA1) DEVICE("0", NVIDIA0), "0",
      "a.yaml is outdated"},
     {"/run/cdi/a.yaml", NVIDIA_SPEC DEVICE("0", NVIDIA0) DEVICE("2", NODE("nvidia2", 195, 2)), "0",
      "the driver has no /dev/nvidia2"},
-    {"/run/cdi/a.yaml",
-     NVIDIA_SPEC DEVICE(
-         "0", NVIDIA0) "containerEdits: {mounts: [{hostPath: /old.so, containerPath: /old.so}]}",
-     "", "/old.so does not exist"},
 };
 
 START_TEST(a_gpu_that_cannot_work_is_unavailable)
@@ -340,6 +358,158 @@ START_TEST(a_gpu_keeps_its_state_while_nvidia_smi_fails)
 }
 END_TEST
 
+#define SMI_UNEQUAL "00000000:3B:00.0, 0, 1, 2048, [N/A]\n00000000:0A:00.0, 0, 1, 24564, [N/A]\n"
+
+/* Returns INDEX:NUMBER:MIB:UUID for each whole GPU, and marks those that are not offered. */
+static const char *whole_gpus(void)
+{
+    struct device_whole_gpu found[DEVICE_WHOLE_GPUS_MAX];
+    const size_t count = device_list_whole_gpus(&table, found);
+    buf_clear(&text);
+    for (size_t i = 0; i < count; i++)
+        buf_printf(&text, "%s%u:%u:%d:%s ", found[i].is_offered ? "" : "!", found[i].gpu->index,
+                   found[i].gpu->node.minor, (int)(found[i].gpu->memory_total_bytes >> 20),
+                   found[i].gpu->uuid);
+    return buf_text(&text);
+}
+
+START_TEST(each_gpu_has_its_own_index_and_memory)
+{
+    put_gpus();
+    put("/smi-output", SMI_UNEQUAL);
+    scan();
+    /* The driver learns a UUID when nvidia-smi initializes the GPU. */
+    put_script("/usr/bin/nvidia-smi", "sed -i 's,GPU-.*,GPU-aaaa,' ." GPU_3B "; cat smi-output");
+    scan();
+    ck_assert_str_eq(whole_gpus(), "0:1:24564:GPU-bbbb 1:0:2048:GPU-aaaa ");
+    ck_assert_str_eq(free_names(device_kind_select_gpus(&table, gpus(), 2, &table.arena), NULL),
+                     "0000:0a:00.0");
+    json_auto_t *labels = device_gpu_labels(&table, false, NULL);
+    ck_assert_str_eq(json_string_value(json_object_get(labels, "nvidia.com/gpu.memory")), "24564");
+    drop(GPU_0A);
+    scan();
+    ck_assert_str_eq(whole_gpus(), "1:0:2048:GPU-aaaa ");
+}
+END_TEST
+
+/* None of these says anything about the GPUs. NULL removes the program. */
+static const char *const silences[] = {
+    NULL,
+    "kill -9 $$",
+    "echo '00000000:3B:00.0, 0, 1, 2048, [N/A]'; kill -9 $$",
+    "echo 'Failed to initialize NVML: Unknown Error'; exit 255",
+    "echo 'Failed to initialize NVML: Driver/library version mismatch'; exit 18",
+    "cat smi-output; echo 'WARNING: infoROM is corrupted at gpu 0000:3B:00.0'; exit 14",
+    "printf '00000000:%s:00.0, [Unknown Error], [Unknown Error], [Unknown Error], [N/A]\\n' 3B 0A",
+};
+
+START_TEST(gpus_keep_their_memory_and_health_without_evidence)
+{
+    put_gpus();
+    put("/smi-output", SMI_UNEQUAL);
+    scan();
+    scan();
+    if (silences[_i] != NULL)
+        put_script("/usr/bin/nvidia-smi", silences[_i]);
+    else
+        drop("/usr/bin/nvidia-smi");
+    scan();
+    ck_assert_str_eq(whole_gpus(), "0:1:24564:GPU-bbbb 1:0:2048: ");
+    ck_assert((table.warning != NULL) == (_i >= 1 && _i <= 4));
+}
+END_TEST
+
+START_TEST(a_quiet_scan_checks_only_new_hardware)
+{
+    put_gpus();
+    put("/smi-output", SMI_UNEQUAL);
+    scan();
+    scan();
+    ck_assert(!device_table_awaits_repair(&table));
+    put("/smi-output", "00000000:4C:00.0" SMI_ROW);
+    put(GPU_0A, "Device Minor: 9\n");
+    scan_to(DEVICE_SCAN_QUIET);
+    ck_assert(!table.is_checked && table.gpus[0].utilization_percent == -1);
+    ck_assert_str_eq(whole_gpus(), "0:1:24564:GPU-bbbb 1:0:2048: ");
+    put("/proc/driver/nvidia/gpus/0000:4c:00.0/information", "Device Minor: 2\n");
+    scan_to(DEVICE_SCAN_QUIET);
+    ck_assert(table.is_checked && device_table_awaits_repair(&table));
+    ck_assert_str_eq(free_names(gpus(), NULL), "0000:4c:00.0");
+}
+END_TEST
+
+START_TEST(a_dgx_spark_has_the_memory_of_its_host)
+{
+    put_gpus();
+    drop(GPU_0A);
+    drop(GPU_3B);
+    put("/proc/driver/nvidia/gpus/000f:01:00.0/information",
+        "Model: NVIDIA GB10\nDevice Minor: 0\n");
+    put("/proc/meminfo", "MemTotal:       125489508 kB\nMemFree:         7789944 kB\n");
+    put("/smi-output", "0000000F:01:00.0, 0, [N/A], [N/A], [N/A]\n");
+    scan();
+    scan();
+    ck_assert_str_eq(whole_gpus(), "0:0:122548: ");
+}
+END_TEST
+
+#define OLD_MOUNT "containerEdits: {mounts: [{hostPath: /old.so, containerPath: /old.so}]}"
+
+START_TEST(an_outdated_cdi_file_gives_way_to_built_in_discovery)
+{
+    put("/etc/cdi/nvidia.yaml", NVIDIA_SPEC DEVICE("0", NVIDIA0) OLD_MOUNT);
+    scan();
+    assert_problem("/old.so does not exist");
+    put_gpus();
+    scan();
+    ck_assert_str_eq(problems(), "");
+    ck_assert_str_eq(free_names(gpus(), NULL), "0000:3b:00.0 0000:0a:00.0");
+    ck_assert_ptr_nonnull(strstr(table.warning, "/etc/cdi/nvidia.yaml"));
+    put("/old.so", "elf");
+    scan();
+    ck_assert_str_eq(free_names(gpus(), NULL), "0");
+}
+END_TEST
+
+static const struct {
+    const char *marker, *name, *devices;
+    int libraries_count;
+} platforms[] = {
+    {"/usr/lib/wsl/lib/libcuda.so.1", "WSL 2", DEVICE("all", NODE("dxg", 10, 127)), 9},
+    {"/etc/nv_tegra_release", "Jetson", DEVICE("0", NVIDIA0) DEVICE("all", NVIDIA0), 300},
+};
+
+START_TEST(a_platform_without_the_kernel_module_uses_a_cdi_file)
+{
+    struct device_edits edits;
+    put(platforms[_i].marker, "");
+    scan();
+    ck_assert_ptr_nonnull(strstr(table.warning, platforms[_i].name));
+    buf_clear(&text);
+    buf_printf(&text, NVIDIA_SPEC "%scontainerEdits:\n  mounts:\n", platforms[_i].devices);
+    for (int i = 0; i < platforms[_i].libraries_count; i++)
+        buf_printf(&text, "  - {hostPath: %s, containerPath: /lib%d.so}\n", platforms[_i].marker,
+                   i);
+    put("/etc/cdi/nvidia.yaml", buf_text(&text));
+    scan();
+    ck_assert_ptr_null(table.warning);
+    ck_assert_str_eq(whole_gpus(), "0:0:-1: ");
+    (void)take(device_kind_select_gpus(&table, gpus(), 1, &table.arena), 1, &table.arena, &edits);
+    ck_assert(!edits.overflowed && edits.files_count == (size_t)platforms[_i].libraries_count);
+}
+END_TEST
+
+START_TEST(debian_has_libraries_in_two_directories)
+{
+    put_gpus();
+    drop(ARCHITECTURE_LIBRARIES "/libcuda.so.550.54.14");
+    put(ARCHITECTURE_LIBRARIES "/nvidia/current/libcuda.so.550.54.14", "elf");
+    scan();
+    ck_assert_ptr_nonnull(file_at(gpus()->items[0].common, "libcuda.so.1"));
+    ck_assert_ptr_nonnull(file_at(gpus()->items[0].common, "libnvidia-ml.so.550.54.14"));
+}
+END_TEST
+
 #define MODEL(name) "Device Minor: 0\nModel: " name "\n"
 #define X20         "xxxxxxxxxxxxxxxxxxxx"
 
@@ -350,16 +520,17 @@ static const struct {
     {"/smi-output", "", "NVIDIA-A100", "81920", "2"},
     {GPU_3B, "", "NVIDIA-A100", "81920", "1"},
     {GPU_3B, MODEL("Unknown"), "NVIDIA-A100", "81920", "1"},
-    {GPU_3B, MODEL("Tesla V100-SXM2-16GB"), "Tesla-V100-SXM2-16GB", NULL, "1"},
-    {GPU_3B, MODEL("_TITAN  X / (Pascal). "), "TITAN-X-Pascal", NULL, "1"},
-    {GPU_3B, MODEL(X20 X20 X20 "xx y"), X20 X20 X20 "xx", NULL, "1"},
-    {GPU_3B, MODEL("???"), NULL, NULL, "1"},
+    {GPU_3B, MODEL("Tesla V100-SXM2-16GB"), "Tesla-V100-SXM2-16GB", "81920", "1"},
+    {GPU_3B, MODEL("_TITAN  X / (Pascal). "), "TITAN-X-Pascal", "81920", "1"},
+    {GPU_3B, MODEL(X20 X20 X20 "xx y"), X20 X20 X20 "xx", "81920", "1"},
+    {GPU_3B, MODEL("???"), NULL, "81920", "1"},
 };
 
 START_TEST(labels_describe_the_first_model)
 {
     put_gpus();
-    put("/smi-output", "00000000:0A:00.0, 1, 2, 81920, Disabled\n");
+    put("/smi-output",
+        "00000000:0A:00.0, 1, 2, 81920, Disabled\n00000000:3B:00.0, 1, 2, 81920, Disabled\n");
     scan();
     scan();
     json_auto_t *first = device_gpu_labels(&table, false, NULL);
@@ -368,9 +539,10 @@ START_TEST(labels_describe_the_first_model)
     scan();
     json_auto_t *labels = device_gpu_labels(&table, false, first);
     json_auto_t *expected =
-        json_pack("{s:s*, s:s*, s:s}", "nvidia.com/gpu.product", relabelings[_i].product,
+        json_pack("{s:s*, s:s*, s:s, s:s, s:s}", "nvidia.com/gpu.product", relabelings[_i].product,
                   "nvidia.com/gpu.memory", relabelings[_i].memory, "nvidia.com/gpu.count",
-                  relabelings[_i].count);
+                  relabelings[_i].count, "nvidia.com/cuda.driver-version.full", "550.54.14",
+                  "nvidia.com/cuda.driver-version.major", "550");
     ck_assert(json_equal(labels, expected));
     /* The driver is unloaded. */
     drop(GPU_3B);
@@ -439,6 +611,7 @@ START_TEST(slices_share_their_gpu_file)
     scan();
     scan();
     ck_assert_str_eq(problems(), "");
+    ck_assert_str_eq(whole_gpus(), "");
     const struct device_holder holder = take(gpus(), 2, &table.arena, &edits);
     ck_assert_uint_eq(edits.nodes_count, 3);
     ck_assert_str_eq(free_names(gpus(), &holder), "0:2");
@@ -562,7 +735,7 @@ START_TEST(exceeded_limits_are_reported)
         put(path, "kind: example.com/y\n");
     }
     scan();
-    assert_problem("a list in containerEdits has more than 256 entries");
+    assert_problem("a list in containerEdits has more than 512 entries");
     assert_problem("a.yaml: only the first 256 devices");
     assert_problem("/etc/cdi: only the first 64 files");
     ck_assert_uint_eq(device_table_get(&table, "example.com/x")->count, DEVICE_ITEMS_MAX);
@@ -674,6 +847,15 @@ int main(void)
     tcase_add_test(cases, a_gpu_that_returns_is_offered_again);
     tcase_add_test(cases, a_gpu_keeps_its_state_while_nvidia_smi_fails);
     tcase_add_loop_test(cases, labels_describe_the_first_model, 0, ARRAY_LENGTH(relabelings));
+    tcase_add_test(cases, each_gpu_has_its_own_index_and_memory);
+    tcase_add_loop_test(cases, gpus_keep_their_memory_and_health_without_evidence, 0,
+                        ARRAY_LENGTH(silences));
+    tcase_add_test(cases, a_quiet_scan_checks_only_new_hardware);
+    tcase_add_test(cases, a_dgx_spark_has_the_memory_of_its_host);
+    tcase_add_test(cases, an_outdated_cdi_file_gives_way_to_built_in_discovery);
+    tcase_add_loop_test(cases, a_platform_without_the_kernel_module_uses_a_cdi_file, 0,
+                        ARRAY_LENGTH(platforms));
+    tcase_add_test(cases, debian_has_libraries_in_two_directories);
     tcase_add_test(cases, the_memory_module_is_loaded);
     tcase_add_test(cases, a_gpu_without_a_driver_is_reported);
     tcase_add_loop_test(cases, hardware_is_offered_under_one_name, 0, ARRAY_LENGTH(namings));

@@ -29,6 +29,7 @@ struct device {
     bool is_alias;
     /* Its plugin reports no fault, so `problem` is that of the same GPU in another source. */
     bool follows_link;
+    bool is_outdated; /* `problem` is that its CDI file is invalid, or names files that are gone. */
     /* Applied first, and once to a container whose devices share it. May be NULL. */
     const struct device_edits *common;
     struct device_edits edits;
@@ -50,8 +51,10 @@ struct device_gpu {
     const char *problem; /* As in `struct device`. */
     bool is_present;     /* The driver manages it, and `node` is valid. */
     struct runtime_device node;
-    bool has_mig; /* It is partitioned, so that only its slices can be used. */
-    /* As nvidia-smi reports them; -1 if it does not. */
+    uint32_t index;   /* Its position in the order of PCI addresses, if it is present. */
+    bool has_mig;     /* It is partitioned, so that only its slices can be used. */
+    bool is_reported; /* The last run of nvidia-smi has listed it. */
+    /* As nvidia-smi reports them; -1 if it does not. Only the total is kept between scans. */
     int64_t utilization_percent, memory_used_bytes, memory_total_bytes;
 };
 
@@ -63,14 +66,27 @@ struct device_table {
     size_t gpus_count;
     char driver_version[32]; /* Of the NVIDIA kernel module; "" if it is not loaded. */
     struct buf problems;     /* One line for each problem that belongs to no device. */
+    const char *warning;     /* Advice that leaves no device unavailable; or NULL. */
+    bool is_checked;         /* This scan has tried to run nvidia-smi, if there are GPUs. */
+    enum device_smi { DEVICE_SMI_WORKS, DEVICE_SMI_IS_MISSING, DEVICE_SMI_FAILS } smi;
+};
+
+enum device_scan_depth {
+    /* Leaves the GPUs asleep and keeps their state, unless the GPUs or their driver have changed.
+     */
+    DEVICE_SCAN_QUIET,
+    /* Runs nvidia-smi. That wakes every GPU, and can take many seconds. */
+    DEVICE_SCAN_CHECK,
 };
 
 /* Scans the host under `root` ("" except in tests), and loads nvidia-uvm if a GPU needs it. Without
- * a `previous` table, that is all. With one, it also runs nvidia-smi, which can take many seconds,
- * and reports the GPUs that have disappeared. Free the result with device_table_fini(). If `root`
- * is NULL, the table is empty. */
+ * a `previous` table, that is all. With one, it also checks the GPUs as `depth` says, and reports
+ * those that have disappeared. Free the result with device_table_fini(). If `root` is NULL, the
+ * table is empty. */
 void device_table_find(const char *root, const struct device_table *previous,
-                       struct device_table *ret_table);
+                       enum device_scan_depth depth, struct device_table *ret_table);
+/* Returns true if another check could make more GPUs available, or tell more about them. */
+bool device_table_awaits_repair(const struct device_table *table);
 void device_table_fini(struct device_table *table);
 /* Returns the kind that is in effect under `name`, or NULL if the host has none. */
 const struct device_kind *device_table_get(const struct device_table *table, const char *name);

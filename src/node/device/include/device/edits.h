@@ -5,7 +5,7 @@
 #include "base/arena.h"
 #include "runtime/pod.h"
 
-#define DEVICE_EDITS_MAX 256 /* Maximum entries in each list. */
+#define DEVICE_EDITS_MAX RUNTIME_FILES_MAX /* Maximum entries in each list. */
 
 /* A zeroed value is empty. The lists and their strings are in the arena that is passed to the
  * functions below. */

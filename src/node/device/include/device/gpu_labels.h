@@ -6,8 +6,8 @@
 
 #include "device/device.h"
 
-/* Returns a new map of labels for the model of the first GPU. What the driver or nvidia-smi fails
- * to report is taken from the `previous` result, which may be NULL. */
+/* Returns a new map of labels for the driver, and the model of the largest GPU. What the driver or
+ * nvidia-smi fails to report is taken from the `previous` result, which may be NULL. */
 json_t *device_gpu_labels(const struct device_table *table, bool is_shared, const json_t *previous);
 
 #endif

@@ -31,9 +31,9 @@
 #define RUNTIME_GROUPS_MAX    (POD_GROUPS_MAX + 1) /* One extra for fsGroup. */
 #define RUNTIME_CAPS_MAX      POD_CAPS_MAX
 #define RUNTIME_HEADERS_MAX   POD_HEADERS_MAX
-#define RUNTIME_DEVICES_MAX   64  /* Limits both the device files and the allocated device names. */
-#define RUNTIME_FILES_MAX     256 /* Maximum host files per container. */
-#define RUNTIME_HOOKS_MAX     128
+#define RUNTIME_DEVICES_MAX   64 /* Limits both the device files and the allocated device names. */
+#define RUNTIME_FILES_MAX 512    /* Maximum host files per container. A Jetson has 250 libraries. */
+#define RUNTIME_HOOKS_MAX 128
 #define RUNTIME_HOOK_STRINGS_MAX  256 /* Limits both the arguments and the variables of a hook. */
 #define RUNTIME_PAGE_SIZES_MAX    8   /* Of huge pages. ARM64 has four. */
 #define RUNTIME_RLIMITS_MAX       16
