@@ -284,6 +284,11 @@ json_t *copies_encode(struct bytes data);
 
 /* ---- gpu_sharing.c */
 
+/* Appends the GPUs that a service names, separated by commas. Returns true if a node can select
+ * them, and the service requests no others. */
+bool gpu_list_ids(const json_t *model, struct buf *ids);
+/* Returns true if one of the services selects this GPU as its only one. */
+bool gpu_is_named(json_t *services, const char *name);
 /* Returns the name of the GPU that the service `own` shares with others of `services`, or NULL. */
 const char *gpu_sharing_group(json_t *services, const json_t *own);
 

@@ -72,8 +72,6 @@ static int64_t count_gpus(struct service *service, const json_t *request,
     if (!string_in_list(field_text(request, "driver"), drivers) ||
         json_list_has(json_object_get(request, "capabilities"), "tpu"))
         source_error(service->source, path, "only NVIDIA GPUs can be requested");
-    else if (ids != NULL)
-        source_note(service->source, path, "the node chooses which GPUs the service gets");
     else if (count < 0)
         source_note(service->source, path, "requesting one GPU; set a `count` to request more");
     return count < 0 ? 1 : count < INT32_MAX ? count : INT32_MAX;
@@ -95,6 +93,21 @@ void deploy_runtime(struct service *service, json_t *value, const struct model_p
         source_note(service->source, path, "ignored: nodes have one container runtime");
 }
 
+/* A service that asks for all GPUs, and shares one with a service that names it, needs that one. */
+static void select_gpus(struct service *service, const char *group, const struct model_path *path)
+{
+    buf_auto_t ids = BUF_INIT;
+    if (gpu_list_ids(service->model, &ids))
+        put(service->pod_annotations, MODEL_ANNOTATION_GPU_IDS, json_string(buf_text(&ids)));
+    else if (ids.size_bytes > 0 && !string_equal(buf_text(&ids), "all"))
+        source_note(service->source, path,
+                    "the node chooses the GPUs instead of \"%.80s\"; to select them, give each "
+                    "one's index or UUID",
+                    buf_text(&ids));
+    else if (group != NULL && gpu_is_named(service->conversion->services, group))
+        put(service->pod_annotations, MODEL_ANNOTATION_GPU_IDS, json_string(group));
+}
+
 void deploy_share_gpu(struct service *service, const struct model_path *path)
 {
     const json_t *memory = field_at(service->model, "x-shoal.gpu_memory");
@@ -105,6 +118,7 @@ void deploy_share_gpu(struct service *service, const struct model_path *path)
         put(resources_of(service, "limits"), MODEL_GPU_MEMORY,
             amount != NULL ? amount : json_string("0"));
     }
+    select_gpus(service, group, path);
     if (group == NULL)
         return;
     put(service->pod_annotations, MODEL_ANNOTATION_GPU_GROUP,

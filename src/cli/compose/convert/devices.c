@@ -3,6 +3,7 @@
 
 #include "base/text.h"
 #include "model/pod/compose_settings.h"
+#include "model/pod/gpu_sharing.h"
 #include "src/cli/compose/convert/convert.h"
 #include "src/cli/compose/load/load.h"
 
@@ -20,8 +21,9 @@ static void request_device(struct service *service, const char *name, const stru
     json_t *limits = map_at(map_at(service->container, "resources"), "limits");
     const long count = strtol(json_text(json_object_get(limits, text_at(parts, 0))), NULL, 10);
     put(limits, text_at(parts, 0), json_sprintf("%ld", count + 1));
-    source_note(service->source, path, "the service gets one %.80s, which its node chooses",
-                text_at(parts, 0));
+    if (!string_equal(text_at(parts, 0), MODEL_GPU) || string_equal(text_at(parts, 1), "all"))
+        source_note(service->source, path, "the service gets one %.80s, which its node chooses",
+                    text_at(parts, 0));
 }
 
 static void add_device(struct service *service, const json_t *device, const struct model_path *path)

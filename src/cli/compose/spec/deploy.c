@@ -48,7 +48,7 @@ const struct spec_field spec_build[] = {
 const struct spec_field spec_device_request[] = {
     {IS("capabilities", TEXT, SET), HONORED(NULL, "must not ask for a `tpu`")},
     {IS("count", COUNT, 0), HONORED(NULL, "`all` requests one GPU, with a note")},
-    {IS("device_ids", TEXT, SET), HONORED(NULL, "as many GPUs, chosen by the node; services that name the same single GPU share it")},
+    {IS("device_ids", TEXT, SET), HONORED(NULL, "selects GPUs by index or UUID; services that name the same single GPU share it")},
     {IS("driver", TEXT, 0), HONORED(NULL, "`nvidia` or `cdi`")},
     {IS("options", PAIRS, 0), WARNED("device requests have no options")},
     {.name = NULL},
