@@ -157,6 +157,7 @@ static const struct finished_pod {
     {ONE_JOB("backoffLimit: 0,"), .fails = true, .job_counts = "^/1"},
     {ONE_JOB(""), .is_stored = true, .job_counts = "^1/"},
     {ONE_JOB(""), .is_noticed_late = true, .job_counts = "^1/"},
+    {ONE_JOB(""), .is_stored = true, .is_noticed_late = true, .job_counts = "^1/"},
     {.manifest = "{apiVersion: v1, kind: Pod, metadata: {name: p}, " ON_LAST_NODE "}"},
 };
 

@@ -128,7 +128,11 @@ void notify_pod_tombstone(struct core *core, const char *key, const uint8_t uid[
         if (core_pod_is_deleted(core, assignment))
             notify_assignment(core, assignment, EFFECT_VANISHED);
     const struct wire_assignment *of_workload = store_assignment_of_pod(core->store, uid);
-    if (of_workload != NULL && core_pod_is_deleted(core, of_workload))
+    if (of_workload == NULL)
+        return;
+    /* If its node fails before it has released the pod, `notify_staleness` must find that. */
+    store_wake_assignment(core->store, of_workload->node, uid);
+    if (core_pod_is_deleted(core, of_workload))
         notify_assignment(core, of_workload, EFFECT_VANISHED);
 }
 

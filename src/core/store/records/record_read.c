@@ -71,6 +71,13 @@ bool store_await_assignment(struct store *store, uint64_t node, const uint8_t po
     return has_stale_node(store, record);
 }
 
+void store_wake_assignment(struct store *store, uint64_t node, const uint8_t pod_uid[static 16])
+{
+    struct record *record = find_assignment(store, node, pod_uid);
+    if (record != NULL)
+        record->passive = false;
+}
+
 void store_presume(struct store *store, const struct store_assignment_brief *pod,
                    enum store_presumption presumption)
 {

@@ -21,6 +21,8 @@
     STORE_LOOP(assignment, struct store_assignments_walk, store_next_pod_of_node,                  \
                .store = (store_), .node = (node_))
 
+/* Makes the loops visit an assignment although it is passive, until it next changes. */
+void store_wake_assignment(struct store *store, uint64_t node, const uint8_t pod_uid[static 16]);
 /* Counts the assignments with this name in one slot of each workload whose name is the first
  * `workload_name_bytes` of it. O(log n). */
 size_t store_count_pods_named(const struct store *store, const char *namespace_name,
