@@ -72,3 +72,6 @@ export const Search = ({ label, value, onChange }) => html`<input type="search" 
   onInput=${(event) => onChange(event.target.value)} />`;
 
 export const Logo = () => html`<svg viewBox="0 0 32 20" aria-hidden="true"><path d="M1 10c6-10 16-10 22-2l7-6c-1 5-1 11 0 16l-7-6C17 20 7 20 1 10z"/></svg>`;
+
+// A name such as "shoal:namespace:shop:alice" has no spaces, so a narrow cell would break it inside a word.
+export const UserName = ({ name = '' }) => name.split(/(?<=[:/@])/).map((part) => html`${part}<wbr />`);

@@ -1,6 +1,6 @@
 // Runs, Jobs and CronJobs.
 import { Action, create } from '../actions.js';
-import { Age, Duration, Status } from '../components.js';
+import { Age, Duration, Status, UserName } from '../components.js';
 import { html } from '../known.js';
 import { byName, newestFirst, workloadState } from '../model.js';
 import { Queue } from '../queue.js';
@@ -33,7 +33,7 @@ function jobStatus(job) {
 
 const Runs = () => html`<${List} title="Runs" description=${html`Commands that were started with <code>shoal run</code>.`} read=${() => newestFirst(all('jobs').filter(isRun))} empty="No runs."
   textOf=${(job) => `${job.metadata.name} ${commandOf(job)} ${ownerOf(job)}`} columns=${[nameColumn(2), namespaceColumn(),
-    ['Command', 4, (job) => html`<code title=${commandOf(job)}>${commandOf(job)}</code>`], ['Owner', 1.2, ownerOf], ['Status', 2, jobStatus], ['Files', 2.6, workspaceLinks], ageColumn]} />`;
+    ['Command', 4, (job) => html`<code title=${commandOf(job)}>${commandOf(job)}</code>`], ['Owner', 1.6, (job) => html`<${UserName} name=${ownerOf(job)} />`], ['Status', 2, jobStatus], ['Files', 2.6, workspaceLinks], ageColumn]} />`;
 
 export const Jobs = () => html`<${Queue} /><${Runs} /><${List} title="CronJobs" description="A CronJob creates Jobs on a schedule." read=${() => byName(all('cronjobs'))} empty="No CronJobs."
     columns=${[nameColumn(), namespaceColumn(), ['Schedule', 2, schedule], ['Recent runs', 3, (item) => html`<${RunTiles} runs=${ownedBy('jobs', item)} tone=${toneOf} />`],

@@ -1,5 +1,5 @@
 // Compose projects. A project is the objects of one namespace that have its label.
-import { Images, Link, NotFound, Status, link, projectLink } from '../components.js';
+import { Images, Link, NotFound, Status, UserName, link, projectLink } from '../components.js';
 import { authorOf, baseName, causeOf, commitOf, deployedAmong, hasSucceeded, resultOf, revisionOf, revisionsAmong, serviceName } from '../compose.js';
 import { html, known, together } from '../known.js';
 import { Pods, workloadToneNow } from '../lists.js';
@@ -87,8 +87,8 @@ function Revisions({ project }) {
     description=${html`To return to the last other revision that succeeded, run <code>${command}</code>. To roll back one service, open it.`}
     textOf=${(revision) => `${authorOf(revision)} ${commitOf(revision)} ${resultOf(revision)}`}
     columns=${[['Revision', 1, revisionOf], ['Result', 1.5, (revision) => html`<${Status} tone=${RESULT_TONES.get(resultOf(revision)) ?? 'dim'}>${resultOf(revision)}<//>`],
-      ['Author', 1.6, authorOf], ['Commit', 2, (revision) => commitOf(revision) && html`<code>${commitOf(revision)}</code>`], ['Cause', 2.2, causeOf],
-      ['To roll back', 5, rollback], ageColumn]} />`;
+      ['Author', 2.6, (revision) => html`<${UserName} name=${authorOf(revision)} />`], ['Commit', 2, (revision) => commitOf(revision) && html`<code>${commitOf(revision)}</code>`], ['Cause', 2.2, causeOf],
+      ['To roll back', 4, rollback], ageColumn]} />`;
 }
 
 export function Project(project) {
