@@ -122,6 +122,7 @@ static const char *const forms[] = {
     PROJECT(SERVICE("db", "environment: {PW: '${PW:?set it}'}")),
     PROJECT(SERVICE("db", "environment: {PW: '${PW:-default}'}")),
     PROJECT(SERVICE("db", "environment: {PW: '${OTHER:-${PW}}'}")),
+    PROJECT(SERVICE("db", "environment: {PW: '${PW:+secret}'}")),
     PROJECT(SERVICE("db", "environment: ['PW=$PW']")),
     PROJECT(SERVICE("db", "environment: [PW]")),
     PROJECT(SERVICE("db", "env_file: .env")),
@@ -238,6 +239,7 @@ START_TEST(a_command_does_not_lose_its_password)
     static const char *const projects[] = {
         PROJECT(SERVICE("db", "command: 'serve --password ${PW}'")),
         PROJECT(SERVICE("db", "command: [serve, '${PW}']")),
+        PROJECT(SERVICE("db", "command: 'serve ${PW:+--require-login}'")),
         PROJECT(SERVICE("db", "healthcheck: {test: 'ping ${PW}'}")),
         "{name: shop, services: {db: {image: a, configs: [c]}}, configs: {c: {content: 'p=$PW'}}}"};
     deploy_as_alice(projects[_i], "PW=secret");
@@ -434,9 +436,10 @@ int main(void)
     tcase_add_test(tcase, a_variable_that_was_never_set_does_not_hold_back_a_change);
     tcase_add_test(tcase, a_new_or_renamed_service_gets_the_values_of_the_same_expression);
     tcase_add_test(tcase, a_stored_value_fills_no_image_or_setting);
-    tcase_add_loop_test(tcase, a_command_does_not_lose_its_password, 0, 4);
+    tcase_add_loop_test(tcase, a_command_does_not_lose_its_password, 0, 5);
     tcase_add_test(tcase, a_health_check_without_a_shell_does_not_lose_its_password);
     tcase_add_test(tcase, a_privileged_service_takes_nothing_from_an_ordinary_one);
+    tcase_add_test(tcase, a_removed_service_gets_its_values_back);
     tcase_add_test(tcase, unset_removes_a_stored_value);
     tcase_add_test(tcase, replacing_the_value_of_another_user_needs_consent);
     tcase_add_test(tcase, a_literal_or_a_removal_needs_consent_too);

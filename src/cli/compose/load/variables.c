@@ -63,9 +63,9 @@ static const char *closing_brace(const char *text)
     return last;
 }
 
-static void insert_value(struct interpolation *state, const char *name, const char *value)
+/* `value` is what the variable has added to the result. */
+static void note_private(struct interpolation *state, const char *name, const char *value)
 {
-    buf_append_text(&state->result, value);
     if (value[0] == '\0' || string_equal(name, PROJECT_NAME) || state->result.overflowed)
         return;
     put(state->scope->source->variable_values, value, json_null());
@@ -122,12 +122,20 @@ static bool interpolate_variable(struct interpolation *state, const char *name,
     char verb = modifier[has_colon];
     bool is_set = value != NULL && (!has_colon || value[0] != '\0');
     add_to_part(state, name, value == NULL || (verb == '?' && !is_set));
-    if (verb == (is_set ? '+' : '-'))
-        return interpolate_text(state, modifier + has_colon + 1, depth + 1);
+    if (verb == (is_set ? '+' : '-')) {
+        const size_t start = state->result.size_bytes;
+        const bool is_valid = interpolate_text(state, modifier + has_colon + 1, depth + 1);
+        /* The alternative takes the place of the value, so someone without that needs it stored. */
+        if (is_set)
+            note_private(state, name, buf_text(&state->result) + start);
+        return is_valid;
+    }
     if (verb == '?' && !is_set)
         return report_missing(state, name, modifier + has_colon + 1);
-    if (value != NULL)
-        insert_value(state, name, value);
+    if (value != NULL) {
+        buf_append_text(&state->result, value);
+        note_private(state, name, value);
+    }
     return value != NULL || verb == '+' || report_missing(state, name, NULL);
 }
 
