@@ -268,6 +268,20 @@ START_TEST(a_privileged_service_takes_nothing_from_an_ordinary_one)
 }
 END_TEST
 
+START_TEST(a_removed_service_gets_its_values_back)
+{
+    deploy_as_alice(SHOP, "PW=secret");
+    become("bob", SHOP, NULL);
+    SHOAL(1, "rm --stop db");
+    SHOAL(1, UP " api"); /* This revision lacks the service. */
+    become("bob", SHOP, "PW=mine");
+    EXPECT_HAS(fails(UP " db"), "admin/alice has set:\n  PASSWORD (from PW) in db\n");
+    become("bob", SHOP, NULL);
+    SHOAL(1, UP);
+    ck_assert_str_eq(variables_of("db"), "PASSWORD=secret ");
+}
+END_TEST
+
 START_TEST(unset_removes_a_stored_value)
 {
     static const char compose[] =

@@ -7,6 +7,7 @@
 #include "model/encoding/json_field.h"
 #include "src/cli/arguments.h"
 #include "src/cli/output/output.h"
+#include "src/cli/project/history.h"
 #include "src/cli/project/sharing/author.h"
 #include "src/cli/project/sharing/values.h"
 
@@ -40,10 +41,58 @@ static json_t *read_manifests(const struct up *up)
     return values_read(&up->project, up->project.compose->objects, up->project.compose->objects);
 }
 
+static bool has_workload_of(const json_t *objects, const json_t *workload)
+{
+    JSON_ARRAY_FOREACH (object, objects)
+        if (project_is_same_service(object, workload))
+            return true;
+    return false;
+}
+
+/* Appends the workloads of the file's services that the revision has and the `objects` lack. */
+static void add_recorded(const struct up *up, const json_t *revision, json_t *objects)
+{
+    json_auto_t *snapshot = project_history_snapshot(revision);
+    struct compose_project *restored =
+        compose_project_restore(up->project.compose->label, snapshot);
+    for (size_t i = 0; restored != NULL && i < restored->services_count; i++) {
+        json_t *workload = restored->services[i].workload;
+        if (compose_project_has_workload(up->project.compose, compose_base_name(workload)) &&
+            !has_workload_of(objects, workload))
+            json_array_append(objects, workload);
+    }
+    compose_project_free(restored);
+}
+
+/* `shoal rm` deletes only the workload of a service, whose data still needs the same passwords. Its
+ * last revision refers to those. `objects` are the project's. */
+static int add_removed_services(const struct up *up, json_t *objects, struct error *error)
+{
+    json_auto_t *revisions = NULL;
+    bool lacks_any = false;
+    for (size_t i = 0; i < up->services_count && json_array_size(objects) > 0; i++)
+        lacks_any |= !has_workload_of(objects, up->services[i].compose->workload);
+    if (lacks_any && project_history_list(&up->project, &revisions, error) < 0)
+        return -1;
+    for (size_t i = json_array_size(revisions); i-- > 0;) {
+        const json_t *revision = json_array_get(revisions, i);
+        if (!string_equal(project_annotation(revision, HISTORY_ANNOTATION_RESULT),
+                          HISTORY_REVERTED))
+            add_recorded(up, revision, objects);
+    }
+    return 0;
+}
+
 int up_keep_values(struct up *up, const json_t *objects, struct error *error)
 {
-    json_auto_t *selected = json_object(), *unset = unset_names(up), *earlier = up->stored;
-    if (values_fetch(&up->project, objects, &up->stored, error) < 0)
+    json_auto_t *selected = json_object(), *unset = unset_names(up), *own = json_array();
+    JSON_ARRAY_FOREACH (object, objects)
+        if (string_equal(project_label(object, COMPOSE_LABEL_PROJECT), up->project.compose->label))
+            json_array_append(own, object);
+    if (add_removed_services(up, own, error) < 0)
+        return -1;
+    json_auto_t *earlier = up->stored;
+    if (values_fetch(&up->project, own, &up->stored, error) < 0)
         return -1;
     for (size_t i = 0; i < up->services_count; i++)
         if (up->services[i].stage != UP_SKIPPED)
