@@ -14,6 +14,7 @@
 #include "src/cli/client/manifests.h"
 #include "src/cli/client/resource.h"
 #include "src/cli/output/output.h"
+#include "src/cli/project/context.h"
 #include "src/cli/run/old_runs.h"
 #include "src/cli/volumes/volume.h"
 
@@ -403,5 +404,6 @@ const struct cli_command command_delete = {
     .options = options,
     .operands = CLI_OPERANDS_KINDS,
     .remote = true,
+    .resolve = context_guard_objects,
     .run = run_delete,
 };

@@ -9,6 +9,7 @@
 #include "model/encoding/yaml_writer.h"
 #include "src/cli/client/resource.h"
 #include "src/cli/output/output.h"
+#include "src/cli/project/context.h"
 
 #define FILE_BYTES_MAX ((size_t)8 << 20)
 
@@ -211,5 +212,6 @@ const struct cli_command command_edit = {
     .options = cli_options_namespace_yes,
     .operands = CLI_OPERANDS_KINDS,
     .remote = true,
+    .resolve = context_guard_objects,
     .run = run_edit,
 };

@@ -8,6 +8,7 @@
 #include "model/encoding/json_field.h"
 #include "src/cli/cli_internal.h"
 #include "src/cli/client/patch.h"
+#include "src/cli/project/context.h"
 
 static int report_error(struct cli *cli, const struct cli_arguments *arguments,
                         const struct error *error)
@@ -55,6 +56,7 @@ const struct cli_command command_scale = {
     .options = scale_options,
     .operands = CLI_OPERANDS_KINDS,
     .remote = true,
+    .resolve = context_guard_objects,
     .run = run_scale,
 };
 
@@ -105,6 +107,7 @@ const struct cli_command command_patch = {
     .options = patch_options,
     .operands = CLI_OPERANDS_KINDS,
     .remote = true,
+    .resolve = context_guard_objects,
     .run = run_patch,
 };
 
@@ -171,6 +174,7 @@ const struct cli_command command_label = {
     .options = pair_options,
     .operands = CLI_OPERANDS_KINDS,
     .remote = true,
+    .resolve = context_guard_objects,
     .run = run_label,
 };
 
@@ -183,6 +187,7 @@ const struct cli_command command_annotate = {
     .options = pair_options,
     .operands = CLI_OPERANDS_KINDS,
     .remote = true,
+    .resolve = context_guard_objects,
     .run = run_annotate,
 };
 
@@ -282,5 +287,6 @@ const struct cli_command command_set_image = {
     .options = cli_options_namespace_yes,
     .operands = CLI_OPERANDS_KINDS,
     .remote = true,
+    .resolve = context_guard_objects,
     .run = run_set_image,
 };

@@ -12,6 +12,7 @@
 #include "model/pod/compose_settings.h"
 #include "model/pod/status.h"
 #include "model/validation/suggest.h"
+#include "src/cli/arguments.h"
 #include "src/cli/objects/convert.h"
 #include "src/cli/output/output.h"
 #include "src/cli/pods/pod_select.h"
@@ -361,6 +362,31 @@ int context_resolve_workload(struct cli *cli, struct cli_arguments *arguments, s
         if (string_equal(compose_base_name(workload), name))
             arguments->operands[0] =
                 cli_keep(cli, "%s/%s", project_kind(workload)->singular, project_name(workload));
+    return 0;
+}
+
+/* Volumes are named after their entries in the file, or else after the project. */
+static bool names_own_object(const struct project *project, const char *typed)
+{
+    const char *slash = strchr(typed, '/'), *name = slash != NULL ? slash + 1 : typed;
+    const char *label = project->compose->label;
+    return is_derived_name(project, typed) ||
+           json_object_get(field_at(project->compose->model, "volumes"), name) != NULL ||
+           (string_has_prefix(name, label) && name[strlen(label)] == '-');
+}
+
+int context_guard_objects(struct cli *cli, struct cli_arguments *arguments, struct error *error)
+{
+    project_auto_t project = context_of(cli, arguments);
+    /* The --filename of these commands is a manifest. */
+    const struct compose_options loading = {.environment = cli->io.environment,
+                                            .awaits_stored = true};
+    (void)compose_project_find(&loading, &project.compose);
+    project.is_dry_run =
+        arguments_accepts(arguments, "dry-run") && cli_flag(arguments, "dry-run", false);
+    for (size_t i = 0; i < cli_operands_count(arguments) && project.compose != NULL; i++)
+        if (names_own_object(&project, cli_operand(arguments, i)))
+            return clusters_check_quietly(&project, arguments, error);
     return 0;
 }
 

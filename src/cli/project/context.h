@@ -36,6 +36,9 @@ void context_explain_missing(struct cli *cli, const struct cli_arguments *argume
 int context_resolve_pod(struct cli *cli, struct cli_arguments *arguments, struct error *error);
 /* Replaces the name of a service in the only operand with KIND/NAME of its workload. */
 int context_resolve_workload(struct cli *cli, struct cli_arguments *arguments, struct error *error);
+/* Changes nothing, but checks the cluster if an operand names an object of the project. For the
+ * commands that change objects by kind and name. */
+int context_guard_objects(struct cli *cli, struct cli_arguments *arguments, struct error *error);
 /* Like context_resolve_pod(), and gives a service the defaults of `docker compose exec`. */
 int context_resolve_exec(struct cli *cli, struct cli_arguments *arguments, struct error *error);
 /* Replaces SERVICE:PATH with POD:PATH. Adds --service for a source without the path. */

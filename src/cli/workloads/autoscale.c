@@ -1,6 +1,7 @@
 /* shoal autoscale: creates a HorizontalPodAutoscaler. */
 #include "src/cli/client/client.h"
 #include "src/cli/client/resource.h"
+#include "src/cli/project/context.h"
 
 static const struct cli_option options[] = {
     CLI_OPTION_NAMESPACE,
@@ -88,5 +89,6 @@ const struct cli_command command_autoscale = {
     .options = options,
     .operands = CLI_OPERANDS_KINDS,
     .remote = true,
+    .resolve = context_guard_objects,
     .run = run_autoscale,
 };

@@ -14,6 +14,7 @@
 #include "src/cli/client/patch.h"
 #include "src/cli/client/resource.h"
 #include "src/cli/output/table.h"
+#include "src/cli/project/context.h"
 #include "src/cli/project/sharing/up_values.h"
 #include "src/cli/workloads/rollout.h"
 
@@ -309,5 +310,6 @@ const struct cli_command command_rollout_undo = {
     .options = undo_options,
     .operands = CLI_OPERANDS_KINDS,
     .remote = true,
+    .resolve = context_guard_objects,
     .run = run_undo,
 };

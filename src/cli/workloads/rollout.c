@@ -6,6 +6,7 @@
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
 #include "src/cli/client/patch.h"
+#include "src/cli/project/context.h"
 #include "src/cli/workloads/rollout.h"
 
 #define POLL_MS 250
@@ -211,6 +212,7 @@ const struct cli_command command_rollout_restart = {
     .options = cli_options_namespace_yes,
     .operands = CLI_OPERANDS_KINDS,
     .remote = true,
+    .resolve = context_guard_objects,
     .run = run_restart,
 };
 const struct cli_command command_rollout_pause = {
@@ -221,6 +223,7 @@ const struct cli_command command_rollout_pause = {
     .options = cli_options_namespace,
     .operands = CLI_OPERANDS_KINDS,
     .remote = true,
+    .resolve = context_guard_objects,
     .run = run_pause,
 };
 const struct cli_command command_rollout_resume = {
@@ -231,5 +234,6 @@ const struct cli_command command_rollout_resume = {
     .options = cli_options_namespace,
     .operands = CLI_OPERANDS_KINDS,
     .remote = true,
+    .resolve = context_guard_objects,
     .run = run_resume,
 };

@@ -103,7 +103,7 @@ START_TEST(a_choice_without_effect_is_pointed_out)
 }
 END_TEST
 
-static const char *const changes[][4] = {
+static const char *const changes[][5] = {
     {"up"},
     {"up", "--yes"},
     {"up", "-p", "other"},
@@ -121,6 +121,10 @@ static const char *const changes[][4] = {
     {"exec", "web", "true"},
     {"exec", "deployment/web", "true"},
     {"cp", "compose.yaml", "web:/"},
+    {"scale", "deployment", "web", "--replicas=0"},
+    {"set", "image", "deployment/web", "web=web:2"},
+    {"rollout", "undo", "deployment/web"},
+    {"delete", "pvc", "shop-dir-data"},
 };
 
 START_TEST(a_deployed_directory_does_not_go_to_another_cluster)
@@ -147,6 +151,10 @@ START_TEST(the_record_belongs_to_the_directory_of_the_file)
     expect_err(FAKE_RUN_ALONE("rollback", "-f", file, "-p", "shop"), "add --context prod");
     ck_assert(chdir(fake_directory()) == 0 && mkdir("sub", 0700) == 0 && chdir("sub") == 0);
     expect_err(FAKE_RUN_ALONE("rollback", "shop"), "add --context prod");
+    expect_err(FAKE_RUN_ALONE("run", "--image=i"), "add --context prod");
+    fake_input = "{name: shop, services: {web: {image: 'web:1'}}}";
+    expect_err(FAKE_RUN_ALONE("down", "-f", "-"), "add --context prod");
+    expect_err(FAKE_RUN(reached, "scale", "deployment/other", "--replicas=0"), "reached");
     (void)fake_file("compose.yaml", "services: {web: {image: $UNSET, ports: 1}}");
     expect_err(FAKE_RUN(reached, "rollback", "shop"), "reached");
     ck_assert(chdir("..") == 0 && rmdir("sub") == 0);

@@ -1,6 +1,7 @@
 #include "src/cli/project/clusters/clusters.h"
 
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/array.h"
@@ -40,6 +41,22 @@ static json_t *read_record(const char *path)
         return error.code == ERROR_NOT_FOUND ? json_array() : NULL;
     json_auto_t *clusters = json_loads(buf_text(&text), 0, NULL);
     return json_is_array(clusters) ? json_incref(clusters) : NULL;
+}
+
+/* A directory without a record may be inside a project that has one. That is the case for `-f -` or
+ * `shoal run --image` in a subdirectory. Returns like read_record(). */
+static json_t *read_enclosing_record(const struct project *project)
+{
+    struct project enclosing = {.cli = project->cli};
+    const struct compose_options loading = {.environment = project->cli->io.environment,
+                                            .awaits_stored = true};
+    MEM_AUTO char *own = realpath(directory_of(project), NULL), *current = realpath(".", NULL);
+    buf_auto_t path = BUF_INIT;
+    if (own != NULL && current != NULL && string_equal(own, current))
+        (void)compose_project_find(&loading, &enclosing.compose);
+    const bool is_found = enclosing.compose != NULL && find_record(&enclosing, &path);
+    compose_project_free(enclosing.compose);
+    return is_found ? read_record(buf_text(&path)) : json_array();
 }
 
 static int add_to_record(struct cli *cli, const char *path, struct error *error)
@@ -105,6 +122,10 @@ int clusters_check_quietly(struct project *project, const struct cli_arguments *
         !find_record(project, &path))
         return 0;
     json_auto_t *clusters = read_record(buf_text(&path));
+    if (clusters != NULL && json_array_size(clusters) == 0) {
+        json_decref(clusters);
+        clusters = read_enclosing_record(project);
+    }
     if (clusters == NULL)
         output_warning(project->cli,
                        cli_keep(project->cli,
