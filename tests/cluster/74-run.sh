@@ -139,8 +139,19 @@ case_old_runs_make_room_for_new_ones() {
     _lab run --name log-only "$image" echo accuracy
     for i in 5 6 7; do write "$i"; done
     expect_equal "the log of a run that takes no room" accuracy "$(_lab logs job/log-only)"
-    _lab cp job/a: .
+    expect_fail 1 _lab cp job/a: .
+    expect_match "the newer result" 'out: the file here is the result of a later run' "$output"
+    _lab cp job/a: . --overwrite out
     expect_equal "the result that had not come back" 3 "$(<"$context/out")"
+
+    # Nobody has read the log of a detached run.
+    _lab run -d --name unread "$image" echo loss
+    _lab wait job/unread --for=condition=Complete --timeout=60s
+    write 8
+    write 9
+    expect_equal "the log of a run that has made room" loss "$(_lab logs job/unread)"
+    output=$(_lab run --name unread "$image" true 2>&1)
+    expect_match "the log of a run that has lost its name" loss "$(eval "_lab $(sed -n 's/.*To read its log, run: shoal //p' <<<"$output")")"
     _lab delete jobs --all
     expect_equal "the workspaces" '' "$(_lab get pvc -o name 2>/dev/null)"
 

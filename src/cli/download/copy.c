@@ -238,7 +238,8 @@ static int commit_copied(struct copier *copier, const char *path, const struct t
 {
     struct partial *partial = &copier->partial;
     const char *name = path_last_name(path);
-    struct receipt receipt = {.size_bytes = member->size_bytes};
+    struct receipt receipt = {.size_bytes = member->size_bytes,
+                              .run_created_s = copier->request->run_created_s};
     struct stat old;
     uint32_t mode = mode_of_new(member);
     if (lseek(partial->fd, 0, SEEK_SET) < 0 ||
@@ -288,7 +289,8 @@ static int place_copied_links(struct copier *copier, struct error *error)
                                renameat(partial->parent_fd, partial->name, partial->parent_fd,
                                         path_last_name(path)) == 0;
         partial_discard(partial);
-        struct receipt receipt = {.size_bytes = json_string_length(to)};
+        struct receipt receipt = {.size_bytes = json_string_length(to),
+                                  .run_created_s = copier->request->run_created_s};
         tar_checksum_link(json_text(to), receipt.checksum);
         if (is_placed)
             receipts_add(copier->receipts, path, &receipt);

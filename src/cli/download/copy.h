@@ -12,6 +12,7 @@ struct copy_request {
     const char *remote, *local;
     local_records_environment *environment;
     const char *cluster;    /* For the receipts of the files (receipts.h). */
+    int64_t run_created_s;  /* Likewise. */
     const char *kubeconfig; /* The value of --kubeconfig, or NULL. */
     FILE *err;              /* Receives the entries that are omitted or cannot be created. */
 };

@@ -1,5 +1,5 @@
-/* A record is a log with one line of JSON for each receipt: [NAME, SIZE, CHECKSUM, SOURCE]. The
- * runs of a sweep finish at the same time, and appending needs no lock. */
+/* A record is a log with one line of JSON for each receipt: [NAME, SIZE, CHECKSUM, SOURCE,
+ * RUN_CREATED]. The runs of a sweep finish at the same time, and appending needs no lock. */
 #include "src/cli/download/receipts.h"
 
 #include <errno.h>
@@ -130,6 +130,7 @@ struct receipt receipts_find(struct receipts *receipts, const char *path)
     receipt.size_bytes = (uint64_t)json_integer_value(json_array_get(line, 1));
     TEXT_COPY(receipt.checksum, json_text(json_array_get(line, 2)));
     receipt.source = (uint64_t)json_integer_value(json_array_get(line, 3));
+    receipt.run_created_s = json_integer_value(json_array_get(line, 4));
     return receipt;
 }
 
@@ -140,9 +141,9 @@ void receipts_add(const struct receipts *receipts, const char *path, const struc
     const int flags = O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC;
     struct stat status;
     buf_auto_t record = BUF_INIT, text = BUF_INIT;
-    json_auto_t *line =
-        json_pack("[s, I, s, I]", path_last_name(path), (json_int_t)receipt->size_bytes,
-                  receipt->checksum, (json_int_t)receipt->source);
+    json_auto_t *line = json_pack("[s, I, s, I, I]", path_last_name(path),
+                                  (json_int_t)receipt->size_bytes, receipt->checksum,
+                                  (json_int_t)receipt->source, (json_int_t)receipt->run_created_s);
     if (line == NULL || !find_record(receipts, path, &record))
         return;
     append_line(&text, line);

@@ -15,6 +15,7 @@ struct receipt {
     uint64_t size_bytes;
     char checksum[TAR_CHECKSUM_BYTES]; /* "" if there is no receipt. */
     uint64_t source;                   /* Identifies the volume that it came from, or is 0. */
+    int64_t run_created_s; /* For the result of a run, when the cluster created its Job; else 0. */
 };
 
 struct receipts;

@@ -337,9 +337,9 @@ static int run(struct deletion *deletion, const struct cli_arguments *arguments)
     JSON_OBJECT_FOREACH (namespace_name, names, deletion->jobs)
         if (cli_flag(arguments, "wait", true) &&
             !string_equal(string_or_empty(cli_value(arguments, "cascade")), "orphan"))
-            old_runs_follow_deletion(
-                &(struct old_runs){deletion->cli, arguments, deletion->client, namespace_name},
-                names);
+            old_runs_follow_deletion(&(struct old_runs){deletion->cli, arguments, deletion->client,
+                                                        namespace_name, NULL},
+                                     names);
     return deletion->code != CLI_OK ? deletion->code : code;
 }
 

@@ -22,6 +22,7 @@
 #include "src/cli/pods/session.h"
 #include "src/cli/project/binds/local_files.h"
 #include "src/cli/project/context.h"
+#include "src/cli/project/sharing/author.h"
 #include "src/cli/run/bind_results.h"
 #include "src/cli/run/workspace.h"
 #include "src/cli/volumes/volume_read.h"
@@ -160,7 +161,10 @@ static int copy_results(struct cli *cli, const struct cli_arguments *arguments,
         fprintf(cli->io.err, "The run has not finished, so it may write more.\n");
     if (state == WORKSPACE_NEEDED)
         return error_set(error, ERROR_CONFLICT, "not all results have come back");
-    return state != WORKSPACE_DIVERGED && workspace_is_own_run(cli, source->job)
+    const char *owner = author_run_owner(cli, source->client, error);
+    if (owner == NULL)
+        return -1;
+    return state != WORKSPACE_DIVERGED && workspace_is_own_run(cli, owner, source->job)
                ? workspace_release(&workspace, state, has_finished, error)
                : 0;
 }
@@ -172,6 +176,7 @@ static int copy(struct cli *cli, const struct cli_arguments *arguments, struct c
                           .request = {.remote = source->given_path,
                                       .local = local,
                                       .environment = cli->io.environment,
+                                      .run_created_s = workspace_created_s(source->job),
                                       .kubeconfig = cli_value(arguments, "kubeconfig"),
                                       .err = cli->io.err},
                           .packs = !out};

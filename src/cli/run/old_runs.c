@@ -55,7 +55,7 @@ static bool is_workspace(const json_t *pvc)
 }
 
 /* The PVC of a deleted Job is about to be deleted if the Job has owned it. */
-static bool is_going(const json_t *pvc)
+static bool goes_with_job(const json_t *pvc)
 {
     return field_at(pvc, "metadata.deletionTimestamp") != NULL ||
            json_array_size(field_at(pvc, "metadata.ownerReferences")) > 0;
@@ -87,12 +87,13 @@ static bool is_expendable(const struct old_runs *runs, const json_t *pvc, bool a
            workspace_has_returned(runs->client, pvc, accepts_omissions);
 }
 
-static int remove_claim(const struct old_runs *runs, const json_t *pvc, struct error *error)
+static int remove_claim(const struct old_runs *runs, const json_t *pvc, bool is_going,
+                        struct error *error)
 {
     const uint64_t until_ms = client_now_ms(runs->client) + REMOVAL_MS;
     buf_auto_t path = BUF_INIT;
     resource_path(&model_kind_persistentvolumeclaim, runs->namespace_name, name_of(pvc), &path);
-    if (!is_going(pvc) && client_delete(runs->client, buf_text(&path), error) < 0)
+    if (!is_going && client_delete(runs->client, buf_text(&path), error) < 0)
         return -1;
     for (;; client_sleep(runs->client, REMOVAL_POLL_MS)) {
         json_auto_t *live = NULL;
@@ -117,8 +118,8 @@ static int fail_kept(const struct old_runs *runs, const json_t *pvc, struct erro
 static int remove_workspace(const struct old_runs *runs, const json_t *pvc, bool accepts_omissions,
                             struct error *error)
 {
-    return is_going(pvc) || is_expendable(runs, pvc, accepts_omissions)
-               ? remove_claim(runs, pvc, error)
+    return goes_with_job(pvc) || is_expendable(runs, pvc, accepts_omissions)
+               ? remove_claim(runs, pvc, goes_with_job(pvc), error)
                : fail_kept(runs, pvc, error);
 }
 
@@ -150,16 +151,32 @@ void old_runs_follow_deletion(const struct old_runs *runs, const json_t *names)
 static bool is_own_finished_run(const struct old_runs *runs, const json_t *job)
 {
     return string_equal(metadata_text(job, "labels", MODEL_LABEL_RUN_JOB), "true") &&
-           workspace_is_own_run(runs->cli, job) &&
+           workspace_is_own_run(runs->cli, runs->owner, job) &&
            (string_equal(field_condition(job, "Complete"), "True") ||
             string_equal(field_condition(job, "Failed"), "True"));
 }
 
+/* Nobody may have read the log, which the nodes keep for longer than the Job. */
+static int remove_job(const struct old_runs *runs, const json_t *job, struct error *error)
+{
+    buf_auto_t path = BUF_INIT;
+    resource_path(&model_kind_job, runs->namespace_name, name_of(job), &path);
+    resource_default_to_background(&model_kind_job, &path);
+    if (client_delete(runs->client, buf_text(&path), error) < 0)
+        return -1;
+    fprintf(runs->cli->io.err,
+            "Deleted the finished run %s, whose results have come back. To read its log, run: %s "
+            "-l job-name=%s --since-time %s\n",
+            name_of(job), command_in(runs, "logs"), name_of(job),
+            field_text(job, "metadata.creationTimestamp"));
+    return 0;
+}
+
 /* Returns 1 if it has removed the run, or 0 if that has files that have not come back. */
-static int remove_run(const struct old_runs *runs, const json_t *job, struct error *error)
+static int remove_run(const struct old_runs *runs, const json_t *job, bool keeps_job,
+                      struct error *error)
 {
     json_auto_t *names = workspace_claims(job), *pvcs = json_array();
-    buf_auto_t path = BUF_INIT;
     JSON_ARRAY_FOREACH (name, names) {
         json_auto_t *pvc = NULL;
         if (find_claim(runs, json_text(name), &pvc, error) < 0)
@@ -169,15 +186,15 @@ static int remove_run(const struct old_runs *runs, const json_t *job, struct err
             return 0;
         json_array_append(pvcs, pvc);
     }
-    resource_path(&model_kind_job, runs->namespace_name, name_of(job), &path);
-    resource_default_to_background(&model_kind_job, &path);
-    if (client_delete(runs->client, buf_text(&path), error) < 0)
+    if (!keeps_job && remove_job(runs, job, error) < 0)
         return -1;
-    fprintf(runs->cli->io.err, "Deleted the finished run %s, whose results have come back.\n",
-            name_of(job));
     JSON_ARRAY_FOREACH (pvc, pvcs)
-        if (remove_claim(runs, pvc, error) < 0)
+        if (remove_claim(runs, pvc, !keeps_job && goes_with_job(pvc), error) < 0)
             return -1;
+    if (keeps_job)
+        fprintf(runs->cli->io.err,
+                "Deleted the workspace of the finished run %s, whose results have come back.\n",
+                name_of(job));
     return 1;
 }
 
@@ -191,7 +208,7 @@ int old_runs_free_name(const struct old_runs *runs, const char *name, struct err
                          "the name is in use by a Job that is not a finished run of yours; choose "
                          "another, or run: %s job %s",
                          command_in(runs, "delete"), name);
-    const int result = remove_run(runs, job, error);
+    const int result = remove_run(runs, job, false, error);
     if (result != 0)
         return result < 0 ? -1 : 0;
     return error_set(error, ERROR_EXISTS,
@@ -230,7 +247,7 @@ bool old_runs_remove_oldest(const struct old_runs *runs, bool must_free_claim)
     ARRAY_SORT(own, count, compare_oldest_first);
     for (size_t i = 0; i < count; i++)
         if ((!must_free_claim || holds_claim(runs, own[i])) &&
-            remove_run(runs, own[i], &ERROR_INIT) > 0)
+            remove_run(runs, own[i], must_free_claim, &ERROR_INIT) > 0)
             return true;
     return false;
 }

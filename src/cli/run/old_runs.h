@@ -13,13 +13,14 @@ struct old_runs {
     const struct cli_arguments *arguments;
     struct client *client;
     const char *namespace_name;
+    const char *owner; /* From author_run_owner(). old_runs_follow_deletion() needs none. */
 };
 
 /* Deletes the user's finished run of this name, with its workspace. Fails with ERROR_EXISTS, and
  * says what to do, if the Job is anything else or has a result that has not come back. */
 int old_runs_free_name(const struct old_runs *runs, const char *name, struct error *error);
 /* Does the same for the oldest run for which it would succeed. Returns false if there is none.
- * With `must_free_claim`, a run without a workspace stays, because its log would go for nothing. */
+ * With `must_free_claim`, deletes only a workspace, so that the Job keeps its result and log. */
 bool old_runs_remove_oldest(const struct old_runs *runs, bool must_free_claim);
 /* Deletes the PVC that a deleted run has left, and waits until it is gone. Fails like the first. */
 int old_runs_free_workspace(const struct old_runs *runs, const char *pvc_name, struct error *error);

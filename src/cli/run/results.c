@@ -111,6 +111,9 @@ static const char *find_local_change(const struct results *results, const char *
         return sent[0] != '\0' && !results->restores && receipt.source != results->source
                    ? "it was deleted here"
                    : NULL;
+    if (results->spares_later_runs && receipt.run_created_s > results->run_created_s &&
+        string_equal(local->checksum, receipt.checksum))
+        return "the file here is the result of a later run";
     if (string_equal(local->checksum, sent) || string_equal(local->checksum, receipt.checksum))
         return NULL;
     return sent[0] != '\0' || receipt.checksum[0] != '\0'
@@ -389,7 +392,9 @@ static int commit_partial(struct receiver *receiver, const struct tar_member *me
     struct results *results = receiver->results;
     const struct partial *partial = &receiver->partial;
     const char *path = member->path;
-    struct receipt arrived = {.size_bytes = member->size_bytes, .source = results->source};
+    struct receipt arrived = {.size_bytes = member->size_bytes,
+                              .source = results->source,
+                              .run_created_s = results->run_created_s};
     if ((partial->fd >= 0 && fsync(partial->fd) < 0) ||
         checksum_at(partial->parent_fd, partial->name, arrived.checksum) < 0)
         return error_set_errno(error, errno, "cannot store a result");

@@ -29,7 +29,9 @@ struct results {
     const json_t *overwrites;
     /* A path in the volume starts with `remote` where the local one has `local`. NULL means "". */
     const char *remote, *local;
-    bool restores; /* A file that was deleted here comes back if it has changed there. */
+    int64_t run_created_s;  /* For the receipts. */
+    bool spares_later_runs; /* The result of a run that was created later counts as a change. */
+    bool restores;          /* A file that was deleted here comes back if it has changed there. */
 
     json_t *wanted;    /* Maps each path to request to a checksum that makes it needless, or "". */
     json_t *sizes;     /* The listed sizes of those that have not arrived. */

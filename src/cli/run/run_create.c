@@ -155,7 +155,8 @@ static int post_once(const struct run *run, const json_t *manifest, const char *
 
 static struct old_runs old_runs_of(const struct run *run)
 {
-    return (struct old_runs){run->cli, run->arguments, run->client, run->namespace_name};
+    return (struct old_runs){run->cli, run->arguments, run->client, run->namespace_name,
+                             run->owner};
 }
 
 /* Returns true if a quota lacks room for an object of a kind that finished runs still have. */
@@ -214,6 +215,17 @@ static int validate_and_free_name(const struct run *run, const json_t *manifest,
     return old_runs_free_name(&runs, buf_text(&run->name), error) < 0
                ? -1
                : validate_run(run, manifest, error);
+}
+
+static int record_owner(struct run *run, json_t *manifest, struct error *error)
+{
+    run->owner = author_run_owner(run->cli, run->client, error);
+    if (run->owner == NULL)
+        return -1;
+    if (!run->is_service)
+        json_object_set_new(field_at(manifest, "metadata.annotations"), MODEL_ANNOTATION_RUN_USER,
+                            json_string(run->owner));
+    return 0;
 }
 
 static int upload_paths(struct run *run, struct error *error)
@@ -281,6 +293,7 @@ int run_create(struct run *run, json_t *manifest, json_t **ret_created, struct e
     json_auto_t *objects = own_objects(run, true), *secret = run_secret(run, false);
     size_t count = 0;
     if (cli_connect(run->cli, run->arguments, &run->client, error) < 0 ||
+        record_owner(run, manifest, error) < 0 ||
         validate_and_free_name(run, manifest, error) < 0 || upload_paths(run, error) < 0 ||
         create_named_claims(run, error) < 0)
         return -1;

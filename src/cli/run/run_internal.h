@@ -23,6 +23,7 @@ struct run {
     const struct cli_arguments *arguments;
     struct client *client; /* NULL until something needs it. */
     const char *namespace_name;
+    const char *owner; /* From author_run_owner(). run_create() sets it. */
     bool is_service;
     bool input, terminal; /* Whether to attach stdin and a TTY. */
     long nodes_count;

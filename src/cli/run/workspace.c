@@ -15,6 +15,7 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/object/workspace.h"
+#include "model/units/timestamp.h"
 #include "src/cli/client/resource.h"
 #include "src/cli/run/advice.h"
 #include "src/cli/run/fetch.h"
@@ -47,11 +48,20 @@ json_t *workspace_claims(const json_t *job)
     return names;
 }
 
-bool workspace_is_own_run(const struct cli *cli, const json_t *job)
+int64_t workspace_created_s(const json_t *job)
 {
-    const json_t *user =
-        json_object_get(field_at(job, "metadata.annotations"), MODEL_ANNOTATION_RUN_USER);
-    return string_equal(json_text(user), string_or_empty(cli->io.environment("USER")));
+    wall_ms_t created_wall_ms = 0;
+    (void)timestamp_parse(field_text(job, "metadata.creationTimestamp"), &created_wall_ms);
+    return (int64_t)(created_wall_ms / 1000);
+}
+
+/* 0.4.0 has recorded only the login name, and so does a dry run, which contacts no cluster. */
+bool workspace_is_own_run(const struct cli *cli, const char *owner, const json_t *job)
+{
+    const char *recorded = json_text(
+        json_object_get(field_at(job, "metadata.annotations"), MODEL_ANNOTATION_RUN_USER));
+    return string_equal(recorded, owner) ||
+           string_equal(recorded, string_or_empty(cli->io.environment("USER")));
 }
 
 /* ---- What was sent */
@@ -156,7 +166,9 @@ static int fetch_ranks(const struct workspace *workspace, struct destination *de
         struct results results = {.destination = destination,
                                   .sent = sent,
                                   .spare_bytes = size_bytes_max,
-                                  .lower_ranks = written};
+                                  .lower_ranks = written,
+                                  .run_created_s = workspace_created_s(workspace->job),
+                                  .spares_later_runs = workspace->sent == NULL};
         const int result = fetch_rank(workspace, json_text(claim), &results, error);
         json_object_update(written, results.written);
         size_bytes_max = results.spare_bytes;

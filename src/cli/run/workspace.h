@@ -31,8 +31,10 @@ int workspace_upload(struct cli *cli, const struct cli_arguments *arguments, str
 const char *workspace_mount_path(const json_t *job);
 /* Returns a new array with the name of each rank's PVC. */
 json_t *workspace_claims(const json_t *job);
-/* Returns true if the Job's login name is the user's. */
-bool workspace_is_own_run(const struct cli *cli, const json_t *job);
+/* Returns when the cluster created the Job, in seconds since the epoch, or 0 if that is NULL. */
+int64_t workspace_created_s(const json_t *job);
+/* Returns true if the user has started the run. `owner` is from author_run_owner(). */
+bool workspace_is_own_run(const struct cli *cli, const char *owner, const json_t *job);
 /* Stores `sent` on this computer, because a pod could forge it in its volume. A later
  * workspace_fetch() needs it to tell results from the files that were sent. Warns if it cannot. */
 void workspace_remember(const struct workspace *workspace);

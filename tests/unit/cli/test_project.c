@@ -660,6 +660,7 @@ START_TEST(run_creates_only_a_pod_that_gets_no_traffic)
         NOTHING,
         NOTHING,
         {.contains = "compose.shoal.dev/names", .status = 201, .body = "{}"}, /* The Service. */
+        {.status = 201, .body = "{}"},                                        /* The user's name. */
         {.request = "POST " CORE "pods?dryRun=All", .status = 201, .body = "{}"},
         {.request = "POST " CORE "pods",
          .contains = "\"compose.shoal.dev/one-off\":\"true\"",

@@ -226,6 +226,22 @@ START_TEST(a_result_replaces_that_of_another_run)
 }
 END_TEST
 
+START_TEST(fetching_an_old_run_spares_the_result_of_a_later_one)
+{
+    results.run_created_s = 2;
+    receive_model();
+    results.run_created_s = 1;
+    results.spares_later_runs = true;
+    offer("models/model", versions[_i]);
+    expect_conflict("models/model");
+    start_over();
+    results.run_created_s = 3;
+    offer("models/model", versions[_i]);
+    ck_assert_int_eq(transfer(), 0);
+    ck_assert(results_are_complete(&results));
+}
+END_TEST
+
 START_TEST(a_damaged_record_still_takes_receipts)
 {
     receive_model();
@@ -872,6 +888,8 @@ int main(void)
     tcase_add_test(tcase, a_file_outside_the_mount_is_rejected);
     tcase_add_test(tcase, a_later_version_replaces_an_earlier_result);
     tcase_add_loop_test(tcase, a_result_replaces_that_of_another_run, 0, ARRAY_LENGTH(versions));
+    tcase_add_loop_test(tcase, fetching_an_old_run_spares_the_result_of_a_later_one, 0,
+                        ARRAY_LENGTH(versions));
     tcase_add_test(tcase, a_damaged_record_still_takes_receipts);
     tcase_add_loop_test(tcase, an_omission_that_leaves_an_earlier_result_is_a_failure, 0,
                         ARRAY_LENGTH(versions));

@@ -6,6 +6,8 @@
 #include "base/array.h"
 #include "tests/unit/cli/fake.h"
 
+#define WHO_AM_I {.status = 201, .body = "{\"status\":{\"userInfo\":{\"username\":\"alice\"}}}"}
+
 START_TEST(a_dry_run_prints_the_objects)
 {
     struct fake_run run = FAKE_RUN_ALONE("run", "--dry-run", "--name=t", "--gpus=4", "--nodes=2",
@@ -96,9 +98,13 @@ END_TEST
 START_TEST(a_job_outlives_an_error_of_the_client)
 {
     static const struct fake_exchange script[] = {
+        WHO_AM_I,
         {.status = 201, .body = "{}"}, /* The dry run. */
         {.status = 201, .body = "{}"}, /* The PVC. */
-        {.request = "POST /apis/batch/v1/namespaces/default/jobs", .status = 201, .body = "{}"},
+        {.request = "POST /apis/batch/v1/namespaces/default/jobs",
+         .contains = "run-user\":\"alice\"",
+         .status = 201,
+         .body = "{}"},
         {.status = 200, .body = "{}", .takes_ms = 3000},
         {.status = 200, .body = "{\"items\":[]}"},
         {.status = 200, .body = "{\"queue\":{\"total\":3,\"items\":[{\"position\":2}]}}"},
@@ -115,6 +121,7 @@ END_TEST
 START_TEST(the_result_survives_a_restart_of_the_agent)
 {
     static const struct fake_exchange script[] = {
+        WHO_AM_I,
         {.status = 201, .body = "{}"},
         {.status = 200, .body = "{}"},
         {.status = 201, .headers = "Warning: 299 - \"no such class\"\r\n", .body = "{}"},
@@ -134,6 +141,7 @@ END_TEST
 START_TEST(another_job_of_the_same_name_is_left_alone)
 {
     static const struct fake_exchange script[] = {
+        WHO_AM_I,
         {.status = 201, .body = "{}"},
         {.status = 201, .body = "{}"},
         {.status = 201, .body = "{\"metadata\":{\"uid\":\"1\"}}"},
@@ -173,6 +181,7 @@ static const struct {
 START_TEST(a_missing_result_fails_the_run_and_keeps_it)
 {
     const struct fake_exchange script[] = {
+        WHO_AM_I,
         {.status = 201, .body = "{}"},
         {.status = 201, .body = "{}"},
         {.status = 201, .body = JOB},
@@ -202,6 +211,7 @@ START_TEST(results_are_fetched_after_the_last_pod_has_stopped)
     static const char complete[] =
         "{\"status\":{\"conditions\":[{\"type\":\"Complete\",\"status\":\"True\"}]}}";
     static const struct fake_exchange script[] = {
+        WHO_AM_I,
         {.status = 201, .body = "{}"},
         {.status = 201, .body = "{}"},
         {.status = 201, .body = JOB},
@@ -233,8 +243,9 @@ END_TEST
 START_TEST(a_name_is_not_taken_from_a_run_with_other_files_than_have_come_back)
 {
     static const struct fake_exchange script[] = {
+        WHO_AM_I,
         ALREADY_EXISTS,
-        {.status = 200, .body = FINISHED_JOB("")},
+        {.status = 200, .body = FINISHED_JOB("alice")},
         {.status = 200,
          .body = "{\"metadata\":{\"name\":\"workspace-t-0\",\"labels\":{\"job-name\":\"t\"},"
                  "\"annotations\":{\"shoal.dev/run-returned\":\"0000000000000000\"}}}"},
@@ -250,8 +261,9 @@ END_TEST
 
 START_TEST(a_name_is_not_taken_from_another_user)
 {
-    static const struct fake_exchange script[] = {ALREADY_EXISTS,
-                                                  {.status = 200, .body = FINISHED_JOB("bob")}};
+    static const struct fake_exchange script[] = {
+        WHO_AM_I, ALREADY_EXISTS, {.status = 200, .body = FINISHED_JOB("bob")}};
+    fake_user = "root";
     struct fake_run run = FAKE_RUN(script, "run", "--name=t", "i");
     EXPECT_HAS(run.err, "not a finished run of yours");
     fake_run_fini(&run);

@@ -7,29 +7,53 @@
 #include "model/encoding/json_field.h"
 #include "src/cli/run/git.h"
 
-#define COMMIT_CHARS 12
+#define COMMIT_CHARS  12
+#define ADMINISTRATOR "admin"
 
-int author_identify(struct project *project, struct error *error)
+/* Returns the name of the user's credential, or NULL. Root on a node counts as the administrator.
+ */
+static const char *find_credential(struct cli *cli, struct client *client, struct error *error)
 {
-    struct cli *cli = project->cli;
     json_auto_t *review = NULL;
-    if (project->author != NULL)
-        return 0;
-    if (client_call_json(project->client, "POST",
-                         "/apis/authentication.k8s.io/v1/selfsubjectreviews", json_object(),
-                         &review, error) < 0)
-        return error_prefix(error, "cannot find out your user name");
+    if (client_call_json(client, "POST", "/apis/authentication.k8s.io/v1/selfsubjectreviews",
+                         json_object(), &review, error) < 0) {
+        error_prefix(error, "cannot find out your user name");
+        return NULL;
+    }
     const char *user = field_text(review, "status.userInfo.username");
+    return string_equal(user, "root") ? ADMINISTRATOR : cli_keep(cli, "%s", user);
+}
+
+/* Appends the local login name, unless that does not identify a person. */
+static const char *with_login(struct cli *cli, const char *credential)
+{
     const char *login = cli->io.environment("SUDO_USER");
     if (login == NULL)
         login = string_or_empty(cli->io.environment("USER"));
-    /* A team may share root on a node, or the credential that `shoal kubeconfig` creates. */
-    char *author = !STRING_IS_ONE_OF(user, "root", "admin") ? cli_keep(cli, "%s", user)
-                   : STRING_IS_ONE_OF(login, "", "root")    ? cli_keep(cli, "admin")
-                                                            : cli_keep(cli, "admin/%.64s", login);
-    utf8_repair(author);
-    project->author = author;
+    if (STRING_IS_ONE_OF(login, "", "root"))
+        return credential;
+    char *name = cli_keep(cli, "%s/%.64s", credential, login);
+    utf8_repair(name);
+    return name;
+}
+
+/* A team may share root on a node, or the credential that `shoal kubeconfig` creates. */
+int author_identify(struct project *project, struct error *error)
+{
+    if (project->author != NULL)
+        return 0;
+    const char *credential = find_credential(project->cli, project->client, error);
+    if (credential == NULL)
+        return -1;
+    project->author =
+        string_equal(credential, ADMINISTRATOR) ? with_login(project->cli, credential) : credential;
     return 0;
+}
+
+const char *author_run_owner(struct cli *cli, struct client *client, struct error *error)
+{
+    const char *credential = find_credential(cli, client, error);
+    return credential != NULL ? with_login(cli, credential) : NULL;
 }
 
 /* To compare a file with its commit, git runs the filter that the file's attributes name. Even one
