@@ -30,11 +30,14 @@ struct compose_source *source_new(const struct compose_options *options)
                                       .private_texts = json_object(),
                                       .local_paths = json_object(),
                                       .inputs = json_object(),
+                                      .texts = json_object(),
                                       .awaits_stored = options->awaits_stored,
                                       .origins = options->awaits_stored ? json_object() : NULL,
                                       .deferred = json_object(),
                                       .env_files = json_object(),
                                       .kept = json_array()};
+    if (options->earlier != NULL)
+        source->earlier_texts = options->earlier->source->texts;
     return source;
 }
 
@@ -55,6 +58,7 @@ void source_free(struct compose_source *source)
     json_decref(source->private_texts);
     json_decref(source->local_paths);
     json_decref(source->inputs);
+    json_decref(source->texts);
     json_decref(source->origins);
     json_decref(source->deferred);
     json_decref(source->env_files);
@@ -258,28 +262,46 @@ static int read_stream(FILE *stream, struct buf *text, struct error *error)
     return ferror(stream) ? error_set(error, ERROR_IO, "cannot read the standard input") : 0;
 }
 
-bool source_find_input(struct compose_source *source, const char *name)
+bool source_has_file(const struct compose_source *source, const char *name)
 {
     struct stat status;
+    return source->earlier_texts != NULL ? has_key(source->earlier_texts, name)
+                                         : stat(name, &status) == 0 && S_ISREG(status.st_mode);
+}
+
+bool source_find_input(struct compose_source *source, const char *name)
+{
     put(source->inputs, name, json_null());
-    return stat(name, &status) == 0 && S_ISREG(status.st_mode);
+    return source_has_file(source, name);
+}
+
+static int read_text(const struct compose_source *source, const char *name, struct buf *text,
+                     struct error *error)
+{
+    const json_t *earlier = json_object_get(source->earlier_texts, name);
+    if (earlier != NULL) {
+        buf_append(text, json_string_value(earlier), json_string_length(earlier));
+        return 0;
+    }
+    return string_equal(name, "-") ? read_stream(source->in, text, error)
+                                   : file_read(AT_FDCWD, name, source->err == NULL ? O_NONBLOCK : 0,
+                                               SOURCE_FILE_BYTES_MAX, text, error);
 }
 
 bool source_read(struct compose_source *source, const char *name, const struct model_path *path,
                  struct buf *text)
 {
     struct error error = ERROR_INIT;
-    const bool is_stream = string_equal(name, "-");
-    const bool may_block = is_stream || !source_find_input(source, name);
+    const bool may_block = string_equal(name, "-") || !source_find_input(source, name);
     if (!source_charge(source, 0) || (may_block && source->err == NULL))
         return false;
-    int result = is_stream ? read_stream(source->in, text, &error)
-                           : file_read(AT_FDCWD, name, source->err == NULL ? O_NONBLOCK : 0,
-                                       SOURCE_FILE_BYTES_MAX, text, &error);
+    int result = read_text(source, name, text, &error);
     if (result == 0 && utf8_valid_bytes(bytes_of_buf(text)) != text->size_bytes)
         result = error_set(&error, ERROR_INVALID, "%s is not encoded in UTF-8", name);
     if (result < 0)
         source_error(source, path, "%s", error.message);
+    else
+        put(source->texts, name, json_stringn(buf_text(text), text->size_bytes));
     return result == 0 && source_charge(source, text->size_bytes);
 }
 

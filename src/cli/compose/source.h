@@ -33,15 +33,17 @@ struct compose_source {
     size_t size_bytes;        /* The total that `source_charge` has counted. */
     size_t loaded_size_bytes; /* That total before the first conversion. */
     size_t errors_count;
-    bool is_optional;        /* It is no error if the search finds no Compose file. */
-    json_t *errors;          /* The set of printed errors. */
-    json_t *details;         /* Maps the line of each detail to its "field" and "format". */
-    json_t *notes;           /* Maps each kind of note to such a map. */
-    json_t *variable_values; /* The set of values that interpolation has inserted. */
-    json_t *private_texts;   /* The set of strings that contain such a value. */
-    json_t *local_paths;     /* The set of paths that were relative to a project or to "~". */
-    json_t *inputs;          /* The set of files that loading has looked for. */
-    json_t *kept;            /* Values that `struct compose_project` points into. */
+    bool is_optional;            /* It is no error if the search finds no Compose file. */
+    json_t *errors;              /* The set of printed errors. */
+    json_t *details;             /* Maps the line of each detail to its "field" and "format". */
+    json_t *notes;               /* Maps each kind of note to such a map. */
+    json_t *variable_values;     /* The set of values that interpolation has inserted. */
+    json_t *private_texts;       /* The set of strings that contain such a value. */
+    json_t *local_paths;         /* The set of paths that were relative to a project or to "~". */
+    json_t *inputs;              /* The set of files that loading has looked for. */
+    json_t *texts;               /* Maps the names of the files that were read to their contents. */
+    const json_t *earlier_texts; /* Those of `compose_options.earlier`, or NULL. */
+    json_t *kept;                /* Values that `struct compose_project` points into. */
     /* By name, the services without an active profile. One of `kept`. */
     json_t *inactive_services;
     json_t *namespace_objects; /* From compose_project_name_objects(). One of `kept`. */
@@ -88,7 +90,9 @@ void source_release(struct compose_source *source, const json_t *supplied);
 bool source_charge(struct compose_source *source, size_t size_bytes);
 bool source_charge_json(struct compose_source *source, const json_t *json);
 
-/* Returns true if there is a regular file at the path. Either way, it becomes one of `inputs`. */
+/* Returns true if there is a regular file at the path, or was one for the earlier project. */
+bool source_has_file(const struct compose_source *source, const char *name);
+/* Likewise. Either way, the path becomes one of `inputs`. */
 bool source_find_input(struct compose_source *source, const char *name);
 /* Appends a UTF-8 file to `text`. "-" is the standard input. Errors are reported at `path`. */
 bool source_read(struct compose_source *source, const char *name, const struct model_path *path,

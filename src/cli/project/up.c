@@ -221,15 +221,18 @@ static int deploy_until_named(struct up *up, struct error *error)
     return 0;
 }
 
-/* Returns an exit code. Call up_fini() in any case. */
-static int load_and_deploy(struct up *up, struct cli *cli)
+/* See `compose_options` for `earlier`. Returns an exit code. Call up_fini() in any case. */
+static int load_and_deploy(struct up *up, struct cli *cli, const struct compose_project *earlier)
 {
     const struct cli_arguments *arguments = up->arguments;
+    struct convert_storage storage;
+    struct compose_options loading = convert_options(cli, arguments, &storage);
     struct error error = ERROR_INIT;
     int code = up_init(up, cli);
     if (code != CLI_OK)
         return code;
-    up->project.compose = convert_load_project(cli, arguments);
+    loading.earlier = earlier;
+    up->project.compose = compose_project_load(&loading);
     if (up->project.compose != NULL && up_override_model(up, &error) < 0)
         return cli_fail(cli, &error);
     if (up->project.compose == NULL || compose_project_convert(up->project.compose) < 0)
@@ -243,7 +246,8 @@ static int load_and_deploy(struct up *up, struct cli *cli)
 
 /* ---- Staying in the foreground */
 
-/* While watching, the logs show whether the new version works, and the next change may be due. */
+/* While watching, the logs show whether the new version works, and the next change may be due.
+ * The user may be in the middle of editing the Compose file, and has not asked to deploy that. */
 static void deploy_one(const struct up *first, const char *service)
 {
     struct cli_arguments arguments = *first->arguments;
@@ -252,7 +256,7 @@ static void deploy_one(const struct up *first, const char *service)
     arguments.operands = &operand;
     arguments.operands_count = 1;
     arguments_imply(&arguments, "no-deps", NULL);
-    (void)load_and_deploy(&up, first->project.cli);
+    (void)load_and_deploy(&up, first->project.cli, first->project.compose);
     up_fini(&up);
 }
 
@@ -310,7 +314,7 @@ static int run_up(struct cli *cli, const struct cli_arguments *arguments)
     if (awaits_exit && (watches || detaches))
         return cli_usage_error(cli, arguments,
                                "--exit-code-from cannot be combined with --detach or --watch");
-    int code = load_and_deploy(&up, cli);
+    int code = load_and_deploy(&up, cli, NULL);
     if (up.project.compose != NULL) {
         (void)fflush(cli->io.out);
         if ((code != CLI_OK || up.published_ms == 0) && !cli_flag(arguments, "verbose", false))

@@ -58,9 +58,9 @@ static bool add_first(struct compose_source *source, const char *directory,
     const char *found = NULL;
     for (; *names != NULL; names++) {
         json_auto_t *path = path_absolute(source, directory, *names);
-        if (is_regular_file(json_text(path)) && found != NULL) {
+        if (source_has_file(source, json_text(path)) && found != NULL) {
             source_note(source, MODEL_PATH_ROOT, "%s is ignored, because %s exists", *names, found);
-        } else if (is_regular_file(json_text(path))) {
+        } else if (source_has_file(source, json_text(path))) {
             found = *names;
             push(files, json_incref(path));
         }

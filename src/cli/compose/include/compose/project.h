@@ -51,6 +51,9 @@ struct compose_options {
     /* A missing value that the cluster may have is reported only by compose_project_keep_stored().
      */
     bool awaits_stored;
+    /* If not NULL, the Compose files and the files of variables are as this project has found them.
+     * It must outlive the new one. */
+    const struct compose_project *earlier;
     FILE *in;
     FILE *err; /* Receives errors and notes. */
 };
