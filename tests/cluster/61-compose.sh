@@ -338,7 +338,8 @@ YAML
     rm "$dir"/{models,state}/sub/gone
     mv "$dir/models/"{part,renamed}
     echo 2 | tee "$dir/models/xa"? >/dev/null
-    said=$(compose_run big up 2>&1)
+    expect_fail 1 compose_run big up
+    said=$output
     expect_match "the changes" 'models: sent [0-9]{1,2}Ki' "$said"
     expect_match "the warning" 'service writer: Kept files .*: a.gguf' "$said"
     expect_equal "the files" "$(cat "$dir/models/"{renamed,x??} | md5sum)" \

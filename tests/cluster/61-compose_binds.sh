@@ -77,7 +77,8 @@ YAML
     # The service's files stay until they are named, and a missing path changes nothing.
     echo mine >"$dir/acme.json"
     rm -r "$dir"/{src/0001,conf}
-    expect_match "the warning" 'Kept files .*edited' "$(_binds up 2>&1)"
+    expect_fail 1 _binds up
+    expect_match "the warning" 'Kept files .*edited' "$output"
     expect_equal "the service's files" 'exec saved 3 2' "$(_binds_show 'cat /src/edited /acme.json /src/0001 /conf/a')"
     _binds restart --overwrite src/edited --overwrite src/0001 --overwrite acme.json
     expect_equal "the named files" 'mine mine exec' "$(_binds_show 'test ! -e /src/0001 && cat /src/edited /acme.json /src/lock')"
@@ -87,6 +88,77 @@ YAML
     expect_equal "a file that is missing here" again "$(_binds_show 'cat /acme.json')"
     expect_match "a mistyped path" 'does not exist here' "$(_binds restart --overwrite src/typo 2>&1)"
     expect_fail 1 _binds restart --overwrite key
+}
+
+case_up_fails_if_a_service_keeps_a_local_change_out() {
+    local dir=$MACHINES_DIR/shared/one image=shoal.example/busybox:1
+    given_compose_editor
+    compose_write one <<'YAML'
+services:
+  app: {SLEEPER, deploy: {update_config: {delay: 1s}}, volumes: ['./data:/data:ro']}
+  train: {SLEEPER, profiles: [jobs], volumes: [./data:/data]}
+YAML
+    follow() { eval "_binds $(sed -n "s/^  To $1 yours, run: shoal //p" <<<"$output")"; }
+    mkdir "$dir/data"
+    printf 'model\n*.log\n' >"$dir/.gitignore"
+    echo 0 >"$dir/data/settings"
+    _binds run train sh -c 'cd /data; echo 1 | tee model settings app.log db rows'
+
+    # A copy that has fallen behind, a database and what Git ignores are state, not changes.
+    _binds run -d train sh -c 'echo 2 >/data/rows'
+    expect_soon_equal 30 "the rows" 2 eval '_binds cp pvc/one-dir-data:/rows ../rows 2>/dev/null && cat "$dir/../rows"'
+    printf 'SQLite format 3\0' | tee "$dir"/data/{db,app.log} >/dev/null
+    _binds up
+
+    _binds run --image "$image" -- sh -c 'echo 2 >data/model'
+    expect_fail 1 _binds up
+    expect_fail 1 _binds up
+    expect_match "the second failure" 'Not deployed: data/model: service app' "$output"
+    follow deploy
+    expect_equal "the files" '2 2 1 1' "$(_binds_show 'cd /data; cat model rows db app.log')"
+
+    echo mine >"$dir/data/settings"
+    expect_fail 1 _binds restart app
+    follow 'give up'
+    _binds up
+    expect_equal "the settings" '1 1' "$(<"$dir/data/settings") $(_binds_show 'cat /data/settings')"
+}
+
+case_a_colleague_is_asked_before_ignored_files_are_replaced() {
+    local shared=$MACHINES_DIR/shared
+    given_compose_editor
+    compose_write one <<<"{name: one, services: {app: {SLEEPER, deploy: {update_config: {delay: 1s}}, volumes: [./src:/src]}}}"
+    mkdir -p "$shared/one/src/models"
+    echo models/ >"$shared/one/.gitignore"
+    echo team | tee "$shared"/one/src/{code,models/a,models/b} >/dev/null
+    cp -a "$shared"/{one,clone}
+    _binds up
+    echo mine | tee "$shared"/clone/src/{code,models/a} >/dev/null
+    rm "$shared/clone/src/models/b"
+    expect_fail 1 _binds_in clone restart
+    expect_fail 1 _binds_in clone up
+    expect_match "the question" 'deletes files .*/one: src/models/b.Warning: this replaces files .*/one: src/models/a.*--yes' "$output"
+    expect_equal "the files" 'team team team' "$(_binds_show 'cat /src/code /src/models/*')"
+    cp "$shared"/one/src/models/* "$shared/clone/src/models"
+    expect_match "the note" 'replace those that were sent from' "$(_binds_in clone up 2>&1)"
+    echo other >"$shared/one/src/models/a"
+    _binds up --yes
+    expect_equal "the files after the consent" 'team other team' "$(_binds_show 'cat /src/code /src/models/*')"
+}
+
+case_watch_does_not_deploy_an_edited_compose_file() {
+    local dir=$MACHINES_DIR/shared/one log=$MACHINES_DIR/shared/log
+    given_compose_editor
+    compose_write one <<<"services: {app: {SLEEPER, environment: [A=1, B=\$B], volumes: ['./conf:/conf:ro']}}"
+    echo B=1 >"$dir/.env"
+    echo 1 >"$dir/conf"
+    compose_in_background "$log" up --watch
+    expect_soon_match 60 "the start" Watching cat "$log"
+    sed -i s/=1/=2/ "$dir"/{compose.yaml,.env}
+    echo 'services: {app: {environment: [C=2]}}' >"$dir/compose.override.yaml"
+    echo 2 >"$dir/conf"
+    expect_soon_equal 40 "the update" '2 1 1' _binds_show 'cat /conf; echo $A $B $C'
+    compose_interrupt
 }
 
 case_a_checkout_without_the_data_deletes_none() {

@@ -2,6 +2,7 @@
  * name, as the commands of Docker do. */
 #include "base/json_foreach.h"
 #include "model/encoding/json_field.h"
+#include "src/cli/project/binds/conflicts.h"
 #include "src/cli/project/binds/local_files.h"
 #include "src/cli/project/clusters/clusters.h"
 #include "src/cli/project/context.h"
@@ -67,7 +68,8 @@ static int start_one(const struct project *project, const json_t *object, bool r
 
 /* As in Docker, a container that starts sees the present files of its bind mounts. */
 static int send_files(const struct project *project, const struct cli_arguments *arguments,
-                      const json_t *objects, bool restarts, json_t *changed, struct error *error)
+                      const json_t *objects, bool restarts, json_t *changed, json_t *mounts,
+                      struct error *error)
 {
     const char *paths[ARGUMENTS_GIVEN_MAX];
     struct compose_strings overwrites = {paths, 0};
@@ -78,7 +80,7 @@ static int send_files(const struct project *project, const struct cli_arguments 
     JSON_ARRAY_FOREACH (object, objects)
         if (gets_new_pods(object, restarts))
             json_array_append(starting, object);
-    return local_files_send(project, arguments, starting, overwrites, changed, error);
+    return local_files_send(project, arguments, starting, overwrites, changed, mounts, error);
 }
 
 static int fail_finished(const struct project *project, const json_t *object, struct error *error)
@@ -99,11 +101,12 @@ static int start_or_restart(const struct project *project, const struct cli_argu
                             const json_t *objects, bool restarts, struct error *error)
 {
     json_auto_t *started = json_array(), *changed = json_array(), *old_pods = json_array();
+    json_auto_t *mounts = json_array();
     JSON_ARRAY_FOREACH (object, objects)
         if (gets_new_pods(object, restarts) &&
             up_await_note_pods(project, object, old_pods, error) < 0)
             return -1;
-    if (send_files(project, arguments, objects, restarts, changed, error) < 0)
+    if (send_files(project, arguments, objects, restarts, changed, mounts, error) < 0)
         return -1;
     JSON_ARRAY_FOREACH (object, objects) {
         const bool replaces_pods =
@@ -122,7 +125,7 @@ static int start_or_restart(const struct project *project, const struct cli_argu
     JSON_ARRAY_FOREACH (object, started)
         if (project_annotation(object, COMPOSE_ANNOTATION_LOCAL_PATHS)[0] != '\0')
             up_warn_kept_files(project, object);
-    return json_array_size(started) > 0 ? 0
+    return json_array_size(started) > 0 ? conflicts_check_arrival(project, arguments, mounts, error)
                                         : fail_finished(project, json_array_get(objects, 0), error);
 }
 

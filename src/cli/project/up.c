@@ -9,6 +9,7 @@
 #include "compose/differences.h"
 #include "src/cli/objects/convert.h"
 #include "src/cli/output/output.h"
+#include "src/cli/project/binds/conflicts.h"
 #include "src/cli/project/clusters/clusters.h"
 #include "src/cli/project/home.h"
 #include "src/cli/project/networks/neighbors.h"
@@ -182,9 +183,18 @@ int up_prepare(struct up *up, struct error *error)
         up_check_local_files(up, error) < 0 || up_name_configs(up, error) < 0 ||
         up_validate(up, error) < 0 || up_check_external_volumes(up, error) < 0 ||
         origin_check(&up->project, up->arguments, error) < 0 || up_review_values(up, error) < 0 ||
-        up_pull(up, error) < 0 || up_build(up, error) < 0 || up_add_image_volumes(up, error) < 0 ||
+        conflicts_review_ignored(up, error) < 0 || up_pull(up, error) < 0 ||
+        up_build(up, error) < 0 || up_add_image_volumes(up, error) < 0 ||
         up_upload(up, error) < 0 || up_place(up, error) < 0 || up_record_values(up, error) < 0;
     return has_failed ? -1 : 0;
+}
+
+static int check_files(const struct up *up, struct error *error)
+{
+    json_auto_t *mounts = json_array();
+    if (up->waits && !up->project.is_dry_run)
+        conflicts_list_mounts(up, mounts);
+    return conflicts_check_arrival(&up->project, up->arguments, mounts, error);
 }
 
 static int deploy(struct up *up, struct error *error)
@@ -200,7 +210,7 @@ static int deploy(struct up *up, struct error *error)
     }
     if (!has_failed)
         up_forget_pulled(up);
-    return has_failed ? -1 : 0;
+    return has_failed ? -1 : check_files(up, error);
 }
 
 /* The `up` of another project may take a name between the choice and its use. This run then

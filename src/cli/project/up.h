@@ -80,6 +80,9 @@ struct up {
     json_t *new_objects; /* An array of the manifests whose objects did not exist when validated. */
     json_t *nodes;  /* The Nodes, if a service mounts a path of one and the user may list them. */
     json_t *stored; /* The secret values that this run has found (sharing/values.h), or NULL. */
+    /* Maps the PVCs of bind mounts, and then subPaths, to another checkout that has last sent files
+     * there. NULL before up_keep_storage(). */
+    json_t *other_senders;
 };
 
 /* Entries for the option table of a command that calls up_prepare(). */

@@ -62,6 +62,7 @@ void up_fini(struct up *up)
     up_remove_services(up);
     json_decref(up->nodes);
     json_decref(up->stored);
+    json_decref(up->other_senders);
     compose_project_free(up->project.compose);
 }
 

@@ -5,6 +5,7 @@
 
 #include "base/memory.h"
 #include "base/text.h"
+#include "src/cli/objects/convert.h"
 
 #define SHELL_SAFE_CHARS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789%+,-./:=@_"
 
@@ -42,6 +43,25 @@ const char *advice_command(struct cli *cli, const struct cli_arguments *argument
     buf_printf(&line, "shoal %s", command);
     advice_add_scope(&line, arguments, namespace_name);
     return cli_keep(cli, "%s", buf_text(&line));
+}
+
+const char *advice_project_command(struct cli *cli, const struct cli_arguments *arguments,
+                                   const char *command, const char *profile,
+                                   const char *namespace_name)
+{
+    struct convert_storage storage;
+    const struct compose_options project = convert_options(cli, arguments, &storage);
+    buf_auto_t options = BUF_INIT;
+    for (size_t i = 0; i < project.files.count; i++)
+        advice_add_option(&options, "-f", project.files.items[i]);
+    for (size_t i = 0; i < project.env_files.count; i++)
+        advice_add_option(&options, "--env-file", project.env_files.items[i]);
+    advice_add_option(&options, "-p", project.project_name);
+    advice_add_option(&options, "--project-directory", project.project_directory);
+    advice_add_option(&options, "--profile", profile);
+    if (options.size_bytes > 0)
+        command = cli_keep(cli, "compose %s %s", buf_text(&options), command);
+    return advice_command(cli, arguments, command, namespace_name);
 }
 
 const char *advice_short_path(const char *path)

@@ -15,6 +15,11 @@ void advice_add_scope(struct buf *line, const struct cli_arguments *arguments,
 /* Returns "shoal COMMAND" with those options. The string lives as long as `cli`. */
 const char *advice_command(struct cli *cli, const struct cli_arguments *arguments,
                            const char *command, const char *namespace_name);
+/* The same for a command that must find the same Compose project from the current directory.
+ * `profile` is one to activate, or NULL. */
+const char *advice_project_command(struct cli *cli, const struct cli_arguments *arguments,
+                                   const char *command, const char *profile,
+                                   const char *namespace_name);
 /* Returns an absolute path relative to the current directory if it is in there, and any other path
  * as it is. The result is borrowed from `path`, or a literal. */
 const char *advice_short_path(const char *path);

@@ -11,18 +11,12 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
-#include "model/object/workspace.h"
-#include "os/file.h"
-#include "os/platform.h"
 #include "os/service_files.h"
 #include "src/cli/client/resource.h"
 #include "src/cli/objects/convert.h"
 #include "src/cli/run/advice.h"
 #include "src/cli/run/fetch.h"
 #include "tar/members.h"
-
-#define INDEX_PATH      MODEL_WORKSPACE_STATE "/index"
-#define INDEX_BYTES_MAX ((size_t)64 << 20) /* As much as a node reads. */
 
 /* One mount. A single file is fetched into its directory. */
 struct bind_fetch {
@@ -36,20 +30,10 @@ struct bind_fetch {
 /* Returns the `shoal cp` that finds the same project and service from the current directory. */
 static const char *fetch_command(const struct bind_results *binds, const json_t *mount)
 {
-    struct convert_storage storage;
-    const struct compose_options project = convert_options(binds->cli, binds->arguments, &storage);
-    buf_auto_t options = BUF_INIT, line = BUF_INIT;
-    for (size_t i = 0; i < project.files.count; i++)
-        advice_add_option(&options, "-f", project.files.items[i]);
-    for (size_t i = 0; i < project.env_files.count; i++)
-        advice_add_option(&options, "--env-file", project.env_files.items[i]);
-    advice_add_option(&options, "-p", project.project_name);
-    advice_add_option(&options, "--project-directory", project.project_directory);
-    if (json_is_string(field_at(mount, "profile")))
-        advice_add_option(&options, "--profile", field_text(mount, "profile"));
-    buf_printf(&line, options.size_bytes > 0 ? "shoal compose %s cp" : "shoal%s cp",
-               buf_text(&options));
-    advice_add_scope(&line, binds->arguments, binds->namespace_name);
+    buf_auto_t line = BUF_INIT;
+    buf_append_text(&line, advice_project_command(binds->cli, binds->arguments, "cp",
+                                                  json_string_value(field_at(mount, "profile")),
+                                                  binds->namespace_name));
     buf_printf(&line, " %s:", binds->service);
     advice_add_word(&line, advice_short_path(field_text(mount, "project")));
     return cli_keep(binds->cli, "%s", buf_text(&line));
@@ -102,8 +86,7 @@ static int list_mount(const struct bind_fetch *bind, json_t **ret_listing, struc
     json_auto_t *whole = NULL;
     struct error failure = ERROR_INIT;
     if (volume_read_listing(&bind->fetch.source, &whole, &failure) < 0 &&
-        failure.code != ERROR_NOT_FOUND &&
-        strstr(failure.message, MODEL_VOLUME_NEEDS_POD) == NULL) {
+        !volume_read_is_unused(&failure)) {
         *error = failure;
         return -1;
     }
@@ -113,37 +96,6 @@ static int list_mount(const struct bind_fetch *bind, json_t **ret_listing, struc
         if (path != NULL && json_object_set_new(item, "path", json_string(path)) == 0)
             json_append_to(*ret_listing, "items", json_incref(item));
     }
-    return 0;
-}
-
-static int begin_index(void *user, const struct tar_member *member, int *ret_fd,
-                       struct error *error)
-{
-    int *fd = user;
-    if (*fd >= 0 || member->size_bytes > INDEX_BYTES_MAX)
-        return error_set(error, ERROR_LIMIT, INDEX_PATH " is too large");
-    *ret_fd = *fd = file_open_anonymous();
-    return *fd < 0 ? error_set_errno(error, errno, "cannot create a temporary file") : 0;
-}
-
-static int end_index(void *user, const struct tar_member *member, struct error *error)
-{
-    return 0;
-}
-
-static int consume_index(void *user, int in_fd, struct error *error)
-{
-    return tar_members_read(in_fd, &(struct tar_visitor){user, begin_index, end_index}, error);
-}
-
-/* Gets the node's index of the volume, or NULL if there is none. */
-static int read_volume_index(const struct bind_fetch *bind, json_t **ret_index, struct error *error)
-{
-    json_auto_t *selection = json_pack("{s:s}", INDEX_PATH, "");
-    fd_auto_t fd = -1;
-    if (volume_read_files(&bind->fetch.source, "", selection, consume_index, &fd, error) < 0)
-        return -1;
-    *ret_index = lseek(fd, 0, SEEK_SET) == 0 ? json_loadfd(fd, 0, NULL) : NULL;
     return 0;
 }
 
@@ -253,7 +205,7 @@ static int receive_mount(struct bind_fetch *bind, const json_t *listing, struct 
         return 0;
     if (resource_get(binds->client, &model_kind_persistentvolumeclaim, binds->namespace_name,
                      bind->fetch.source.pvc, &pvc, error) < 0 ||
-        read_volume_index(bind, &sent_index, error) < 0)
+        volume_read_index(&bind->fetch.source, &sent_index, error) < 0)
         return -1;
     if (would_lack_sent_files(bind, sent_index)) {
         print_skipped_mount(bind, "it lacks the files that were sent to the volume");

@@ -285,3 +285,15 @@ int gitignore_check(struct gitignore *ignore, const char *path, bool is_director
     level.path = mem_strdup(buf_text(&whole));
     return enter_level(ignore, level, error);
 }
+
+/* Checking a directory leaves the levels that it is not below, including its own. */
+int gitignore_check_file(struct gitignore *ignore, const char *path, struct error *error)
+{
+    for (const char *slash = path; (slash = strchr(slash, '/')) != NULL; slash++) {
+        MEM_AUTO char *directory = mem_strndup(path, (size_t)(slash - path));
+        const int verdict = gitignore_check(ignore, directory, true, error);
+        if (verdict != 0)
+            return verdict;
+    }
+    return gitignore_check(ignore, path, false, error);
+}

@@ -18,5 +18,7 @@ void gitignore_include(struct gitignore *ignore, const char *path);
  * in the order of a depth-first walk, which does not enter ignored directories. */
 int gitignore_check(struct gitignore *ignore, const char *path, bool is_directory,
                     struct error *error);
+/* Returns the same for a file, in any order. */
+int gitignore_check_file(struct gitignore *ignore, const char *path, struct error *error);
 
 #endif

@@ -293,8 +293,7 @@ static int fetch_results(const struct following *job, const struct workspace *wo
 {
     if (workspace_fetch(workspace, FETCH_AUTOMATIC_BYTES_MAX, ret_state, error) == 0)
         return 0;
-    if (job->has_started ||
-        (error->code != ERROR_NOT_FOUND && strstr(error->message, MODEL_VOLUME_NEEDS_POD) == NULL))
+    if (job->has_started || !volume_read_is_unused(error))
         return -1;
     *ret_state = WORKSPACE_UNUSED;
     return 0;

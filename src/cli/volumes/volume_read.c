@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <signal.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "base/assert.h"
@@ -10,6 +11,10 @@
 #include "os/file.h"
 #include "os/platform.h"
 #include "os/thread.h"
+#include "tar/members.h"
+
+#define INDEX_PATH      MODEL_WORKSPACE_STATE "/index"
+#define INDEX_BYTES_MAX ((size_t)64 << 20) /* As much as a node reads. */
 
 struct download {
     volume_consumer *consume;
@@ -79,4 +84,68 @@ int volume_read_files(const struct volume_source *source, const char *path, cons
     if (download.result < 0)
         *error = download.error;
     return download.result;
+}
+
+bool volume_read_is_unused(const struct error *error)
+{
+    return error->code == ERROR_NOT_FOUND || strstr(error->message, MODEL_VOLUME_NEEDS_POD) != NULL;
+}
+
+/* ---- Single files */
+
+static int end_single(void *user, const struct tar_member *member, struct error *error)
+{
+    return 0;
+}
+
+static int begin_index(void *user, const struct tar_member *member, int *ret_fd,
+                       struct error *error)
+{
+    int *fd = user;
+    if (*fd >= 0 || member->size_bytes > INDEX_BYTES_MAX)
+        return error_set(error, ERROR_LIMIT, INDEX_PATH " is too large");
+    *ret_fd = *fd = file_open_anonymous();
+    return *fd < 0 ? error_set_errno(error, errno, "cannot create a temporary file") : 0;
+}
+
+static int consume_index(void *user, int in_fd, struct error *error)
+{
+    return tar_members_read(in_fd, &(struct tar_visitor){user, begin_index, end_single}, error);
+}
+
+int volume_read_index(const struct volume_source *source, json_t **ret_index, struct error *error)
+{
+    json_auto_t *selection = json_pack("{s:s}", INDEX_PATH, "");
+    fd_auto_t fd = -1;
+    if (volume_read_files(source, "", selection, consume_index, &fd, error) < 0)
+        return -1;
+    *ret_index = lseek(fd, 0, SEEK_SET) == 0 ? json_loadfd(fd, 0, NULL) : NULL;
+    return 0;
+}
+
+/* The node sends the file only if it differs, so the failure merely ends a needless transfer. */
+static int begin_other_version(void *user, const struct tar_member *member, int *ret_fd,
+                               struct error *error)
+{
+    *(bool *)user = true;
+    return error_set(error, ERROR_CONFLICT, "the file differs");
+}
+
+static int consume_other_version(void *user, int in_fd, struct error *error)
+{
+    return tar_members_read(in_fd, &(struct tar_visitor){user, begin_other_version, end_single},
+                            error);
+}
+
+int volume_read_differs(const struct volume_source *source, const char *path, const char *checksum,
+                        struct error *error)
+{
+    struct error failure = ERROR_INIT;
+    json_auto_t *selection = json_pack("{s:s}", path, checksum);
+    bool differs = false;
+    if (volume_read_files(source, "", selection, consume_other_version, &differs, &failure) == 0 ||
+        differs)
+        return differs;
+    *error = failure;
+    return -1;
 }

@@ -18,5 +18,15 @@ int volume_read_listing(const struct volume_source *source, json_t **ret_listing
 /* Passes the file or directory `path` to `consume`, or else the files of `selection`. */
 int volume_read_files(const struct volume_source *source, const char *path, const json_t *selection,
                       volume_consumer *consume, void *user, struct error *error);
+/* Gets a new reference to the index of the files that were sent to the volume
+ * (node/runtime/storage/file_copy.c), or NULL if there is none. A pod can forge it. */
+int volume_read_index(const struct volume_source *source, json_t **ret_index, struct error *error);
+/* Returns 1 if the volume has another version of a file than that with `checksum`, and otherwise 0
+ * or -1. Does not transfer its contents. */
+int volume_read_differs(const struct volume_source *source, const char *path, const char *checksum,
+                        struct error *error);
+/* Returns true if one of these functions has failed because no node stores the volume, as before a
+ * pod has used it. */
+bool volume_read_is_unused(const struct error *error);
 
 #endif

@@ -17,6 +17,7 @@
 #include "model/encoding/json_field.h"
 #include "model/pod/seed_volumes.h"
 #include "src/cli/output/output.h"
+#include "src/cli/project/binds/conflicts.h"
 #include "src/cli/project/binds/mounts.h"
 #include "src/cli/project/history.h"
 #include "src/cli/project/origin.h"
@@ -265,7 +266,8 @@ static int send_to_selected(struct up *up, struct compose_strings overwrites, js
         if (plan_overwrite(up, overwrites.items[i], requests, error) < 0)
             return -1;
     if (up_name_configs(up, error) < 0 || up_review_secret_files(up, error) < 0 ||
-        up_upload(up, error) < 0 || up_record_sender(up, error) < 0)
+        conflicts_review_ignored(up, error) < 0 || up_upload(up, error) < 0 ||
+        up_record_sender(up, error) < 0)
         return -1;
     for (size_t i = 0; i < up->services_count; i++) {
         const struct up_service *service = &up->services[i];
@@ -317,7 +319,7 @@ static void select_live(struct up *up, const json_t *workloads)
 
 int local_files_send(const struct project *project, const struct cli_arguments *arguments,
                      const json_t *workloads, struct compose_strings overwrites, json_t *changed,
-                     struct error *error)
+                     json_t *mounts, struct error *error)
 {
     struct up up = {.project = *project, .arguments = arguments};
     bool has_any = false;
@@ -329,6 +331,7 @@ int local_files_send(const struct project *project, const struct cli_arguments *
     if (result == 0) {
         select_live(&up, workloads);
         result = send_to_selected(&up, overwrites, changed, error);
+        conflicts_list_mounts(&up, mounts);
     }
     release_services(&up);
     return result;

@@ -9,11 +9,11 @@
 
 /* Gives the live `workloads` the present contents of the paths that they were deployed with, and
  * changes nothing else. `overwrites` has the paths, as the user has typed them, whose local
- * versions replace those of the services. Adds each workload whose pods this replaces to `changed`.
- */
+ * versions replace those of the services. Adds each workload whose pods this replaces to `changed`,
+ * and the result of conflicts_list_mounts() to `mounts`. */
 int local_files_send(const struct project *project, const struct cli_arguments *arguments,
                      const json_t *workloads, struct compose_strings overwrites, json_t *changed,
-                     struct error *error);
+                     json_t *mounts, struct error *error);
 /* Only uploads those contents. `ret_workload` receives a new copy of `live` that has them. */
 int local_files_upload(const struct project *project, const struct cli_arguments *arguments,
                        json_t *live, json_t **ret_workload, struct error *error);

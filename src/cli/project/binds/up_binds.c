@@ -101,6 +101,8 @@ int up_keep_storage(struct up *up, struct error *error)
         project_list(&up->project, &objects, error) < 0 ||
         up_hosts_read_record(&up->project, &recorded, error) < 0)
         return -1;
+    json_decref(up->other_senders);
+    up->other_senders = json_object();
     JSON_ARRAY_FOREACH (object, objects)
         add_workload_storage(up, object, mounted, used);
     JSON_ARRAY_FOREACH (pvc, pvcs) {
@@ -109,6 +111,8 @@ int up_keep_storage(struct up *up, struct error *error)
         json_object_set_new(claims, compose_base_name(pvc),
                             json_boolean(json_object_get(used, project_name(pvc)) != NULL));
         json_object_set_new(senders, compose_base_name(pvc), other_senders(pvc, checkout));
+        json_object_set(up->other_senders, project_name(pvc),
+                        json_object_get(senders, compose_base_name(pvc)));
     }
     json_auto_t *deployed = json_pack("{s:O, s:O, s:O, s:O*}", "claims", claims, "senders", senders,
                                       "mounted", mounted, "recorded", recorded);

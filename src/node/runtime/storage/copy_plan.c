@@ -83,12 +83,24 @@ static json_t *survey_changes(const struct copying *copying, struct copy_guard *
     return origins;
 }
 
+static void record_conflicts(const struct copying *copying, struct copy_guard *guard)
+{
+    json_auto_t *earlier = json_copy(copying->conflicts);
+    JSON_OBJECT_FOREACH (path, unused, earlier)
+        if (copying_is_in_mount(copying, path))
+            json_object_del(copying->conflicts, path);
+    JSON_OBJECT_FOREACH (path, unused, guard->outdated)
+        if (copy_guard_allows_change(guard, path))
+            json_object_set_new(copying->conflicts, path, json_true());
+}
+
 json_t *copying_plan_changes(const struct copying *copying, const json_t *unfinished)
 {
     struct copy_guard guard;
     copy_guard_init(&guard, copying->volume_fd, copying->record_fd);
     json_auto_t *origins = survey_changes(copying, &guard);
     json_t *pending = json_object();
+    record_conflicts(copying, &guard);
     JSON_OBJECT_FOREACH (path, hash, copying->files)
         if (copying_may_delete(copying, path) && json_object_get(copying->wanted, path) == NULL)
             json_object_set_new(copy_guard_allows_change(&guard, path) ? pending : copying->held,

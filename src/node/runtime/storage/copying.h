@@ -22,7 +22,7 @@ struct copying {
     json_t *wanted;       /* Maps such paths to hashes. */
     json_t *wanted_dirs;  /* Maps directories, with a final "/", to whether they are empty. */
     json_t *wanted_modes; /* Of the files and directories that have an unusual one. */
-    json_t *files, *sent, *modes, *directories; /* Borrowed from the index. */
+    json_t *files, *sent, *modes, *directories, *conflicts; /* Borrowed from the index. */
     json_t *owners;   /* Maps the private files of a Secret to [UID, GID]. May be NULL. */
     json_t *held;     /* The set of paths whose change is not applied. */
     json_t *left_out; /* The list of subPaths below this one in which it deletes nothing. */
@@ -134,8 +134,9 @@ void copying_leave_out_nested(const struct copying *copying, json_t *versions);
 /* Returns true if it is up to this mount to delete the path. */
 bool copying_may_delete(const struct copying *copying, const char *path);
 bool copying_is_held(const struct copying *copying, const char *path);
-/* Fills `held`, and returns a new object with what apply_changes() is about to do. `unfinished` is
- * that of a copy which has failed, and whose own files must not keep it from completing. */
+/* Fills `held` and `conflicts`, and returns a new object with what apply_changes() is about to do.
+ * `unfinished` is that of a copy which has failed, and whose own files must not keep it from
+ * completing. */
 json_t *copying_plan_changes(const struct copying *copying, const json_t *unfinished);
 /* Records the changes that a killed process made, which would otherwise count as a container's. */
 void copying_recover_pending(const struct copying *copying, json_t *pending);

@@ -5,6 +5,8 @@
  *   sent         PATH: [SIZE, CHECKSUM] of that copy, from which a fetch learns what has changed.
  *   modes        PATH: its mode, unless that is 644 or 755.
  *   directories  "PATH/": true, for those that were created empty.
+ *   conflicts    PATH: true, if both the sender and a service have changed it, and it is not part
+ *                of a database. The client reads this to find out whether its changes have arrived.
  *   versions     "CONTAINER:SUB_PATH": the hash of all files that it has applied last.
  *   overwritten  "ID:SUB_PATH": true, for the requests that were carried out.
  *   pending      PATH: HASH, or null for a deletion. It exists until a copy is complete.
@@ -206,6 +208,7 @@ static void open_index(struct copying *copying, json_t *index)
     copying->sent = index_map(index, "sent");
     copying->modes = index_map(index, "modes");
     copying->directories = index_map(index, "directories");
+    copying->conflicts = index_map(index, "conflicts");
     JSON_OBJECT_FOREACH (path, hash, json_object_get(index, "kept")) {
         copying_forget_copy(copying, path);
         if (json_is_string(hash))
