@@ -280,7 +280,7 @@ static int read_text(const struct compose_source *source, const char *name, stru
 {
     const json_t *earlier = json_object_get(source->earlier_texts, name);
     if (earlier != NULL) {
-        buf_append(text, json_string_value(earlier), json_string_length(earlier));
+        buf_append(text, json_text(earlier), json_string_length(earlier));
         return 0;
     }
     return string_equal(name, "-") ? read_stream(source->in, text, error)

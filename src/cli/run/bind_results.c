@@ -30,9 +30,9 @@ struct bind_fetch {
 /* Returns the `shoal cp` that finds the same project and service from the current directory. */
 static const char *fetch_command(const struct bind_results *binds, const json_t *mount)
 {
+    const char *profile = field_at(mount, "profile") != NULL ? field_text(mount, "profile") : NULL;
     buf_auto_t line = BUF_INIT;
-    buf_append_text(&line, advice_project_command(binds->cli, binds->arguments, "cp",
-                                                  json_string_value(field_at(mount, "profile")),
+    buf_append_text(&line, advice_project_command(binds->cli, binds->arguments, "cp", profile,
                                                   binds->namespace_name));
     buf_printf(&line, " %s:", binds->service);
     advice_add_word(&line, advice_short_path(field_text(mount, "project")));

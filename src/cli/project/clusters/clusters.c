@@ -121,11 +121,10 @@ int clusters_check_quietly(struct project *project, const struct cli_arguments *
     if (cli_value(arguments, "context") != NULL || cli_value(arguments, "server") != NULL ||
         !find_record(project, &path))
         return 0;
-    json_auto_t *clusters = read_record(buf_text(&path));
-    if (clusters != NULL && json_array_size(clusters) == 0) {
-        json_decref(clusters);
-        clusters = read_enclosing_record(project);
-    }
+    json_auto_t *own = read_record(buf_text(&path));
+    json_auto_t *clusters = own != NULL && json_array_size(own) == 0
+                                ? read_enclosing_record(project)
+                                : json_incref(own);
     if (clusters == NULL)
         output_warning(project->cli,
                        cli_keep(project->cli,
