@@ -348,6 +348,19 @@ YAML
 
 _cached_count() { grep -c ' cached$' <<<"$1" || true; }
 
+case_a_namespace_does_not_inherit_the_cache_of_its_name() {
+    local context owner steps='RUN --mount=type=secret,id=key cp /run/secrets/key /key'
+    given_cluster
+    for owner in earlier later; do
+        _given_tenants red
+        echo "$owner" >"$context/key"
+        _build red "$steps" -t web --secret "id=key,src=$context/key"
+        expect_equal "the secret" "$owner" "$(_tenant red run --rm web cat /key)"
+        expect_match "the namespace's own cache" cached "$(_build red "$steps" --secret "id=key,src=$context/key")"
+        _remove_tenants red
+    done
+}
+
 case_only_an_administrator_reuses_the_layers_of_the_cluster() {
     local context
     given_cluster

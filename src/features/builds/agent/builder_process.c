@@ -18,6 +18,7 @@
 #include "src/agent/agent_internal.h"
 #include "src/agent/images/fetch.h"
 #include "src/agent/images/image_scope.h"
+#include "src/agent/images/loaded_images.h"
 #include "src/agent/images/namespace_images.h"
 #include "src/agent/jobs.h"
 #include "src/agent/podspec/pod_table.h"
@@ -48,6 +49,10 @@ static json_t *setup_of(const struct agent_build *build, const struct runtime_jo
                   "noCache", (int)build->excludes_tenants, "needsUserNamespace",
                   !build->podspec->spec.fields.host_users));
     json_object_set_new(setup, "clusterCache", json_boolean(build->reads_cluster_cache));
+    json_auto_t *owner = NULL;
+    if (build->namespace_name != NULL &&
+        loaded_namespace_exists(build->agent, build->namespace_name, &owner))
+        json_object_set(setup, "namespaceUid", json_object_get(owner, "uid"));
     return setup;
 }
 

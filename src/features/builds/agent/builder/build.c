@@ -118,6 +118,10 @@ static int add_image(struct build *build, struct stage *stage, size_t tags_count
     if (build->options->namespace_name[0] != '\0')
         json_object_set_new(document, IMAGE_NAMESPACE_MEMBER,
                             json_string(build->options->namespace_name));
+    json_object_del(document, CACHE_OWNER_UID_MEMBER);
+    if (build->options->namespace_uid[0] != '\0')
+        json_object_set_new(document, CACHE_OWNER_UID_MEMBER,
+                            json_string(build->options->namespace_uid));
     int result = image_archive_add_image(&build->archive, document, stage->tree.layers,
                                          build->options->tags, tags_count, id, error);
     for (long i = stage - build->stages; i >= 0; i = build->stages[i].parent)

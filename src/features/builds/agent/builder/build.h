@@ -30,6 +30,7 @@ struct build_options {
     bool reads_cluster_cache;   /* A cluster administrator builds for a namespace. */
     bool quiet;                 /* Print only the image ID. */
     const char *namespace_name; /* The owner of the image and the cache; "" for the cluster. */
+    const char *namespace_uid;  /* Tells it from an earlier namespace of that name. May be "". */
     struct build_confinement confinement;
     /* The build reads DATA_DIR/images, and works in DATA_DIR/build, which must exist. */
     const char *data_dir;

@@ -290,6 +290,8 @@ const struct cached *cache_find(const struct cache *cache, const char *key);
 void cache_comment(const char *key, char comment[static IMAGE_DIGEST_BYTES_MAX + 16]);
 /* Precedes the cache key in the comment of a history entry. */
 #define CACHE_COMMENT_PREFIX "shoal.step "
+/* The member of a built image's configuration that holds the UID of its namespace. */
+#define CACHE_OWNER_UID_MEMBER "dev.shoal.namespace-uid"
 
 /* inputs.c: receives what the planned steps read, and fails if a source is missing. */
 int context_receive(struct build *build, struct error *error);

@@ -47,8 +47,10 @@ static void add_image(struct cache *cache, const json_t *config, const json_t *m
     }
 }
 
-/* A build trusts the images that were built or loaded for the same owner. Any other could reveal
- * the layers of another namespace, or claim a key with contents of its author's choice.
+/* A build trusts the images that were built for the same owner. Any other could reveal
+ * the layers of another namespace, or claim a key with contents of its author's choice. The images
+ * of a deleted namespace stay on the node for a while, so the name alone does not identify the
+ * owner.
  *
  * The cluster's images are the exception for an administrator's build. Its result goes to the
  * namespace, so it uses only those with a name, which the namespace can read anyway. The others are
@@ -57,8 +59,10 @@ static bool is_usable(const struct build_options *options, const struct image_su
                       const json_t *config)
 {
     const char *owner = json_text(json_object_get(config, IMAGE_NAMESPACE_MEMBER));
+    const char *uid = json_text(json_object_get(config, CACHE_OWNER_UID_MEMBER));
     return !image->is_pulled &&
-           (string_equal(owner, options->namespace_name) ||
+           ((string_equal(owner, options->namespace_name) &&
+             string_equal(uid, options->namespace_uid)) ||
             (options->reads_cluster_cache && owner[0] == '\0' && image->references.count > 0));
 }
 

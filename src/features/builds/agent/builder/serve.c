@@ -182,6 +182,7 @@ static int build(const json_t *setup, json_t *request, const struct error *why_r
         .reads_cluster_cache = field_true(setup, "clusterCache"),
         .quiet = json_is_true(json_object_get(request, "quiet")),
         .namespace_name = field_text(setup, "namespace"),
+        .namespace_uid = field_text(setup, "namespaceUid"),
         .confinement = {.must_not_be_root = json_is_true(json_object_get(setup, "nonRoot")),
                         .no_new_privs = json_is_true(json_object_get(setup, "noNewPrivileges")),
                         .caps_drop = dropped_names,
