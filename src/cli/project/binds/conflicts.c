@@ -218,7 +218,7 @@ int conflicts_review_ignored(const struct up *up, struct error *error)
         const json_t *sender =
             json_object_get(json_object_get(up->other_senders, field_text(mount, "claim")),
                             field_text(mount, "subPath"));
-        if (sender != NULL)
+        if (json_string_length(sender) > 0)
             must_ask |= review_mount(&up->project, mount, json_text(sender));
     }
     if (!must_ask || up->project.is_dry_run)
