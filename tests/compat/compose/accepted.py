@@ -400,6 +400,14 @@ def does_not_fetch_over_a_local_change(entry):
 
 
 @rule('bind-writes')
+def fails_if_a_written_file_keeps_a_change_out(entry):
+    if entry.aspect != 'code' or entry.action.verb not in ('up', 'start', 'restart') or (entry.theirs, entry.ours) != (0, 1):
+        return False
+    written = entry.history.written[entry.project]
+    return any(written.get(path) for path in entry.history.edited[entry.project])
+
+
+@rule('bind-writes')
 def records_what_was_sent(entry):
     return entry.aspect == 'file' and entry.local_path() and '.shoal-files' in entry.detail.split('/')
 
