@@ -913,7 +913,7 @@ START_TEST(a_lost_replica_goes_first_only_once)
     (void)survey(5000, false);
     ck_assert(runs("deployments.apps/ta/a"));
     put_server('a', "'replicas':0,", "example.com/gpu", 1);
-    server_pod_fields = "";
+    space = "default";
     put_job('k', "");
     (void)survey(10000, false);
     ck_assert(runs("jobs.batch/default/k"));
@@ -938,7 +938,7 @@ START_TEST(a_declined_pod_counts_toward_the_share)
         "{'apiVersion':'batch/"
         "v1','kind':'Job','metadata':{'name':'j'},'spec':{'template':{'spec':{" ON_PORT_80
         ",'resources':{'limits':{'example.com/gpu':'1'}}}]}}}}");
-    server_pod_fields = "";
+    space = "default";
     put_job('i', "");
     enter_tenant('a');
     put_job('k', "");
