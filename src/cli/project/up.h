@@ -264,6 +264,8 @@ int up_note_other_files(const struct project *project, const json_t *live, struc
 /* Uploads what the selected services mount, and puts the digests in their final manifests. A
  * service keeps its copy of a path that is missing here. */
 int up_upload(struct up *up, struct error *error);
+/* Returns true if the service may get the copies of local files that its live workload has. */
+bool up_may_keep_files(const struct up_service *service);
 /* Records in the existing PVCs of the selected services that this checkout sends their files. Only
  * that checkout can then delete them all. */
 int up_record_sender(const struct up *up, struct error *error);

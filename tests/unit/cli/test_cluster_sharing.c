@@ -384,6 +384,31 @@ START_TEST(declared_secrets_are_kept_and_guarded)
 }
 END_TEST
 
+START_TEST(an_ignored_model_replaces_that_of_another_user_only_with_consent)
+{
+    static const char compose[] =
+        PROJECT(SERVICE("api", "volumes: ['./models:/models:ro', './src:/src:ro']"));
+    for (int i = 0; i < 2; i++) {
+        become(i == 0 ? "alice" : "bob", compose, NULL);
+        ck_assert(mkdir("models", 0755) == 0 && mkdir("src", 0755) == 0);
+        write_file(".gitignore", "*.pkl\n");
+        write_file("models/.gitkeep", "");
+        write_file("models/a.pkl", "team");
+        write_file("src/cache.pkl", "same");
+        write_file("src/code", fake_user);
+        SHOAL(1, UP); /* Deploying the same model does not make it Bob's. */
+    }
+    ck_assert_int_eq(unlink("models/a.pkl"), 0);
+    EXPECT_HAS(expect_no_change(), "service api keeps those that admin/alice has sent");
+    write_file("models/a.pkl", "mine");
+    EXPECT_MATCH(fails(UP), "Git ignores, and that admin/alice has sent: ./models\n.*--yes");
+    EXPECT_HAS(fails("restart api"), "admin/alice has sent");
+    SHOAL(1, UP " --yes");
+    write_file("models/a.pkl", "again");
+    SHOAL(1, UP);
+}
+END_TEST
+
 /* ---- Revisions and directories */
 
 START_TEST(a_revision_has_its_commit)
@@ -460,6 +485,7 @@ int main(void)
     tcase_add_test(tcase, a_renamed_service_needs_consent_for_another_value);
     tcase_add_test(tcase, a_rollback_asks_before_it_undoes_a_rotation);
     tcase_add_test(tcase, declared_secrets_are_kept_and_guarded);
+    tcase_add_test(tcase, an_ignored_model_replaces_that_of_another_user_only_with_consent);
     tcase_add_test(tcase, a_revision_has_its_commit);
     tcase_add_test(tcase, a_filter_of_the_user_is_not_run_either);
     tcase_add_test(tcase, the_directory_of_a_colleague_is_mentioned_once);

@@ -14,9 +14,11 @@
 #include "os/platform.h"
 #include "src/cli/download/partial.h"
 #include "src/cli/output/output.h"
+#include "src/cli/project/binds/ignored.h"
 #include "src/cli/project/binds/mounts.h"
+#include "src/cli/project/history.h"
+#include "src/cli/project/sharing/author.h"
 #include "src/cli/run/advice.h"
-#include "src/cli/run/gitignore.h"
 #include "src/cli/run/results.h"
 #include "src/cli/volumes/volume_read.h"
 
@@ -133,19 +135,12 @@ static json_t *local_checksum(const struct comparison *comparison, const char *p
     return json_incref(field_at(json_object_get(versions, path), "checksum"));
 }
 
-/* Git knows nothing about a path outside the project. */
 static bool is_ignored(struct comparison *comparison, const char *path)
 {
-    MEM_AUTO char *top = realpath(comparison->project->compose->directory, NULL);
     buf_auto_t whole = BUF_INIT;
     buf_printf(&whole, "%s%s", buf_text(&comparison->root), path);
-    if (top == NULL || !string_has_prefix(buf_text(&whole), top) || whole.data[strlen(top)] != '/')
-        return false;
-    if (comparison->ignore == NULL)
-        comparison->ignore = gitignore_new(top, &ERROR_INIT);
-    return comparison->ignore != NULL &&
-           gitignore_check_file(comparison->ignore, buf_text(&whole) + strlen(top) + 1,
-                                &ERROR_INIT) == 1;
+    return ignored_has_file(comparison->project->compose->directory, &comparison->ignore,
+                            buf_text(&whole));
 }
 
 /* Python rewrites these wherever it runs, so no version of them is anybody's choice. */
@@ -208,12 +203,84 @@ static bool review_mount(const struct project *project, const json_t *mount, con
     return replaced.count > 0;
 }
 
-int conflicts_review_ignored(const struct up *up, struct error *error)
+static bool has_same_files(const json_t *workload, const json_t *other, const char *target)
+{
+    json_auto_t *copy = json_deep_copy(workload);
+    return !mounts_take_files(copy, other, target);
+}
+
+/* Gets the user whose revision first had the live copy of `target`, or "". The name lives as long
+ * as the command. */
+static int find_copy_author(const struct project *project, const json_t *live, const char *target,
+                            const char **ret_author, struct error *error)
+{
+    json_auto_t *revisions = NULL, *key = compose_snapshot_key(live);
+    *ret_author = "";
+    if (project_history_list(project, &revisions, error) < 0)
+        return -1;
+    JSON_ARRAY_FOREACH (revision, revisions) {
+        json_auto_t *snapshot = project_history_snapshot(revision);
+        const json_t *recorded = field_at(json_object_get(snapshot, json_text(key)), "object");
+        if (mounts_at(recorded, target) != NULL && has_same_files(live, recorded, target)) {
+            *ret_author = cli_keep(project->cli, "%s",
+                                   project_annotation(revision, HISTORY_ANNOTATION_AUTHOR));
+            break;
+        }
+    }
+    return 0;
+}
+
+/* A copy outside a PVC has no index, so only the whole of it can be compared. Returns 1 if one that
+ * consists of ignored files would replace another user's, and otherwise 0 or -1. A clone has such a
+ * directory with only a placeholder, which like a missing one changes nothing. */
+static int review_copy(struct project *project, const struct up_service *service,
+                       const char *target, struct error *error)
+{
+    json_t *manifest = service->compose->workload;
+    const json_t *entry = json_object_get(service->compose->local_mounts, target);
+    const char *path = field_text(entry, "path"), *author = NULL;
+    const bool is_empty = json_is_false(field_at(entry, "hasFiles"));
+    if (!field_true(entry, "isBind") || field_true(entry, "isMissing") ||
+        field_at(mounts_volume_at(manifest, target), "persistentVolumeClaim") != NULL ||
+        !mounts_correspond(service->live, manifest, target, path) ||
+        has_same_files(service->live, manifest, target) ||
+        !(is_empty || ignored_has_all(project->compose->directory, field_text(entry, "source"))))
+        return 0;
+    if (find_copy_author(project, service->live, target, &author, error) < 0 ||
+        author_identify(project, error) < 0)
+        return -1;
+    if (author[0] == '\0' || string_equal(author, project->author))
+        return 0;
+    const bool keeps = is_empty && up_may_keep_files(service);
+    if (keeps)
+        (void)mounts_take_files(manifest, service->live, target);
+    output_warning(
+        project->cli,
+        keeps ? cli_keep(project->cli,
+                         "%s has no files here, so service %s keeps those that %.200s has sent",
+                         path, service->compose->name, author)
+              : cli_keep(project->cli,
+                         "this replaces files that Git ignores, and that %.200s has sent: %s",
+                         author, path));
+    return !keeps;
+}
+
+int conflicts_review_ignored(struct up *up, struct error *error)
 {
     json_auto_t *mounts = json_array();
     bool must_ask = false;
-    for (size_t i = 0; i < up->services_count; i++)
-        add_mounts(&up->services[i], mounts);
+    for (size_t i = 0; i < up->services_count; i++) {
+        const struct up_service *service = &up->services[i];
+        JSON_OBJECT_FOREACH (target, unused, service->compose->local_mounts) {
+            const int result = service->stage != UP_SKIPPED && !service->is_one_off
+                                   ? review_copy(&up->project, service, target, error)
+                                   : 0;
+            if (result < 0)
+                return -1;
+            must_ask |= result > 0;
+        }
+        add_mounts(service, mounts);
+    }
     JSON_ARRAY_FOREACH (mount, mounts) {
         const json_t *sender =
             json_object_get(json_object_get(up->other_senders, field_text(mount, "claim")),

@@ -7,8 +7,9 @@
 #include "src/cli/project/up.h"
 
 /* Names the files that Git ignores, and that the selected services have from another checkout but
- * would lose. Asks before it lets a local one replace them. Call it after up_keep_storage(). */
-int conflicts_review_ignored(const struct up *up, struct error *error);
+ * would lose. Asks before it lets a local one replace them. May give a manifest its live copy back.
+ * Call it after up_upload(). */
+int conflicts_review_ignored(struct up *up, struct error *error);
 
 /* Appends to `mounts` those through which the selected, long-running services get local files in a
  * PVC. */

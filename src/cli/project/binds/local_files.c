@@ -266,7 +266,7 @@ static int send_to_selected(struct up *up, struct compose_strings overwrites, js
         if (plan_overwrite(up, overwrites.items[i], requests, error) < 0)
             return -1;
     if (up_name_configs(up, error) < 0 || up_review_secret_files(up, error) < 0 ||
-        conflicts_review_ignored(up, error) < 0 || up_upload(up, error) < 0 ||
+        up_upload(up, error) < 0 || conflicts_review_ignored(up, error) < 0 ||
         up_record_sender(up, error) < 0)
         return -1;
     for (size_t i = 0; i < up->services_count; i++) {

@@ -156,12 +156,19 @@ static int upload_for_services(struct up *up, const struct upload_request *reque
     return 0;
 }
 
-/* A PVC keeps its files by itself. A privileged service takes nothing from a workload that the
- * namespace's editors could have written. */
+/* A privileged service takes nothing from a workload that the namespace's editors could have
+ * written. */
+bool up_may_keep_files(const struct up_service *service)
+{
+    return !up_needs_administrator(service->compose->workload) ||
+           up_needs_administrator(service->live);
+}
+
+/* A PVC keeps its files by itself. */
 static void keep_missing_copies(const struct up_service *service)
 {
     json_t *manifest = service->compose->workload;
-    if (up_needs_administrator(manifest) && !up_needs_administrator(service->live))
+    if (!up_may_keep_files(service))
         return;
     JSON_OBJECT_FOREACH (target, entry, service->compose->local_mounts)
         if (field_true(entry, "isMissing") && mounts_files_at(service->live, target) != NULL &&
