@@ -12,6 +12,7 @@
 #include "model/encoding/json_parser.h"
 #include "model/units/display.h"
 #include "model/validation/canonical.h"
+#include "runtime/runtime.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/jobs.h"
 #include "src/agent/state/problems.h"
@@ -137,12 +138,24 @@ static void report_size(void *agent, void *context)
 
 /* ---- File systems */
 
+static bool is_mounted_by_pod(const struct filesystems_pass *pass)
+{
+    buf_auto_t path = BUF_INIT;
+    volume_data_path(pass->agent->options->data_dir, pass->name, &path);
+    return !pass->agent->closing && runtime_uses_path(pass->agent->runtime, buf_text(&path));
+}
+
+/* A volume that is not bound keeps what it has, until a review finds it unused and trims it. The
+ * temporary PVC of a restore does not have the settings for its data, and that of `shoal volume
+ * delete` needs no space. */
 static void read_request(void *agent, void *context)
 {
     struct filesystems_pass *pass = context;
     struct pvc_storage storage;
-    /* The temporary PVC of a restore does not have the settings for its data. */
-    if (read_storage(pass, &storage) && pvc_sizing(agent, pass->manifest.pvc).replaced_id == 0)
+    if (!read_storage(pass, &storage) ||
+        (storage.is_temporary && pass->manifest.restore_of[0] == '\0'))
+        pass->request.growth = is_mounted_by_pod(pass) ? VOLUME_FS_FIXED : VOLUME_FS_UNUSED;
+    else if (pvc_sizing(agent, pass->manifest.pvc).replaced_id == 0)
         pass->request = (struct volume_fs_request){
             storage.plan.is_limit ? VOLUME_FS_LIMITED : VOLUME_FS_UNLIMITED, storage.size_bytes};
 }
@@ -192,7 +205,8 @@ static void maintain_filesystem(void *context, const struct volume_fs *fs)
         pass->request.growth == VOLUME_FS_LIMITED ? pass->request.size_bytes : 0;
     if (result == 0 && pass->request.size_bytes > 0)
         jobs_call(agent->jobs, report_size, pass);
-    if (result == 0 && is_kept && volume_fs_is_crowded(limit_bytes, pass->usage))
+    if (result == 0 && is_kept && pass->request.growth != VOLUME_FS_UNUSED &&
+        volume_fs_is_crowded(limit_bytes, pass->usage))
         jobs_call(agent->jobs, relieve, pass);
 }
 

@@ -3,9 +3,11 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/text.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
 #include "model/object/volume.h"
+#include "model/object/volume_copy.h"
 #include "shoal/volume_replicas.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/jobs.h"
@@ -26,7 +28,9 @@ bool pvc_storage_read(const struct agent *agent, const char *claim_key,
         .size_bytes = claim.size_bytes,
         .plan = model_volume_storage_of(&policy, claim.size_bytes,
                                         core_get(agent->core, MODEL_BACKUP_SETTINGS_KEY) != NULL),
-        .freeze_ms_max = policy.freeze_ms_max};
+        .freeze_ms_max = policy.freeze_ms_max,
+        .is_temporary = string_equal(
+            KUBE_OF(persistent_volume_claim, pvc)->spec->storage_class_name, MODEL_DISCARD_CLASS)};
     return true;
 }
 

@@ -11,6 +11,7 @@ struct pvc_storage {
     uint64_t size_bytes; /* The PVC's request. */
     struct model_volume_storage plan;
     uint32_t freeze_ms_max;
+    bool is_temporary; /* The PVC has the class MODEL_DISCARD_CLASS. */
 };
 
 /* Returns false if the PVC does not exist. */

@@ -8,10 +8,12 @@
 
 #include "base/array.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "base/text.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/annotation.h"
 #include "model/object/owner.h"
+#include "model/object/replication.h"
 #include "model/validation/canonical.h"
 #include "runtime/mount_users.h"
 #include "shoal/deleted_version.h"
@@ -91,6 +93,25 @@ static void find_holder(const struct agent *agent, struct volume_inquiry *inquir
 
 /* ---- Facts */
 
+static void read_failover(const struct agent *agent, const struct bound_pvc *bound,
+                          struct volume_facts *facts)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_replica replica;
+    if (!model_replica_key(bound->claim.key, bound->binding.claim_uid, 0, prefix))
+        return;
+    CORE_OBJECTS_FOREACH (object, agent->core, prefix) {
+        if (!MODEL_REPLICA_OF(object, &replica) ||
+            replica.failover.promoted.source != agent->identity.id ||
+            replica.failover.epoch <= facts->failover.epoch)
+            continue;
+        facts->failover.epoch = replica.failover.epoch;
+        facts->failover.wall_ms = replica.failover.wall_ms;
+        facts->failover.digest = replica.failover.promoted.digest;
+        facts->failover.metadata_digest = replica.failover.promoted.metadata_digest;
+    }
+}
+
 static void read_claim(const struct agent *agent, struct volume_inquiry *inquiry)
 {
     struct volume_facts *facts = &inquiry->facts;
@@ -120,9 +141,12 @@ static void read_claim(const struct agent *agent, struct volume_inquiry *inquiry
         (struct volume_history){.created_wall_ms = bound.binding.claim_created_wall_ms,
                                 .revision = bound.binding.revision,
                                 .epoch = bound.binding.epoch};
+    facts->binding.replaced_epoch =
+        (uint32_t)max_u64(bound.binding.adopted_epoch, bound.binding.restored_epoch);
     facts->binding.moving_to = bound.binding.moving_to;
     facts->binding.confirms_receipt = volume_send_has_moved(agent, inquiry->name);
     facts->binding.moved_digest = bound.binding.moved_digest;
+    read_failover(agent, &bound, facts);
 }
 
 static void read_policy(const struct agent *agent, struct volume_inquiry *inquiry)
@@ -190,6 +214,9 @@ static void collect_on_loop(void *owner, void *context)
             (struct volume_facts){.self = agent->identity.id,
                                   .inode = status.st_ino,
                                   .in_use = runtime_uses_path(agent->runtime, buf_text(&path))};
+        inquiry->facts.now_wall_ms = agent_now().wall_ms;
+        inquiry->facts.changed_wall_ms =
+            volume_changed_time(agent->options->data_dir, inquiry->name);
         inquiry->facts.has_snapshots =
             volume_has_snapshots(agent->options->data_dir, inquiry->name);
         find_holder(agent, inquiry);
@@ -205,6 +232,15 @@ static void collect_on_loop(void *owner, void *context)
         publish_retain(agent, inquiry->name);
 }
 
+static bool has_current_replica(const struct agent *agent, const struct volume_inquiry *inquiry)
+{
+    const struct volume_history *bound = &inquiry->facts.binding.history;
+    struct replica replica;
+    return replica_read(agent->options->data_dir, inquiry->name, &replica) && !replica.is_damaged &&
+           string_equal(replica.pvc, inquiry->manifest.pvc) &&
+           replica.created_wall_ms == bound->created_wall_ms && replica.epoch == bound->epoch;
+}
+
 bool volume_facts_assess(struct agent *agent, const char *name, struct volume_inquiry *ret_inquiry)
 {
     *ret_inquiry = (struct volume_inquiry){.name = name};
@@ -212,6 +248,8 @@ bool volume_facts_assess(struct agent *agent, const char *name, struct volume_in
     ret_inquiry->manifest = ret_inquiry->stored;
     if (!atomic_load(jobs_closing(agent->jobs)))
         jobs_call(agent->jobs, collect_on_loop, ret_inquiry);
+    ret_inquiry->facts.has_current_replica =
+        ret_inquiry->verdict.is_displaced && has_current_replica(agent, ret_inquiry);
     return ret_inquiry->is_complete;
 }
 

@@ -12,6 +12,7 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
+#include "model/units/timestamp.h"
 #include "shoal/volume_moves.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/jobs.h"
@@ -19,9 +20,11 @@
 #include "src/agent/state/step.h"
 #include "src/agent/state/submit.h"
 #include "src/agent/volumes/pvc.h"
+#include "src/agent/volumes/redundant_volumes.h"
 #include "src/agent/volumes/transfer/predecessor.h"
 #include "src/agent/volumes/volume_facts.h"
 #include "src/agent/volumes/volumes_internal.h"
+#include "volume/filesystem.h"
 #include "volume/receipt.h"
 #include "volume/trash.h"
 
@@ -41,6 +44,7 @@
 struct volume_review {
     uv_mutex_t lock;
     json_t *results; /* Results of the last reconciliation, by volume name. */
+    json_t *trimmed; /* What `volume_fs_trim` returned in it, by volume name. */
     bool again;      /* Something changed during this reconciliation pass. */
     size_t recoveries_count;
     bool trash_is_aging;
@@ -64,8 +68,9 @@ struct review {
     bool first; /* True for the first reconciliation since the agent started. */
     bool undecided;
     json_t *lost; /* Its keys are those of the lost PVCs whose data is here. */
-    json_t *results;
-    json_t *expected; /* The volumes that should be on this node. */
+    json_t *results, *trimmed;
+    char redundant[VOLUME_NAME_BYTES_MAX]; /* A volume that `volume_may_be_redundant`, or "". */
+    json_t *expected;                      /* The volumes that should be on this node. */
     struct recovery recoveries[RECOVERIES_MAX];
     struct replica_orphan newer[NEWER_ORPHANS_MAX];
     char newer_keys[NEWER_ORPHANS_MAX][VOLUME_PVC_BYTES_MAX];
@@ -159,30 +164,71 @@ static int act(struct review *review, struct volume_inquiry *inquiry)
     return 0;
 }
 
+static json_t *describe_verdict(const struct volume_inquiry *inquiry)
+{
+    const struct volume_manifest *manifest = &inquiry->manifest;
+    const struct volume_verdict *verdict = &inquiry->verdict;
+    const char *policy = manifest->retain                ? "Retain"
+                         : manifest->policy_version != 0 ? "Delete"
+                                                         : "";
+    char time[TIMESTAMP_TEXT_BYTES_MAX];
+    return json_pack("{s:s, s:s, s:s, s:b, s:s*}", "state", volume_state_name(verdict->state),
+                     "reason", verdict->reason, "reclaimPolicy", policy, "lostClaim",
+                     manifest->loss != VOLUME_NOT_LOST, "unusedSince",
+                     verdict->unused_wall_ms != 0 ? timestamp_format(verdict->unused_wall_ms, time)
+                                                  : NULL);
+}
+
+static void note_verdict(struct review *review, const struct volume_inquiry *inquiry)
+{
+    const enum volume_state state = inquiry->verdict.state;
+    const bool is_former = volume_is_former(&inquiry->manifest, &inquiry->facts);
+    review->undecided = review->undecided || state == VOLUME_UNDECIDED;
+    review->orphans_count += state == VOLUME_ORPHANED && !is_former;
+    review->formers_count += state == VOLUME_ORPHANED && is_former;
+    if (volume_may_be_redundant(&inquiry->manifest, &inquiry->facts))
+        TEXT_COPY(review->redundant, inquiry->name);
+    json_object_set_new(review->results, inquiry->name, describe_verdict(inquiry));
+}
+
+/* Returns the ID of the volume's dedicated file system if that needs no reservation, or else 0. */
+static uint64_t find_unused_filesystem(const struct review *review,
+                                       const struct volume_inquiry *inquiry)
+{
+    buf_auto_t path = BUF_INIT;
+    volume_data_path(review->agent->options->data_dir, inquiry->name, &path);
+    return volume_needs_no_reservation(&inquiry->manifest, &inquiry->facts, inquiry->verdict.state)
+               ? volume_fs_of(AT_FDCWD, buf_text(&path))
+               : 0;
+}
+
+/* This can take seconds, so it runs without the lock, for which a failover may wait. A volume that
+ * is adopted meanwhile loses no data, and filesystems.c reserves its space again. */
+static void trim_filesystem(struct review *review, const char *name, uint64_t id)
+{
+    const json_t *last = json_object_get(review->agent->volumes->review->trimmed, name);
+    const uint64_t state =
+        volume_fs_trim(review->agent->options->data_dir, id, (uint64_t)json_integer_value(last));
+    json_object_set_new(review->trimmed, name, json_integer((json_int_t)state));
+}
+
+/* `about` is unused, because the manifest is read again under the lock. */
 static bool review_volume(void *context, const char *name, struct bytes about)
 {
     struct review *review = context;
     struct volume_inquiry inquiry;
-    /* Unused, because the manifest is read again under the lock. */
+    uint64_t unused_id = 0;
     uv_mutex_lock(&review->agent->volumes->review->lock);
     if (volume_facts_assess(review->agent, name, &inquiry)) {
-        const char *policy = inquiry.manifest.retain                ? "Retain"
-                             : inquiry.manifest.policy_version != 0 ? "Delete"
-                                                                    : "";
         (void)act(review, &inquiry);
-        review->undecided = review->undecided || inquiry.verdict.state == VOLUME_UNDECIDED;
-        const bool is_former = volume_is_former(&inquiry.manifest, &inquiry.facts);
-        review->orphans_count += inquiry.verdict.state == VOLUME_ORPHANED && !is_former;
-        review->formers_count += inquiry.verdict.state == VOLUME_ORPHANED && is_former;
-        json_object_set_new(review->results, name,
-                            json_pack("{s:s, s:s, s:s, s:b}", "state",
-                                      volume_state_name(inquiry.verdict.state), "reason",
-                                      inquiry.verdict.reason, "reclaimPolicy", policy, "lostClaim",
-                                      inquiry.manifest.loss != VOLUME_NOT_LOST));
+        note_verdict(review, &inquiry);
+        unused_id = find_unused_filesystem(review, &inquiry);
     }
     if (inquiry.manifest.loss != VOLUME_NOT_LOST)
         json_object_set_new(review->lost, inquiry.manifest.pvc, json_true());
     uv_mutex_unlock(&review->agent->volumes->review->lock);
+    if (unused_id != 0)
+        trim_filesystem(review, name, unused_id);
     return !atomic_load(jobs_closing(review->agent->jobs));
 }
 
@@ -352,6 +398,10 @@ static void conclude(struct agent *agent, const struct review *review)
         agent_warn("%s", review->error.message);
     json_decref(state->results);
     state->results = json_incref(review->results);
+    json_decref(state->trimmed);
+    state->trimmed = json_incref(review->trimmed);
+    if (review->redundant[0] != '\0')
+        redundant_volume_examine(agent, review->redundant, &state->lock);
     const struct volume_event event = {.kind = VOLUME_ORPHANS_LISTED,
                                        .orphans = review->newer,
                                        .orphans_count = review->newer_count};
@@ -373,6 +423,7 @@ static void review_free(struct review *review)
 {
     json_decref(review->lost);
     json_decref(review->results);
+    json_decref(review->trimmed);
     json_decref(review->expected);
     mem_free(review);
 }
@@ -437,6 +488,7 @@ static void on_timer(uv_timer_t *timer)
                               .first = !agent->volumes->cleaned,
                               .lost = json_object(),
                               .results = json_object(),
+                              .trimmed = json_object(),
                               .expected = json_array(),
                               .error = ERROR_INIT};
     agent->volumes->reviewing = jobs_start(agent->jobs, run_review, on_reviewed, review);
@@ -473,6 +525,7 @@ void volume_review_close(struct agent *agent)
         return;
     uv_mutex_destroy(&agent->volumes->review->lock);
     json_decref(agent->volumes->review->results);
+    json_decref(agent->volumes->review->trimmed);
     mem_free(agent->volumes->review);
     agent->volumes->review = NULL;
 }

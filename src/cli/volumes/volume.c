@@ -121,17 +121,19 @@ static json_t *collect(const json_t *nodes, const char *field, const char *names
                 continue;
             json_array_append_new(
                 list,
-                json_pack(
-                    "{s:s, s:s, s:s, s:s, s:O*, s:O*, s:O*, s:O*, s:O*, s:O*, s:O*}", "namespace",
-                    known ? key.namespace_name : "", "claim", known ? key.name : "", "node",
-                    field_text(node, "node"), "volume", field_text(volume, "name"), "usedBytes",
-                    json_object_get(volume,
-                                    field_at(volume, "diskBytes") != NULL ? "diskBytes" : "bytes"),
-                    "fileBytes", json_object_get(volume, "bytes"), "incomplete",
-                    json_object_get(volume, "incomplete"), "deletedAt",
-                    json_object_get(volume, "since"), "size", json_object_get(volume, "size"),
-                    "state", json_object_get(volume, "state"), "reason",
-                    json_object_get(volume, "reason")));
+                json_pack("{s:s, s:s, s:s, s:s, s:O*, s:O*, s:O*, s:O*, s:O*, s:O*, s:O*, s:O*}",
+                          "namespace", known ? key.namespace_name : "", "claim",
+                          known ? key.name : "", "node", field_text(node, "node"), "volume",
+                          field_text(volume, "name"), "usedBytes",
+                          json_object_get(volume, field_at(volume, "diskBytes") != NULL
+                                                      ? "diskBytes"
+                                                      : "bytes"),
+                          "fileBytes", json_object_get(volume, "bytes"), "incomplete",
+                          json_object_get(volume, "incomplete"), "deletedAt",
+                          json_object_get(volume, "since"), "size", json_object_get(volume, "size"),
+                          "state", json_object_get(volume, "state"), "reason",
+                          json_object_get(volume, "reason"), "unusedSince",
+                          json_object_get(volume, "unusedSince")));
         }
     }
     return list;
@@ -247,8 +249,8 @@ static void print_claims(const struct cli *cli, const json_t *claims, bool names
 static void print_orphans(const struct cli *cli, const json_t *orphans, bool namespaces,
                           bool headers)
 {
-    static const char *const names[] = {"Volume",   "Node",   "Used", "State",
-                                        "Last PVC", "Reason", NULL};
+    static const char *const names[] = {"Volume", "Node",     "Used",   "State",
+                                        "Since",  "Last PVC", "Reason", NULL};
     struct table table;
     begin_table(&table, namespaces, names);
     JSON_ARRAY_FOREACH (volume, orphans) {
@@ -258,6 +260,7 @@ static void print_orphans(const struct cli *cli, const json_t *orphans, bool nam
         put_text(&table, volume, "node");
         put_used(&table, volume);
         put_text(&table, volume, "state");
+        put_text(&table, volume, "unusedSince");
         put_text(&table, volume, "claim");
         put_text(&table, volume, "reason");
     }
@@ -341,10 +344,9 @@ const struct cli_command command_volume_list = {
     .summary = "List PVCs with their nodes, usage and pods",
     .description =
         "SIZE is the PVC's request, and USED is the disk space that its files occupy. REPLICAS\n"
-        "shows the node and age of each replica. Also lists orphaned and released volumes, which\n"
-        "remain until you adopt or delete them, and the data of deleted or moved PVCs, which "
-        "nodes\n"
-        "keep for a day.",
+        "shows the node and age of each replica. Also lists orphaned and released volumes, with\n"
+        "when and why they arose. They remain until you adopt or delete them. The data of deleted\n"
+        "or moved PVCs is listed too, and nodes keep it for a day.",
     .examples = "shoal volume list\n"
                 "shoal volume list -A -o json",
     .options = list_options,

@@ -26,10 +26,6 @@ json_t *volume_orphans(const json_t *nodes, const char *namespace_name);
 
 /* ---- volume_wait.c */
 
-/* Storage class of temporary PVCs. No such class exists, so the default reclaim policy, Delete,
- * applies, and the volume gets no replicas or snapshots. */
-#define VOLUME_DISCARD_CLASS "discard.shoal.dev"
-
 /* Gets a new array of the unfinished pods that mount the PVC. */
 int volume_get_users(struct client *client, const json_t *claim, json_t **ret_pods,
                      struct error *error);

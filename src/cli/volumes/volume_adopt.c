@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/object/volume.h"
+#include "model/object/volume_copy.h"
 #include "src/cli/cli_internal.h"
 #include "src/cli/client/resource.h"
 #include "src/cli/volumes/volume.h"
@@ -71,7 +72,7 @@ static json_t *describe_claim(const struct adoption *adoption)
                      "v1", "kind", "PersistentVolumeClaim", "metadata", "name", adoption->claim,
                      "annotations", MODEL_ANNOTATION_ADOPTING, "true", "spec", "accessModes",
                      "ReadWriteOnce", "storageClassName",
-                     adoption->discard ? VOLUME_DISCARD_CLASS : NULL, "resources", "requests",
+                     adoption->discard ? MODEL_DISCARD_CLASS : NULL, "resources", "requests",
                      "storage", size[0] != '\0' ? size : used);
 }
 

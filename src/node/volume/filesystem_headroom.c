@@ -7,8 +7,6 @@
 #include "os/file.h"
 #include "src/node/volume/filesystem_internal.h"
 
-/* For what pods write between two steps. */
-#define SLACK_BYTES    (64 * MIB)
 #define MEASURE_MS_MAX 10000
 /* Each pass compacts files, or waits a second for a snapshot to be removed. */
 #define RECLAIM_PASSES_MAX  30
@@ -58,15 +56,15 @@ static void reclaim_space(const char *data_dir, uint64_t id, uint64_t free_bytes
 static uint64_t headroom_bytes(uint64_t limit_bytes, struct volume_fs_usage usage)
 {
     return limit_bytes > 0 && usage.size_bytes >= volume_fs_full_bytes(limit_bytes)
-               ? limit_bytes + limit_bytes / 16 + SLACK_BYTES
+               ? limit_bytes + limit_bytes / 16 + FS_SLACK_BYTES
                : 0;
 }
 
 bool volume_fs_is_crowded(uint64_t limit_bytes, struct volume_fs_usage usage)
 {
     const uint64_t needed_bytes = headroom_bytes(limit_bytes, usage);
-    return usage.free_bytes <
-           (needed_bytes > 0 ? needed_bytes + limit_bytes / 8 + SLACK_BYTES : usage.size_bytes / 5);
+    return usage.free_bytes < (needed_bytes > 0 ? needed_bytes + limit_bytes / 8 + FS_SLACK_BYTES
+                                                : usage.size_bytes / 5);
 }
 
 uint64_t volume_fs_prepare_snapshot(const char *data_dir, uint64_t id, uint64_t limit_bytes,
@@ -76,14 +74,14 @@ uint64_t volume_fs_prepare_snapshot(const char *data_dir, uint64_t id, uint64_t 
     (void)volume_fs_settle(data_dir, id, cancelled);
     const struct volume_fs_usage usage = read_usage(data_dir, id);
     const uint64_t needed_bytes = headroom_bytes(limit_bytes, usage);
-    const uint64_t wanted_bytes = needed_bytes + limit_bytes / 16 + SLACK_BYTES;
+    const uint64_t wanted_bytes = needed_bytes + limit_bytes / 16 + FS_SLACK_BYTES;
     if (needed_bytes == 0 || usage.free_bytes >= wanted_bytes)
         return needed_bytes;
     fd_auto_t fd = volume_fs_open(data_dir, id, DATA, &ERROR_INIT);
     dirtree_measure(fd, ".", MEASURE_MS_MAX, &files);
     if (files.bytes > limit_bytes)
         return 0;
-    reclaim_space(data_dir, id, wanted_bytes + SLACK_BYTES, cancelled);
+    reclaim_space(data_dir, id, wanted_bytes + FS_SLACK_BYTES, cancelled);
     return needed_bytes;
 }
 
@@ -131,9 +129,7 @@ void volume_fs_recall_loan(int volumes_fd, int fs_fd)
  * whole block groups, so it may need more than that. */
 static uint64_t lend_space(int fs_fd, struct volume_fs_usage usage, uint64_t wanted_bytes)
 {
-    const uint64_t used_bytes = usage.size_bytes - usage.free_bytes;
-    const uint64_t kept_bytes =
-        max_u64(used_bytes + used_bytes / 16 + SLACK_BYTES, FS_OVERHEAD_BYTES);
+    const uint64_t kept_bytes = volume_fs_least_bytes(usage);
     uint64_t lent_bytes = min_u64(wanted_bytes + IMAGE_OVERHEAD_BYTES,
                                   usage.size_bytes - min_u64(kept_bytes, usage.size_bytes)) /
                           MIB * MIB;
@@ -173,7 +169,7 @@ bool volume_fs_create_replacement(const char *data_dir, int volumes_fd, int dir_
         min_u64(wanted_bytes, space_available_bytes(&host, SPACE_COPIES) / MIB * MIB);
     record_loan(fs_fd, (struct loan){usage.size_bytes, host.free_bytes, 0});
     size_bytes += lend_space(fs_fd, usage, wanted_bytes - size_bytes);
-    const bool is_created = size_bytes >= SLACK_BYTES &&
+    const bool is_created = size_bytes >= FS_SLACK_BYTES &&
                             volume_fs_create(volumes_fd, dir_fd, size_bytes, &ERROR_INIT) == 0;
     record_loan(fs_fd,
                 (struct loan){usage.size_bytes, host.free_bytes, volume_fs_of(dir_fd, DATA)});

@@ -1,7 +1,6 @@
 /* Formats, mounts and extends the image of a dedicated file system. See loop(4) and btrfs(5). */
 #include <errno.h>
 #include <inttypes.h>
-#include <limits.h>
 #include <linux/btrfs.h>
 #include <linux/fs.h>
 #include <linux/loop.h>
@@ -130,7 +129,7 @@ static const char *mount_point(int fs_fd, char ret_path[static PATH_BYTES])
     return ret_path;
 }
 
-static bool is_mounted(int fs_fd)
+bool volume_fs_has_mount(int fs_fd)
 {
     struct stat outer, inner;
     return fstat(fs_fd, &outer) == 0 && fstatat(fs_fd, FS_MOUNT, &inner, 0) == 0 &&
@@ -150,13 +149,18 @@ static int mount_device(const char *device, int fs_fd, struct error *error)
 int volume_fs_mount(int fs_fd, struct error *error)
 {
     char device[PATH_BYTES];
-    if (is_mounted(fs_fd))
+    struct stat image;
+    if (volume_fs_has_mount(fs_fd))
         return 0;
     fd_auto_t image_fd = openat(fs_fd, FS_IMAGE, O_RDWR | O_NOFOLLOW | O_CLOEXEC);
     if (image_fd < 0)
         return error_set_errno(error, errno, "cannot open " FS_IMAGE);
     fd_auto_t device_fd = attach_loop(image_fd, device, error);
-    return device_fd < 0 ? -1 : mount_device(device, fs_fd, error);
+    if (device_fd < 0 || mount_device(device, fs_fd, error) < 0)
+        return -1;
+    if (fstat(image_fd, &image) == 0 && image.st_blocks * 512 < image.st_size)
+        volume_fs_record_atimes(fs_fd, false); /* It is trimmed; see filesystem_trim.c. */
+    return 0;
 }
 
 /* Removing the mount point also unmounts it in the namespaces of pods, which have copies. */
@@ -167,22 +171,11 @@ void volume_fs_unmount(int fs_fd)
     (void)unlinkat(fs_fd, FS_MOUNT, AT_REMOVEDIR);
 }
 
-void volume_fs_retire(const char *data_dir, const struct volume_fs *fs)
+void volume_fs_record_atimes(int fs_fd, bool records)
 {
-    char path[NAME_MAX + PATH_BYTES];
-    fd_auto_t volumes_fd = volume_open_below(data_dir, VOLUMES, false, &ERROR_INIT);
-    int fs_fd = volumes_fd < 0 ? -1 : volume_fs_lock(volumes_fd, fs->id, false, &ERROR_INIT);
-    if (fs_fd < 0)
-        return;
-    if (is_mounted(fs_fd) && volume_fs_count_links(volumes_fd, fs->id) == 1) {
-        fd_auto_t root_fd = volume_open_directory(fs_fd, FS_MOUNT, false);
-        if (syncfs(root_fd) == 0)
-            (void)ioctl(root_fd, FITRIM, &(struct fstrim_range){.len = UINT64_MAX});
-        volume_fs_unmount(fs_fd);
-        TEXT_FORMAT(path, TRASH "/%s/" FS_IMAGE, fs->name);
-        (void)renameat(fs_fd, FS_IMAGE, volumes_fd, path);
-    }
-    volume_fs_unlock(fs_fd);
+    char path[PATH_BYTES];
+    (void)mount(NULL, mount_point(fs_fd, path), NULL,
+                MS_REMOUNT | MS_BIND | (records ? MS_RELATIME : MS_NOATIME), NULL);
 }
 
 int volume_fs_stat_image(int volumes_fd, uint64_t id, struct stat *ret_status)
@@ -290,7 +283,8 @@ int volume_fs_shrink(int fs_fd, uint64_t size_bytes)
     return resize_loop(&device);
 }
 
-/* fstrim(8) punches holes into the image, whatever the mount options are. */
+/* `volume_fs_trim` punches holes into the image, and so does fstrim(8), whatever the mount options
+ * are. */
 int volume_fs_reserve(int fs_fd, uint64_t size_bytes, struct error *error)
 {
     struct btrfs_ioctl_dev_info_args device;
@@ -316,6 +310,7 @@ int volume_fs_reserve(int fs_fd, uint64_t size_bytes, struct error *error)
     fd_auto_t image_fd = openat(fs_fd, FS_IMAGE, O_RDWR | O_NOFOLLOW | O_CLOEXEC);
     if (allocate_image(image_fd, size_bytes, error) < 0)
         return -1;
+    volume_fs_record_atimes(fs_fd, true);
     return size_bytes <= device.total_bytes ||
                    (resize_loop(&device) == 0 &&
                     ioctl(root_fd, BTRFS_IOC_RESIZE,

@@ -17,6 +17,8 @@
 #define MIB          ((uint64_t)1 << 20)
 /* The space for metadata. Btrfs cannot be resized to less. */
 #define FS_OVERHEAD_BYTES ((uint64_t)256 << 20)
+/* For what pods write between two steps. */
+#define FS_SLACK_BYTES (64 * MIB)
 
 /* ---- filesystem.c: links */
 
@@ -48,6 +50,9 @@ void volume_fs_recall_loan(int volumes_fd, int fs_fd);
 /* Returns the size that holds files of `request_bytes` without a snapshot. */
 uint64_t volume_fs_base_bytes(uint64_t request_bytes);
 
+/* Returns the least size that leaves pods room to write until the file system is extended. */
+uint64_t volume_fs_least_bytes(struct volume_fs_usage usage);
+
 /* Returns the size for a new file system that will receive `data_bytes`, or 0 if there is no room.
  */
 uint64_t volume_fs_first_size(int volumes_fd, uint64_t request_bytes, uint64_t data_bytes);
@@ -69,6 +74,9 @@ int volume_fs_format(int fs_fd, uint64_t size_bytes, struct error *error);
 /* Does nothing if it is mounted. */
 int volume_fs_mount(int fs_fd, struct error *error);
 void volume_fs_unmount(int fs_fd);
+bool volume_fs_has_mount(int fs_fd);
+/* Decides whether reading a file updates its access time. The mounts of pods are not affected. */
+void volume_fs_record_atimes(int fs_fd, bool records);
 /* Returns -1 with errno set on failure. */
 int volume_fs_stat_image(int volumes_fd, uint64_t id, struct stat *ret_status);
 int volume_fs_measure(int fs_fd, struct volume_fs_usage *ret_usage, struct error *error);

@@ -1,6 +1,7 @@
 /* Decides how large a dedicated file system is. */
 #include <errno.h>
 
+#include "base/minmax.h"
 #include "os/file.h"
 #include "src/node/volume/filesystem_internal.h"
 
@@ -10,21 +11,16 @@
 /* A request can have any value, but no disk is this large. */
 #define REQUEST_BYTES_MAX ((uint64_t)1 << 60)
 
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 uint64_t volume_fs_base_bytes(uint64_t request_bytes)
 {
-    request_bytes = smaller(request_bytes, REQUEST_BYTES_MAX);
+    request_bytes = min_u64(request_bytes, REQUEST_BYTES_MAX);
     return (request_bytes + request_bytes / 4 + FS_OVERHEAD_BYTES) / MIB * MIB;
 }
 
 uint64_t volume_fs_full_bytes(uint64_t request_bytes)
 {
     return volume_fs_base_bytes(request_bytes) +
-           smaller(request_bytes, REQUEST_BYTES_MAX) / MIB * MIB;
+           min_u64(request_bytes, REQUEST_BYTES_MAX) / MIB * MIB;
 }
 
 uint64_t volume_fs_capacity(uint64_t request_bytes, uint64_t size_bytes)
@@ -32,14 +28,20 @@ uint64_t volume_fs_capacity(uint64_t request_bytes, uint64_t size_bytes)
     if (size_bytes >= volume_fs_base_bytes(request_bytes))
         return request_bytes;
     const uint64_t capacity_mib =
-        (size_bytes - smaller(FS_OVERHEAD_BYTES, size_bytes)) / MIB * 4 / 5;
-    return smaller(request_bytes, capacity_mib > 0 ? capacity_mib * MIB : MIB);
+        (size_bytes - min_u64(FS_OVERHEAD_BYTES, size_bytes)) / MIB * 4 / 5;
+    return min_u64(request_bytes, capacity_mib > 0 ? capacity_mib * MIB : MIB);
+}
+
+uint64_t volume_fs_least_bytes(struct volume_fs_usage usage)
+{
+    const uint64_t used_bytes = usage.size_bytes - min_u64(usage.free_bytes, usage.size_bytes);
+    return max_u64(used_bytes + used_bytes / 16 + FS_SLACK_BYTES, FS_OVERHEAD_BYTES);
 }
 
 static uint64_t spare_bytes(enum volume_fs_growth growth, uint64_t size_bytes)
 {
     uint64_t min_bytes =
-        growth == VOLUME_FS_COPY ? smaller(SPARE_BYTES_MIN, size_bytes / 4) : SPARE_BYTES_MIN;
+        growth == VOLUME_FS_COPY ? min_u64(SPARE_BYTES_MIN, size_bytes / 4) : SPARE_BYTES_MIN;
     return size_bytes / 8 > min_bytes ? size_bytes / 8 : min_bytes;
 }
 
@@ -50,7 +52,7 @@ uint64_t volume_fs_plan(struct volume_fs_request request, struct volume_fs_usage
     uint64_t base_bytes = volume_fs_base_bytes(request.size_bytes);
     uint64_t full_bytes = volume_fs_full_bytes(request.size_bytes);
     uint64_t ample_bytes = usage.size_bytes + space_available_bytes(host, SPACE_AMPLE);
-    uint64_t free_bytes = smaller(usage.free_bytes, usage.size_bytes);
+    uint64_t free_bytes = min_u64(usage.free_bytes, usage.size_bytes);
     uint64_t used_bytes = usage.size_bytes - free_bytes;
     uint64_t reserved_bytes = full_bytes <= ample_bytes ? full_bytes : base_bytes;
     if (request.size_bytes > 0 && reserved_bytes > usage.size_bytes &&
@@ -62,9 +64,9 @@ uint64_t volume_fs_plan(struct volume_fs_request request, struct volume_fs_usage
     uint64_t wanted_bytes = used_bytes + 2 * spare_bytes(request.growth, usage.size_bytes);
     /* More data than that is from a time without the limit, which must not stop its pods now. */
     if (is_limited && used_bytes <= full_bytes)
-        wanted_bytes = smaller(wanted_bytes, full_bytes);
+        wanted_bytes = min_u64(wanted_bytes, full_bytes);
     wanted_bytes =
-        smaller(wanted_bytes, usage.size_bytes + space_available_bytes(host, SPACE_COPIES)) / MIB *
+        min_u64(wanted_bytes, usage.size_bytes + space_available_bytes(host, SPACE_COPIES)) / MIB *
         MIB;
     return wanted_bytes >= usage.size_bytes + STEP_BYTES_MIN && wanted_bytes >= FS_OVERHEAD_BYTES
                ? wanted_bytes
@@ -84,7 +86,7 @@ uint64_t volume_fs_first_size(int volumes_fd, uint64_t request_bytes, uint64_t d
         size_bytes = volume_fs_plan((struct volume_fs_request){.growth = VOLUME_FS_UNLIMITED},
                                     needed, &host);
     if (data_bytes == 0)
-        size_bytes = smaller(size_bytes, space_available_bytes(&host, SPACE_AMPLE) / MIB * MIB);
+        size_bytes = min_u64(size_bytes, space_available_bytes(&host, SPACE_AMPLE) / MIB * MIB);
     return size_bytes >= needed.size_bytes + FS_OVERHEAD_BYTES ? size_bytes : 0;
 }
 
@@ -94,6 +96,8 @@ static int maintain(int fs_fd, struct volume_fs_request request, struct volume_f
     struct space host;
     if (volume_fs_mount(fs_fd, error) < 0 || volume_fs_measure(fs_fd, ret_usage, error) < 0)
         return -1;
+    if (request.growth == VOLUME_FS_UNUSED)
+        return 0;
     if (space_of_fd(fs_fd, &host) < 0)
         return error_set_errno(error, errno, "cannot measure the disk");
     return volume_fs_reserve(fs_fd, volume_fs_plan(request, *ret_usage, &host), error) < 0
@@ -108,7 +112,8 @@ int volume_fs_maintain(const char *data_dir, uint64_t id, struct volume_fs_reque
     int fs_fd = volumes_fd < 0 ? -1 : volume_fs_lock(volumes_fd, id, false, error);
     if (fs_fd < 0)
         return -1;
-    volume_fs_recall_loan(volumes_fd, fs_fd);
+    if (request.growth != VOLUME_FS_UNUSED)
+        volume_fs_recall_loan(volumes_fd, fs_fd);
     int result = maintain(fs_fd, request, ret_usage, error);
     volume_fs_unlock(fs_fd);
     return result;

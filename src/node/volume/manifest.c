@@ -5,11 +5,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/minmax.h"
 #include "base/text.h"
+#include "os/file.h"
 #include "src/node/volume/volume_internal.h"
 
 uint64_t volume_decode_id(const json_t *json)
@@ -43,6 +45,10 @@ void volume_manifest_decode(struct bytes text, struct volume_manifest *ret_manif
                     .revision = (uint32_t)volume_decode_id(json_object_get(json, "revision")),
                     .epoch = (uint32_t)volume_decode_id(json_object_get(json, "epoch"))},
         .stale = json_is_true(json_object_get(json, "stale")),
+        .cause = (enum volume_cause)min_u64(volume_decode_id(json_object_get(json, "cause")),
+                                            VOLUME_CAUSE_REPLICA),
+        .unused_wall_ms = volume_decode_id(json_object_get(json, "unused")),
+        .differs = json_is_true(json_object_get(json, "differs")),
         .loss = (enum volume_loss)min_u64(volume_decode_id(json_object_get(json, "loss")),
                                           VOLUME_LOST_LAST),
         .released = json_is_true(json_object_get(json, "released"))};
@@ -61,7 +67,8 @@ static json_t *encode(const struct volume_manifest *manifest)
     json_t *nodes = json_array();
     for (size_t i = 0; i < VOLUME_NODES_MAX && manifest->nodes[i] != 0; i++)
         json_array_append_new(nodes, volume_encode_id(manifest->nodes[i]));
-    return json_pack("{s:s, s:s, s:s, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:b, s:b, s:o, s:s*}",
+    return json_pack("{s:s, s:s, s:s, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:b, s:b, s:o, s:s*, "
+                     "s:o, s:o, s:b}",
                      "claim", manifest->pvc, "uid", manifest->uid, "size", manifest->size, "retain",
                      (int)manifest->retain, "policyVersion",
                      volume_encode_id(manifest->policy_version), "nodes", nodes, "inode",
@@ -71,7 +78,9 @@ static json_t *encode(const struct volume_manifest *manifest)
                      volume_encode_id(manifest->history.revision), "epoch",
                      volume_encode_id(manifest->history.epoch), "stale", (int)manifest->stale,
                      "released", (int)manifest->released, "loss", volume_encode_id(manifest->loss),
-                     "restoreOf", manifest->restore_of[0] != '\0' ? manifest->restore_of : NULL);
+                     "restoreOf", manifest->restore_of[0] != '\0' ? manifest->restore_of : NULL,
+                     "cause", volume_encode_id(manifest->cause), "unused",
+                     volume_encode_id(manifest->unused_wall_ms), "differs", (int)manifest->differs);
 }
 
 void volume_manifest_read(const char *data_dir, const char *name,
@@ -91,6 +100,14 @@ int volume_manifest_write(const char *data_dir, const char *name,
         return error_set(error, ERROR_INVALID, "cannot encode the manifest of volume %s", name);
     return volume_set_about(data_dir, name, (struct bytes){(const uint8_t *)text, size_bytes},
                             error);
+}
+
+wall_ms_t volume_changed_time(const char *data_dir, const char *name)
+{
+    struct stat status;
+    fd_auto_t fd = volume_open_below(data_dir, VOLUMES, false, &ERROR_INIT);
+    return fd >= 0 && fstatat(fd, name, &status, 0) == 0 ? (wall_ms_t)status.st_ctim.tv_sec * 1000
+                                                         : 0;
 }
 
 bool volume_manifest_equal(const struct volume_manifest *a, const struct volume_manifest *b)

@@ -8,6 +8,7 @@ volume_lib = static_library('volume', files(
     'filesystem_image.c',
     'filesystem_size.c',
     'filesystem_snapshots.c',
+    'filesystem_trim.c',
     'disk.c',
     'import.c',
     'manifest.c',

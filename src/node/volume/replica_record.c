@@ -105,6 +105,7 @@ struct replica replica_record_describe(const struct replica_record *record, cons
                               .instant_wall_ms = record->last.instant_wall_ms,
                               .digest = record->last.digest,
                               .metadata_digest = record->last.metadata_digest,
+                              .source = {record->last.sender, record->last.origin},
                               .is_damaged = record->state == REPLICA_DAMAGED};
     TEXT_COPY(replica.volume, name);
     ARRAY_COPY(replica.pvc, record->last.pvc);
@@ -115,8 +116,10 @@ struct replica replica_record_describe(const struct replica_record *record, cons
 struct bytes replica_record_about(const struct replica_record *record, bool is_stale,
                                   char text[static VOLUME_ABOUT_BYTES_MAX])
 {
-    return dump(json_pack("{s:s, s:s, s:o, s:b}", "claim", record->last.pvc, "uid",
+    return dump(json_pack("{s:s, s:s, s:o, s:b, s:o}", "claim", record->last.pvc, "uid",
                           record->last.uid, "created",
-                          volume_encode_id(record->last.created_wall_ms), "stale", (int)is_stale),
+                          volume_encode_id(record->last.created_wall_ms), "stale", (int)is_stale,
+                          "cause",
+                          volume_encode_id(is_stale ? VOLUME_CAUSE_REPLICA : VOLUME_CAUSE_UNKNOWN)),
                 text, VOLUME_ABOUT_BYTES_MAX);
 }

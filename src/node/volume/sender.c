@@ -74,15 +74,26 @@ static bool forget_if_old(void *sender, int dir_fd, const char *name)
 
 /* ---- Opening */
 
+static int open_volume(const char *data_dir, const char *name)
+{
+    buf_auto_t path = BUF_INIT;
+    return volume_find(data_dir, name, &path)
+               ? open(buf_text(&path), O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+               : -1;
+}
+
+uint64_t volume_sender_origin(const char *data_dir, const char *name)
+{
+    fd_auto_t fd = open_volume(data_dir, name);
+    return fd < 0 ? 0 : volume_origin(fd, ".");
+}
+
 int volume_sender_open(const char *data_dir, const char *name, uint64_t peer,
                        const atomic_bool *cancelled, struct volume_sender **ret_sender,
                        struct error *error)
 {
     buf_auto_t path = BUF_INIT;
-    int data_fd = volume_find(data_dir, name, &path)
-                      ? open(buf_text(&path), O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-                      : -1;
-    buf_clear(&path);
+    int data_fd = open_volume(data_dir, name);
     buf_printf(&path, VOLUMES "/%s/" INDEXES, name);
     int indexes_fd = data_fd < 0 ? error_set(error, ERROR_NOT_FOUND, VOLUME_MISSING, name)
                                  : volume_open_below(data_dir, buf_text(&path), true, error);

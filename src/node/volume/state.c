@@ -80,6 +80,28 @@ static const char *find_obstacle(const struct volume_manifest *manifest,
     return NULL;
 }
 
+/* Compares the binding with the last one under which this copy was the PVC's data. */
+static enum volume_cause find_cause(const struct volume_manifest *manifest,
+                                    const struct volume_facts *facts)
+{
+    const struct volume_history *own = &manifest->history, *bound = &facts->binding.history;
+    if (!volume_manifest_has_node(manifest, facts->self) ||
+        own->created_wall_ms != bound->created_wall_ms || own->epoch >= bound->epoch)
+        return VOLUME_CAUSE_UNKNOWN;
+    return facts->binding.replaced_epoch > own->epoch && facts->failover.epoch <= own->epoch
+               ? VOLUME_CAUSE_REPLACEMENT
+               : VOLUME_CAUSE_FAILOVER;
+}
+
+static const char *describe_cause(enum volume_cause cause, const char *otherwise)
+{
+    static const char *const reasons[] = {
+        [VOLUME_CAUSE_FAILOVER] = "its PVC failed over, and it may have the writes that were lost",
+        [VOLUME_CAUSE_REPLACEMENT] = "an adoption or a restore gave its PVC other data",
+        [VOLUME_CAUSE_REPLICA] = "it was a replica that could no longer be refreshed"};
+    return cause != VOLUME_CAUSE_UNKNOWN ? reasons[cause] : otherwise;
+}
+
 static struct volume_verdict assess_elsewhere(struct volume_manifest *manifest,
                                               const struct volume_facts *facts)
 {
@@ -92,11 +114,13 @@ static struct volume_verdict assess_elsewhere(struct volume_manifest *manifest,
                             : VOLUME_UNDECIDED);
     if (facts->binding.names_volume && facts->binding.moving_to == facts->self)
         return in_state(VOLUME_INCOMING);
+    if (!manifest->stale)
+        manifest->cause = find_cause(manifest, facts);
     manifest->stale = true;
     if (is_ahead_of_binding(manifest, facts))
         return orphaned("it is newer than the data that its PVC is bound to");
     manifest->history = (struct volume_history){.revision = 0};
-    return orphaned(obstacle);
+    return orphaned(describe_cause(manifest->cause, obstacle));
 }
 
 static struct volume_verdict assess_deleted(const struct volume_manifest *manifest,
@@ -129,8 +153,8 @@ void volume_note_loss(struct volume_manifest *manifest, const struct volume_fact
         manifest->loss = manifest->stale ? VOLUME_LOST_COPY : VOLUME_LOST_LAST;
 }
 
-struct volume_verdict volume_assess(struct volume_manifest *manifest,
-                                    const struct volume_facts *facts)
+static struct volume_verdict classify(struct volume_manifest *manifest,
+                                      const struct volume_facts *facts)
 {
     note_policy(manifest, facts);
     volume_note_loss(manifest, facts);
@@ -151,7 +175,8 @@ struct volume_verdict volume_assess(struct volume_manifest *manifest,
     volume_manifest_add_node(manifest, facts->self);
     manifest->inode = facts->inode;
     manifest->moved_digest = facts->binding.moved_digest;
-    manifest->stale = manifest->released = false;
+    manifest->stale = manifest->released = manifest->differs = false;
+    manifest->cause = VOLUME_CAUSE_UNKNOWN;
     manifest->loss = VOLUME_NOT_LOST;
     struct volume_verdict verdict = in_state(VOLUME_BOUND);
     /* After an adoption, the binding can have caught up in revisions but not in epochs. */
@@ -164,12 +189,70 @@ struct volume_verdict volume_assess(struct volume_manifest *manifest,
     return verdict;
 }
 
+static bool is_unused(enum volume_state state)
+{
+    return state == VOLUME_ORPHANED || state == VOLUME_RELEASED;
+}
+
+static bool is_marked_unused(const struct volume_manifest *manifest)
+{
+    return manifest->stale || manifest->released || manifest->loss != VOLUME_NOT_LOST;
+}
+
+/* A manifest that is marked already but has no time is from a replica or an earlier version. The
+ * last change of its directory is then what made it an orphaned volume. */
+static wall_ms_t find_unused_time(const struct volume_manifest *before,
+                                  const struct volume_manifest *manifest,
+                                  const struct volume_facts *facts)
+{
+    if (before->unused_wall_ms != 0)
+        return before->unused_wall_ms;
+    if (is_marked_unused(before) || !is_marked_unused(manifest))
+        return facts->changed_wall_ms;
+    return manifest->cause == VOLUME_CAUSE_FAILOVER && facts->failover.epoch > before->history.epoch
+               ? facts->failover.wall_ms
+               : facts->now_wall_ms;
+}
+
+struct volume_verdict volume_assess(struct volume_manifest *manifest,
+                                    const struct volume_facts *facts)
+{
+    const struct volume_manifest before = *manifest;
+    struct volume_verdict verdict = classify(manifest, facts);
+    if (is_unused(verdict.state))
+        verdict.unused_wall_ms = find_unused_time(&before, manifest, facts);
+    /* A manifest without a mark may be empty because it could not be read, and must not be written.
+     */
+    if ((is_unused(verdict.state) && is_marked_unused(manifest)) || verdict.state == VOLUME_BOUND)
+        manifest->unused_wall_ms = verdict.unused_wall_ms;
+    return verdict;
+}
+
+/* The new data of a restore is orphaned for a moment, and may have borrowed its space. */
+bool volume_needs_no_reservation(const struct volume_manifest *manifest,
+                                 const struct volume_facts *facts, enum volume_state state)
+{
+    return is_unused(state) && !facts->in_use &&
+           (manifest->restore_of[0] == '\0' || !facts->pvc.exists);
+}
+
 /* An adoption clears the manifest's nodes before it changes the binding. */
 bool volume_may_demote(const struct volume_manifest *manifest, const struct volume_facts *facts)
 {
     return facts->binding.names_volume && facts->binding.node != facts->self && manifest->stale &&
            volume_manifest_has_node(manifest, facts->self) &&
            !is_ahead_of_binding(manifest, facts) && !facts->in_use && !facts->has_snapshots;
+}
+
+/* After a later failover, adoption or restore, the PVC's data may no longer descend from these
+ * files. Without a replica here, the volume is worth more as one (`volume_may_demote`). */
+bool volume_may_be_redundant(const struct volume_manifest *manifest,
+                             const struct volume_facts *facts)
+{
+    return volume_may_demote(manifest, facts) && !manifest->differs &&
+           manifest->loss == VOLUME_NOT_LOST && facts->failover.epoch != 0 &&
+           facts->failover.epoch == facts->binding.history.epoch && facts->failover.digest != 0 &&
+           !facts->binding.promoting && facts->binding.moving_to == 0 && facts->has_current_replica;
 }
 
 bool volume_is_former(const struct volume_manifest *manifest, const struct volume_facts *facts)

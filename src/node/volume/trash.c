@@ -19,7 +19,7 @@
 #define PROOF_BYTES_MAX 48
 #define ENTRY_BYTES_MAX (VOLUME_NAME_BYTES_MAX + 32)
 
-enum reason { REASON_DELETED, REASON_MOVED, REASON_REPLICA };
+enum reason { REASON_DELETED, REASON_MOVED, REASON_FAILOVER, REASON_REPLICA };
 
 struct volume_proof {
     char name[VOLUME_NAME_BYTES_MAX];
@@ -49,11 +49,28 @@ struct volume_proof *volume_proof_of_move(const char *name, const struct volume_
     return volume_is_moved(manifest, facts) ? proof_new(name, REASON_MOVED) : NULL;
 }
 
+struct volume_proof *volume_proof_of_failover(const char *name,
+                                              const struct volume_manifest *manifest,
+                                              const struct volume_facts *facts, uint64_t digest)
+{
+    return volume_may_be_redundant(manifest, facts) && digest == facts->failover.digest
+               ? proof_new(name, REASON_FAILOVER)
+               : NULL;
+}
+
+/* A delta would overwrite the replica under the same condition (update.c). */
+static bool is_superseded(const struct replica *replica, const struct replica_facts *facts)
+{
+    return facts->moved.origin != 0 && facts->moved.origin == replica->source.origin &&
+           facts->moved.node == replica->source.node && facts->epoch == replica->epoch;
+}
+
 /* A binding from an earlier epoch is outdated, and says nothing about this replica's data. */
 struct volume_proof *volume_proof_of_replica(const struct replica *replica,
                                              const struct replica_facts *facts)
 {
-    bool is_proven = facts->pvc_deleted || (facts->is_surplus && facts->epoch >= replica->epoch);
+    bool is_proven = facts->pvc_deleted || (facts->is_surplus && facts->epoch >= replica->epoch) ||
+                     is_superseded(replica, facts);
     return is_proven ? proof_new(replica->volume, REASON_REPLICA) : NULL;
 }
 
@@ -90,8 +107,10 @@ static void forget_created(const char *data_dir, const char *name)
 int volume_delete(const char *data_dir, struct volume_proof *proof, uint64_t now_seconds,
                   struct error *error)
 {
-    static const char *const texts[] = {
-        [REASON_DELETED] = "0-deleted", [REASON_MOVED] = "0-moved", [REASON_REPLICA] = "0-replica"};
+    static const char *const texts[] = {[REASON_DELETED] = "0-deleted",
+                                        [REASON_MOVED] = "0-moved",
+                                        [REASON_FAILOVER] = "0-failover",
+                                        [REASON_REPLICA] = "0-replica"};
     char from[ENTRY_BYTES_MAX], entry[ENTRY_BYTES_MAX];
     if (proof == NULL)
         return error_set(error, ERROR_DENIED,

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "base/text.h"
 #include "dirtree/delta.h"
 #include "os/file.h"
@@ -138,6 +139,17 @@ static bool is_scrub_due(const struct replica_update *update)
            update->options.scrub_ms;
 }
 
+/* A replica must be able to take over, so it gets the volume's reservation as soon as the disk has
+ * room. It lacks that if the disk was full, the PVC has grown, or it was an orphaned volume. */
+static void complete_reservation(const struct replica_update *update)
+{
+    const uint64_t id = volume_fs_of(update->replica.fd, DATA);
+    const struct volume_fs_request request = {VOLUME_FS_FIXED, update->options.dedicated_bytes};
+    if (id != 0)
+        (void)volume_fs_maintain(update->replica.data_dir, id, request,
+                                 &(struct volume_fs_usage){0}, &ERROR_INIT);
+}
+
 /* Damage is not an error here, because the next delta repairs it. */
 static int prepare(struct replica_update *update, struct error *error)
 {
@@ -148,6 +160,7 @@ static int prepare(struct replica_update *update, struct error *error)
                          replica->name);
     if (replica->data_fd < 0 && create_data(replica, update->options.dedicated_bytes, error) < 0)
         return -1;
+    complete_reservation(update);
     if (!is_of_pvc(update, &replica->record.last))
         replica->record.epoch_min = 0;
     if (replica_settle(replica, &failure) == 0 && replica_exists(replica) &&
@@ -281,21 +294,27 @@ static bool needs_admission(const struct replica_update *update, const struct vo
            delta->used_bytes > admitted_bytes + admitted_bytes / 10;
 }
 
-/* A dedicated file system never shrinks, so all of its growth needs admission. A delta can need
- * room for a second copy of the data, which only a failure shows. */
+/* A replica's file system never shrinks, so all of its growth needs admission. A delta can need
+ * room for a second copy of the data, which only a failure shows. A replica that exists then takes
+ * what the disk can spare, even if that is less than a whole step. */
 static void make_room(const struct replica_update *update, const struct volume_delta *delta,
                       bool has_failed)
 {
     const struct locked_replica *replica = &update->replica;
     const uint64_t id = volume_fs_of(replica->fd, DATA);
-    uint64_t size_bytes = delta->used_bytes + delta->used_bytes / 8;
-    struct space space;
+    const enum space_level level = update->options.is_move ? SPACE_COPIES : SPACE_AMPLE;
+    uint64_t size_bytes = delta->used_bytes + delta->used_bytes / 8 + FS_OVERHEAD_BYTES;
+    struct space space, host;
+    if (id == 0)
+        return;
     if (has_failed && space_of_fd(replica->data_fd, &space) == 0 &&
-        space.total_bytes / 3 < delta->used_bytes)
-        size_bytes = space.total_bytes + space.total_bytes / 4;
-    if (id != 0)
-        volume_fs_enlarge(replica->data_dir, id, size_bytes + FS_OVERHEAD_BYTES,
-                          update->options.is_move ? SPACE_COPIES : SPACE_AMPLE);
+        space.total_bytes / 3 < delta->used_bytes && space_of_fd(replica->fd, &host) == 0) {
+        size_bytes = space.total_bytes + space.total_bytes / 4 + FS_OVERHEAD_BYTES;
+        if (replica_exists(replica))
+            size_bytes =
+                min_u64(size_bytes, space.total_bytes + space_available_bytes(&host, level));
+    }
+    volume_fs_enlarge(replica->data_dir, id, size_bytes, level);
 }
 
 static enum space_level free_level(const struct replica_update *update,

@@ -29,6 +29,7 @@ struct fetch {
     struct replica_base base;
     struct volume_delta header; /* Of the last delta. */
     bool was_refused;           /* The sender responded, but could not produce the last delta. */
+    uint64_t origin;            /* From the last header or refusal, or 0. */
     struct http_exchange *exchange;
     struct bytes piece; /* The bytes that followed the header in the last read. */
 };

@@ -5,6 +5,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #include "base/json/parse.h"
@@ -104,6 +105,7 @@ static int check_header(struct fetch *fetch, const json_t *json, struct error *e
     const struct model_binding *binding = &fetch->binding;
     if (error->code != ERROR_NONE)
         return -1;
+    fetch->origin = strtoull(field_text(json, "origin"), NULL, 16);
     fetch->was_refused = field_at(json, "error") != NULL;
     if (fetch->was_refused)
         return error_set(error, ERROR_UNAVAILABLE, "node %s: %.512s", binding->node_name,

@@ -3,6 +3,7 @@
 #include "src/agent/volumes/transfer/transfer_send.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -185,10 +186,14 @@ static int write_line(int out_fd, json_t *json, struct error *error)
 static int write_refusal(const struct sending *sending, int out_fd, struct error *error)
 {
     json_t *message = json_string(error->message); /* NULL unless it is UTF-8. */
+    char origin[17];
+    TEXT_FORMAT(origin, "%016" PRIx64,
+                volume_sender_origin(sending->agent->options->data_dir, sending->binding.volume));
     *error = ERROR_INIT;
     return write_line(out_fd,
-                      json_pack("{s:o, s:b}", "error", message != NULL ? message : json_string("?"),
-                                "unknownBase", (int)sending->is_base_unknown),
+                      json_pack("{s:o, s:b, s:s}", "error",
+                                message != NULL ? message : json_string("?"), "unknownBase",
+                                (int)sending->is_base_unknown, "origin", origin),
                       error);
 }
 

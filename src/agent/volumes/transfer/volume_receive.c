@@ -105,6 +105,17 @@ static int copy_whole(struct fetch *fetch, uint64_t *ret_digest, struct error *e
     return result;
 }
 
+/* A delta would have used up this node's replica. After a stream, it is only an earlier state of
+ * the new volume, unless the sender's directory was replaced. It is then kept as an orphaned
+ * volume. */
+static void drop_superseded_replica(struct fetch *fetch)
+{
+    const struct replica_facts facts = {.moved = {fetch->binding.node, fetch->origin},
+                                        .epoch = fetch->binding.epoch};
+    (void)replica_remove(fetch->agent->options->data_dir, fetch->binding.volume, fetch->uid, &facts,
+                         agent_now().wall_ms / 1000, &fetch->cancelled, &ERROR_INIT);
+}
+
 int volume_receive_last(struct fetch *fetch, uint64_t *ret_digest, struct error *error)
 {
     volume_forget_received(fetch->agent->options->data_dir); /* Left by a killed agent. */
@@ -112,6 +123,11 @@ int volume_receive_last(struct fetch *fetch, uint64_t *ret_digest, struct error 
         return 0;
     if (!is_only_for_deltas(fetch, error))
         return -1;
+    const bool has_replica_objected = error->code == ERROR_CONFLICT;
     *error = ERROR_INIT;
-    return copy_whole(fetch, ret_digest, error);
+    if (copy_whole(fetch, ret_digest, error) < 0)
+        return -1;
+    if (!has_replica_objected)
+        drop_superseded_replica(fetch);
+    return 0;
 }

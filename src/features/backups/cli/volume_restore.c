@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/object/volume.h"
+#include "model/object/volume_copy.h"
 #include "model/units/timestamp.h"
 #include "src/cli/client/resource.h"
 #include "src/cli/output/output.h"
@@ -180,7 +181,7 @@ static int create_temporary(struct replacement *replacement, struct error *error
         MODEL_ANNOTATION_RESTORE, option(replacement, "snapshot"), MODEL_ANNOTATION_ADOPTING,
         is_copy ? NULL : "true", "spec", "accessModes",
         field_at(replacement->claim, "spec.accessModes"), "resources",
-        field_at(replacement->claim, "spec.resources"), "storageClassName", VOLUME_DISCARD_CLASS,
+        field_at(replacement->claim, "spec.resources"), "storageClassName", MODEL_DISCARD_CLASS,
         "dataSource", source);
     resource_path(&model_kind_persistentvolumeclaim, replacement->namespace_name, NULL, &path);
     return client_call_json(replacement->client, "POST", buf_text(&path), claim,

@@ -251,6 +251,101 @@ START_TEST(a_retired_file_system_keeps_only_its_data)
 }
 END_TEST
 
+static uint64_t allocated_mib(void)
+{
+    return volume_disk_bytes("a", "v", 0, 1000) / MIB;
+}
+
+/* Does what the agent's review and its pass over the file systems do with an orphaned volume. */
+static void leave_unused(uint64_t id)
+{
+    uint64_t state = 0;
+    for (int i = 0; i < 2; i++) {
+        state = volume_fs_trim("a", id, state);
+        OK(volume_fs_maintain("a", id, (struct volume_fs_request){.growth = VOLUME_FS_UNUSED},
+                              &(struct volume_fs_usage){0}, &error));
+    }
+}
+
+static void reboot(void)
+{
+    volume_fs_close_all("a");
+    shell("flock " IMAGES "/*/btrfs.img true");
+    OK(volume_fs_open_all("a", &error));
+}
+
+START_TEST(an_unused_file_system_keeps_only_its_data_each_time)
+{
+    const uint64_t id = create_volume(600 * MIB);
+    /* The last file keeps a block group far from the start in use. */
+    shell("cd " VOLUME " && fallocate -l 300M gap && sync -f . && seq 99999 >last && sync -f . && "
+          "rm gap");
+    const uint64_t digest = digest_of(VOLUME);
+    leave_unused(id);
+    ck_assert_uint_lt(allocated_mib(), 20);
+    ck_assert_uint_eq(maintain(id, 600 * MIB).size_bytes, 1606 * MIB);
+    ck_assert_uint_eq(allocated_mib(), 1606);
+    shell("findmnt -no options -T " VOLUME "/ | grep -q relatime");
+    leave_unused(id);
+    ck_assert_uint_lt(allocated_mib(), 400);
+    reboot();
+    leave_unused(id);
+    ck_assert_uint_lt(allocated_mib(), 20);
+    ck_assert_uint_eq(digest_of(VOLUME), digest);
+}
+END_TEST
+
+START_TEST(the_space_of_a_snapshot_is_returned_when_it_is_gone)
+{
+    const uint64_t id = create_volume(100 * MIB);
+    shell("head -c 64M /dev/zero >" VOLUME "/old");
+    fd_close(volume_fs_snapshot("a", id, 1, 0, &error));
+    shell("rm " VOLUME "/old");
+    const uint64_t state = volume_fs_trim("a", id, volume_fs_trim("a", id, 0));
+    ck_assert_uint_gt(allocated_mib(), 64);
+    volume_fs_remove_snapshot("a", id, 1);
+    ck_assert(volume_fs_settle("a", id, &never));
+    (void)volume_fs_trim("a", id, state);
+    ck_assert_uint_lt(allocated_mib(), 20);
+}
+END_TEST
+
+START_TEST(a_trimmed_file_system_can_be_read_on_a_full_host)
+{
+    const uint64_t id = create_volume(100 * MIB), digest = digest_of(VOLUME);
+    shell("find " VOLUME "/ -exec touch -ad 2020-01-01 {} +");
+    leave_unused(id);
+    shell("mount -o remount,size=$(df -B1 --output=used . | tail -1 | xargs) .");
+    for (int i = 0; i < 2; i++) {
+        shell("tar -C " VOLUME " -c . | cksum >/dev/null && sync -f " VOLUME);
+        ck_assert_uint_eq(digest_of(VOLUME), digest);
+        reboot();
+        leave_unused(id);
+    }
+    shell("mount -o remount,size=2g .");
+    ck_assert_uint_eq(maintain(id, 100 * MIB).size_bytes, 481 * MIB);
+    shell("dd if=/dev/zero of=" VOLUME "/new bs=1M count=90 conv=fsync status=none");
+}
+END_TEST
+
+START_TEST(an_interrupted_trim_is_completed)
+{
+    const uint64_t id = create_volume(300 * MIB);
+    shell("btrfs -q filesystem resize 256M " VOLUME "/..");
+    leave_unused(id);
+    ck_assert_uint_lt(allocated_mib(), 20);
+}
+END_TEST
+
+START_TEST(a_copied_link_does_not_take_the_reservation_of_the_volume)
+{
+    const uint64_t id = create_volume(MIB);
+    shell("cp -a a/volumes/v a/volumes/copy");
+    leave_unused(id);
+    ck_assert_uint_eq(allocated_mib(), 258);
+}
+END_TEST
+
 static void trash(const char *name)
 {
     char command[200];
@@ -396,11 +491,13 @@ static uint64_t bytes_read(void)
     return strtoull(text + strlen("rchar:"), NULL, 10);
 }
 
+static uint64_t replica_request_bytes = MIB;
+
 /* Sends a snapshot if the volume has a file system. Sets `ret_scanned_bytes` to what was read. */
 static int refresh(uint64_t *ret_scanned_bytes)
 {
     const struct replica_update_options options = {
-        "b", "v", PVC, "u", .scrub_ms = UINT64_MAX, .dedicated_bytes = MIB};
+        "b", "v", PVC, "u", .scrub_ms = UINT64_MAX, .dedicated_bytes = replica_request_bytes};
     struct volume_delta header = {.pvc = PVC, .uid = "u", .sender = 1};
     struct volume_capture capture = {.settled_wall_ms = 1,
                                      .filesystem_id = volume_fs_of(AT_FDCWD, VOLUME)};
@@ -542,6 +639,35 @@ START_TEST(a_replica_grows_for_a_delta_and_is_promoted_with_its_file_system)
 }
 END_TEST
 
+START_TEST(a_replica_gets_the_reservation_of_its_volume_when_there_is_room)
+{
+    uint64_t scanned_bytes = 0;
+    (void)create_volume(0);
+    replica_request_bytes = 300 * MIB;
+    shell("mount -o remount,size=900m .");
+    OK(refresh(&scanned_bytes));
+    shell("test $(du -m b/volumes/.filesystems/*/btrfs.img | cut -f1) = 631");
+    shell("mount -o remount,size=2g .");
+    OK(refresh(&scanned_bytes));
+    shell("test $(du -m b/volumes/.filesystems/*/btrfs.img | cut -f1) = 931");
+}
+END_TEST
+
+/* The host can spare 385 MiB, which is enough for the delta but less than a step. */
+START_TEST(a_replica_takes_what_the_disk_can_spare_for_a_delta)
+{
+    uint64_t scanned_bytes = 0;
+    (void)create_volume(0);
+    shell("yes a | head -c 300M >" VOLUME "/big");
+    OK(refresh(&scanned_bytes));
+    shell("yes b | head -c 300M >" VOLUME "/big");
+    shell("mount -o remount,size=$((($(df -m --output=used . | tail -1) + 385) * 5 / 4))m .");
+    ck_assert(refresh(&scanned_bytes) < 0 && error.code == ERROR_NO_SPACE);
+    error = ERROR_INIT;
+    OK(refresh(&scanned_bytes));
+}
+END_TEST
+
 START_TEST(a_replica_that_cannot_be_mounted_is_set_aside)
 {
     const struct replica_update_options options = {"b", "v", PVC, "u", .dedicated_bytes = MIB};
@@ -663,6 +789,17 @@ int main(void)
         tcase_add_test(tcase, a_replica_that_is_not_mounted_is_kept);
         tcase_add_test(tcase, a_converted_volume_keeps_its_late_writes_and_its_replica);
         tcase_add_test(tcase, a_conversion_does_not_replace_other_data);
+        suite_add_tcase(suite, tcase);
+        tcase = tcase_create("reservations");
+        tcase_set_timeout(tcase, 120);
+        tcase_add_checked_fixture(tcase, setup, NULL);
+        tcase_add_test(tcase, an_unused_file_system_keeps_only_its_data_each_time);
+        tcase_add_test(tcase, the_space_of_a_snapshot_is_returned_when_it_is_gone);
+        tcase_add_test(tcase, a_trimmed_file_system_can_be_read_on_a_full_host);
+        tcase_add_test(tcase, an_interrupted_trim_is_completed);
+        tcase_add_test(tcase, a_copied_link_does_not_take_the_reservation_of_the_volume);
+        tcase_add_test(tcase, a_replica_gets_the_reservation_of_its_volume_when_there_is_room);
+        tcase_add_test(tcase, a_replica_takes_what_the_disk_can_spare_for_a_delta);
         suite_add_tcase(suite, tcase);
     }
     SRunner *runner = srunner_create(suite);

@@ -2,6 +2,7 @@
  * facts. */
 #include <check.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/array.h"
 #include "base/memory.h"
@@ -236,6 +237,103 @@ START_TEST(only_a_former_volume_with_nothing_else_is_demoted)
 }
 END_TEST
 
+START_TEST(a_former_volume_is_deleted_only_if_the_pvc_continues_from_its_files)
+{
+    const struct volume_manifest former = {.stale = _i != 1,
+                                           .nodes = {SELF},
+                                           .differs = _i == 2,
+                                           .loss = _i == 3 ? VOLUME_LOST_COPY : VOLUME_NOT_LOST};
+    const struct volume_facts known = {.self = SELF,
+                                       .in_use = _i == 4,
+                                       .has_snapshots = _i == 5,
+                                       .has_current_replica = _i != 6,
+                                       .binding = {.names_volume = true,
+                                                   .node = _i == 7 ? SELF : OTHER,
+                                                   .promoting = _i == 8,
+                                                   .moving_to = _i == 9 ? SELF : 0,
+                                                   .history.epoch = _i == 10 ? 6 : 4},
+                                       .failover = {.epoch = 4, .digest = _i == 11 ? 0 : 77}};
+    const uint64_t digest = _i == 12 ? 78 : known.failover.digest;
+    MEM_AUTO struct volume_proof *proof = volume_proof_of_failover("a", &former, &known, digest);
+    ck_assert((proof != NULL) == (_i == 0));
+}
+END_TEST
+
+START_TEST(a_move_supersedes_only_a_replica_of_the_same_directory)
+{
+    const struct replica replica = {.volume = "a", .epoch = 4, .source = {OTHER, _i == 1 ? 0 : 77}};
+    const struct replica_facts known = {
+        .moved = {_i == 2 ? FORMER : OTHER, _i == 3 ? 78 : replica.source.origin},
+        .epoch = _i == 4 ? 6 : 4};
+    MEM_AUTO struct volume_proof *proof = volume_proof_of_replica(&replica, &known);
+    ck_assert((proof != NULL) == (_i == 0));
+}
+END_TEST
+
+enum { NOW = 900, CHANGED = 100, FAILED_OVER = 500 };
+
+/* The volume was this node's in epoch 2, and the failover began epoch 4. */
+static const struct {
+    struct volume_manifest manifest;
+    uint32_t epoch, replaced_epoch, failover_epoch;
+    const char *reason;
+    wall_ms_t unused_wall_ms;
+} origins[] = {
+    {MINE(.history = {9, 3, 2}), 4, 0, 4, "failed over", FAILED_OVER},
+    {MINE(.history = {9, 3, 2}), 4, 2, 1, "failed over", NOW},
+    {MINE(.history = {9, 3, 2}), 6, 6, 4, "failed over", FAILED_OVER},
+    {MINE(.history = {9, 3, 2}), 4, 4, 0, "an adoption or a restore", NOW},
+    {MINE(.history = {9, 3, 2}), 2, 0, 0, "bound to another node", NOW},
+    {MINE(.stale = true), 4, 0, 4, "bound to another node", CHANGED}, /* Left by 0.4.0. */
+    {{.pvc = "c", .stale = true, .cause = VOLUME_CAUSE_REPLICA}, 4, 4, 0, "a replica", CHANGED},
+};
+
+START_TEST(an_orphan_remembers_when_and_why_it_arose)
+{
+    struct volume_manifest manifest = origins[_i].manifest;
+    struct volume_facts facts = BOUND(.node = OTHER, .history = {9, 7, origins[_i].epoch},
+                                      .replaced_epoch = origins[_i].replaced_epoch);
+    facts.self = SELF;
+    facts.now_wall_ms = NOW;
+    facts.changed_wall_ms = CHANGED;
+    facts.failover.epoch = origins[_i].failover_epoch;
+    facts.failover.wall_ms = FAILED_OVER;
+    for (int i = 0; i < 3; i++) {
+        const struct volume_verdict verdict = volume_assess(&manifest, &facts);
+        ck_assert_ptr_nonnull(strstr(verdict.reason, origins[_i].reason));
+        ck_assert_uint_eq(verdict.unused_wall_ms, origins[_i].unused_wall_ms);
+        /* Much has happened by the next review, and the manifest is written again. */
+        facts.changed_wall_ms++;
+        facts.now_wall_ms++;
+        facts.binding.history.epoch = facts.binding.replaced_epoch = 8;
+        facts.pv.version++;
+    }
+    facts.binding.node = SELF;
+    ck_assert_uint_eq(volume_assess(&manifest, &facts).unused_wall_ms, 0);
+    ck_assert(manifest.unused_wall_ms == 0 && manifest.cause == VOLUME_CAUSE_UNKNOWN);
+}
+END_TEST
+
+/* It may only have been unreadable for a moment. */
+START_TEST(a_missing_manifest_is_not_replaced_to_record_a_time)
+{
+    struct volume_manifest manifest = {.pvc = ""};
+    const struct volume_facts facts = {.now_wall_ms = NOW, .changed_wall_ms = CHANGED};
+    ck_assert_uint_eq(volume_assess(&manifest, &facts).unused_wall_ms, CHANGED);
+    ck_assert(volume_manifest_equal(&manifest, &(struct volume_manifest){.pvc = ""}));
+}
+END_TEST
+
+START_TEST(only_a_volume_that_no_pod_can_write_loses_its_reservation)
+{
+    const struct volume_manifest manifest = {.restore_of = {(char)(_i == 2)}};
+    const struct volume_facts facts = {.in_use = _i == 1, .pvc.exists = true};
+    for (enum volume_state state = VOLUME_BOUND; state <= VOLUME_ORPHANED; state++)
+        ck_assert(volume_needs_no_reservation(&manifest, &facts, state) ==
+                  (_i == 0 && (state == VOLUME_ORPHANED || state == VOLUME_RELEASED)));
+}
+END_TEST
+
 START_TEST(a_pvc_is_lost_only_if_nobody_deleted_it)
 {
     struct volume_facts known = {.pvc = {.exists = _i == 1, .deleted = _i == 2},
@@ -282,6 +380,12 @@ int main(void)
     tcase_add_loop_test(tcase, an_earlier_edit_does_not_undo_retain, 0, 2);
     tcase_add_test(tcase, data_is_deleted_or_taken_over_only_with_evidence);
     tcase_add_loop_test(tcase, only_a_former_volume_with_nothing_else_is_demoted, 0, 8);
+    tcase_add_loop_test(tcase, a_former_volume_is_deleted_only_if_the_pvc_continues_from_its_files,
+                        0, 13);
+    tcase_add_loop_test(tcase, a_move_supersedes_only_a_replica_of_the_same_directory, 0, 5);
+    tcase_add_loop_test(tcase, an_orphan_remembers_when_and_why_it_arose, 0, ARRAY_LENGTH(origins));
+    tcase_add_test(tcase, a_missing_manifest_is_not_replaced_to_record_a_time);
+    tcase_add_loop_test(tcase, only_a_volume_that_no_pod_can_write_loses_its_reservation, 0, 3);
     tcase_add_loop_test(tcase, a_pvc_is_lost_only_if_nobody_deleted_it, 0, 5);
     tcase_add_loop_test(tcase, a_new_pvc_with_the_same_uid_is_not_the_lost_one, 0, 3);
     suite_add_tcase(suite, tcase);

@@ -225,12 +225,15 @@ START_TEST(a_manifest_is_stored_and_read_in_both_formats)
     ck_assert(manifest.retain && manifest.pvc[0] == 'c' && manifest.uid[0] == 'u');
     for (uint64_t i = 0; i <= VOLUME_NODES_MAX; i++)
         volume_manifest_add_node(&manifest, UINT64_MAX - i);
-    manifest.stale = true;
+    manifest.stale = manifest.differs = true;
+    manifest.cause = VOLUME_CAUSE_REPLICA;
+    manifest.unused_wall_ms = 5;
     ck_assert_int_eq(volume_manifest_write(place, "a", &manifest, &error), -1);
     ck_assert_int_eq(make("a"), 0);
     ck_assert_int_eq(volume_manifest_write(place, "a", &manifest, &error), 0);
     volume_manifest_read(place, "a", &read);
     ck_assert(volume_manifest_equal(&manifest, &read) && read.stale);
+    ck_assert(read.differs && read.cause == VOLUME_CAUSE_REPLICA && read.unused_wall_ms == 5);
     ck_assert(volume_manifest_has_node(&read, UINT64_MAX - VOLUME_NODES_MAX));
     ck_assert(!volume_manifest_has_node(&read, UINT64_MAX));
 }

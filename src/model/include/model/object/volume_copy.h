@@ -5,6 +5,10 @@
 
 #include <stdint.h>
 
+/* Storage class of the temporary PVCs that restore or delete a copy. No such class exists, so the
+ * default reclaim policy, Delete, applies, and the volume gets no replicas or snapshots. */
+#define MODEL_DISCARD_CLASS "discard.shoal.dev"
+
 /* The position of a copy that could not be examined. It may be the newest. */
 #define MODEL_COPY_UNKNOWN INT64_MAX
 

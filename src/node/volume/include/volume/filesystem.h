@@ -2,7 +2,7 @@
  * enforces its size and takes snapshots in constant time. Its `data` is then a symbolic link, so
  * that it is renamed like a directory, and is missing while the file system is not mounted.
  *
- * - volumes/.filesystems/ID/btrfs.img: the file system, with all of its blocks allocated
+ * - volumes/.filesystems/ID/btrfs.img: the file system, fully allocated while it may be written
  * - volumes/.filesystems/ID/mnt: where it is mounted
  * - mnt/data: the target of the link. Temporary directories for it are its siblings
  * - mnt/captures/ID: a read-only snapshot of all of `mnt`
@@ -43,9 +43,14 @@ struct volume_fs {
 void volume_fs_each(const char *data_dir, void (*visit)(void *context, const struct volume_fs *fs),
                     void *context);
 
-/* For a file system in the trash: gives its free space back to the host, unmounts it, and moves its
- * image into the trash entry, so that removing or moving the entry affects the data.
- * `volume_fs_each` and `volume_fs_maintain` undo that. */
+/* Gives the free space of a file system that nothing writes to back to the host, without moving its
+ * data. It stays mounted, and `volume_fs_maintain` undoes this. Does nothing if another directory
+ * links to it too. Returns a value for the next call's `last_state`, which is 0 at first: a file
+ * system that has not changed since is skipped. */
+uint64_t volume_fs_trim(const char *data_dir, uint64_t id, uint64_t last_state);
+/* For a file system in the trash: trims it, unmounts it, and moves its image into the trash entry,
+ * so that removing or moving the entry affects the data. `volume_fs_each` and `volume_fs_maintain`
+ * undo that. */
 void volume_fs_retire(const char *data_dir, const struct volume_fs *fs);
 
 /* ---- Sizes */
@@ -55,6 +60,7 @@ enum volume_fs_growth {
     VOLUME_FS_LIMITED,   /* It enforces the PVC's size. */
     VOLUME_FS_UNLIMITED, /* It grows well ahead of what pods write. */
     VOLUME_FS_COPY,      /* It grows just ahead of a copy that is being made. */
+    VOLUME_FS_UNUSED,    /* Nothing writes to it, so it is only kept mounted. */
 };
 
 struct volume_fs_request {
@@ -77,8 +83,9 @@ uint64_t volume_fs_plan(struct volume_fs_request request, struct volume_fs_usage
                         const struct space *host);
 /* Returns true if the file system is mounted. Fast. */
 bool volume_fs_is_mounted(const char *data_dir, uint64_t id);
-/* Mounts the file system if necessary, and gives it the size that `volume_fs_plan` returns. Fails
- * with EWOULDBLOCK while another thread changes it, as a restore may for minutes. */
+/* Mounts the file system if necessary, and reserves the size that `volume_fs_plan` returns, unless
+ * it is VOLUME_FS_UNUSED. Fails with EWOULDBLOCK while another thread changes it, as a restore may
+ * for minutes. */
 int volume_fs_maintain(const char *data_dir, uint64_t id, struct volume_fs_request request,
                        struct volume_fs_usage *ret_usage, struct error *error);
 /* Frees the space of overwritten data (`dirtree_compact`), and returns the bytes that it rewrote.

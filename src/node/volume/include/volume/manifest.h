@@ -7,6 +7,7 @@
 
 #include "base/buf.h"
 #include "base/error.h"
+#include "base/time.h"
 
 #define VOLUME_PVC_BYTES_MAX 384
 /* Maximum number of node IDs in a manifest. A node gets a new ID each time it loses its state. */
@@ -23,6 +24,14 @@ enum volume_loss {
     VOLUME_NOT_LOST,
     VOLUME_LOST_COPY, /* A replica, or an outdated volume. */
     VOLUME_LOST_LAST,
+};
+
+/* What has made a copy outdated. The binding shows this only until it changes again. */
+enum volume_cause {
+    VOLUME_CAUSE_UNKNOWN,
+    VOLUME_CAUSE_FAILOVER,
+    VOLUME_CAUSE_REPLACEMENT, /* An adoption or a restore. */
+    VOLUME_CAUSE_REPLICA,     /* It never was the volume. */
 };
 
 /* Fields that the file lacks are zero. */
@@ -42,6 +51,9 @@ struct volume_manifest {
     /* This copy is outdated, because the PVC has since used other data. Only an administrator can
      * bind or delete it. */
     bool stale;
+    enum volume_cause cause;
+    wall_ms_t unused_wall_ms; /* Since when it is orphaned or released. Only for display. */
+    bool differs;  /* It is not equal to the replica that a failover has promoted in its place. */
     bool released; /* Someone has deleted the PVC. This outlasts its tombstone. */
     enum volume_loss loss;
     /* If the volume was created for the temporary PVC of a restore, the UID of the PVC that is
@@ -56,6 +68,8 @@ void volume_manifest_read(const char *data_dir, const char *name,
 /* Replaces the manifest of an existing volume, atomically and durably. */
 int volume_manifest_write(const char *data_dir, const char *name,
                           const struct volume_manifest *manifest, struct error *error);
+/* Returns when the volume was last renamed or its manifest written, or 0. Fast. */
+wall_ms_t volume_changed_time(const char *data_dir, const char *name);
 bool volume_manifest_equal(const struct volume_manifest *a, const struct volume_manifest *b);
 bool volume_manifest_has_node(const struct volume_manifest *manifest, uint64_t node);
 /* Adds a node, and drops the oldest one if the list is full. */

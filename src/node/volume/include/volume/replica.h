@@ -11,6 +11,11 @@
 #include "volume/manifest.h"
 #include "volume/volume.h"
 
+/* A volume's data directory on one node (volume/delta.h). */
+struct replica_origin {
+    uint64_t node, origin;
+};
+
 struct replica {
     char volume[VOLUME_NAME_BYTES_MAX];
     char pvc[VOLUME_PVC_BYTES_MAX];   /* The PVC's key. */
@@ -19,6 +24,7 @@ struct replica {
     uint32_t epoch;                   /* The binding's epoch when the data was captured. */
     wall_ms_t instant_wall_ms;        /* The data has every write from before this time. */
     uint64_t digest, metadata_digest; /* See dirtree/stream.h. */
+    struct replica_origin source;     /* What it was last refreshed from. */
     /* The data no longer matches `digest`. It cannot be promoted until a transfer repairs it. */
     bool is_damaged;
 };
@@ -62,7 +68,9 @@ struct replica_facts {
     /* The PVC with the replica's UID is bound to a node that is up and has the data, and the
      * cluster no longer needs a replica on this node. */
     bool is_surplus;
-    uint32_t epoch; /* The binding's epoch, if `is_surplus` is set. */
+    /* A move has brought this directory to this node, and the copy is verified and durable. */
+    struct replica_origin moved;
+    uint32_t epoch; /* The binding's epoch, if `is_surplus` or `moved` is set. */
 };
 
 /* Moves the replica of the PVC `uid` to the trash (volume/trash.h). Fails with ERROR_DENIED unless

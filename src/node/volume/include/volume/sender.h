@@ -11,6 +11,10 @@
 
 struct volume_sender;
 
+/* Returns the `origin` that a delta of the volume would have, or 0 if its data is missing. Needs no
+ * space on the disk. */
+uint64_t volume_sender_origin(const char *data_dir, const char *name);
+
 /* Fails with ERROR_NOT_FOUND if the volume's data is missing. `cancelled` may be NULL. */
 int volume_sender_open(const char *data_dir, const char *name, uint64_t peer,
                        const atomic_bool *cancelled, struct volume_sender **ret_sender,

@@ -19,6 +19,8 @@ struct volume_facts {
     uint64_t inode;     /* Inode of the data directory. */
     bool in_use;        /* A pod on this node mounts the volume. */
     bool has_snapshots; /* A move does not transfer them. */
+    wall_ms_t now_wall_ms;
+    wall_ms_t changed_wall_ms; /* When the volume was last renamed, or its manifest written. */
     struct {
         bool exists;
         bool deleted; /* This node has a tombstone for the PVC's UID. */
@@ -31,10 +33,18 @@ struct volume_facts {
         enum volume_presence presence; /* Liveness of `node`. */
         bool promoting;                /* A replica is about to become the volume. */
         struct volume_history history;
+        uint32_t replaced_epoch; /* The last one that began with an adoption or a restore, or 0. */
         uint64_t moving_to;
         uint64_t moved_digest; /* Digest of the last completed move. */
         bool confirms_receipt; /* The move named in this node's receipt was verified. */
     } binding;
+    /* The last failover away from this node, and the digests of the replica that it promoted. */
+    struct {
+        uint32_t epoch; /* 0 if none is known. */
+        wall_ms_t wall_ms;
+        uint64_t digest, metadata_digest;
+    } failover;
+    bool has_current_replica; /* This node also has an intact replica from the binding's epoch. */
     struct {
         uint64_t version; /* 0 if there is no PersistentVolume. */
         bool retains;
@@ -56,8 +66,9 @@ enum volume_state {
 
 struct volume_verdict {
     enum volume_state state;
-    const char *reason; /* Why the volume is orphaned. A string literal, never NULL. */
-    bool is_displaced;  /* The PVC is bound to other data, so pods must stop using this copy. */
+    const char *reason;       /* Why the volume is orphaned. A string literal, never NULL. */
+    wall_ms_t unused_wall_ms; /* Since when the volume is orphaned or released; otherwise 0. */
+    bool is_displaced; /* The PVC is bound to other data, so pods must stop using this copy. */
     /* This copy was the PVC's data under a later binding than the current one, which must have been
      * restored from an earlier state (docs/adr/0145). */
     bool is_ahead;
@@ -70,6 +81,14 @@ struct volume_verdict volume_assess(struct volume_manifest *manifest,
 /* Returns true if this was the PVC's volume until another node took over, and only its files are
  * worth keeping. The manifest must have been assessed. */
 bool volume_may_demote(const struct volume_manifest *manifest, const struct volume_facts *facts);
+/* Returns true if the volume may be deleted should it have the digest of `facts->failover`. The
+ * PVC's data then continues from exactly these files. The manifest must have been assessed. */
+bool volume_may_be_redundant(const struct volume_manifest *manifest,
+                             const struct volume_facts *facts);
+/* Returns true if no pod can write to the volume before it is bound again, so that it needs no room
+ * to grow. */
+bool volume_needs_no_reservation(const struct volume_manifest *manifest,
+                                 const struct volume_facts *facts, enum volume_state state);
 /* Returns true if this was the PVC's volume on this node, until other data replaced it in a way
  * that the cluster has recorded. No decision is pending. The manifest must have been assessed. */
 bool volume_is_former(const struct volume_manifest *manifest, const struct volume_facts *facts);

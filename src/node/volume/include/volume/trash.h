@@ -24,6 +24,11 @@ struct volume_proof *volume_proof_of_tombstone(const char *name,
  * verified. */
 struct volume_proof *volume_proof_of_move(const char *name, const struct volume_manifest *manifest,
                                           const struct volume_facts *facts);
+/* Proves that the volume, whose files have `digest`, equals the replica that a failover has
+ * promoted in its place. */
+struct volume_proof *volume_proof_of_failover(const char *name,
+                                              const struct volume_manifest *manifest,
+                                              const struct volume_facts *facts, uint64_t digest);
 /* Proves that a replica is no longer needed. Only `replica_remove` may use it, to hold the lock. */
 struct volume_proof *volume_proof_of_replica(const struct replica *replica,
                                              const struct replica_facts *facts);

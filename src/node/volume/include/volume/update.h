@@ -17,7 +17,7 @@ struct replica_update_options {
     wall_ms_t now_wall_ms;
     /* Checks the contents if the last check is longer ago. UINT64_MAX never does. */
     uint64_t scrub_ms;
-    uint64_t dedicated_bytes; /* For a new replica; see volume/filesystem.h. */
+    uint64_t dedicated_bytes; /* See volume/filesystem.h. */
     bool is_move;             /* The volume is moving to this node. */
     const atomic_bool *cancelled;
 };
