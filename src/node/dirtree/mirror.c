@@ -2,6 +2,7 @@
  * date. */
 #include <linux/fs.h>
 #include <sys/ioctl.h>
+#include <sys/random.h>
 
 #include "base/memory.h"
 #include "dirtree/dirtree.h"
@@ -32,6 +33,8 @@ struct mirror_entry *mirror_add(struct dirtree_mirror *mirror, ino_t inode,
         (void)RB_INSERT(mirror_entries, &mirror->entries, entry);
         mirror->entries_count++;
     }
+    mem_free(entry->hashes);
+    entry->hashes = NULL;
     entry->source_device = source->st_dev;
     entry->source_inode = source->st_ino;
     entry->settled_ctime_ns = entry->pass_number = 0;
@@ -46,6 +49,7 @@ static void forget_entries_before(struct dirtree_mirror *mirror, uint64_t pass_n
             continue;
         RB_REMOVE(mirror_entries, &mirror->entries, entry);
         mirror->entries_count--;
+        mem_free(entry->hashes);
         mem_free(entry);
     }
 }
@@ -71,7 +75,7 @@ struct dirtree_mirror *dirtree_mirror_new(int dir_fd, struct error *error)
     mirror->copy_fd = create_directory(dir_fd, DIRTREE_MIRROR_COPY);
     mirror->links_fd = mirror->copy_fd < 0 ? -1 : create_directory(dir_fd, "links");
     mirror->spare_fd = mirror->links_fd < 0 ? -1 : create_directory(dir_fd, "spare");
-    if (mirror->spare_fd >= 0)
+    if (mirror->spare_fd >= 0 && getrandom(&mirror->hash_seed, sizeof(mirror->hash_seed), 0) > 0)
         return mirror;
     error_set_errno(error, errno, "cannot create a directory for the copy");
     dirtree_mirror_free(mirror);

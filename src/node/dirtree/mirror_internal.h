@@ -24,11 +24,14 @@ struct mirror_entry {
     uint64_t settled_ctime_ns;
     off_t settled_size_bytes;
     uint64_t pass_number; /* The last pass that visited the source. */
+    struct piece_hashes
+        *hashes; /* Owned; see update.h. NULL for a small file, and with reflinks. */
 };
 
 struct dirtree_mirror {
     int copy_fd, links_fd, spare_fd;
     bool has_reflinks;
+    uint64_t hash_seed; /* Random, so that nobody can choose data that is taken for unchanged. */
     RB_HEAD(mirror_entries, mirror_entry) entries;
     size_t entries_count;
     uint64_t pass_number;

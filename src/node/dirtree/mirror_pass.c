@@ -202,15 +202,19 @@ static int open_source(int dir_fd, const char *name, const struct stat *visited)
     return -1;
 }
 
-static int update_file(struct refresh *refresh, int from_fd, const char *name, off_t size_bytes)
+static int update_file(struct refresh *refresh, struct mirror_entry *entry, int from_fd,
+                       const char *name, const struct stat *source)
 {
+    const off_t size_bytes = source->st_size;
     struct stat copy;
+    if (!refresh->mirror->has_reflinks)
+        entry->hashes = piece_hashes_resize(entry->hashes, source);
     fd_auto_t fd = openat(refresh->to_fd, name, O_RDWR | O_NOFOLLOW | O_CLOEXEC);
     int result = fd < 0 || fstat(fd, &copy) < 0 ? -1 : 0;
     if (result == 0 && copy.st_size != size_bytes)
         result = ftruncate(fd, size_bytes);
     if (result == 0 && (!refresh->mirror->has_reflinks || ioctl(fd, FICLONE, from_fd) < 0))
-        result = update_contents(&refresh->updater, from_fd, fd, size_bytes);
+        result = update_contents(&refresh->updater, from_fd, fd, size_bytes, entry->hashes);
     return result;
 }
 
@@ -253,7 +257,7 @@ static int update_inode(struct refresh *refresh, struct mirror_entry *entry, int
         return errno == EXDEV ? 0 : -1; /* A mount point stays empty. */
     if (is_file) {
         settled = settled && refresh->can_settle && settle_contents(fd) == 0;
-        result = update_file(refresh, fd, name, source->st_size);
+        result = update_file(refresh, entry, fd, name, source);
     }
     if (result == 0)
         result = is_directory
@@ -364,7 +368,7 @@ int dirtree_mirror_update(struct dirtree_mirror *mirror, const struct dirtree_pa
                               .error = ERROR_INIT};
     mirror->pass_number++;
     mirror->was_complete = false;
-    updater_init(&refresh.updater, pass);
+    updater_init(&refresh.updater, pass, mirror->hash_seed);
     walk(&refresh);
     updater_fini(&refresh.updater);
     fd_close(refresh.to_fd);

@@ -8,7 +8,9 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "base/hash.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "os/clock.h"
 #include "os/file.h"
 #include "os/space.h"
@@ -20,13 +22,15 @@
 #define SHARE_BYTES_MIN ((off_t)2 << 20)
 #define ATTRIBUTE_BYTES ((size_t)64 << 10) /* The kernel's XATTR_LIST_MAX and XATTR_SIZE_MAX. */
 
-void updater_init(struct updater *updater, const struct dirtree_pass *pass)
+void updater_init(struct updater *updater, const struct dirtree_pass *pass, uint64_t hash_seed)
 {
     cpu_set_t cpus;
     int cpus_count = sched_getaffinity(0, sizeof(cpus), &cpus) == 0 ? CPU_COUNT(&cpus) : 1;
     unsigned count = cpus_count < UPDATE_THREADS_MAX ? (unsigned)cpus_count : UPDATE_THREADS_MAX;
-    *updater = (struct updater){
-        .pass = pass, .threads_count = count, .buffers = mem_alloc(count, 2 * UPDATE_PIECE_BYTES)};
+    *updater = (struct updater){.pass = pass,
+                                .threads_count = count,
+                                .hash_seed = hash_seed,
+                                .buffers = mem_alloc(count, 2 * UPDATE_PIECE_BYTES)};
 }
 
 void updater_fini(struct updater *updater)
@@ -56,9 +60,35 @@ int update_check_space(const struct dirtree_pass *pass, int fd)
 
 /* ---- Contents */
 
+/* The limit by allocated blocks keeps a huge sparse file from taking memory. */
+struct piece_hashes *piece_hashes_resize(struct piece_hashes *hashes, const struct stat *source)
+{
+    const size_t count =
+        min_u64((uint64_t)source->st_size, (uint64_t)source->st_blocks * 512) / UPDATE_PIECE_BYTES;
+    const size_t kept_count = hashes != NULL ? min_u64(hashes->count, count) : 0;
+    if (count == 0) {
+        mem_free(hashes);
+        return NULL;
+    }
+    hashes = mem_realloc(hashes, 1, sizeof(*hashes) + count * sizeof(hashes->values[0]));
+    hashes->count = count;
+    memset(hashes->values + kept_count, 0, (count - kept_count) * sizeof(hashes->values[0]));
+    return hashes;
+}
+
+/* Forgets the hash of each piece that overlaps the range. */
+static void forget_hashes(struct piece_hashes *hashes, off_t at, off_t end)
+{
+    for (size_t i = (size_t)at / UPDATE_PIECE_BYTES;
+         hashes != NULL && i < hashes->count && i * UPDATE_PIECE_BYTES < (size_t)end; i++)
+        hashes->values[i] = 0;
+}
+
 /* The part of a file that one thread updates. */
 struct share {
     const struct dirtree_pass *pass;
+    struct piece_hashes *hashes; /* No two shares have parts of the same piece. */
+    uint64_t hash_seed;
     int from_fd, to_fd;
     off_t at, end;
     char *wanted, *present;
@@ -90,18 +120,29 @@ static int write_differences(struct share *share, size_t size_bytes)
     return 0;
 }
 
+/* Updates the share up to the next boundary between pieces. */
 static int update_piece(struct share *share)
 {
-    off_t left_bytes = share->end - share->at;
-    size_t size_bytes =
-        left_bytes < (off_t)UPDATE_PIECE_BYTES ? (size_t)left_bytes : UPDATE_PIECE_BYTES;
+    const off_t at = share->at;
+    const size_t index = (size_t)at / UPDATE_PIECE_BYTES;
+    const size_t size_bytes =
+        min_u64((uint64_t)share->end, (index + 1) * UPDATE_PIECE_BYTES) - (size_t)at;
+    const bool is_hashed =
+        share->hashes != NULL && index < share->hashes->count && size_bytes == UPDATE_PIECE_BYTES;
     if (update_check_time(share->pass) < 0)
         return -1;
     errno = ESTALE; /* Reported for a short read, which means that the file was truncated. */
-    if (pread(share->from_fd, share->wanted, size_bytes, share->at) != (ssize_t)size_bytes ||
-        pread(share->to_fd, share->present, size_bytes, share->at) != (ssize_t)size_bytes ||
-        write_differences(share, size_bytes) < 0)
+    if (pread(share->from_fd, share->wanted, size_bytes, at) != (ssize_t)size_bytes)
         return -1;
+    const uint64_t hash = is_hashed ? hash64(share->wanted, size_bytes, share->hash_seed) : 0;
+    if (hash == 0 || hash != share->hashes->values[index]) {
+        forget_hashes(share->hashes, at, at + (off_t)size_bytes);
+        if (pread(share->to_fd, share->present, size_bytes, at) != (ssize_t)size_bytes ||
+            write_differences(share, size_bytes) < 0)
+            return -1;
+        if (is_hashed)
+            share->hashes->values[index] = hash;
+    }
     share->at += (off_t)size_bytes;
     return 0;
 }
@@ -120,15 +161,18 @@ static int update_extent(struct updater *updater, int from_fd, int to_fd, off_t 
 {
     struct share shares[UPDATE_THREADS_MAX];
     unsigned count = end - at < 2 * SHARE_BYTES_MIN ? 1 : updater->threads_count;
-    off_t share_bytes = (end - at) / count / BLOCK_BYTES * BLOCK_BYTES;
+    const off_t piece_bytes = (off_t)UPDATE_PIECE_BYTES, first = at - at % piece_bytes;
+    const off_t share_bytes = (end - first) / count / piece_bytes * piece_bytes;
     int errnum = 0;
     for (unsigned i = 0; i < count; i++) {
         char *buffers = updater->buffers + (size_t)i * 2 * UPDATE_PIECE_BYTES;
         shares[i] = (struct share){.pass = updater->pass,
+                                   .hashes = updater->hashes,
+                                   .hash_seed = updater->hash_seed,
                                    .from_fd = from_fd,
                                    .to_fd = to_fd,
-                                   .at = at + i * share_bytes,
-                                   .end = i + 1 == count ? end : at + (i + 1) * share_bytes,
+                                   .at = i == 0 ? at : first + i * share_bytes,
+                                   .end = i + 1 == count ? end : first + (i + 1) * share_bytes,
                                    .wanted = buffers,
                                    .present = buffers + UPDATE_PIECE_BYTES};
         shares[i].has_thread =
@@ -160,14 +204,18 @@ static int update_hole(struct updater *updater, int from_fd, int to_fd, off_t at
     at = at < end ? seek(to_fd, at, SEEK_DATA, end) : end;
     if (at < 0)
         return -1;
-    if (at == end ||
-        fallocate(to_fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, at, end - at) == 0)
+    if (at == end)
+        return 0;
+    forget_hashes(updater->hashes, at, end);
+    if (fallocate(to_fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, at, end - at) == 0)
         return 0;
     return errno == EOPNOTSUPP ? update_extent(updater, from_fd, to_fd, at, end) : -1;
 }
 
-int update_contents(struct updater *updater, int from_fd, int to_fd, off_t size_bytes)
+int update_contents(struct updater *updater, int from_fd, int to_fd, off_t size_bytes,
+                    struct piece_hashes *hashes)
 {
+    updater->hashes = hashes;
     for (off_t at = 0, end = 0; at < size_bytes; at = end) {
         off_t data = seek(from_fd, at, SEEK_DATA, size_bytes);
         end = data < 0 ? -1 : seek(from_fd, data, SEEK_HOLE, size_bytes);

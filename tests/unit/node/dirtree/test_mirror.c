@@ -236,6 +236,43 @@ START_TEST(only_changes_are_written)
 }
 END_TEST
 
+static uint64_t bytes_read(void)
+{
+    char text[64];
+    ck_assert(file_read_string(AT_FDCWD, "/proc/self/io", text, sizeof(text)) > 0);
+    return strtoull(text + strlen("rchar:"), NULL, 10);
+}
+
+START_TEST(a_pass_reads_a_changed_file_only_once)
+{
+    write_large("table", 9 * MIB);
+    precopy();
+    write_at(from_fd, "table", 5000, "page");
+    const uint64_t before_bytes = bytes_read();
+    precopy();
+    ck_assert_uint_lt(bytes_read() - before_bytes, 10 * MIB);
+    finish();
+}
+END_TEST
+
+/* The file gets its earlier contents back after the copy has lost them without a comparison. */
+START_TEST(a_hash_does_not_outlive_its_piece)
+{
+    static char data[5 * MIB];
+    memset(data, 'x', sizeof(data));
+    fd_auto_t fd = openat(from_fd, "table", O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    for (int i = 0; i < 2; i++) {
+        ck_assert_int_eq(fd_write_all_at(fd, data, sizeof(data), 0), 0);
+        finish();
+        if (_i == 0)
+            ck_assert_int_eq(ftruncate(fd, MIB + 5), 0);
+        else
+            (void)fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, MIB + 8192, 8192);
+        finish();
+    }
+}
+END_TEST
+
 /* A store to a page that is dirty already changes no timestamp. */
 START_TEST(changes_that_keep_the_mtime_are_found)
 {
@@ -476,6 +513,8 @@ int main(void)
     tcase_set_timeout(tcase, 200);
     tcase_add_test(tcase, an_interrupted_pass_is_repaired);
     tcase_add_test(tcase, only_changes_are_written);
+    tcase_add_test(tcase, a_pass_reads_a_changed_file_only_once);
+    tcase_add_loop_test(tcase, a_hash_does_not_outlive_its_piece, 0, 2);
     tcase_add_test(tcase, changes_that_keep_the_mtime_are_found);
     tcase_add_test(tcase, a_slow_append_is_copied_in_full);
     tcase_add_loop_test(tcase, the_copy_follows_random_changes, 0, seeds != NULL ? atoi(seeds) : 1);

@@ -12,7 +12,8 @@
 #include "base/error.h"
 #include "os/space.h"
 
-/* Maximum number of inodes in a mirror. Each takes 96 bytes of memory. */
+/* Maximum number of inodes in a mirror. Each takes 96 bytes of memory, and 64 bytes for each MiB of
+ * a large file. */
 #define DIRTREE_MIRROR_FILES_MAX ((size_t)1 << 21)
 /* A file's ctime proves that it is unchanged only if it was this old when the file was read. This
  * exceeds the coarsest timestamps (1 s), and the time that a direct write is normally in flight. */
