@@ -20,8 +20,8 @@
 #include "src/agent/state/step.h"
 #include "src/agent/state/submit.h"
 #include "src/agent/volumes/pvc.h"
-#include "src/agent/volumes/redundant_volumes.h"
 #include "src/agent/volumes/transfer/predecessor.h"
+#include "src/agent/volumes/usage/redundant_volumes.h"
 #include "src/agent/volumes/volume_facts.h"
 #include "src/agent/volumes/volumes_internal.h"
 #include "volume/filesystem.h"
@@ -47,11 +47,14 @@ struct volume_review {
     json_t *trimmed; /* What `volume_fs_trim` returned in it, by volume name. */
     bool again;      /* Something changed during this reconciliation pass. */
     size_t recoveries_count;
-    bool trash_is_aging;
     boot_ms_t trash_boot_ms; /* The age of trash entries includes the time up to this point. */
-    /* Seconds that the background job adds to the age of each trash entry. */
-    uint64_t trash_seconds;
-    struct error trash_error;
+    /* The job that cleans up. While it runs, the event loop uses only `is_running`. */
+    struct {
+        bool is_running, has_deleted;
+        uint64_t trash_seconds; /* What it adds to the age of each trash entry. May be 0. */
+        char redundant[VOLUME_NAME_BYTES_MAX]; /* The volume that it compares, or "". */
+        struct error error;
+    } cleanup;
 };
 
 /* A VOLUME_RECOVER request. */
@@ -337,6 +340,52 @@ static void run_review(void *context)
         (void)volume_records_exist(data_dir, true);
 }
 
+/* ---- Cleaning up has its own job, because removing or comparing a volume may take minutes */
+
+static void clean_up(void *context)
+{
+    struct agent *agent = context;
+    struct volume_review *state = agent->volumes->review;
+    struct error *error = &state->cleanup.error;
+    *error = ERROR_INIT;
+    if (state->cleanup.trash_seconds > 0)
+        (void)volume_age_trash(agent->options->data_dir, state->cleanup.trash_seconds, error);
+    state->cleanup.has_deleted =
+        state->cleanup.redundant[0] != '\0' &&
+        redundant_volume_delete(agent, state->cleanup.redundant, &state->lock, error) > 0;
+}
+
+static void on_cleaned_up(void *context)
+{
+    struct agent *agent = context;
+    struct volume_review *state = agent->volumes->review;
+    state->cleanup.is_running = false;
+    if (state->cleanup.error.code != ERROR_NONE)
+        agent_warn("%s", state->cleanup.error.message);
+    if (!state->cleanup.has_deleted)
+        return;
+    agent_log("moved the former volume %s to the trash, because its failover lost no writes",
+              state->cleanup.redundant);
+    volume_review_soon(agent);
+}
+
+static void start_cleanup(struct agent *agent, const char *redundant)
+{
+    struct volume_review *state = agent->volumes->review;
+    const boot_ms_t now_boot_ms = agent_now().boot_ms;
+    const bool ages_trash = now_boot_ms >= state->trash_boot_ms + TRASH_MS;
+    if (state->cleanup.is_running || (!ages_trash && redundant[0] == '\0'))
+        return;
+    /* Add a fixed amount, so that time spent suspended does not count. */
+    state->cleanup.trash_seconds = ages_trash ? TRASH_MS / 1000 : 0;
+    if (ages_trash)
+        state->trash_boot_ms = now_boot_ms < state->trash_boot_ms + 2 * TRASH_MS
+                                   ? state->trash_boot_ms + TRASH_MS
+                                   : now_boot_ms;
+    TEXT_COPY(state->cleanup.redundant, redundant);
+    state->cleanup.is_running = jobs_start(agent->jobs, clean_up, on_cleaned_up, agent);
+}
+
 /* ---- After the review, on the event loop */
 
 static void on_recovered(void *user, enum error_code code, const char *reason, struct bytes reply)
@@ -400,8 +449,7 @@ static void conclude(struct agent *agent, const struct review *review)
     state->results = json_incref(review->results);
     json_decref(state->trimmed);
     state->trimmed = json_incref(review->trimmed);
-    if (review->redundant[0] != '\0')
-        redundant_volume_examine(agent, review->redundant, &state->lock);
+    start_cleanup(agent, review->redundant);
     const struct volume_event event = {.kind = VOLUME_ORPHANS_LISTED,
                                        .orphans = review->newer,
                                        .orphans_count = review->newer_count};
@@ -438,38 +486,6 @@ static void on_reviewed(void *context)
     review_free(review);
 }
 
-/* ---- The trash has its own job, because removing a volume may take minutes */
-
-static void age_trash(void *context)
-{
-    const struct agent *agent = context;
-    struct volume_review *state = agent->volumes->review;
-    state->trash_error = ERROR_INIT;
-    (void)volume_age_trash(agent->options->data_dir, state->trash_seconds, &state->trash_error);
-}
-
-static void on_trash_aged(void *context)
-{
-    struct agent *agent = context;
-    agent->volumes->review->trash_is_aging = false;
-    if (agent->volumes->review->trash_error.code != ERROR_NONE)
-        agent_warn("%s", agent->volumes->review->trash_error.message);
-}
-
-static void start_trash_job(struct agent *agent)
-{
-    struct volume_review *state = agent->volumes->review;
-    boot_ms_t now_boot_ms = agent_now().boot_ms;
-    if (state->trash_is_aging || now_boot_ms < state->trash_boot_ms + TRASH_MS)
-        return;
-    /* Add a fixed amount, so that time spent suspended does not count. */
-    state->trash_seconds = TRASH_MS / 1000;
-    state->trash_boot_ms = now_boot_ms < state->trash_boot_ms + 2 * TRASH_MS
-                               ? state->trash_boot_ms + TRASH_MS
-                               : now_boot_ms;
-    state->trash_is_aging = jobs_start(agent->jobs, age_trash, on_trash_aged, agent);
-}
-
 static void on_timer(uv_timer_t *timer)
 {
     struct agent *agent = timer->data;
@@ -482,7 +498,6 @@ static void on_timer(uv_timer_t *timer)
     }
     if (agent->volumes->synced_boot_ms == 0)
         agent->volumes->synced_boot_ms = agent_now().boot_ms;
-    start_trash_job(agent);
     struct review *review = MEM_NEW(struct review);
     *review = (struct review){.agent = agent,
                               .first = !agent->volumes->cleaned,

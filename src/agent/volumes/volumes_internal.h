@@ -21,7 +21,6 @@ struct volumes {
     struct volume_review *review; /* NULL until the pods are adopted. */
     uv_timer_t review_timer;
     bool reviewing;
-    bool comparing;           /* See redundant_volumes.h. */
     boot_ms_t synced_boot_ms; /* When this agent first reconciled its volumes. */
 
     LIST_HEAD(, volume_reservation) reservations; /* Volumes whose data is being replaced. */

@@ -83,10 +83,11 @@ static uint64_t read_state(int fs_fd, uint64_t id)
 {
     struct volume_fs_usage usage;
     struct stat image;
-    return volume_fs_measure(fs_fd, &usage, &ERROR_INIT) < 0 ||
-                   fstatat(fs_fd, FS_IMAGE, &image, 0) < 0
-               ? 0
-               : hash64_pair(id, hash64_pair(usage.free_bytes, (uint64_t)image.st_blocks));
+    if (volume_fs_measure(fs_fd, &usage, &ERROR_INIT) < 0 ||
+        fstatat(fs_fd, FS_IMAGE, &image, 0) < 0)
+        return 0;
+    const uint64_t sizes[] = {usage.free_bytes, (uint64_t)image.st_blocks};
+    return secure_hash64((struct bytes){(const uint8_t *)sizes, sizeof(sizes)}, id);
 }
 
 uint64_t volume_fs_trim(const char *data_dir, uint64_t id, uint64_t last_state)
