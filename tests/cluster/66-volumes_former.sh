@@ -63,6 +63,24 @@ case_an_orphan_gives_up_its_reservation_and_gets_it_back_when_it_is_adopted() {
     discard_cluster
 }
 
+case_an_orphan_stays_small_when_its_pvc_fails_back_to_its_node() {
+    _given_replicated_diary 's|selected-node: m1|&, shoal.dev/filesystem: dedicated|; s|10Mi|200Mi|'
+    _in_diary 'echo late >/data/late; sync -f /data'
+    _fail_over_to_m2
+    _bring_back_m1
+    expect_soon 60 "the orphan takes only what it holds" _orphans_are_small
+    machine_power_off m2
+    expect_soon 60 "the second failover" machine_exec m1 shoal node remove m2 --node-is-off
+    expect_soon 60 "the pod on the replica" diary_says 3
+    machine_power_on m2
+    cluster_agent_start m2
+    expect_soon_match 90 "both orphans" '^(m1 m2|m2 m1)$' _orphans .node
+    expect_soon_equal 60 "their sizes" "true true" _orphans '.usedBytes < 20 * 1048576'
+    expect_equal "their times" 2 "$(_orphans .unusedSince | xargs -n 1 | sort -u | wc -l)"
+    expect_equal "the first lost write" late "$(machine_exec m2 shoal volume export "$(diary_volume)-old-1" | tar -xO data/late)"
+    discard_cluster
+}
+
 # A snapshot keeps the former volume from becoming the replica, as learning of the failover too late would.
 _given_former_volume_beside_a_replica() {
     _given_replicated_diary

@@ -145,14 +145,14 @@ static bool is_mounted_by_pod(const struct filesystems_pass *pass)
     return !pass->agent->closing && runtime_uses_path(pass->agent->runtime, buf_text(&path));
 }
 
-/* A volume that is not bound keeps what it has, until a review finds it unused and trims it. The
- * temporary PVC of a restore does not have the settings for its data, and that of `shoal volume
- * delete` needs no space. */
+/* A volume that is not bound keeps what it has, until a review finds it unused and trims it. During
+ * a failover to this node, the binding has the name of a stale copy. The temporary PVC of a restore
+ * does not have the settings for its data, and that of `shoal volume delete` needs no space. */
 static void read_request(void *agent, void *context)
 {
     struct filesystems_pass *pass = context;
     struct pvc_storage storage;
-    if (!read_storage(pass, &storage) ||
+    if (pass->manifest.stale || !read_storage(pass, &storage) ||
         (storage.is_temporary && pass->manifest.restore_of[0] == '\0'))
         pass->request.growth = is_mounted_by_pod(pass) ? VOLUME_FS_FIXED : VOLUME_FS_UNUSED;
     else if (pvc_sizing(agent, pass->manifest.pvc).replaced_id == 0)
