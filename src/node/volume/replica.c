@@ -224,21 +224,13 @@ int replica_orphan(const char *data_dir, const char *name, const atomic_bool *ca
 
 /* ---- Leftovers */
 
-/* Returns false if the directory cannot be read. */
-static bool has_no_files(int dir_fd)
-{
-    struct dirtree_size size = {.bytes = 0};
-    dirtree_measure(dir_fd, ".", 1, &size);
-    return size.files_count == 1 && !size.is_incomplete;
-}
-
 /* Data without a valid record may be a good copy, so it is left for the next transfer to reuse.
  * The record of a promotion stays, because a node may repeat it after any time without power. */
 static void remove_if_unused(struct locked_replica *replica)
 {
     struct stat status;
     if (replica->record.last.digest == 0) {
-        if (replica->data_fd < 0 || has_no_files(replica->data_fd))
+        if (replica->data_fd < 0 || replica_has_no_files(replica))
             replica_discard(replica);
     } else if (!has_become_volume(replica) &&
                fstatat(replica->fd, REPLICA_RECORD, &status, 0) == 0 &&

@@ -54,6 +54,8 @@ struct locked_replica {
 int replica_lock(struct locked_replica *replica, bool create, struct error *error);
 void replica_unlock(struct locked_replica *replica);
 bool replica_exists(const struct locked_replica *replica);
+/* Returns false if the data cannot be read. */
+bool replica_has_no_files(const struct locked_replica *replica);
 /* Writes `record`, and makes it the replica's record if that succeeds. */
 int replica_commit(struct locked_replica *replica, struct replica_record record,
                    struct error *error);

@@ -89,6 +89,13 @@ bool replica_exists(const struct locked_replica *replica)
     return replica->data_fd >= 0 && replica->record.state != REPLICA_PARTIAL;
 }
 
+bool replica_has_no_files(const struct locked_replica *replica)
+{
+    struct dirtree_size size = {.bytes = 0};
+    dirtree_measure(replica->data_fd, ".", 1, &size);
+    return size.files_count == 1 && !size.is_incomplete;
+}
+
 int replica_commit(struct locked_replica *replica, struct replica_record record,
                    struct error *error)
 {

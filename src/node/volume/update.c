@@ -325,7 +325,19 @@ static enum space_level free_level(const struct replica_update *update,
     return !update->options.is_move && needs_admission(update, delta) ? SPACE_AMPLE : SPACE_COPIES;
 }
 
-static int spool(const struct replica_update *update, const struct volume_delta *delta,
+/* A new replica gets a directory if the disk has no room for its file system. If not even the files
+ * fit, the next attempt chooses again, because an orphaned volume may have freed space by then. */
+static void discard_empty_substitute(struct replica_update *update)
+{
+    struct locked_replica *replica = &update->replica;
+    if (update->options.dedicated_bytes == 0 || volume_fs_of(replica->fd, DATA) != 0 ||
+        replica_exists(replica) || !replica_has_no_files(replica))
+        return;
+    replica_discard(replica);
+    update->is_renamed = true;
+}
+
+static int spool(struct replica_update *update, const struct volume_delta *delta,
                  const struct dirtree_source *source, struct error *error)
 {
     const struct locked_replica *replica = &update->replica;
@@ -343,8 +355,10 @@ static int spool(const struct replica_update *update, const struct volume_delta 
     fd_close(spooling.spool_fd);
     if (result < 0)
         (void)replica_remove_file(replica, REPLICA_SPOOL, &ERROR_INIT);
-    if (result < 0 && error->code == ERROR_NO_SPACE)
+    if (result < 0 && error->code == ERROR_NO_SPACE) {
         make_room(update, delta, true);
+        discard_empty_substitute(update);
+    }
     return result;
 }
 

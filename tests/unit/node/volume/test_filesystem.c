@@ -653,6 +653,19 @@ START_TEST(a_replica_gets_the_reservation_of_its_volume_when_there_is_room)
 }
 END_TEST
 
+START_TEST(a_replica_that_did_not_fit_gets_its_file_system_later)
+{
+    uint64_t scanned_bytes = 0;
+    (void)create_volume(0);
+    shell("mount -o remount,size=18m .");
+    ck_assert(refresh(&scanned_bytes) < 0 && error.code == ERROR_NO_SPACE);
+    error = ERROR_INIT;
+    shell("mount -o remount,size=2g .");
+    OK(refresh(&scanned_bytes));
+    ck_assert_uint_ne(volume_fs_of(AT_FDCWD, REPLICA), 0);
+}
+END_TEST
+
 /* The host can spare 385 MiB, which is enough for the delta but less than a step. */
 START_TEST(a_replica_takes_what_the_disk_can_spare_for_a_delta)
 {
@@ -799,6 +812,7 @@ int main(void)
         tcase_add_test(tcase, an_interrupted_trim_is_completed);
         tcase_add_test(tcase, a_copied_link_does_not_take_the_reservation_of_the_volume);
         tcase_add_test(tcase, a_replica_gets_the_reservation_of_its_volume_when_there_is_room);
+        tcase_add_test(tcase, a_replica_that_did_not_fit_gets_its_file_system_later);
         tcase_add_test(tcase, a_replica_takes_what_the_disk_can_spare_for_a_delta);
         suite_add_tcase(suite, tcase);
     }
