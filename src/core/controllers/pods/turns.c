@@ -45,6 +45,15 @@ void turn_begin(const struct reconcile_context *ctx, struct control_pod *pod,
     assignment->short_turns = yielding->short_turns;
 }
 
+void turn_begin_early(const struct reconcile_context *ctx, struct control_pod *pod)
+{
+    struct wire_assignment assignment = *pod_assignment(ctx, pod);
+    if (pod->workload->yielding.is_model || assignment.requests.devices_count == 0)
+        return;
+    turn_begin(ctx, pod, &assignment);
+    (void)pod_publish(ctx, &assignment, NULL, 0);
+}
+
 /* A time in the past wraps around. One far in the future comes from a wrong clock. */
 bool turn_is_running(const struct control_view *view, const struct wire_assignment *assignment)
 {

@@ -10,6 +10,9 @@
 /* Begins the turn of a pod that is about to start, in the assignment that it starts with. */
 void turn_begin(const struct reconcile_context *ctx, struct control_pod *pod,
                 struct wire_assignment *assignment);
+/* Gives a Job or service a turn while its victims stop. A model that is polled would otherwise
+ * take its devices back before the pod starts, every time. */
+void turn_begin_early(const struct reconcile_context *ctx, struct control_pod *pod);
 bool turn_is_running(const struct control_view *view, const struct wire_assignment *assignment);
 /* Returns the times with which a model's turn continues after a restart of the agent. */
 struct pod_turn turn_of_adopted(const struct wire_assignment *assignment, bool listens,

@@ -655,6 +655,7 @@ static bool clear_node(const struct reconcile_context *ctx, struct control_pod *
     if (!pod->has_victims && stop_victims(&preemptor, self)) {
         pod->has_victims = true;
         pod->preempts_until_boot_ms = 0;
+        turn_begin_early(ctx, pod);
     } else if (!pod->has_victims &&
                (pod->workload->yielding.is_model || preemptor.obstacle.time == YIELD_WHEN_IDLE)) {
         /* The victim is in use again, or nobody waits any longer. */

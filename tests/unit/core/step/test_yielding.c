@@ -362,6 +362,24 @@ START_TEST(the_turn_of_a_job_doubles_when_it_is_cut_short)
 }
 END_TEST
 
+/* A connection to its Service wakes a model, whatever it is for. */
+START_TEST(a_model_that_is_woken_while_it_yields_waits_for_the_turn_of_the_job)
+{
+    put_model('a');
+    put_job('j', "'priorityClassName':'shoal-preemptible',");
+    for (int tick = 0; tick < 2000 && pod_of("deployments.apps/default/a") != NULL; tick++)
+        (void)survey(TICK_MS, false);
+    (void)wait_for_stop("services/default/a", 3, true);
+    ck_assert_uint_eq(c.peers[0].pods_stopped, 0);
+    (void)wait_for_stop("services/default/a", 3, false);
+    (void)wait_for_stop("services/default/a", 15, false);
+    ck_assert(runs("jobs.batch/default/j"));
+    (void)wait_for_stop("services/default/a", 10, false);
+    (void)survey(2000, false);
+    ck_assert(runs("deployments.apps/default/a"));
+}
+END_TEST
+
 START_TEST(a_job_of_equal_priority_is_named_as_a_problem)
 {
     put_job('j', "");
@@ -1054,6 +1072,7 @@ int main(void)
     tcase_add_test(tcase, a_model_whose_download_fails_backs_off);
     tcase_add_test(tcase, one_pod_downloads_for_all_that_need_the_same_files_and_keeps_its_name);
     tcase_add_test(tcase, the_turn_of_a_job_doubles_when_it_is_cut_short);
+    tcase_add_test(tcase, a_model_that_is_woken_while_it_yields_waits_for_the_turn_of_the_job);
     tcase_add_test(tcase, a_job_of_equal_priority_is_named_as_a_problem);
     tcase_add_test(tcase, a_model_that_crashes_backs_off_without_a_pod);
     tcase_add_test(tcase, a_model_that_lost_its_node_takes_an_idle_gpu_at_once);
