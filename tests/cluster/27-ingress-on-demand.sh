@@ -190,7 +190,10 @@ case_two_models_and_a_job_share_one_gpu() {
     gpu_plug m2 3b 0
     gpu_rescan m2
     gpu_sharers | machine_exec m1 shoal apply -f -
+    machine_spawn m6 monitor sh -c "while sleep 1; do curl -s -m 1 -H 'Host: alpha.example' $(machine_address m1)/health; done"
     expect_soon 40 "the Job gets the idle GPU" eval '[[ $(gpu_holder) == gaps ]]'
+    expect_soon 10 "the proxy responds for the sleeping model" grep -q 'starts on demand' "$(machine_log m6 monitor)"
+    machine_signal m6 monitor TERM
     exec {stream}< <(ask_model alpha m1 9)
     read -r -d ' ' -u "$stream"
     expect_equal "the response through the other model's Service" 'first last' "$(machine_exec m3 curl -sS -m 60 \
