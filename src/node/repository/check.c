@@ -211,3 +211,27 @@ int repository_check(struct repository *repository, bool reads_data,
     struct repository_sample sample = {.until = reads_data ? REPOSITORY_POSITIONS_COUNT : 0};
     return repository_check_sample(repository, &sample, ret_result, error);
 }
+
+int repository_find_incomplete(struct repository *repository,
+                               const struct repository_snapshots *snapshots, bool *ret_incomplete,
+                               struct error *error)
+{
+    struct blob_store store;
+    /* Without the lock, a concurrent prune would look like damage. */
+    if (repository_lock(repository, false, error) < 0)
+        return -1;
+    int result = blob_store_load(&store, repository, error);
+    for (size_t i = 0; i < snapshots->count && result == 0; i++) {
+        struct error damage = ERROR_INIT;
+        struct id id;
+        ret_incomplete[i] = snapshot_parse_id(snapshots->items[i].id, &id, &damage) < 0 ||
+                            blob_store_mark_snapshot(&store, &id, &damage) < 0;
+        if (ret_incomplete[i] && damage.code != ERROR_CORRUPT) {
+            *error = damage;
+            result = -1;
+        }
+    }
+    blob_store_fini(&store);
+    repository_unlock(repository);
+    return result;
+}

@@ -92,8 +92,16 @@ int stored_list(struct repository *repository, enum stored_type type,
         if (i == 0 || !id_equal(&files->items[i].id, &files->items[unique_count - 1].id))
             files->items[unique_count++] = files->items[i];
     files->count = unique_count;
+    const int fill_percent = (int)(files->count * 100 / types[type].count_max);
+    if (type != STORED_KEY && fill_percent > repository->fill_percent)
+        repository->fill_percent = fill_percent;
     *ret_files = *files;
     return 0;
+}
+
+int repository_fill_percent(const struct repository *repository)
+{
+    return repository->fill_percent;
 }
 
 void stored_files_fini(struct stored_files *files)
@@ -218,5 +226,7 @@ int stored_remove(struct repository *repository, enum stored_type type, const st
     struct storage *storage = repository->storage;
     if (type != STORED_LOCK && storage_check_cancelled(storage, error) < 0)
         return -1;
+    if (type != STORED_LOCK && repository->lock.is_held && repository->lock.overrides_stale)
+        return error_set(error, ERROR_DENIED, "the storage refuses to delete stale locks");
     return storage->backend->remove(storage, path_of(repository, type, id).text, error);
 }

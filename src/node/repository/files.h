@@ -20,6 +20,8 @@ enum stored_type {
 
 struct repository_lock {
     bool is_held, is_exclusive;
+    /* The storage refused to remove a stale lock. Its holder may thus be working unawares. */
+    bool overrides_stale;
     struct id id;
     boot_ms_t written_ms;
     struct id token; /* Names `socket_fd`. */
@@ -33,6 +35,7 @@ struct repository {
     struct repository_lock lock;
     uint64_t lock_wait_ms;
     uint64_t read_bytes, written_bytes; /* Since it was opened. */
+    int fill_percent;                   /* Of the fullest directory that has been listed. */
     const atomic_bool *revoked;         /* Of the backup in progress, or NULL. */
 };
 

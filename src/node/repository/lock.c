@@ -3,7 +3,11 @@
  *
  * Whether a lock is stale is a guess, because clocks and host names can be wrong. A process
  * therefore removes a stale lock before it continues, and a holder confirms that its lock still
- * exists at each point where it matters. */
+ * exists at each point where it matters.
+ *
+ * On storage that refuses deletions, no lock is ever released. A process then continues beside the
+ * stale ones, but deletes nothing, because their holders cannot notice that they were overridden.
+ */
 #include <errno.h>
 #include <signal.h>
 #include <sodium.h>
@@ -99,6 +103,19 @@ static bool is_stale(const struct other_lock *lock)
     return lock->is_abandoned || distance_ms > STALE_MINUTES * 60 * 1000;
 }
 
+/* A refusal is not an error. */
+static int remove_lock(struct repository *repository, const struct id *id, bool *ret_is_refused,
+                       struct error *error)
+{
+    struct error failure = ERROR_INIT;
+    const int result = stored_remove(repository, STORED_LOCK, id, &failure);
+    *ret_is_refused = result < 0 && failure.code == ERROR_DENIED;
+    if (result == 0 || *ret_is_refused)
+        return 0;
+    *error = failure;
+    return -1;
+}
+
 /* Fails with ERROR_NOT_FOUND if the lock has been released or renewed since it was listed. */
 static int check_other(struct repository *repository, const struct stored_file *file,
                        struct error *error)
@@ -112,7 +129,9 @@ static int check_other(struct repository *repository, const struct stored_file *
     if (result < 0 && error->code != ERROR_CORRUPT)
         return -1;
     if (is_stale(&lock))
-        return stored_remove(repository, STORED_LOCK, &file->id, error);
+        return repository->lock.overrides_stale
+                   ? 0
+                   : remove_lock(repository, &file->id, &repository->lock.overrides_stale, error);
     if (!lock.is_exclusive && !repository->lock.is_exclusive)
         return 0;
     return error_set(error, ERROR_CONFLICT,
@@ -231,7 +250,7 @@ int repository_keep_alive(struct repository *repository, struct error *error)
         return 0;
     /* The old lock must outlast the writing of the new one, or there was a gap. */
     if (write_lock(repository, error) == 0 && confirm(repository, &old.id, error) == 0 &&
-        stored_remove(repository, STORED_LOCK, &old.id, error) == 0)
+        remove_lock(repository, &old.id, &(bool){false}, error) == 0)
         return 0;
     /* Callers continue after some errors, but must not after this one. */
     error->code =

@@ -126,9 +126,12 @@ static int directory_remove(struct storage *storage, const char *path, struct er
     const char *name = NULL;
     fd_auto_t dir_fd = open_parent((struct directory *)storage, path, false, &name);
     int result = dir_fd < 0 || unlinkat(dir_fd, name, 0) < 0 ? -1 : fsync(dir_fd);
-    if (result < 0 && errno != ENOENT)
-        return error_set_errno(error, errno, "cannot remove %s", path);
-    return 0;
+    if (result == 0 || errno == ENOENT)
+        return 0;
+    error_set_errno(error, errno, "cannot remove %s", path);
+    if (error->errnum == EPERM || error->errnum == EACCES)
+        error->code = ERROR_DENIED;
+    return -1;
 }
 
 /* Visits `name` as `prefix` + `name`. Removes it instead if it is an abandoned temporary file. */

@@ -102,6 +102,8 @@ static int faulty_remove(struct storage *storage, const char *path, struct error
     struct faulty_storage *faulty = (struct faulty_storage *)storage;
     enum fault fault = begin(faulty);
     struct faulty_file *file = faulty_storage_find(faulty, path, 0);
+    if (faulty->undeletable != NULL && strstr(path, faulty->undeletable) != NULL)
+        return error_set(error, ERROR_DENIED, "refused");
     if (file != NULL && !is_prevented(fault) && fault != FAULT_LOST)
         faulty_storage_delete(faulty, file);
     return finish(fault, error);

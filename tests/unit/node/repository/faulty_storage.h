@@ -33,6 +33,7 @@ struct faulty_storage {
     enum fault fault;
     size_t fault_at, operations_count;
     bool has_corrupted_pack; /* A write stored a pack with a wrong byte. */
+    const char *undeletable; /* Removals of paths that contain this are denied. May be NULL. */
     atomic_bool cancelled;
 };
 

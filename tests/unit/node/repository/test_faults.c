@@ -376,6 +376,64 @@ START_TEST(a_holder_renews_its_lock_and_notices_its_removal)
 }
 END_TEST
 
+/* ---- Storage that refuses deletions */
+
+static const char *const undeletable[] = {"/", "/locks/", "/data/", "/index/"};
+
+START_TEST(backups_need_no_deletions)
+{
+    storage->undeletable = undeletable[_i];
+    for (int i = 0; i < 2; i++) {
+        EXPECT_OK(run_backup());
+        EXPECT_OK(check());
+        EXPECT_ERROR(prune(), ERROR_DENIED);
+    }
+    expect_restores(repository, latest.id, latest_digest);
+    expect_kept();
+    storage->undeletable = NULL;
+    EXPECT_OK(prune());
+    EXPECT_OK(check());
+    ck_assert_ptr_null(faulty_storage_find(storage, "/locks/", 0));
+}
+END_TEST
+
+START_TEST(a_lock_works_without_deletions)
+{
+    struct repository *other = NULL;
+    storage->undeletable = "/";
+    EXPECT_OK(open_repository(&storage->storage, &other));
+    EXPECT_OK(repository_lock(other, true, &failure));
+    other->lock.written_ms -= 6 * 60 * 1000;
+    EXPECT_OK(repository_keep_alive(other, &failure));
+    EXPECT_ERROR(run_backup(), ERROR_CONFLICT);
+    repository_unlock(other);
+    repository_close(other);
+    EXPECT_OK(run_backup());
+}
+END_TEST
+
+START_TEST(the_incomplete_snapshots_are_named)
+{
+    struct repository_snapshots snapshots;
+    bool incomplete[3];
+    EXPECT_OK(run_backup());
+    for (size_t nth = 0; faulty_storage_find(storage, "/data/", nth) != NULL;) {
+        struct faulty_file *file = faulty_storage_find(storage, "/data/", nth);
+        if (faulty_storage_find(saved, file->path, 0) == NULL)
+            faulty_storage_delete(storage, file);
+        else
+            nth++;
+    }
+    EXPECT_ERROR(check(), ERROR_CORRUPT);
+    EXPECT_OK(repository_list(repository, &snapshots, &failure));
+    ck_assert_uint_eq(snapshots.count, 3);
+    EXPECT_OK(repository_find_incomplete(repository, &snapshots, incomplete, &failure));
+    for (size_t i = 0; i < snapshots.count; i++)
+        ck_assert_int_eq(incomplete[i], string_equal(snapshots.items[i].id, latest.id));
+    repository_snapshots_fini(&snapshots);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("repository faults");
@@ -393,6 +451,9 @@ int main(void)
     tcase_add_test(faults, locks_conflict_until_they_are_stale);
     tcase_add_test(faults, a_call_can_wait_for_a_lock);
     tcase_add_test(faults, a_holder_renews_its_lock_and_notices_its_removal);
+    tcase_add_loop_test(faults, backups_need_no_deletions, 0, (int)ARRAY_LENGTH(undeletable));
+    tcase_add_test(faults, a_lock_works_without_deletions);
+    tcase_add_test(faults, the_incomplete_snapshots_are_named);
     suite_add_tcase(suite, faults);
     tcase_add_checked_fixture(large, setup, teardown);
     tcase_set_tags(large, "large");

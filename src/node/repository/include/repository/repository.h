@@ -7,7 +7,10 @@
  * Calls that write take a lock in the repository. They fail with ERROR_CONFLICT if another process
  * holds a conflicting one; try again later. Backups can run at the same time as each other. Calls
  * that only read take no lock, so they work on full or read-only storage. A call that fails or is
- * interrupted at any point leaves every snapshot intact. */
+ * interrupted at any point leaves every snapshot intact.
+ *
+ * Backups and checks also work on storage that refuses deletions. Calls that must delete something
+ * then fail with ERROR_DENIED. */
 #ifndef SHOAL_REPOSITORY_H
 #define SHOAL_REPOSITORY_H
 
@@ -168,6 +171,16 @@ struct repository_sample {
  * `from` and `until` to what it has read. */
 int repository_check_sample(struct repository *repository, struct repository_sample *sample,
                             struct repository_check_result *ret_result, struct error *error);
+
+/* Sets, for each item of `snapshots`, whether the index lacks some of its data. That reflects what
+ * the last check has found. */
+int repository_find_incomplete(struct repository *repository,
+                               const struct repository_snapshots *snapshots, bool *ret_incomplete,
+                               struct error *error);
+
+/* Returns how close the repository is to a limit on its number of files, from 0 to 100, according
+ * to the calls since it was opened. */
+int repository_fill_percent(const struct repository *repository);
 
 /* Removes snapshots, which need not exist. Their data stays until `repository_prune`. */
 int repository_forget(struct repository *repository, const char *const *ids, size_t ids_count,

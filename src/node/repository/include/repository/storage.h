@@ -6,7 +6,8 @@
  * Calls that reach the storage, including those of repository.h, can fail with:
  *   ERROR_UNAVAILABLE  The server is unreachable or keeps failing, or the call was canceled.
  *   ERROR_TIMEOUT      The server is too slow.
- *   ERROR_DENIED       The credentials, the certificate or the server's address is not accepted.
+ *   ERROR_DENIED       The credentials, the certificate or the server's address is not accepted,
+ *                      or the storage refuses a deletion.
  *   ERROR_INVALID      The bucket does not exist, or the server rejects the request.
  *   ERROR_NO_SPACE     The disk or the bucket is full.
  *   ERROR_CORRUPT      The stored data or the server's response is damaged.
