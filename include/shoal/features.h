@@ -9,6 +9,7 @@
 
 #define CORE_FEATURE_TEMPORARY_NODES 14
 #define CORE_FEATURE_FLAPPING_NODES  14
+#define CORE_FEATURE_BACKUP_PERIODS  14
 
 /* One way in which objects use a feature. The core rejects such an object while a member lacks the
  * feature, and keeps older agents out while the object exists. */

@@ -2,6 +2,7 @@
 parts = {
   'model': files(
     'model/backup.c',
+    'model/retention.c',
   ),
   'core': files(
     'core/backups.c',

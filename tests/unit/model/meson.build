@@ -29,6 +29,7 @@ foreach name, suite : {
     'query': 'unit',
     'reapply': 'property',
     'removals': 'property',
+    'retention': 'unit',
     'schedule': 'unit',
     'schema': 'unit',
     'secret_scripts': 'unit',

@@ -4,7 +4,7 @@
 
 #include "base/memory.h"
 #include "model/validation/canonical.h"
-#include "src/features/backups/model/backup.h"
+#include "src/features/backups/model/retention.h"
 
 #define MINUTE   UINT64_C(60000)
 #define HOUR     (60 * MINUTE)
@@ -36,7 +36,7 @@ static void setup(void)
 static void back_up_as(struct model_backup_record *own, uint64_t epoch, wall_ms_t now)
 {
     struct model_backup_mark mark = {.subject = 7, .epoch = epoch, .series = next_series++};
-    bool expired[64];
+    enum model_backup_verdict verdicts[64];
     size_t count = 0;
     model_backup_begin(&plan, MODEL_BACKUP_RUN, 1, now, own);
     mark.run_wall_ms = model_backup_run_time(&plan, now);
@@ -46,10 +46,9 @@ static void back_up_as(struct model_backup_record *own, uint64_t epoch, wall_ms_
     own->sequence = mark.sequence;
     own->begun_wall_ms = now;
     model_backup_end(MODEL_BACKUP_RUN, NULL, own);
+    model_backup_judge(own, &plan.retention, marks, verdicts);
     for (size_t i = 0; i < marks.count; i++)
-        expired[i] = model_backup_has_expired(own, KEEP, marks, i);
-    for (size_t i = 0; i < marks.count; i++)
-        if (!expired[i])
+        if (verdicts[i] != MODEL_BACKUP_EXPIRED)
             items[count++] = items[i];
     marks.count = count;
 }
@@ -121,6 +120,22 @@ START_TEST(failures_back_off_until_something_changes)
     EXPECT_DUE(MIDNIGHT, MODEL_BACKUP_IDLE);
     plan.version++;
     EXPECT_DUE(MIDNIGHT, MODEL_BACKUP_RUN);
+}
+END_TEST
+
+START_TEST(only_the_schedule_makes_a_backup_scheduled)
+{
+    ck_assert(model_backup_is_scheduled(&plan, &record, MIDNIGHT));
+    back_up_as(&record, 0, MIDNIGHT);
+    verify(false, false, MIDNIGHT);
+    plan.requests[MODEL_BACKUP_RUN] = (MIDNIGHT + HOUR) << 16;
+    model_backup_begin(&plan, MODEL_BACKUP_RUN, 1, MIDNIGHT + HOUR, &record);
+    model_backup_end(MODEL_BACKUP_RUN, "full", &record);
+    EXPECT_DUE(MIDNIGHT + 2 * HOUR, MODEL_BACKUP_RUN);
+    ck_assert(!model_backup_is_scheduled(&plan, &record, MIDNIGHT + 2 * HOUR));
+    /* No other backup follows one that is requested when the schedule is due. */
+    plan.requests[MODEL_BACKUP_RUN] = (MIDNIGHT + 3 * HOUR) << 16;
+    ck_assert(model_backup_is_scheduled(&plan, &record, MIDNIGHT + 3 * HOUR));
 }
 END_TEST
 
@@ -335,6 +350,7 @@ int main(void)
     tcase_add_test(tcase, missed_times_cause_one_backup);
     tcase_add_test(tcase, a_time_from_a_wrong_clock_delays_nothing);
     tcase_add_test(tcase, failures_back_off_until_something_changes);
+    tcase_add_test(tcase, only_the_schedule_makes_a_backup_scheduled);
     tcase_add_test(tcase, the_newest_and_the_verified_backup_stay);
     tcase_add_test(tcase, nothing_expires_until_a_backup_after_damage_is_verified);
     tcase_add_loop_test(tcase, another_history_removes_nothing, 0, 2);

@@ -6,6 +6,7 @@
 #include "model/admission/pod_security.h"
 #include "model/decode/ingress.h"
 #include "model/encoding/json_search.h"
+#include "model/object/backup_entry.h"
 #include "model/object/network_names.h"
 #include "model/object/owner.h"
 #include "model/pod/compose_network.h"
@@ -46,6 +47,10 @@ static const struct core_feature features[] = {
      .schema = 14,
      .kind = &model_kind_ingress,
      .text = "\"" MODEL_INGRESS_ANNOTATION "auth-type\":\"" MODEL_AUTH_TYPE_KEYS "\""},
+    {.name = "daily, weekly or monthly backups",
+     .schema = CORE_FEATURE_BACKUP_PERIODS,
+     .prefix = MODEL_BACKUP_PREFIX "settings",
+     .text = "\"periods\":"},
     {.schema = 0},
 };
 

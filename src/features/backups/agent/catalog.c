@@ -24,6 +24,8 @@ static json_t *describe(const struct target *target, size_t index)
         (json_int_t)snapshot->added_bytes);
     if (json != NULL)
         field_set_time(json, "time", snapshot->time_ms);
+    if (repository_snapshot_tag(snapshot, "scheduled") != NULL)
+        json_object_set_new(json, "scheduled", json_boolean(!mark->is_requested));
     return json;
 }
 

@@ -3,29 +3,56 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "model/encoding/json_slice.h"
+#include "shoal/features.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/state/submit.h"
 #include "src/features/backups/agent/operations.h"
+#include "src/features/backups/core/backups.h"
 
 #define SETTINGS_BYTES_MAX ((size_t)64 << 10)
+
+/* A first configuration that gives only a count means just that, as it did in 0.4.0. While such an
+ * agent is a member, the default is also a count. */
+static struct model_backup_retention first_retention(const struct core *core, const json_t *changes)
+{
+    const struct model_backup_retention by_age = MODEL_BACKUP_RETENTION_DEFAULT;
+    const bool is_count = json_object_get(changes, "periods") == NULL &&
+                          (json_object_get(changes, "keep") != NULL ||
+                           !core_all_support(core, CORE_FEATURE_BACKUP_PERIODS));
+    return is_count ? (struct model_backup_retention){.last_count = by_age.last_count} : by_age;
+}
+
+/* The retention is not encrypted, so it outlasts the loss of the key to the other settings. */
+static int set_retention(const struct core *core, const json_t *changes, json_t *settings,
+                         struct error *error)
+{
+    struct model_backup_plan plan;
+    if (!core_backup_plan(core, &plan))
+        plan.retention = first_retention(core, changes);
+    if (model_backup_retention_read(changes, &plan.retention, error) < 0)
+        return -1;
+    model_backup_retention_write(&plan.retention, settings);
+    return 0;
+}
 
 /* Settings that the request omits keep their values. */
 static int prepare(struct operation *operation, struct error *error)
 {
-    static const char *const names[] = {"url",         "region",   "ca",          "schedule",
-                                        "keep",        "password", "accessKeyId", "secretAccessKey",
-                                        "sessionToken"};
+    static const char *const names[] = {
+        "url",         "region",          "ca",          "schedule", "password",
+        "accessKeyId", "secretAccessKey", "sessionToken"};
     json_auto_t *changes = slice_parse(operation->request->settings);
     struct model_backup_plan plan;
     struct error ignored = ERROR_INIT;
     json_t *settings = backup_settings_read(operation->agent, &ignored);
     if (settings == NULL)
-        settings = json_pack("{s:s, s:i}", "schedule", MODEL_BACKUP_SCHEDULE_DEFAULT, "keep",
-                             MODEL_BACKUP_KEEP_DEFAULT);
+        settings = json_pack("{s:s}", "schedule", MODEL_BACKUP_SCHEDULE_DEFAULT);
     operation->settings = settings;
     for (size_t i = 0; i < ARRAY_LENGTH(names); i++)
         if (json_object_get(changes, names[i]) != NULL)
             json_object_set(settings, names[i], json_object_get(changes, names[i]));
+    if (set_retention(operation->agent->core, changes, settings, error) < 0)
+        return -1;
     if (json_dumpb(settings, NULL, 0, JSON_COMPACT) > SETTINGS_BYTES_MAX)
         return error_set(error, ERROR_INVALID, "the settings exceed %zu KiB",
                          SETTINGS_BYTES_MAX >> 10);
@@ -47,7 +74,19 @@ static int enter(const struct operation *operation, struct target *target, struc
     return target_enter(target, TARGET_CLUSTER_PATH, true, error);
 }
 
-/* Writes, reads and removes a snapshot, which takes every permission that backups need. */
+/* Backups work without the permission to delete, so its absence is only reported. */
+static int try_removal(struct operation *operation, struct target *target, const char *id,
+                       struct error *error)
+{
+    if (repository_forget(target->repository, &id, 1, error) == 0)
+        return 0;
+    if (error->code != ERROR_DENIED)
+        return -1;
+    operation_print(operation, json_pack("{s:b}", "refusesDeletion", true));
+    return 0;
+}
+
+/* Writes, reads and removes a snapshot, which tests every permission that backups use. */
 static int run(struct operation *operation, struct target *target, struct error *error)
 {
     const struct repository_source source = {.name = "test", .contents = bytes_of_string("test\n")};
@@ -60,7 +99,7 @@ static int run(struct operation *operation, struct target *target, struct error 
         return -1;
     bool works = repository_backup(target->repository, &options, &result, error) == 0 &&
                  repository_read_file(target->repository, id, source.name, &contents, error) == 0 &&
-                 repository_forget(target->repository, &id, 1, error) == 0;
+                 try_removal(operation, target, id, error) == 0;
     /* A conflicting lock means that a backup or a verification is using the storage. */
     return works || error->code == ERROR_CONFLICT ? 0 : -1;
 }

@@ -202,12 +202,13 @@ int target_list(struct target *target, struct error *error)
     target->marks.items = MEM_NEW_ARRAY(struct model_backup_mark, target->marks.count + 1);
     for (size_t i = 0; i < target->marks.count; i++) {
         const struct repository_snapshot *snapshot = &target->snapshots.items[i];
-        target->marks.items[i] =
-            (struct model_backup_mark){.subject = number_tag(snapshot, "subject", 16),
-                                       .epoch = number_tag(snapshot, "epoch", 10),
-                                       .sequence = number_tag(snapshot, "sequence", 10),
-                                       .series = number_tag(snapshot, "series", 16),
-                                       .run_wall_ms = number_tag(snapshot, "run", 10)};
+        target->marks.items[i] = (struct model_backup_mark){
+            .subject = number_tag(snapshot, "subject", 16),
+            .epoch = number_tag(snapshot, "epoch", 10),
+            .sequence = number_tag(snapshot, "sequence", 10),
+            .series = number_tag(snapshot, "series", 16),
+            .run_wall_ms = number_tag(snapshot, "run", 10),
+            .is_requested = target_has_tag(snapshot, "scheduled", "false")};
     }
     return 0;
 }
@@ -236,6 +237,7 @@ void target_add_mark(json_t *tags, const struct model_backup_mark *mark)
     target_add_tag(tags, "sequence=%" PRIu64, mark->sequence);
     target_add_tag(tags, "series=%016" PRIx64, mark->series);
     target_add_tag(tags, "run=%" PRIu64, mark->run_wall_ms);
+    target_add_tag(tags, "scheduled=%s", mark->is_requested ? "false" : "true");
 }
 
 bool target_has_tag(const struct repository_snapshot *snapshot, const char *key, const char *value)

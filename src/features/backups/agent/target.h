@@ -16,7 +16,7 @@
 
 struct agent;
 
-/* ---- Settings: {"url", "region", "ca", "schedule", "keep", "password", "accessKeyId",
+/* ---- Settings: {"url", "region", "ca", "schedule", "keep", "periods", "password", "accessKeyId",
  * "secretAccessKey", "sessionToken"}. Call these functions on the event loop. */
 
 /* Returns a new reference to the decrypted settings. Fails with ERROR_NOT_FOUND if there are

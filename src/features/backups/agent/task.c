@@ -14,6 +14,7 @@
 #include "src/features/backups/agent/confirm.h"
 #include "src/features/backups/agent/export.h"
 #include "src/features/backups/agent/images.h"
+#include "src/features/backups/model/retention.h"
 
 /* No snapshot has this ID, so a backup with this parent reads every file. */
 #define NO_PARENT "0000000000000000000000000000000000000000000000000000000000000000"
@@ -21,6 +22,8 @@
 #define LOCK_WAIT_MS 20000
 /* A check reads at least this much, and thus all of a small repository. */
 #define SAMPLE_BYTES_MIN ((uint64_t)16 << 20)
+/* The second half of a repository lasts as long as the first, which leaves time to act. */
+#define FILL_WARNING_PERCENT 50
 
 static_assert(MODEL_BACKUP_POSITIONS_COUNT == REPOSITORY_POSITIONS_COUNT, "positions must agree");
 
@@ -122,49 +125,6 @@ static int store_cluster(struct backup_task *task, struct target *target, json_t
     return code;
 }
 
-/* A snapshot whose own file is damaged has no tags, and blocks every prune. Once a verification has
- * reported damage, it expires if it is older than all backups that this series keeps. */
-static size_t list_expired_damaged(const struct model_backup_record *record,
-                                   const struct target *target, const bool *expired,
-                                   const char **ret_ids)
-{
-    const struct repository_snapshots *snapshots = &target->snapshots;
-    size_t oldest = 0, count = 0;
-    while (oldest < snapshots->count &&
-           (expired[oldest] || target->marks.items[oldest].series != record->series))
-        oldest++;
-    if (record->damage[0] == '\0' || oldest == snapshots->count)
-        return 0;
-    for (size_t i = 0; i < snapshots->damaged_count; i++)
-        if (snapshots->damaged[i].time_ms < snapshots->items[oldest].time_ms)
-            ret_ids[count++] = snapshots->damaged[i].id;
-    return count;
-}
-
-static int remove_expired(struct backup_task *task, struct target *target, struct error *error)
-{
-    const struct model_backup_record *record = &task->backup.record;
-    uint64_t freed_bytes = 0;
-    size_t count = 0;
-    if (target_list(target, error) < 0)
-        return -1;
-    MEM_AUTO bool *expired = MEM_NEW_ARRAY(bool, target->marks.count + 1);
-    MEM_AUTO const char **ids =
-        MEM_NEW_ARRAY(const char *, target->marks.count + target->snapshots.damaged_count + 1);
-    for (size_t i = 0; i < target->marks.count; i++)
-        expired[i] = model_backup_has_expired(record, task->plan->keep_count, target->marks, i);
-    backup_images_expire(target, record->series, expired);
-    for (size_t i = 0; i < target->marks.count; i++)
-        if (expired[i])
-            ids[count++] = target->snapshots.items[i].id;
-    count += list_expired_damaged(record, target, expired, ids + count);
-    int result = count > 0 ? repository_forget(target->repository, ids, count, error) : 0;
-    /* Pruning fails while a snapshot is incomplete, and that is already reported. */
-    if (result == 0 && count > 0 && record->damage[0] == '\0')
-        result = repository_prune(target->repository, &freed_bytes, error);
-    return result;
-}
-
 static struct model_backup_mark begin_mark(struct backup_task *task, const struct target *target)
 {
     const struct model_backup_record *record = &task->backup.record;
@@ -173,7 +133,8 @@ static struct model_backup_mark begin_mark(struct backup_task *task, const struc
         .subject =
             task->capture != NULL ? task->backup.subject : hash64(cluster, strlen(cluster), 0),
         .epoch = task->backup.epoch,
-        .run_wall_ms = model_backup_run_time(task->plan, record->attempt_wall_ms)};
+        .run_wall_ms = model_backup_run_time(task->plan, record->attempt_wall_ms),
+        .is_requested = !model_backup_is_scheduled(task->plan, record, record->attempt_wall_ms)};
     seal_random_bytes(&mark.series, sizeof(mark.series));
     bool is_confirmed = model_backup_highest_epoch(target->marks, mark.subject) > mark.epoch &&
                         backup_confirm_binding(task);
@@ -252,6 +213,85 @@ static int check_data(struct backup_task *task, struct target *target, struct er
     model_backup_note_checked(record, (struct model_backup_sample){sample.from, sample.until},
                               has_new_damage, agent_now().wall_ms);
     return 0;
+}
+
+/* ---- Removing */
+
+/* A snapshot whose own file is damaged has no tags, and blocks every prune. Once a verification has
+ * reported damage, it expires if it is older than all current backups. */
+static size_t list_expired_damaged(const struct model_backup_record *record,
+                                   const struct target *target,
+                                   const enum model_backup_verdict *verdicts, const char **ret_ids)
+{
+    const struct repository_snapshots *snapshots = &target->snapshots;
+    size_t oldest = 0, count = 0;
+    while (oldest < snapshots->count && verdicts[oldest] != MODEL_BACKUP_CURRENT)
+        oldest++;
+    if (record->damage[0] == '\0' || oldest == snapshots->count)
+        return 0;
+    for (size_t i = 0; i < snapshots->damaged_count; i++)
+        if (snapshots->damaged[i].time_ms < snapshots->items[oldest].time_ms)
+            ret_ids[count++] = snapshots->damaged[i].id;
+    return count;
+}
+
+/* `ret_ids` needs space for all snapshots of the target, including the damaged ones. */
+static size_t list_expired(const struct backup_task *task, const struct target *target,
+                           const char **ret_ids)
+{
+    const struct model_backup_record *record = &task->backup.record;
+    const size_t marks_count = target->marks.count;
+    MEM_AUTO enum model_backup_verdict *verdicts =
+        MEM_NEW_ARRAY(enum model_backup_verdict, marks_count + 1);
+    MEM_AUTO bool *expired = MEM_NEW_ARRAY(bool, marks_count + 1);
+    size_t count = 0;
+    model_backup_judge(record, &task->plan->retention, target->marks, verdicts);
+    for (size_t i = 0; i < marks_count; i++)
+        expired[i] = verdicts[i] == MODEL_BACKUP_EXPIRED;
+    backup_images_expire(target, record->series, expired);
+    for (size_t i = 0; i < marks_count; i++)
+        if (expired[i])
+            ret_ids[count++] = target->snapshots.items[i].id;
+    return count + list_expired_damaged(record, target, verdicts, ret_ids + count);
+}
+
+static int mark_incomplete(struct target *target, struct error *error)
+{
+    MEM_AUTO bool *incomplete = MEM_NEW_ARRAY(bool, target->marks.count + 1);
+    if (repository_find_incomplete(target->repository, &target->snapshots, incomplete, error) < 0)
+        return -1;
+    for (size_t i = 0; i < target->marks.count; i++)
+        target->marks.items[i].is_incomplete = incomplete[i];
+    return 0;
+}
+
+static int remove_expired(struct backup_task *task, struct target *target, struct error *error)
+{
+    struct model_backup_record *record = &task->backup.record;
+    const bool is_damaged = record->damage[0] != '\0';
+    record->undeleted_count = 0;
+    if (target_list(target, error) < 0 || (is_damaged && mark_incomplete(target, error) < 0))
+        return -1;
+    MEM_AUTO const char **ids =
+        MEM_NEW_ARRAY(const char *, target->marks.count + target->snapshots.damaged_count + 1);
+    const size_t count = list_expired(task, target, ids);
+    if (count == 0)
+        return 0;
+    /* Pruning fails while a snapshot is incomplete, and that is already reported. */
+    if (repository_forget(target->repository, ids, count, error) == 0 &&
+        (is_damaged || repository_prune(target->repository, &(uint64_t){0}, error) == 0))
+        return 0;
+    /* Storage that refuses deletions usually does so on purpose. That becomes a problem only when
+     * the repository approaches its limit, at which backups would fail. */
+    if (error->code != ERROR_DENIED)
+        return -1;
+    record->undeleted_count = count;
+    if (repository_fill_percent(target->repository) < FILL_WARNING_PERCENT)
+        return 0;
+    return error_set(error, ERROR_LIMIT,
+                     "the storage refuses deletions, and the repository has %d%% of the files that "
+                     "it can hold; allow deletions, or configure a new prefix",
+                     repository_fill_percent(target->repository));
 }
 
 /* ---- The steps of a task */

@@ -49,6 +49,8 @@ static json_t *describe(struct api *api, const struct model_backup_plan *plan,
         "verify",
         (int)(is_new ||
               record->requests[MODEL_BACKUP_VERIFY] != plan->requests[MODEL_BACKUP_VERIFY]));
+    if (!is_new && record->undeleted_count > 0)
+        json_object_set_new(json, "undeleted", json_integer((json_int_t)record->undeleted_count));
     field_set_time(json, "lastBackupTime", record->data_wall_ms);
     field_set_time(json, "lastCheckedTime",
                    model_backup_checked_time(record, api_now(api).wall_ms));
@@ -94,11 +96,11 @@ static void offsite_status(struct api_request *request)
     }
     json_auto_t *settings =
         model_body_parse(core_get(api->host.core, MODEL_BACKUP_SETTINGS_KEY)->body);
-    respond_json(request, 200,
-                 json_pack("{s:s, s:s, s:s, s:I, s:o, s:o}", "kind", "BackupStatus", "url",
-                           field_text(settings, "url"), "schedule",
-                           field_text(settings, "schedule"), "keep", (json_int_t)plan.keep_count,
-                           "items", items, "omitted", omitted));
+    json_t *status = json_pack(
+        "{s:s, s:s, s:s, s:o, s:o}", "kind", "BackupStatus", "url", field_text(settings, "url"),
+        "schedule", field_text(settings, "schedule"), "items", items, "omitted", omitted);
+    model_backup_retention_write(&plan.retention, status);
+    respond_json(request, 200, status);
 }
 
 /* ---- Requests */

@@ -41,16 +41,60 @@ const char *model_backup_request_key(enum model_backup_task task)
     return task == MODEL_BACKUP_RUN ? MODEL_BACKUP_PREFIX "run" : MODEL_BACKUP_PREFIX "verify";
 }
 
+/* ---- Settings */
+
+const char *const model_backup_period_names[] = {"daily", "weekly", "monthly"};
+
+static bool read_count(const json_t *json, json_int_t count_min, uint32_t *count)
+{
+    if (json == NULL)
+        return *count >= count_min;
+    if (!json_is_integer(json) || json_integer_value(json) < count_min ||
+        json_integer_value(json) > MODEL_BACKUP_KEEP_MAX)
+        return false;
+    *count = (uint32_t)json_integer_value(json);
+    return true;
+}
+
+int model_backup_retention_read(const json_t *settings, struct model_backup_retention *retention,
+                                struct error *error)
+{
+    const json_t *periods = json_object_get(settings, "periods");
+    if (!read_count(json_object_get(settings, "keep"), 1, &retention->last_count))
+        return error_set(error, ERROR_INVALID, "the number of backups to keep must be from 1 to %d",
+                         MODEL_BACKUP_KEEP_MAX);
+    if (periods != NULL && !json_is_object(periods))
+        return error_set(error, ERROR_INVALID, "`periods` must be an object");
+    for (size_t i = 0; i < MODEL_BACKUP_PERIODS_COUNT; i++)
+        if (!read_count(json_object_get(periods, model_backup_period_names[i]), 0,
+                        &retention->period_counts[i]))
+            return error_set(error, ERROR_INVALID,
+                             "the number of %s backups to keep must be from 0 to %d",
+                             model_backup_period_names[i], MODEL_BACKUP_KEEP_MAX);
+    return 0;
+}
+
+void model_backup_retention_write(const struct model_backup_retention *retention, json_t *settings)
+{
+    json_auto_t *periods = json_object();
+    for (size_t i = 0; i < MODEL_BACKUP_PERIODS_COUNT; i++)
+        if (retention->period_counts[i] > 0)
+            json_object_set_new(periods, model_backup_period_names[i],
+                                json_integer(retention->period_counts[i]));
+    json_object_set_new(settings, "keep", json_integer(retention->last_count));
+    if (json_object_size(periods) > 0)
+        json_object_set(settings, "periods", periods);
+    else
+        json_object_del(settings, "periods");
+}
+
 int model_backup_plan_decode(const json_t *settings, struct model_backup_plan *ret_plan,
                              struct error *error)
 {
     const char *url = field_text(settings, "url");
-    int64_t keep_count = field_number(settings, "keep", 0);
-    struct model_backup_plan plan = {.keep_count = (uint32_t)keep_count,
-                                     .storage = hash64(url, strlen(url), 0)};
-    if (keep_count < 1 || keep_count > MODEL_BACKUP_KEEP_MAX)
-        return error_set(error, ERROR_INVALID, "the number of backups to keep must be from 1 to %d",
-                         MODEL_BACKUP_KEEP_MAX);
+    struct model_backup_plan plan = {.storage = hash64(url, strlen(url), 0)};
+    if (model_backup_retention_read(settings, &plan.retention, error) < 0)
+        return -1;
     if (model_schedule_parse(field_text(settings, "schedule"), &plan.schedule, error) < 0)
         return error_prefix(error, "invalid schedule");
     *ret_plan = plan;
@@ -65,29 +109,31 @@ static const struct {
     const char *name;
     size_t offset_bytes;
     size_t text_bytes; /* 0 for a uint64_t, which is stored as a signed JSON integer. */
+    bool omits_zero;
 } fields[] = {
-    {"claim", AT(claim), MODEL_KEY_TEXT_BYTES_MAX},
-    {"node", AT(node), 0},
-    {"storage", AT(storage), 0},
-    {"version", AT(version), 0},
-    {"runRequest", AT(requests[MODEL_BACKUP_RUN]), 0},
-    {"verifyRequest", AT(requests[MODEL_BACKUP_VERIFY]), 0},
-    {"attempt", AT(attempt_wall_ms), 0},
-    {"failures", AT(failures_count), 0},
-    {"failedTask", AT(failed_task), 0},
-    {"error", AT(error), MODEL_BACKUP_MESSAGE_BYTES_MAX},
-    {"series", AT(series), 0},
-    {"sequence", AT(sequence), 0},
-    {"begun", AT(begun_wall_ms), 0},
-    {"time", AT(data_wall_ms), 0},
-    {"warning", AT(warning), MODEL_BACKUP_MESSAGE_BYTES_MAX},
-    {"checked", AT(checked_wall_ms), 0},
-    {"cyclePosition", AT(cycle_position), 0},
-    {"cycleSequence", AT(cycle_sequence), 0},
-    {"verified", AT(verified_wall_ms), 0},
-    {"damage", AT(damage), MODEL_BACKUP_MESSAGE_BYTES_MAX},
-    {"good", AT(good_sequence), 0},
-    {"suspect", AT(suspect_sequence), 0},
+    {"claim", AT(claim), .text_bytes = MODEL_KEY_TEXT_BYTES_MAX},
+    {"node", AT(node), .text_bytes = 0},
+    {"storage", AT(storage), .text_bytes = 0},
+    {"version", AT(version), .text_bytes = 0},
+    {"runRequest", AT(requests[MODEL_BACKUP_RUN]), .text_bytes = 0},
+    {"verifyRequest", AT(requests[MODEL_BACKUP_VERIFY]), .text_bytes = 0},
+    {"attempt", AT(attempt_wall_ms), .text_bytes = 0},
+    {"failures", AT(failures_count), .text_bytes = 0},
+    {"failedTask", AT(failed_task), .text_bytes = 0},
+    {"error", AT(error), .text_bytes = MODEL_BACKUP_MESSAGE_BYTES_MAX},
+    {"series", AT(series), .text_bytes = 0},
+    {"sequence", AT(sequence), .text_bytes = 0},
+    {"begun", AT(begun_wall_ms), .text_bytes = 0},
+    {"time", AT(data_wall_ms), .text_bytes = 0},
+    {"warning", AT(warning), .text_bytes = MODEL_BACKUP_MESSAGE_BYTES_MAX},
+    {"undeleted", AT(undeleted_count), .omits_zero = true},
+    {"checked", AT(checked_wall_ms), .text_bytes = 0},
+    {"cyclePosition", AT(cycle_position), .text_bytes = 0},
+    {"cycleSequence", AT(cycle_sequence), .text_bytes = 0},
+    {"verified", AT(verified_wall_ms), .text_bytes = 0},
+    {"damage", AT(damage), .text_bytes = MODEL_BACKUP_MESSAGE_BYTES_MAX},
+    {"good", AT(good_sequence), .text_bytes = 0},
+    {"suspect", AT(suspect_sequence), .text_bytes = 0},
 };
 #define FIELDS_COUNT ARRAY_LENGTH(fields)
 
@@ -107,6 +153,8 @@ json_t *model_backup_record_encode(const struct model_backup_record *record)
         json_int_t number = 0;
         if (fields[i].text_bytes == 0)
             memcpy(&number, field, sizeof(number));
+        if (fields[i].omits_zero && number == 0)
+            continue;
         json_object_set_new(json, fields[i].name,
                             fields[i].text_bytes > 0 ? model_backup_text(field)
                                                      : json_integer(number));
@@ -159,6 +207,13 @@ static bool is_backing_off(const struct model_backup_plan *plan,
            last_scheduled(plan, attempt_wall_ms, now_wall_ms) == 0;
 }
 
+bool model_backup_is_scheduled(const struct model_backup_plan *plan,
+                               const struct model_backup_record *record, wall_ms_t now_wall_ms)
+{
+    wall_ms_t begun_wall_ms = plausible(record->begun_wall_ms, now_wall_ms);
+    return begun_wall_ms == 0 || last_scheduled(plan, begun_wall_ms, now_wall_ms) != 0;
+}
+
 enum model_backup_task model_backup_due(const struct model_backup_plan *plan,
                                         const struct model_backup_record *record,
                                         wall_ms_t now_wall_ms)
@@ -171,7 +226,7 @@ enum model_backup_task model_backup_due(const struct model_backup_plan *plan,
             return task;
     if (is_backing_off(plan, record, now_wall_ms))
         return MODEL_BACKUP_IDLE;
-    if (begun_wall_ms == 0 || last_scheduled(plan, begun_wall_ms, now_wall_ms) != 0)
+    if (model_backup_is_scheduled(plan, record, now_wall_ms))
         return MODEL_BACKUP_RUN;
     wall_ms_t checked_wall_ms = model_backup_checked_time(record, now_wall_ms);
     if (checked_wall_ms >= begun_wall_ms && record->damage[0] != '\0' &&
@@ -336,22 +391,6 @@ bool model_backup_is_present(const struct model_backup_record *record,
         if (marks.items[i].series == record->series && marks.items[i].sequence == record->sequence)
             return true;
     return false;
-}
-
-bool model_backup_has_expired(const struct model_backup_record *record, uint32_t keep_count,
-                              struct model_backup_marks marks, size_t index)
-{
-    const struct model_backup_mark *mark = &marks.items[index];
-    size_t newer_count = 0;
-    bool is_suspect =
-        record->damage[0] != '\0' && record->good_sequence <= record->suspect_sequence;
-    if (is_suspect || record->series == 0 || mark->series != record->series ||
-        mark->sequence == record->good_sequence || mark->sequence == record->cycle_sequence)
-        return false;
-    for (size_t i = 0; i < marks.count; i++)
-        newer_count +=
-            marks.items[i].series == mark->series && marks.items[i].sequence > mark->sequence;
-    return newer_count >= keep_count;
 }
 
 /* A node that lost its volume in a failover may still write backups, with an older epoch. */

@@ -1,6 +1,6 @@
-/* The rules of off-site backups (docs/adr/0090): when a backup is due, which backup is the newest,
- * and which ones have expired. Only schedules use a clock. Everything that selects or removes a
- * backup uses sequence numbers.
+/* The rules of off-site backups (docs/adr/0090): when a backup is due, and which backup is the
+ * newest. retention.h says which ones stay. Only schedules read a clock. Backups are ordered by
+ * their sequence numbers.
  *
  * The settings, the requests and the records are replicated objects that belong to no kind, so the
  * Kubernetes API cannot read or write them. */
@@ -15,8 +15,9 @@
 #include "model/object/backup_entry.h"
 #include "model/units/cron.h"
 
-/* {"url", "region", "schedule", "keep", "data"}. `data` holds the password and the credentials, and
- * is sealed like that of a Secret. */
+/* {"url", "region", "schedule", "keep", "periods", "data"}. `data` holds the password and the
+ * credentials, and is sealed like that of a Secret. An agent of 0.4.0 would ignore `periods` and
+ * remove the backups that it keeps, so that field has a feature gate. */
 #define MODEL_BACKUP_SETTINGS_KEY MODEL_BACKUP_PREFIX "settings"
 /* The record of the objects and images, and the start of the key of a volume's record. */
 #define MODEL_BACKUP_CLUSTER_KEY   MODEL_BACKUP_PREFIX "cluster"
@@ -26,8 +27,8 @@
     "off-site backup is not configured; see `shoal backup configure`"
 
 #define MODEL_BACKUP_SCHEDULE_DEFAULT "0 3 * * *"
-#define MODEL_BACKUP_KEEP_DEFAULT     14
-/* Each backup reads the list of all snapshots of its repository. */
+/* For each count of the retention. Each backup reads the list of all snapshots of its repository.
+ */
 #define MODEL_BACKUP_KEEP_MAX          1000
 #define MODEL_BACKUP_MESSAGE_BYTES_MAX 400
 
@@ -45,16 +46,41 @@ bool model_backup_is_claim(const struct model_kind_info *kind);
 /* Returns the key of the object that an administrator writes to request the task now. */
 const char *model_backup_request_key(enum model_backup_task task);
 
+enum model_backup_period {
+    MODEL_BACKUP_DAY,
+    MODEL_BACKUP_WEEK,
+    MODEL_BACKUP_MONTH,
+    MODEL_BACKUP_PERIODS_COUNT,
+};
+
+/* The fields of `periods` in the settings: "daily", "weekly" and "monthly". */
+extern const char *const model_backup_period_names[MODEL_BACKUP_PERIODS_COUNT];
+
+/* How many backups stay; see retention.h. */
+struct model_backup_retention {
+    uint32_t last_count; /* At least 1. */
+    uint32_t period_counts[MODEL_BACKUP_PERIODS_COUNT];
+};
+
+/* The current month counts, so it takes 13 to reach back a year. */
+#define MODEL_BACKUP_RETENTION_DEFAULT ((struct model_backup_retention){14, {14, 8, 13}})
+
+/* Replaces the counts that `keep` and `periods` of the object contain. Fails with ERROR_INVALID. */
+int model_backup_retention_read(const json_t *settings, struct model_backup_retention *retention,
+                                struct error *error);
+/* Sets `keep` and `periods`. The latter is absent if all of its counts are 0. */
+void model_backup_retention_write(const struct model_backup_retention *retention, json_t *settings);
+
 /* What the administrator has asked for. Versions are hybrid logical clocks. */
 struct model_backup_plan {
     struct model_schedule schedule;
-    uint32_t keep_count;
+    struct model_backup_retention retention;
     uint64_t storage;                            /* Hash of the URL. */
     uint64_t version;                            /* Of the settings. */
     uint64_t requests[MODEL_BACKUP_TASKS_COUNT]; /* The version of each request, or 0. */
 };
 
-/* Fills in the schedule, `keep_count` and `storage`. Fails with ERROR_INVALID. */
+/* Fills in the schedule, `retention` and `storage`. Fails with ERROR_INVALID. */
 int model_backup_plan_decode(const json_t *settings, struct model_backup_plan *ret_plan,
                              struct error *error);
 
@@ -74,6 +100,7 @@ struct model_backup_record {
     uint64_t series, sequence;
     wall_ms_t begun_wall_ms, data_wall_ms;
     char warning[MODEL_BACKUP_MESSAGE_BYTES_MAX]; /* What that backup left undone. */
+    uint64_t undeleted_count; /* Expired snapshots that the storage then refused to delete. */
 
     /* The last check that reached a result, and the last one that completed a cycle, in which
      * successive checks read all data. */
@@ -100,6 +127,10 @@ void model_backup_record_decode(struct bytes body, struct model_backup_record *r
 enum model_backup_task model_backup_due(const struct model_backup_plan *plan,
                                         const struct model_backup_record *record,
                                         wall_ms_t now_wall_ms);
+/* Returns true if a backup that begins now is one that the schedule calls for, even if it was also
+ * requested. A repair is not, and neither is another attempt at a requested backup. */
+bool model_backup_is_scheduled(const struct model_backup_plan *plan,
+                               const struct model_backup_record *record, wall_ms_t now_wall_ms);
 /* Returns true if two scheduled times have passed since the last backup began, or since
  * `since_wall_ms` if that is later. */
 bool model_backup_is_late(const struct model_backup_plan *plan,
@@ -171,6 +202,9 @@ struct model_backup_mark {
     /* A random number that consecutive backups share. Retention only affects the current series. */
     uint64_t series;
     wall_ms_t run_wall_ms;
+    /* It was not scheduled. Backups of 0.4.0 do not say, and count as scheduled. */
+    bool is_requested;
+    bool is_incomplete; /* It is known to have lost data. This is not a tag. */
 };
 
 struct model_backup_marks {
@@ -190,11 +224,6 @@ void model_backup_place(const struct model_backup_record *record, struct model_b
 /* Returns true if the repository has the record's last backup. */
 bool model_backup_is_present(const struct model_backup_record *record,
                              struct model_backup_marks marks);
-/* Returns true if the backup at `index` may be removed. The newest `keep_count` of the record's
- * series stay, and so do the newest verified one and the one that is being verified. After damage,
- * nothing expires until a later backup has been verified. */
-bool model_backup_has_expired(const struct model_backup_record *record, uint32_t keep_count,
-                              struct model_backup_marks marks, size_t index);
 /* Returns the index of the subject's newest backup from a run up to `until_wall_ms`, or
  * `marks.count` if there is none. */
 size_t model_backup_newest(struct model_backup_marks marks, uint64_t subject,

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "shoal/features.h"
 #include "shoal/volume_moves.h"
 #include "src/features/backups/core/backups.h"
 #include "tests/unit/core/existing_object.h"
@@ -170,6 +171,16 @@ START_TEST(a_cron_job_that_has_not_run_constrains_a_restored_volume)
 }
 END_TEST
 
+/* An agent of 0.4.0 would remove all but the last backups. */
+START_TEST(only_periods_prevent_a_rollback)
+{
+    put(MODEL_BACKUP_SETTINGS_KEY, "{\"keep\":3,\"periods\":{\"monthly\":13}}");
+    ck_assert_uint_eq(core_required_schema(c.peers[1].core), CORE_FEATURE_BACKUP_PERIODS);
+    put(MODEL_BACKUP_SETTINGS_KEY, "{\"keep\":3,\"url\":\"/periods\"}");
+    ck_assert_uint_eq(core_required_schema(c.peers[1].core), 0);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/step/backups");
@@ -181,6 +192,7 @@ int main(void)
     tcase_add_test(tcase, a_new_pvc_does_not_inherit_a_record);
     tcase_add_test(tcase, a_restored_volume_joins_the_other_volumes_of_its_pods);
     tcase_add_test(tcase, a_cron_job_that_has_not_run_constrains_a_restored_volume);
+    tcase_add_test(tcase, only_periods_prevent_a_rollback);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
