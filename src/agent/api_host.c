@@ -55,6 +55,7 @@ static bool host_has_outdated_shim(void *context)
 static const struct api_host_node host_node = {
     .set_metadata = labels_set,
     .authority = api_port_authority,
+    .authority_end = api_port_authority_end,
     .net_check = net_check_begin,
     .has_outdated_shim = host_has_outdated_shim,
     .left = host_left,

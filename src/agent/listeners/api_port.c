@@ -245,6 +245,16 @@ bool api_port_authority(void *context, struct buf *text)
     return true;
 }
 
+wall_ms_t api_port_authority_end(void *context)
+{
+    struct authority_keys keys;
+    core_authority_keys(((const struct agent *)context)->core, &keys);
+    const uint64_t end_wall_s =
+        keys.count > 0 ? tls_authority_end_s(begin_of_authority(&keys.keys[keys.issuer_index])) : 0;
+    explicit_bzero(&keys, sizeof(keys));
+    return end_wall_s * 1000;
+}
+
 /* ---- The port */
 
 /* Returns a listening socket, or a negative errno value. */

@@ -3,6 +3,7 @@
 #define SHOAL_AGENT_LISTENERS_API_PORT_H
 
 #include "base/buf.h"
+#include "base/time.h"
 
 struct agent;
 
@@ -14,8 +15,9 @@ void api_port_reconcile(struct agent *agent);
 bool api_port_update_trust(struct agent *agent);
 /* Reissues the certificate if the host's addresses differ from those that it names. */
 void api_port_host_changed(struct agent *agent);
-/* Implements `struct api_host_node`. `context` is the agent. */
+/* These implement `struct api_host_node`. `context` is the agent. */
 bool api_port_authority(void *context, struct buf *text);
+wall_ms_t api_port_authority_end(void *context);
 /* Call `api_port_free` after the event loop has stopped. */
 void api_port_close(struct agent *agent);
 void api_port_free(struct agent *agent);

@@ -36,6 +36,9 @@ bool quarantine_is_marked(const json_t *json);
 void quarantine_warn(struct api_request *request, const json_t *json);
 #define SECRET_TYPE_TOKEN "kubernetes.io/service-account-token"
 bool secret_is_token(struct bytes body);
+/* Appends the value `token` of a stored Secret. Returns false if it is too large for a token, or
+ * cannot be decrypted. */
+bool secret_read_token(struct api *api, const struct store_object *secret, struct buf *token);
 /* Returns false if the token is bound to a Secret that has been deleted, or no longer has it. */
 bool secret_holds_token(struct api *api, const json_t *claims, const char *token);
 bool namespace_is_terminating(struct api *api, const char *name);

@@ -6,6 +6,7 @@
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/text.h"
+#include "jwt/jwt.h"
 #include "model/decode/priority.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -106,17 +107,23 @@ void quarantine_warn(struct api_request *request, const json_t *json)
 #define WRITE_S_MAX 60
 
 /* Decrypts only that value, and only if its size fits, because a tenant can make both large. */
-static bool stores_token(struct api *api, const struct store_object *secret, const char *token)
+bool secret_read_token(struct api *api, const struct store_object *secret, struct buf *token)
 {
     const struct bytes sealed = slice_member(slice_from_member(secret->body, "data"), "token");
-    buf_auto_t stored = BUF_INIT;
-    if (sealed.size_bytes > 2 * strlen(token))
+    if (sealed.size_bytes > 2 * JWT_BYTES_MAX)
         return false;
     json_auto_t *part = json_pack("{s:{s:o*}}", "data", "token", slice_parse(sealed));
     if (vault_open(&api->host, secret->key, part, &ERROR_INIT) < 0)
         return false;
-    base64_decode(field_text(part, "data.token"), &stored);
-    return bytes_equal_string(bytes_of_buf(&stored), token);
+    base64_decode(field_text(part, "data.token"), token);
+    return true;
+}
+
+static bool stores_token(struct api *api, const struct store_object *secret, const char *token)
+{
+    buf_auto_t stored = BUF_INIT;
+    return secret_read_token(api, secret, &stored) &&
+           bytes_equal_string(bytes_of_buf(&stored), token);
 }
 
 bool secret_is_token(struct bytes body)

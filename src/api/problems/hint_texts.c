@@ -52,6 +52,12 @@ static const char *const templates[HINT_FIRST_CONDITION] = {
         "{other}` prints. Otherwise run `shoal access revoke {other}`.",
     [HINT_TOKEN_EXPIRING] = "Get a new kubeconfig. An administrator can print one with `shoal "
                             "kubeconfig --access {other}`.",
+    [HINT_AUTHORITY_EXPIRING] =
+        "Create a new CA with `shoal key rotate`. Update the clients that `shoal key retire "
+        "--dry-run` lists, and then switch to it with `shoal key retire`.",
+    [HINT_TOKEN_SECRET_EXPIRING] =
+        "Delete the Secret with `shoal delete {object}`. If it is still needed, create it again, "
+        "and give the new token to the program that uses it.",
     [HINT_ROTATION_UNFINISHED] = "Update the clients that `shoal key retire --dry-run` lists. Then "
                                  "run `shoal key retire`.",
     [HINT_PROVIDER_UNREACHABLE] = "Check that the node can reach the provider. An administrator "

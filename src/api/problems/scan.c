@@ -44,6 +44,8 @@ static const struct stage {
     {.run = diagnose_nodes, .works_without_objects = true},
     {.run = diagnose_features},
     {.run = diagnose_credentials},
+    {.run = diagnose_authority},
+    {.kind = &model_kind_secret, .diagnose = diagnose_secret},
     {.run = diagnose_rotation},
     {.run = diagnose_provider},
     {.run = diagnose_assignments},

@@ -118,6 +118,11 @@ void diagnose_credentials(struct problem_scan *scan);
 void diagnose_rotation(struct problem_scan *scan);
 void diagnose_provider(struct problem_scan *scan);
 
+/* ---- expiry.c */
+void diagnose_authority(struct problem_scan *scan);
+void diagnose_secret(struct problem_scan *scan, const struct store_object *object,
+                     struct finding base);
+
 /* ---- causes.c */
 /* The cause of a pod's problem, as far as it decides what to do. */
 struct pod_cause {

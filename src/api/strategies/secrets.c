@@ -17,8 +17,6 @@
 #include "src/api/write/stages.h"
 
 #define ANNOTATION "kubernetes.io/service-account.name"
-/* Token lifetime: ten years, to approximate the non-expiring tokens of Kubernetes. */
-#define TTL_S (10u * 366 * 86400)
 
 static const char *account_of(const json_t *secret)
 {
@@ -62,7 +60,7 @@ static bool create_token(struct api_request *request, const json_t *secret, cons
                                         .confined = confined,
                                         .is_early = secret_token_is_early(request->api, secret),
                                         .issued_wall_s = now_wall_s,
-                                        .expires_wall_s = now_wall_s + TTL_S};
+                                        .expires_wall_s = now_wall_s + TOKEN_SECRET_TTL_S};
     if (!host->node->authority(host->context, &authority) ||
         !token_issue(request->api, &claims, buf_text(previous), &token)) {
         respond_error(request, ERROR_UNAVAILABLE, TOKEN_NO_KEY "; try again in a few seconds");

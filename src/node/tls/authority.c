@@ -180,6 +180,11 @@ static void sign_again(X509 *certificate, const uint8_t seed[static TLS_SEED_BYT
     OPENSSL_free(signed_part);
 }
 
+uint64_t tls_authority_end_s(uint64_t created_wall_s)
+{
+    return created_wall_s + TLS_AUTHORITY_YEARS * UINT64_C(365) * DAY_S;
+}
+
 /* Builds the CA certificate, except for its final signature. */
 static X509 *build_authority(EVP_PKEY *key, uint64_t created_wall_s)
 {
@@ -191,9 +196,8 @@ static X509 *build_authority(EVP_PKEY *key, uint64_t created_wall_s)
            EVP_Digest(encoded, (size_t)size_bytes, hash, NULL, EVP_sha256(), NULL) == 1);
     OPENSSL_free(encoded);
     TEXT_FORMAT(subject, "shoal %02x%02x%02x%02x", hash[0], hash[1], hash[2], hash[3]);
-    X509 *certificate =
-        begin_certificate(key, subject, created_wall_s - EARLY_S,
-                          created_wall_s + TLS_AUTHORITY_YEARS * UINT64_C(365) * DAY_S);
+    X509 *certificate = begin_certificate(key, subject, created_wall_s - EARLY_S,
+                                          tls_authority_end_s(created_wall_s));
     set_serial(certificate, hash);
     ASSERT(X509_set_issuer_name(certificate, X509_get_subject_name(certificate)) == 1);
     add_extension(certificate, certificate, NID_basic_constraints, "critical,CA:TRUE,pathlen:0");

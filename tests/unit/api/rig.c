@@ -436,6 +436,11 @@ static bool host_authority(void *context, struct buf *text)
     return true;
 }
 
+static wall_ms_t host_authority_end(void *context)
+{
+    return ((const struct rig *)context)->authority_end_wall_ms;
+}
+
 static void key_make(void *context, struct wire_ring_key *ret_key)
 {
     struct rig *rig = context;
@@ -680,6 +685,7 @@ static bool host_has_outdated_shim(void *context)
 static const struct rig_host fakes = {
     .node = {.set_metadata = host_mark,
              .authority = host_authority,
+             .authority_end = host_authority_end,
              .has_outdated_shim = host_has_outdated_shim,
              .left = host_ignore},
     .peers = {.open = peer_open, .write = peer_write, .pause = peer_pause, .close = peer_close},

@@ -98,6 +98,7 @@ struct rig {
     json_t *marked;                    /* The Node object from the most recent update. */
     char logged[512];                  /* The most recent log message. */
     uint64_t data_key_first, data_key; /* 0 if no key exists yet. */
+    wall_ms_t authority_end_wall_ms;
     /* Called before a pod is started or stopped; may be NULL. */
     void (*on_pod_effect)(const struct effect *effect);
     /* Called for each write to the disk; may be NULL. */

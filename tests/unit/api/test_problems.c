@@ -690,6 +690,46 @@ START_TEST(a_credential_is_reported_before_it_expires)
 }
 END_TEST
 
+START_TEST(the_ca_is_reported_a_month_before_it_expires)
+{
+    static const char key[] = "cluster/keys/AuthorityExpiring";
+    rig.authority_end_wall_ms = rig.now.wall_ms + 32 * DAY_MS;
+    expect_no_problem("Expiring");
+    rig.now.wall_ms += DAY_MS;
+    expect_text(key, "severity", "warning");
+    expect_text(key, "hint", "`shoal key rotate`");
+    rig.now.wall_ms += 400 * DAY_MS;
+    expect_text(key, "severity", "error");
+}
+END_TEST
+
+START_TEST(a_token_secret_is_reported_a_month_before_it_expires)
+{
+    static const char secrets[] = "/api/v1/namespaces/default/secrets";
+    static const char key[] = "namespace/default/secret/ci/TokenSecretExpiring";
+    static const char secret[] =
+        "{\"metadata\":{\"name\":\"ci\",\"annotations\":{\"kubernetes.io/service-account.name\":"
+        "\"default\"}},\"type\":\"kubernetes.io/service-account-token\"}";
+    char viewer[65], editor[65];
+    again("POST", secrets, secret, 201);
+    again("POST", secrets, "{\"metadata\":{\"name\":\"a\"},\"stringData\":{\"token\":\"a\"}}", 201);
+    rig.now.wall_ms += (3660 - 32) * DAY_MS;
+    expect_no_problem("Expiring");
+    rig.now.wall_ms += DAY_MS;
+    expect_text(key, "severity", "warning");
+    expect_text(key, "hint", "`shoal delete secret/ci -n default`");
+    add_credential("{\"name\":\"v\",\"role\":\"view\",\"namespace\":\"default\"}", viewer);
+    add_credential("{\"name\":\"e\",\"role\":\"edit\",\"namespace\":\"default\"}", editor);
+    ck_assert(is_shown_to(editor, "secret/ci") && !is_shown_to(viewer, "secret/ci"));
+    rig.now.wall_ms += 400 * DAY_MS;
+    expect_text(key, "severity", "error");
+    ck_assert_int_eq(ask_as(&rig, editor, "", "GET", PROBLEMS, NULL, &response), 401);
+    again("DELETE", "/api/v1/namespaces/default/secrets/ci", NULL, 200);
+    again("POST", secrets, secret, 201);
+    expect_no_problem("TokenSecretExpiring");
+}
+END_TEST
+
 /* ---- Visibility */
 
 START_TEST(a_viewer_learns_nothing_about_secrets_or_nodes)
@@ -801,6 +841,8 @@ int main(void)
     tcase_add_test(tcase, a_restore_in_progress_is_shown);
     tcase_add_test(tcase, a_certificate_that_expires_soon_is_a_warning);
     tcase_add_test(tcase, a_credential_is_reported_before_it_expires);
+    tcase_add_test(tcase, the_ca_is_reported_a_month_before_it_expires);
+    tcase_add_test(tcase, a_token_secret_is_reported_a_month_before_it_expires);
     tcase_add_test(tcase, a_viewer_learns_nothing_about_secrets_or_nodes);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -18,6 +18,10 @@ struct api;
 #define TOKEN_EARLY    "shoal.dev/early"        /* A JWT claim that is true or absent. */
 #define TOKEN_NO_KEY   "the cluster has no token signing key yet"
 
+/* The lifetime of a Secret's token: ten years, to approximate those of Kubernetes, which never
+ * expire. */
+#define TOKEN_SECRET_TTL_S (10u * 366 * 86400)
+
 /* A token depends on this Namespace, which can name the issuer, and on that of its account. */
 #define ISSUER_NAMESPACE "kube-system"
 

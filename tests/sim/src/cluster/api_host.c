@@ -147,6 +147,11 @@ static bool no_authority(void *context, struct buf *text)
     return false;
 }
 
+static wall_ms_t no_authority_end(void *context)
+{
+    return 0;
+}
+
 static bool no_key(void *context, enum wire_key_purpose purpose, uint64_t fingerprint,
                    struct wire_ring_key *ret_key)
 {
@@ -162,7 +167,8 @@ static const struct api_host_peers host_peers = {.open = peer_open,
                                                  .is_writable = peer_is_writable,
                                                  .pause = peer_pause,
                                                  .close = peer_close};
-static const struct api_host_node host_node = {.authority = no_authority};
+static const struct api_host_node host_node = {.authority = no_authority,
+                                               .authority_end = no_authority_end};
 static const struct api_host_keys host_keys = {.find = no_key};
 static const struct api_host_https host_https = {.front_proxy_authority = no_authority};
 static const struct api_host_ingress host_ingress = {.each_route = no_routes};

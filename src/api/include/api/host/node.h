@@ -16,6 +16,8 @@ struct api_host_node {
     /* Appends the cluster's CA certificate as base64-encoded PEM, the kubeconfig format. Returns
      * false if there is none yet. */
     bool (*authority)(void *context, struct buf *text);
+    /* Returns when the CA that issues the nodes' certificates expires, or 0 if there is none. */
+    wall_ms_t (*authority_end)(void *context);
     /* Probes the network connectivity of this node. Calls `done` exactly once, from the event loop,
      * and passes it ownership of the array. */
     void (*net_check)(void *context, void (*done)(void *user, json_t *probes), void *user);

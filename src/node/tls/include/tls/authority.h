@@ -22,6 +22,8 @@ struct tls_authority;
 /* Returns the creation time to pass to tls_authority_new(). This is `created_wall_s`, unless that
  * came from a wrong clock and would make the CA certificate invalid now. */
 uint64_t tls_authority_begin_s(uint64_t created_wall_s, uint64_t now_wall_s);
+/* Returns when the CA with this creation time expires. */
+uint64_t tls_authority_end_s(uint64_t created_wall_s);
 /* Derives the CA. The same seed and time always give the same key, name and validity period. */
 struct tls_authority *tls_authority_new(const uint8_t seed[static TLS_SEED_BYTES],
                                         uint64_t created_wall_s);
