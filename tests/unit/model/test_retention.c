@@ -20,7 +20,7 @@ static uint64_t random_state;
 
 static void setup(void)
 {
-    retention = MODEL_BACKUP_RETENTION_DEFAULT;
+    retention = model_backup_retention_initial(NULL, true);
     record = (struct model_backup_record){.series = SERIES};
     marks = (struct model_backup_marks){.items = items};
 }
@@ -206,6 +206,9 @@ START_TEST(settings_and_backups_of_0_4_0_mean_what_they_did)
     struct model_backup_plan plan;
     json_auto_t *settings = json_pack("{s:s, s:i}", "schedule", "@daily", "keep", 3);
     ck_assert_int_eq(model_backup_plan_decode(settings, &plan, &ERROR_INIT), 0);
+    /* The same options on a new cluster, and no options beside an agent of 0.4.0. */
+    ck_assert_uint_eq(model_backup_retention_initial(settings, true).period_counts[0], 0);
+    ck_assert_uint_eq(model_backup_retention_initial(NULL, false).period_counts[0], 0);
     retention = plan.retention;
     back_up_daily(0, 100);
     for (int i = 0; i < 10; i++)

@@ -11,24 +11,14 @@
 
 #define SETTINGS_BYTES_MAX ((size_t)64 << 10)
 
-/* A first configuration that gives only a count means just that, as it did in 0.4.0. While such an
- * agent is a member, the default is also a count. */
-static struct model_backup_retention first_retention(const struct core *core, const json_t *changes)
-{
-    const struct model_backup_retention by_age = MODEL_BACKUP_RETENTION_DEFAULT;
-    const bool is_count = json_object_get(changes, "periods") == NULL &&
-                          (json_object_get(changes, "keep") != NULL ||
-                           !core_all_support(core, CORE_FEATURE_BACKUP_PERIODS));
-    return is_count ? (struct model_backup_retention){.last_count = by_age.last_count} : by_age;
-}
-
 /* The retention is not encrypted, so it outlasts the loss of the key to the other settings. */
 static int set_retention(const struct core *core, const json_t *changes, json_t *settings,
                          struct error *error)
 {
     struct model_backup_plan plan;
     if (!core_backup_plan(core, &plan))
-        plan.retention = first_retention(core, changes);
+        plan.retention = model_backup_retention_initial(
+            changes, core_all_support(core, CORE_FEATURE_BACKUP_PERIODS));
     if (model_backup_retention_read(changes, &plan.retention, error) < 0)
         return -1;
     model_backup_retention_write(&plan.retention, settings);

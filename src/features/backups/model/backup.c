@@ -45,6 +45,16 @@ const char *model_backup_request_key(enum model_backup_task task)
 
 const char *const model_backup_period_names[] = {"daily", "weekly", "monthly"};
 
+struct model_backup_retention model_backup_retention_initial(const json_t *settings,
+                                                             bool has_feature)
+{
+    /* The current month counts, so it takes 13 to reach back a year. */
+    const struct model_backup_retention by_age = {14, {14, 8, 13}};
+    const bool is_count = json_object_get(settings, "periods") == NULL &&
+                          (json_object_get(settings, "keep") != NULL || !has_feature);
+    return is_count ? (struct model_backup_retention){.last_count = by_age.last_count} : by_age;
+}
+
 static bool read_count(const json_t *json, json_int_t count_min, uint32_t *count)
 {
     if (json == NULL)

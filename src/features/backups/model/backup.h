@@ -62,9 +62,10 @@ struct model_backup_retention {
     uint32_t period_counts[MODEL_BACKUP_PERIODS_COUNT];
 };
 
-/* The current month counts, so it takes 13 to reach back a year. */
-#define MODEL_BACKUP_RETENTION_DEFAULT ((struct model_backup_retention){14, {14, 8, 13}})
-
+/* Returns the defaults for a first configuration with these settings. They have no periods if the
+ * settings give only a count, which means just that in 0.4.0, or unless `has_feature`. */
+struct model_backup_retention model_backup_retention_initial(const json_t *settings,
+                                                             bool has_feature);
 /* Replaces the counts that `keep` and `periods` of the object contain. Fails with ERROR_INVALID. */
 int model_backup_retention_read(const json_t *settings, struct model_backup_retention *retention,
                                 struct error *error);
