@@ -235,6 +235,21 @@ static size_t list_expired_damaged(const struct model_backup_record *record,
     return count;
 }
 
+/* An image that has lost data blocks every prune too. Only a current backup can store it again, so
+ * it does not stay for the older ones. */
+static void expire_incomplete_images(const struct target *target, uint64_t series,
+                                     const enum model_backup_verdict *verdicts, bool *expired)
+{
+    MEM_AUTO bool *is_past = MEM_NEW_ARRAY(bool, target->marks.count + 1);
+    for (size_t i = 0; i < target->marks.count; i++)
+        is_past[i] = verdicts[i] == MODEL_BACKUP_EXPIRED || verdicts[i] == MODEL_BACKUP_HISTORY;
+    backup_images_expire(target, series, is_past);
+    for (size_t i = 0; i < target->marks.count; i++)
+        if (verdicts[i] == MODEL_BACKUP_FOREIGN && is_past[i] &&
+            target->marks.items[i].is_incomplete)
+            expired[i] = true;
+}
+
 /* `ret_ids` needs space for all snapshots of the target, including the damaged ones. */
 static size_t list_expired(const struct backup_task *task, const struct target *target,
                            const char **ret_ids)
@@ -249,6 +264,7 @@ static size_t list_expired(const struct backup_task *task, const struct target *
     for (size_t i = 0; i < marks_count; i++)
         expired[i] = verdicts[i] == MODEL_BACKUP_EXPIRED;
     backup_images_expire(target, record->series, expired);
+    expire_incomplete_images(target, record->series, verdicts, expired);
     for (size_t i = 0; i < marks_count; i++)
         if (expired[i])
             ret_ids[count++] = target->snapshots.items[i].id;
