@@ -21,6 +21,8 @@ chaos_image_root() {
     ! ldd "$root"/usr/lib/postgresql/15/bin/* | grep 'not found' || die "PostgreSQL needs these libraries: run scripts/deps release"
     for file in $(ldd "$root"/usr/lib/postgresql/15/bin/* | grep -oP '\s\K/\S+' | sort -u); do
         install -D -- "$file" "$root$file"
+        # The image has no ld.so.conf, through which the host may find a library, such as that of a newer GCC.
+        [[ $file =~ ^(/usr)?/lib ]] || ln -s -- "$file" "$root/usr/lib/"
     done
     install /bin/busybox "$root/bin/busybox"
     for file in sh cat mkdir mv rm; do ln -s busybox "$root/bin/$file"; done
