@@ -104,6 +104,16 @@ static bool is_from_client(const struct socket_survey *survey, const struct inet
             memcmp(diag->id.idiag_src, diag->id.idiag_dst, sizeof(diag->id.idiag_src)) != 0);
 }
 
+/* A TCP health check closes its connection without any data. The kernel counts the FIN as a byte,
+ * so it would look like a request until the server has closed too. */
+static bool is_closed_unused(struct nlmsghdr *header)
+{
+    const struct inet_diag_msg *diag = NLMSG_DATA(header);
+    const struct connection_counters counters = counters_of(header);
+    return (diag->idiag_state == TCP_CLOSE_WAIT || diag->idiag_state == TCP_LAST_ACK) &&
+           counters.received_bytes <= 1 && counters.sent_bytes == 0;
+}
+
 static void note_socket(void *context, struct nlmsghdr *header)
 {
     struct socket_survey *survey = context;
@@ -112,7 +122,7 @@ static void note_socket(void *context, struct nlmsghdr *header)
     if (diag->idiag_state == TCP_LISTEN) {
         note_served_port(survey, ntohs(diag->id.idiag_sport));
         survey->listens = true;
-    } else if (is_from_client(survey, diag)) {
+    } else if (is_from_client(survey, diag) && !is_closed_unused(header)) {
         const struct connection_counters counters = counters_of(header);
         /* An IPv6 socket has the address of an IPv4 client in the last word. */
         struct tracked_connection connection = {

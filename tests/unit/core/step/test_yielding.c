@@ -372,7 +372,7 @@ START_TEST(a_model_that_is_woken_while_it_yields_waits_for_the_turn_of_the_job)
     (void)wait_for_stop("services/default/a", 3, true);
     ck_assert_uint_eq(c.peers[0].pods_stopped, 0);
     (void)wait_for_stop("services/default/a", 3, false);
-    (void)wait_for_stop("services/default/a", 15, false);
+    ck_assert_int_eq(wait_for_stop("services/default/a", 15, false), 15);
     ck_assert(runs("jobs.batch/default/j"));
     (void)wait_for_stop("services/default/a", 10, false);
     (void)survey(2000, false);

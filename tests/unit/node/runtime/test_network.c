@@ -992,11 +992,13 @@ START_TEST(only_requests_that_use_a_pod_keep_it_busy)
 {
     struct rig_spec spec;
     rig_script(&rig, &spec, 1,
+               "httpd -f -p 8081 & until nc 127.0.0.1 8081 </dev/null; do :; done; kill -STOP $!; "
                "httpd -f -p 8080 & while :; do wget -qO- http://127.0.0.1:8080/; sleep 0.1; done");
     make_probe(&spec.containers[0].readiness_probe, RUNTIME_ACTION_TCP);
     rig_start(&rig, &spec);
     wait_ready(1);
     (void)is_busy(0);
+    close(connect_to_pod(8081)); /* A TCP health check, which that server does not notice. */
     request_and_close(HEALTH_CHECK "\r\n");
     request_and_close("GET /gauges HTTP/1.1\r\nX-Prometheus-Scrape-Timeout-Seconds: 9\r\n\r\n");
     ck_assert(!is_busy(0));
