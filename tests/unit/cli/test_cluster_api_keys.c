@@ -51,7 +51,8 @@ static const char *users_on(int node)
 #define KEY_SECRET(metadata, type)                                                                 \
     "{apiVersion: v1, kind: Secret, metadata: {" metadata "}, type: " type ", "                    \
     "stringData: {key: k}}"
-#define EDITED_KEY KEY_SECRET("name: team.ann, labels: {edited: later}", "shoal.dev/api-key")
+#define EDITED_KEY                                                                                 \
+    KEY_SECRET("name: team.ann, labels: {edited: later}", "ingress.shoal.dev/api-key")
 
 /* The other side writes the revoked key's Secret later, and adds a key. */
 START_TEST(a_partition_does_not_undo_a_revocation)
@@ -64,7 +65,7 @@ START_TEST(a_partition_does_not_undo_a_revocation)
     SHOAL(1, "access key team --revoke ann");
     cluster_run(1000);
     APPLY(5, EDITED_KEY);
-    APPLY(5, KEY_SECRET("name: team.bob", "shoal.dev/api-key"));
+    APPLY(5, KEY_SECRET("name: team.bob", "ingress.shoal.dev/api-key"));
     nodes[4].side = nodes[5].side = 0;
     cluster_run(40000);
     for (int n = 1; n <= NODES; n++)
@@ -74,8 +75,9 @@ END_TEST
 
 START_TEST(only_the_live_keys_of_the_group_count)
 {
-    APPLY(1, KEY_SECRET("name: team.ann, finalizers: [example.com/keep]", "shoal.dev/api-key"));
-    APPLY(1, KEY_SECRET("name: team.b.cy", "shoal.dev/api-key"));
+    APPLY(1, KEY_SECRET("name: team.ann, finalizers: [example.com/keep]",
+                        "ingress.shoal.dev/api-key"));
+    APPLY(1, KEY_SECRET("name: team.b.cy", "ingress.shoal.dev/api-key"));
     APPLY(1, KEY_SECRET("name: team.database", "Opaque"));
     ck_assert_str_eq(users_on(1), "Bearer:{PLAIN}k:ann\n");
     SHOAL(1, "access key team --revoke ann");

@@ -8,7 +8,7 @@
 
 #include "base/text.h"
 
-#define MODEL_API_KEY_SECRET_TYPE "shoal.dev/api-key"
+#define MODEL_API_KEY_SECRET_TYPE "ingress.shoal.dev/api-key"
 #define MODEL_API_KEY_ENTRY       "key"
 
 /* The limit for the keys of a group, which suffices for about 400. Each key takes its own length,
