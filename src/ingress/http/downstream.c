@@ -2,7 +2,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/array.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/hash.h"
@@ -163,45 +162,11 @@ uint32_t downstream_next_number(struct http *http)
     return http->requests_count;
 }
 
-static bool is_idempotent(struct bytes method)
-{
-    static const char *const methods[] = {"GET", "HEAD", "OPTIONS", "PUT", "DELETE"};
-    for (size_t i = 0; i < ARRAY_LENGTH(methods); i++)
-        if (http1_equals_nocase(method, methods[i]))
-            return true;
-    return false;
-}
-
-/* Writes the head for the pod. `normal` is the normalized target. Pods get the original one, unless
- * it is rewritten or they serve a model, whose path was checked in its normalized form. */
-static void write_request(struct downstream *client, const struct http1_head *head,
-                          struct http1_client from, const struct route *route, struct bytes normal)
-{
-    buf_auto_t target = BUF_INIT, type = BUF_INIT;
-    const struct target *options = route != NULL ? route->target : NULL;
-    const char *hidden_fields = access_hidden_fields(route != NULL ? route->access : NULL);
-    if (hidden_fields != NULL)
-        buf_printf(&client->clearance.hidden_fields, "%s,", hidden_fields);
-    if (client->state == CLIENT_MODEL)
-        models_write_type(client, &type);
-    if (type.size_bytes > 0)
-        buf_append_text(&client->clearance.hidden_fields, "content-type,");
-    from.hidden_fields = buf_text(&client->clearance.hidden_fields);
-    if (options != NULL && options->replacement != NULL)
-        routes_rewrite(route, options->replacement, options->replaces_all, normal, &target);
-    else if (route != NULL && route->model != NULL)
-        buf_append_bytes(&target, normal);
-    buf_clear(&client->sent);
-    http1_forward_request(head, &from, target.size_bytes > 0 ? bytes_of_buf(&target) : head->target,
-                          &client->sent);
-    http1_add_fields(&client->sent, bytes_of_buf(&type));
-}
-
 static void note_request(struct downstream *client, const struct http1_head *head)
 {
     client->is_1_0 = head->is_1_0;
     client->head_only = http1_equals_nocase(head->method, "HEAD");
-    client->idempotent = is_idempotent(head->method);
+    client->idempotent = request_head_is_idempotent(head->method);
     client->closes = head->closes;
     client->upgrades = head->upgrades;
     client->expects_continue = head->expects_continue && client->state != CLIENT_MODEL;
@@ -244,19 +209,6 @@ static void respond_to_preflight(struct downstream *client)
     send_response(client, 204, &response);
 }
 
-/* Notes the CORS fields of the response, and returns true if the request is a preflight that the
- * route allows. A browser sends those without credentials, so the access rules do not apply. */
-static bool apply_cors(struct downstream *client, const struct route *route,
-                       const struct http1_head *head)
-{
-    if (route->cors == NULL || client->state == CLIENT_MODEL ||
-        !cors_write_edits(route->cors, head, &client->clearance.cors_edits))
-        return false;
-    if (route->model != NULL) /* Ollama would reject the origin, which it does not know. */
-        buf_append_text(&client->clearance.hidden_fields, "origin,");
-    return bytes_equal_string(head->method, "OPTIONS");
-}
-
 /* A client with an affinity cookie stays with its version, unless the canary has been stopped. */
 static bool wants_canary(const struct downstream *client, const struct route *canary,
                          const struct http1_head *head)
@@ -286,17 +238,6 @@ static struct target *choose_version(struct downstream *client, const struct rou
         client->shadow->references++;
     }
     return route->target;
-}
-
-static bool needs_https(const struct downstream *client, const struct route *route,
-                        const struct http1_head *head)
-{
-    const struct target *target = route->target;
-    if (target->redirect == INGRESS_REDIRECT_NONE || routes_is_acme_challenge(head->target))
-        return false;
-    return target->redirect == INGRESS_REDIRECT_ALL ||
-           certificates_cover(client->http->certificates, route->owner, head->host,
-                              route->host[0] == '\0');
 }
 
 static void await_more_body(struct downstream *client)
@@ -377,12 +318,12 @@ static void follow_route(struct downstream *client, const struct route *route,
     client->target = target;
     client->affinity = affinity_read(target, head);
     exchange_choose(client, target);
-    const bool is_preflight = apply_cors(client, route, head);
+    const bool is_preflight = request_head_apply_cors(client, route, head);
     if (!charge_namespace(client, from)) {
         downstream_respond(client, 503, "This namespace has too many open requests.");
     } else if (is_preflight) {
         respond_to_preflight(client);
-    } else if (!from->secure && needs_https(client, route, head)) {
+    } else if (!from->secure && request_head_needs_https(client, route, head)) {
         redirect(client, from->host, head->target);
     } else if (target->filters.status != 0) {
         struct buf response = BUF_INIT;
@@ -413,16 +354,6 @@ static bool begins_h2(const struct downstream *client)
            memcmp(client->input.data, H2_PREFACE, size_bytes) == 0;
 }
 
-/* Returns true if the route exposes only some paths of its pods, and they could read the target as
- * another one. */
-static bool may_leave_route(const struct route *route, struct bytes target)
-{
-    buf_auto_t folded = BUF_INIT;
-    const struct target *options = route->target;
-    return (strlen(route->path) > 1 || options->replacement != NULL) &&
-           !routes_fold(target, &folded);
-}
-
 /* Responds to the request or forwards it. `input` starts with its body. */
 static void route_request(struct downstream *client, const struct http1_head *head)
 {
@@ -451,7 +382,7 @@ static void route_request(struct downstream *client, const struct http1_head *he
         route = endpoint_apply_rules(&endpoint, route, &space);
     }
     note_request(client, head);
-    write_request(client, head, from, route, target);
+    request_head_write(client, head, from, route, target);
     if (client->state == CLIENT_MODEL)
         models_end(client);
     if (http->dispatch != NULL)
@@ -462,7 +393,7 @@ static void route_request(struct downstream *client, const struct http1_head *he
         downstream_respond(client, 431, "The request is too large for the routes of this host.");
     else if (is_evasive)
         downstream_respond(client, 400, "The path could be read as one that has access rules.");
-    else if (route != NULL && may_leave_route(route, target))
+    else if (route != NULL && request_head_may_leave_route(route, target))
         downstream_respond(client, 400, "The path could be read as one outside its route.");
     else if (route != NULL)
         follow_route(client, route, head, &from, target);

@@ -4,7 +4,6 @@
 
 #include <limits.h>
 
-#include "base/array.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "http1/purpose.h"
@@ -439,19 +438,6 @@ static void begin_tunnel(struct downstream *client)
         send_input(client);
 }
 
-/* Returns true if another pod might have done better. A gRPC call that fails at once has status
- * 200, and its own code among the headers: UNKNOWN, RESOURCE_EXHAUSTED, INTERNAL or UNAVAILABLE. */
-static bool is_failure(const struct downstream *client, const struct http1_head *head)
-{
-    static const char *const grpc_codes[] = {"2", "8", "13", "14"};
-    for (size_t i = 0; i < head->fields_count && client->target->pods_speak_h2; i++)
-        if (http1_equals_nocase(head->fields[i].name, "grpc-status"))
-            for (size_t j = 0; j < ARRAY_LENGTH(grpc_codes); j++)
-                if (bytes_equal_string(head->fields[i].value, grpc_codes[j]))
-                    return true;
-    return head->status >= 500 || head->status == 429;
-}
-
 /* Parses the head in `response`. Returns false if it is incomplete or the exchange has ended. */
 static bool read_response(struct downstream *client, struct http1_head *head)
 {
@@ -474,43 +460,16 @@ static bool read_response(struct downstream *client, struct http1_head *head)
     }
 }
 
-/* Returns false if the route's edits make the head too large. */
-static bool write_response_head(const struct downstream *client, const struct http1_head *head,
-                                struct buf *out)
-{
-    const char *edits = client->target->filters.response_edits;
-    const struct buf *cors_edits = &client->clearance.cors_edits;
-    http1_forward_response(head,
-                           client->closes   ? HTTP1_CLOSE
-                           : client->is_1_0 ? HTTP1_KEEP_ALIVE
-                                            : HTTP1_PERSIST,
-                           out);
-    affinity_set_cookie(client, out);
-    http1_add_fields(out, bytes_of_buf(&client->clearance.cookies));
-    return (edits == NULL || http1_edit_fields(out, edits)) &&
-           (cors_edits->size_bytes == 0 || http1_edit_fields(out, buf_text(cors_edits)));
-}
-
-/* Some servers close the connection after an event stream without announcing that. The next POST
- * could be on its way by then, and cannot be retried. */
-static bool is_event_stream(const struct http1_head *head)
-{
-    for (size_t i = 0; i < head->fields_count && head->body == HTTP1_BODY_CHUNKED; i++)
-        if (http1_equals_nocase(head->fields[i].name, "content-type"))
-            return bytes_have_prefix(head->fields[i].value, "text/event-stream");
-    return false;
-}
-
 static void take_response(struct downstream *client)
 {
     static struct http1_head head; /* Static because it is large; never used reentrantly. */
     struct buf out = BUF_INIT, response;
     if (!read_response(client, &head))
         return;
-    client->outcome = is_failure(client, &head) ? OUTCOME_FAILED : OUTCOME_GOOD;
+    client->outcome = response_head_is_failure(client, &head) ? OUTCOME_FAILED : OUTCOME_GOOD;
     client->closes = client->closes || client->http->stopping || !client->request_body.done ||
                      head.body == HTTP1_BODY_TO_END;
-    if (!write_response_head(client, &head, &out)) {
+    if (!response_head_write(client, &head, &out)) {
         buf_fini(&out);
         downstream_respond(client, 502, "The pod's response headers are too large for this route.");
         return;
@@ -521,7 +480,7 @@ static void take_response(struct downstream *client)
     client->status = head.status;
     /* A model server may send further errors for a request that it could not parse. Another client
      * must not get those. */
-    client->pod_closes = head.closes || is_event_stream(&head) ||
+    client->pod_closes = head.closes || response_head_is_event_stream(&head) ||
                          (client->target->model != NULL && head.status / 100 == 4);
     http1_framing_init(&client->response_body, &head);
     struct stream *connection = client->connection; /* `pass_body` may free the client. */

@@ -422,6 +422,33 @@ void downstream_respond_with(struct downstream *client, unsigned status, const c
 void downstream_next(struct downstream *client);
 void downstream_free(struct downstream *client);
 
+/* request_head.c */
+bool request_head_is_idempotent(struct bytes method);
+/* Writes the head for the pod. `normal` is the normalized target. Pods get the original one, unless
+ * it is rewritten or they serve a model, whose path was checked in its normalized form. */
+void request_head_write(struct downstream *client, const struct http1_head *head,
+                        struct http1_client from, const struct route *route, struct bytes normal);
+/* Notes the CORS fields of the response, and returns true if the request is a preflight that the
+ * route allows. A browser sends those without credentials, so the access rules do not apply. */
+bool request_head_apply_cors(struct downstream *client, const struct route *route,
+                             const struct http1_head *head);
+bool request_head_needs_https(const struct downstream *client, const struct route *route,
+                              const struct http1_head *head);
+/* Returns true if the route exposes only some paths of its pods, and they could read the target as
+ * another one. */
+bool request_head_may_leave_route(const struct route *route, struct bytes target);
+
+/* response_head.c */
+/* Returns true if another pod might have done better. A gRPC call that fails at once has status
+ * 200, and its own code among the headers: UNKNOWN, RESOURCE_EXHAUSTED, INTERNAL or UNAVAILABLE. */
+bool response_head_is_failure(const struct downstream *client, const struct http1_head *head);
+/* Returns false if the route's edits make the head too large. */
+bool response_head_write(const struct downstream *client, const struct http1_head *head,
+                         struct buf *out);
+/* Some servers close the connection after an event stream without announcing that. The next POST
+ * could be on its way by then, and cannot be retried. */
+bool response_head_is_event_stream(const struct http1_head *head);
+
 /* filters.c */
 /* Writes the response of a route whose filters have a status. `normal` is the normalized target. */
 void filters_write_response(const struct downstream *client, const struct route *route,
