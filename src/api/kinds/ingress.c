@@ -80,26 +80,6 @@ size_t ingress_apply_canary_step(const struct core *core, const uint8_t uid[stat
 
 /* ---- Problems */
 
-void ingress_fault_add(struct ingress_faults *faults, enum ingress_fault fault, const char *subject,
-                       const char *format, ...)
-{
-    buf_auto_t text = BUF_INIT;
-    va_list arguments;
-    if (faults->count == INGRESS_FAULTS_MAX)
-        return;
-    va_start(arguments, format);
-    buf_vprintf(&text, format, arguments);
-    va_end(arguments);
-    for (size_t i = 0; i < faults->count; i++)
-        if (string_equal(faults->items[i].message, buf_text(&text)))
-            text.size_bytes = 0;
-    if (text.size_bytes > 0) {
-        faults->items[faults->count].fault = fault;
-        faults->items[faults->count].message = mem_strdup(buf_text(&text));
-        faults->items[faults->count++].subject = mem_strdup(subject);
-    }
-}
-
 static void add_table_problem(void *faults, const char *reason, const char *message)
 {
     ingress_fault_add(faults,
@@ -486,15 +466,6 @@ void gateway_faults_find(struct api *api, const struct store_object *object,
         }
     }
     arena_fini(&arena);
-}
-
-void ingress_faults_fini(struct ingress_faults *faults)
-{
-    for (size_t i = 0; i < faults->count; i++) {
-        mem_free(faults->items[i].message);
-        mem_free(faults->items[i].subject);
-    }
-    json_decref(faults->canary);
 }
 
 void ingress_diagnose(struct api *api, const struct store_object *object, json_t *item)

@@ -61,8 +61,8 @@ static bool is_live_key(const struct store_object *object)
     char type[sizeof(MODEL_API_KEY_SECRET_TYPE)];
     return slice_text(slice_member(object->body, "type"), type, sizeof(type)) &&
            string_equal(type, MODEL_API_KEY_SECRET_TYPE) &&
-           slice_member(slice_member(object->body, "metadata"), "deletionTimestamp").size_bytes ==
-               0;
+           slice_member(slice_from_member(object->body, "metadata"), "deletionTimestamp")
+                   .size_bytes == 0;
 }
 
 /* An invalid key is left out and added to `faults`, which may be NULL. */
