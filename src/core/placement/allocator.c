@@ -107,7 +107,7 @@ static bool lacks_devices(const struct place_allocator *allocator,
                           const struct model_workload *workload, char *reason)
 {
     const struct model_requests *requests = &workload->requests;
-    const bool joins = shared_gpus_have_room(allocator, workload);
+    const bool joins = held_gpus_can_share(allocator, workload);
     for (size_t i = 0; i < requests->extended_count; i++) {
         const struct model_resource *request = &requests->extended[i];
         const size_t at = place_allocator_device_index(allocator, request->name);

@@ -66,6 +66,9 @@ place_gpu_set_t held_gpus_all(const struct place_allocator *allocator);
 place_gpu_set_t held_gpus_ending(const struct place_allocator *allocator);
 /* Returns the GPUs for which admitted pods wait that cannot use just any. */
 place_gpu_set_t held_gpus_awaited(const struct place_allocator *allocator);
+/* Returns true if the pod may join a card of its group. */
+bool held_gpus_can_share(const struct place_allocator *allocator,
+                         const struct model_workload *workload);
 /* Returns true if the pod could not get the GPUs that it needs, even if their number sufficed. */
 bool held_gpus_are_short(const struct place_allocator *allocator,
                          const struct model_requests *requests, char *reason);
@@ -76,9 +79,9 @@ void held_gpus_validate(const struct place_allocator *allocator);
 
 /* ---- shared_gpus.c */
 
-/* Returns true if a card of the pod's group has room for it. */
-bool shared_gpus_have_room(const struct place_allocator *allocator,
-                           const struct model_workload *workload);
+/* Returns a pod on the best card of the workload's group that has room for it, or NULL. */
+const struct place_entry *shared_gpus_find_holder(const struct place_allocator *allocator,
+                                                  const struct model_workload *workload);
 /* These three take an entry that has a group and no card. They put it on `card`, on the best card
  * of its group if one has room, or on a new card. */
 void shared_gpus_enter(struct place_allocator *allocator, struct place_entry *entry, uint64_t card);
@@ -86,8 +89,6 @@ bool shared_gpus_join(struct place_allocator *allocator, struct place_entry *ent
 void shared_gpus_open(struct place_allocator *allocator, struct place_entry *entry);
 /* Takes the entry off its card, if any. It then counts a GPU of its own. */
 void shared_gpus_leave(struct place_allocator *allocator, struct place_entry *entry);
-/* The part of `held_gpus_settle` for a node that does not list its GPUs. */
-void shared_gpus_settle(struct place_allocator *allocator);
 /* Adds the shared cards to a status. Returns how many GPUs ending pods count although a pod on the
  * same card stays. */
 uint64_t shared_gpus_report(const struct place_allocator *allocator,

@@ -76,6 +76,24 @@ uint64_t held_gpus_lost_count(const struct place_allocator *allocator, bool only
     return count;
 }
 
+static bool is_overcommitted(const struct place_allocator *allocator)
+{
+    const size_t at = place_allocator_device_index(allocator, MODEL_GPU);
+    return at == PLACE_DEVICES_MAX ||
+           allocator->devices[at].used >
+               allocator->devices[at].capacity + held_gpus_lost_count(allocator, false);
+}
+
+/* While pods are preempted, the room that they leave is not free for others. */
+bool held_gpus_can_share(const struct place_allocator *allocator,
+                         const struct model_workload *workload)
+{
+    if (workload->requests.gpu_group == 0 || is_overcommitted(allocator))
+        return false;
+    const struct place_entry *holder = shared_gpus_find_holder(allocator, workload);
+    return holder != NULL && (holder->gpus & held_gpus_awaited(allocator)) == 0;
+}
+
 static void set_gpus(struct place_allocator *allocator, const struct place_entry *entry,
                      place_gpu_set_t gpus)
 {
@@ -110,10 +128,21 @@ static void take_gpus(struct place_allocator *allocator, struct place_entry *ent
     set_gpus(allocator, entry, chosen);
 }
 
+/* On a node that only counts its GPUs, there are only cards to give out. */
+static void settle_counted(struct place_allocator *allocator)
+{
+    GPU_HOLDERS_FOREACH (entry, allocator)
+        if (entry->gpu_group != 0 && entry->gpu_card == 0)
+            (void)shared_gpus_join(allocator, entry);
+    GPU_HOLDERS_FOREACH (entry, allocator)
+        if (entry->gpu_group != 0 && entry->gpu_card == 0 && !is_overcommitted(allocator))
+            shared_gpus_open(allocator, entry);
+}
+
 void held_gpus_settle(struct place_allocator *allocator)
 {
     if (allocator->gpus.count == 0) {
-        shared_gpus_settle(allocator);
+        settle_counted(allocator);
         return;
     }
     GPU_HOLDERS_FOREACH (entry, allocator) {

@@ -7,14 +7,6 @@
 #include "src/core/placement/allocator_internal.h"
 #include "src/core/placement/published_hash.h"
 
-static bool is_overcommitted(const struct place_allocator *allocator)
-{
-    const size_t at = place_allocator_device_index(allocator, MODEL_GPU);
-    return at == PLACE_DEVICES_MAX ||
-           allocator->devices[at].used >
-               allocator->devices[at].capacity + held_gpus_lost_count(allocator, false);
-}
-
 static uint64_t card_mib(const struct place_allocator *allocator, const struct place_entry *holder)
 {
     if (allocator->gpus.count > 0)
@@ -125,27 +117,12 @@ void shared_gpus_leave(struct place_allocator *allocator, struct place_entry *en
     allocator->devices[at].used++;
 }
 
-/* While pods are preempted, the room that they leave is not free for others. */
-bool shared_gpus_have_room(const struct place_allocator *allocator,
-                           const struct model_workload *workload)
+const struct place_entry *shared_gpus_find_holder(const struct place_allocator *allocator,
+                                                  const struct model_workload *workload)
 {
     const struct model_requests *requests = &workload->requests;
-    if (requests->gpu_group == 0 || is_overcommitted(allocator))
-        return false;
-    const struct place_entry *holder =
-        find_on_card(allocator, find_card(allocator, workload->namespace_name, requests->gpu_group,
-                                          place_gpu_need_of(requests)));
-    return holder != NULL && (holder->gpus & held_gpus_awaited(allocator)) == 0;
-}
-
-void shared_gpus_settle(struct place_allocator *allocator)
-{
-    GPU_HOLDERS_FOREACH (entry, allocator)
-        if (entry->gpu_group != 0 && entry->gpu_card == 0)
-            (void)shared_gpus_join(allocator, entry);
-    GPU_HOLDERS_FOREACH (entry, allocator)
-        if (entry->gpu_group != 0 && entry->gpu_card == 0 && !is_overcommitted(allocator))
-            shared_gpus_open(allocator, entry);
+    return find_on_card(allocator, find_card(allocator, workload->namespace_name,
+                                             requests->gpu_group, place_gpu_need_of(requests)));
 }
 
 static void report_card(const struct place_allocator *allocator, const struct place_entry *entry,
