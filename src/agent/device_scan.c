@@ -47,6 +47,8 @@ static void run_device_scan(void *context)
     struct device_scan *scan = context;
     device_table_find(scan->agent->options->hides_devices ? NULL : "", scan->previous, scan->depth,
                       &scan->found);
+    if (scan->found.is_checked)
+        device_gpus_save(&scan->found, scan->agent->options->run_dir);
 }
 
 static void update_inventory(struct agent *agent, const struct device_table *table)

@@ -7,6 +7,7 @@
 #include "agent/docker_rules.h"
 #include "base/text.h"
 #include "csi/csi.h"
+#include "device/device.h"
 #include "device/plugins.h"
 #include "network/ports.h"
 #include "runtime/purge.h"
@@ -32,6 +33,8 @@ int agent_clean_host(const char *data_dir, const char *run_dir, const char *cgro
     TEXT_FORMAT(path, "%s/shoal.sock", run_dir);
     (void)unlink(path);
     TEXT_FORMAT(path, "%s/" PODNET_PUBLISHED_PORTS_FILE, run_dir);
+    (void)unlink(path);
+    TEXT_FORMAT(path, "%s/" DEVICE_GPUS_FILE, run_dir);
     (void)unlink(path);
     (void)rmdir(run_dir); /* Fails if the directory holds unrelated files. */
     return 0;

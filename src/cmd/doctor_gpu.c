@@ -73,7 +73,7 @@ int doctor_check_gpu(struct cli *cli, const struct cli_arguments *arguments)
 {
     const char *image = cli_value(arguments, "image");
     struct device_table first, table;
-    device_table_find("", NULL, DEVICE_SCAN_QUIET, &first);
+    device_table_find("", NULL, DEVICE_SCAN_FIRST, &first);
     device_table_find("", &first, DEVICE_SCAN_CHECK,
                       &table); /* Only a second scan runs nvidia-smi. */
     print_gpus(cli, &table);

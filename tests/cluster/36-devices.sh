@@ -293,6 +293,11 @@ case_idle_gpus_are_checked_only_for_a_new_pod() {
     small_pod first 16
     expect_gpu first GPU-4c
     expect_soon 5 "status names the GPU" status_mentions "0000:3b:00.0 is unavailable: nvidia-smi does not list it"
+    machine_exec m2 touch /run/gpu/hang
+    gpu_rescan m2
+    expect_match "the GPUs after a restart while nvidia-smi hangs" '0 +NVIDIA A100 +24564Mi +unavailable.*1 +NVIDIA A100 +24564Mi' \
+        "$(machine_exec m2 shoal describe node m2)"
+    machine_exec m2 rm /run/gpu/hang
     machine_exec m1 shoal delete pod first
     gpu_report m2 3B:24564 4C:24564
     expect_soon 60 "the repaired GPU is offered" eval '[[ $(gpu_count m1 m2) == 2 ]]'

@@ -132,8 +132,11 @@ void devices_open(struct agent *agent)
     agent->devices = MEM_NEW(struct devices);
     if (!agent->options->hides_devices)
         read_huge_pages(agent->devices);
-    device_table_find(agent->options->hides_devices ? NULL : "", NULL, DEVICE_SCAN_QUIET,
+    struct device_table saved;
+    device_gpus_load(agent->options->run_dir, &saved);
+    device_table_find(agent->options->hides_devices ? NULL : "", &saved, DEVICE_SCAN_FIRST,
                       &agent->devices->table);
+    device_table_fini(&saved);
     count_devices(agent);
     describe_devices(agent, &description);
     log_devices(&description);

@@ -173,7 +173,8 @@ static bool list_installed(struct listing *listing)
 }
 
 /* Keeps what nvidia-smi has reported about a GPU, and records it if the GPU has disappeared. */
-static void remember_gpu(struct device_table *table, const struct device_gpu *earlier)
+static void remember_gpu(struct device_table *table, const struct device_gpu *earlier,
+                         enum device_scan_depth depth)
 {
     struct device_gpu *gpu = find_present(table, earlier->bus);
     if (gpu != NULL && earlier->is_present) {
@@ -182,7 +183,7 @@ static void remember_gpu(struct device_table *table, const struct device_gpu *ea
         gpu->is_reported = earlier->is_reported;
         gpu->memory_total_bytes = earlier->memory_total_bytes;
     }
-    if (earlier->is_present || earlier->problem == disappeared)
+    if (depth != DEVICE_SCAN_FIRST && (earlier->is_present || earlier->problem == disappeared))
         add_gpu(table, earlier->bus, (struct device_gpu){.problem = disappeared});
 }
 
@@ -223,13 +224,12 @@ void nvidia_list_gpus(struct device_table *table, const char *root,
 {
     struct listing listing = {.table = table, .root = root};
     read_version(table, root);
-    if (previous != NULL && depth == DEVICE_SCAN_QUIET &&
-        string_equal(table->driver_version, previous->driver_version))
+    if (depth == DEVICE_SCAN_QUIET && string_equal(table->driver_version, previous->driver_version))
         listing.known = previous;
     bool has_managed = list_installed(&listing);
     /* On a host, the first CUDA program loads nvidia-uvm, but a container cannot. The module pulls
      * in the driver, which after the first scan may have been unloaded for an upgrade. */
-    if ((has_managed || (previous == NULL && table->gpus_count > 0)) &&
+    if ((has_managed || (depth == DEVICE_SCAN_FIRST && table->gpus_count > 0)) &&
         nvidia_major_of(root, "nvidia-uvm") == 0) {
         struct error error = ERROR_INIT;
         buf_auto_t output = BUF_INIT;
@@ -240,9 +240,9 @@ void nvidia_list_gpus(struct device_table *table, const char *root,
     if (table->gpus_count > 0)
         ARRAY_SORT(table->gpus, table->gpus_count, compare_gpus);
     for (size_t i = 0; previous != NULL && i < previous->gpus_count; i++)
-        remember_gpu(table, &previous->gpus[i]);
+        remember_gpu(table, &previous->gpus[i], depth);
     assign_indexes(table);
-    if (previous == NULL || !has_managed)
+    if (depth == DEVICE_SCAN_FIRST || !has_managed)
         return;
     table->smi = previous->smi;
     if (depth == DEVICE_SCAN_CHECK || has_new_hardware(table, previous))

@@ -1,6 +1,8 @@
 /* Asks nvidia-smi about the health, memory and usage of the GPUs, because a static program cannot
  * load NVML. The program is optional, and may hang on a GPU that has failed. A GPU therefore keeps
  * its state unless the output says something about it. */
+#include <fcntl.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -116,4 +118,47 @@ void nvidia_check_gpus(struct device_table *table, const char *root)
         if (table->gpus[i].is_present && !table->gpus[i].is_reported &&
             table->gpus[i].problem == NULL)
             table->gpus[i].problem = is_omitted;
+}
+
+/* ---- The state across restarts. Each line of the file is "BUS MEMORY_BYTES HAS_MIG PROBLEM". */
+
+static const char *const problems[] = {NULL, has_failed, is_omitted};
+
+void device_gpus_save(const struct device_table *table, const char *dir)
+{
+    char path[DEVICE_PATH_BYTES_MAX];
+    buf_auto_t text = BUF_INIT;
+    TEXT_FORMAT(path, "%s/" DEVICE_GPUS_FILE, dir);
+    for (size_t i = 0; i < table->gpus_count; i++)
+        for (size_t j = 0; j < ARRAY_LENGTH(problems); j++) {
+            const struct device_gpu *gpu = &table->gpus[i];
+            if (gpu->is_present && gpu->problem == problems[j])
+                buf_printf(&text, "%s %" PRId64 " %d %zu\n", gpu->bus, gpu->memory_total_bytes,
+                           gpu->has_mig, j);
+        }
+    (void)unlink(path);
+    fd_auto_t fd =
+        text.size_bytes > 0 ? open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644) : -1;
+    if (fd >= 0)
+        (void)fd_write_all(fd, text.data, text.size_bytes);
+}
+
+void device_gpus_load(const char *dir, struct device_table *ret_table)
+{
+    char path[DEVICE_PATH_BYTES_MAX], text[DEVICE_ITEMS_MAX * 64];
+    *ret_table = (struct device_table){.problems = BUF_INIT};
+    arena_init(&ret_table->arena, SIZE_MAX); /* The size of the file is limited. */
+    TEXT_FORMAT(path, "%s/" DEVICE_GPUS_FILE, dir);
+    (void)file_read_string(AT_FDCWD, path, text, sizeof(text));
+    TOKENS_FOREACH (line, text, "\n") {
+        struct device_gpu gpu = {.is_present = true};
+        unsigned has_mig, problem;
+        if (sscanf(line, "%31s %" SCNd64 " %u %u", gpu.bus, &gpu.memory_total_bytes, &has_mig,
+                   &problem) != 4 ||
+            problem >= ARRAY_LENGTH(problems))
+            continue;
+        gpu.has_mig = has_mig != 0;
+        gpu.problem = problems[problem];
+        DEVICE_APPEND(&ret_table->arena, ret_table->gpus, ret_table->gpus_count, gpu);
+    }
 }

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "base/array.h"
+#include "base/assert.h"
 #include "base/text.h"
 #include "device/whole_gpus.h"
 #include "model/pod/gpu_sharing.h"
@@ -56,8 +57,8 @@ static void advise_cdi(struct device_table *table, const char *root)
 void device_table_find(const char *root, const struct device_table *previous,
                        enum device_scan_depth depth, struct device_table *ret_table)
 {
-    *ret_table =
-        (struct device_table){.is_checked = previous != NULL && depth == DEVICE_SCAN_CHECK};
+    *ret_table = (struct device_table){.is_checked = depth == DEVICE_SCAN_CHECK};
+    ASSERT(previous != NULL || depth == DEVICE_SCAN_FIRST);
     arena_init(&ret_table->arena, SIZE_MAX); /* The number and size of the files are limited. */
     buf_init(&ret_table->problems, PROBLEMS_BYTES_MAX);
     if (root == NULL)

@@ -144,7 +144,7 @@ static void scan_to(enum device_scan_depth depth)
 /* Scans the host, as the agent does at startup and then while pods have GPUs. */
 static void scan(void)
 {
-    scan_to(DEVICE_SCAN_CHECK);
+    scan_to(has_table ? DEVICE_SCAN_CHECK : DEVICE_SCAN_FIRST);
 }
 
 static const char *problems(void)
@@ -360,7 +360,7 @@ END_TEST
 
 #define SMI_UNEQUAL "00000000:3B:00.0, 0, 1, 2048, [N/A]\n00000000:0A:00.0, 0, 1, 24564, [N/A]\n"
 
-/* Returns INDEX:NUMBER:MIB:UUID for each whole GPU, and marks those that are not offered. */
+/* Returns INDEX:NUMBER:MIB:UUID for each whole GPU, and marks those that are unavailable. */
 static const char *whole_gpus(void)
 {
     struct device_whole_gpu found[DEVICE_WHOLE_GPUS_MAX];
@@ -416,6 +416,26 @@ START_TEST(gpus_keep_their_memory_and_health_without_evidence)
     scan();
     ck_assert_str_eq(whole_gpus(), "0:1:24564:GPU-bbbb 1:0:2048: ");
     ck_assert((table.warning != NULL) == (_i >= 1 && _i <= 4));
+}
+END_TEST
+
+START_TEST(gpus_keep_their_state_over_a_restart)
+{
+    put_gpus();
+    put("/proc/driver/nvidia/gpus/0000:4c:00.0/information", "Device Minor: 2\n");
+    put("/smi-output", "00000000:0A:00.0, 0, 1, 24564, [N/A]\n00000000:4C:00.0" SMI_ROW);
+    scan();
+    scan();
+    device_gpus_save(&table, root);
+    device_table_fini(&table);
+    drop("/proc/driver/nvidia/gpus/0000:4c:00.0/information"); /* A restart forgets that one. */
+    put_script("/usr/bin/nvidia-smi", "kill -9 $$");
+    device_gpus_load(root, &table);
+    scan_to(DEVICE_SCAN_FIRST);
+    ck_assert_str_eq(whole_gpus(), "0:1:24564:GPU-bbbb !1:0:-1: ");
+    scan();
+    ck_assert_str_eq(whole_gpus(), "0:1:24564:GPU-bbbb !1:0:-1: ");
+    ck_assert_ptr_null(strstr(problems(), "disappeared"));
 }
 END_TEST
 
@@ -850,6 +870,7 @@ int main(void)
     tcase_add_test(cases, each_gpu_has_its_own_index_and_memory);
     tcase_add_loop_test(cases, gpus_keep_their_memory_and_health_without_evidence, 0,
                         ARRAY_LENGTH(silences));
+    tcase_add_test(cases, gpus_keep_their_state_over_a_restart);
     tcase_add_test(cases, a_quiet_scan_checks_only_new_hardware);
     tcase_add_test(cases, a_dgx_spark_has_the_memory_of_its_host);
     tcase_add_test(cases, an_outdated_cdi_file_gives_way_to_built_in_discovery);

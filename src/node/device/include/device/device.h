@@ -72,6 +72,8 @@ struct device_table {
 };
 
 enum device_scan_depth {
+    /* The scan at startup. It may load the driver, but does not wait for nvidia-smi. */
+    DEVICE_SCAN_FIRST,
     /* Leaves the GPUs asleep and keeps their state, unless the GPUs or their driver have changed.
      */
     DEVICE_SCAN_QUIET,
@@ -79,14 +81,19 @@ enum device_scan_depth {
     DEVICE_SCAN_CHECK,
 };
 
-/* Scans the host under `root` ("" except in tests), and loads nvidia-uvm if a GPU needs it. Without
- * a `previous` table, that is all. With one, it also checks the GPUs as `depth` says, and reports
+/* Scans the host under `root` ("" except in tests), and loads nvidia-uvm if a GPU needs it. GPUs
+ * start with their state in `previous`, which only the first scan may lack. Later scans also report
  * those that have disappeared. Free the result with device_table_fini(). If `root` is NULL, the
  * table is empty. */
 void device_table_find(const char *root, const struct device_table *previous,
                        enum device_scan_depth depth, struct device_table *ret_table);
 /* Returns true if another check could make more GPUs available, or tell more about them. */
 bool device_table_awaits_repair(const struct device_table *table);
+/* Carry what nvidia-smi has reported over a restart of the agent, in a file that a reboot removes.
+ * A failure only leaves the state unknown. The loaded table is the `previous` of the first scan. */
+#define DEVICE_GPUS_FILE "gpus"
+void device_gpus_save(const struct device_table *table, const char *dir);
+void device_gpus_load(const char *dir, struct device_table *ret_table);
 void device_table_fini(struct device_table *table);
 /* Returns the kind that is in effect under `name`, or NULL if the host has none. */
 const struct device_kind *device_table_get(const struct device_table *table, const char *name);
