@@ -328,7 +328,8 @@ struct sim {
     struct sim_edits *edits;               /* NULL without `options.edits`. */
     struct models *models;                 /* NULL without `options.models`. */
     struct cards *cards;                   /* NULL without `options.cards`. */
-    struct sim_queue *queue;               /* NULL without `options.queue`. */
+    struct wire_resources gpus[2]; /* The devices of the first two nodes, with `options.cards`. */
+    struct sim_queue *queue;       /* NULL without `options.queue`. */
     struct sim_copy *copy; /* The disk copy being checked (checks/copied_disks.c), or NULL. */
     struct sim_rollout rollout;
     struct sim_drain *drain;  /* NULL unless draining is being checked (checks/drain.c). */
@@ -554,8 +555,6 @@ void slowness_check_stop(struct sim *sim, const struct sim_node *node, const str
 void on_demand_run(struct sim *sim);
 
 /* ---- workloads/cards.c, for `options.cards` */
-/* Gives the first two nodes their GPUs. */
-void cards_configure(struct sim *sim, const struct sim_node *node, struct wire_member *record);
 void cards_run(struct sim *sim);
 
 /* ---- workloads/models.c, for `options.models` */

@@ -308,7 +308,13 @@ void node_boot(struct sim *sim, struct sim_node *node)
     edits_configure(sim, node, &config->self);
     queue_configure(sim, node, &config->self);
     models_configure(sim, node, &config->self);
-    cards_configure(sim, node, &config->self);
+    if (sim->options.cards && node->index < 2) {
+        const struct wire_resources *devices = &sim->gpus[node->index];
+        config->self.capacity.devices = devices->devices;
+        config->self.capacity.devices_count = devices->devices_count;
+        config->self.capacity.gpus = devices->gpus;
+        config->self.capacity.gpus_count = devices->gpus_count;
+    }
     node->core = core_new(config, node_now(sim, node));
     node->inbox = inbox_new();
     node->is_inbox_due = false;

@@ -27,22 +27,21 @@ struct cards {
     struct wire_device_count counts[CARDS_NODES][2];
 };
 
-void cards_configure(struct sim *sim, const struct sim_node *node, struct wire_member *record)
+static void count_gpus(struct sim *sim, uint32_t node)
 {
-    if (sim->cards == NULL || node->index >= CARDS_NODES)
-        return;
-    struct wire_gpu *gpus = sim->cards->gpus[node->index];
-    struct wire_device_count *counts = sim->cards->counts[node->index];
+    struct wire_gpu *gpus = sim->cards->gpus[node];
+    struct wire_device_count *counts = sim->cards->counts[node];
     counts[0] = (struct wire_device_count){.name = bytes_of_string(MODEL_GPU)};
     counts[1] = (struct wire_device_count){.name = bytes_of_string(MODEL_GPU_MEMORY)};
     for (size_t i = 0; i < CARDS_PER_NODE; i++) {
         counts[0].count += gpus[i].healthy;
         counts[1].count += gpus[i].healthy ? gpus[i].memory_mib : 0;
     }
-    record->capacity.devices = counts;
-    record->capacity.devices_count = 2;
-    record->capacity.gpus = gpus;
-    record->capacity.gpus_count = sim->cards->are_listed ? CARDS_PER_NODE : 0;
+    sim->gpus[node] =
+        (struct wire_resources){.devices = counts,
+                                .devices_count = 2,
+                                .gpus = gpus,
+                                .gpus_count = sim->cards->are_listed ? CARDS_PER_NODE : 0};
 }
 
 static void set_gpu_health(struct sim *sim, struct sim_node *node, size_t number, bool is_healthy)
@@ -51,10 +50,11 @@ static void set_gpu_health(struct sim *sim, struct sim_node *node, size_t number
     struct core_member self;
     sim_trace(sim, "GPU %zu of m%u %s", number, node->index, is_healthy ? "works" : "fails");
     sim->cards->gpus[node->index][number].healthy = is_healthy;
+    count_gpus(sim, node->index);
     if (node->core == NULL || !core_member(node->core, node->node_id, &self))
         return;
     struct wire_member record = *self.record;
-    cards_configure(sim, node, &record);
+    record.capacity = sim->gpus[node->index]; /* The core takes only the devices. */
     wire_member_encode(&record, &encoded);
     node_step(sim, node,
               &(struct event){.kind = EVENT_NODE_METADATA, .payload = bytes_of_buf(&encoded)});
@@ -292,6 +292,8 @@ void cards_run(struct sim *sim)
             .healthy = true};
     }
     sim->cards = &cards;
+    for (uint32_t i = 0; i < CARDS_NODES; i++)
+        count_gpus(sim, i);
     for (uint32_t i = 0; i < sim->options.nodes; i++)
         node_boot(sim, &sim->nodes[i]);
     (void)run_cards(sim, 10000);
