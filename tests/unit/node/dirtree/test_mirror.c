@@ -267,7 +267,7 @@ START_TEST(a_hash_does_not_outlive_its_piece)
         if (_i == 0)
             ck_assert_int_eq(ftruncate(fd, MIB + 5), 0);
         else
-            (void)fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, MIB + 8192, 8192);
+            (void)fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, MIB - 8192, MIB);
         finish();
     }
 }
