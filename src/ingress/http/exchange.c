@@ -265,10 +265,11 @@ static bool try_version(struct downstream *client)
     return true;
 }
 
-/* Returns true for a health check or a scrape that is no demand for the route's pods. */
+/* Returns true for a health check or a scrape that is no demand for the route's pods. A
+ * subrequest has its client's headers and can look like one, but only its server may respond. */
 static bool is_ignored_check(const struct downstream *client)
 {
-    return client->version->ignores_checks &&
+    return client->version->ignores_checks && !client->asks_access &&
            http1_purpose_of(bytes_of_buf(&client->sent)) == HTTP1_PURPOSE_CHECK;
 }
 

@@ -176,8 +176,9 @@ struct downstream {
     struct stream *upstream; /* The connection to the pod. */
     uint32_t request;        /* The request's number. */
     unsigned tries;
-    bool reused;     /* The connection to the pod has served earlier requests. */
-    bool idempotent; /* The request may be sent twice (RFC 9110 9.2.2). */
+    bool reused;      /* The connection to the pod has served earlier requests. */
+    bool idempotent;  /* The request may be sent twice (RFC 9110 9.2.2). */
+    bool asks_access; /* It is the subrequest for an auth-url, whose status admits a client. */
     bool is_1_0, head_only, closes, upgrades, expects_continue;
     struct buf sent;
     bool sent_is_complete;

@@ -77,6 +77,7 @@ bool subrequest_begin(struct downstream *client, const struct route *route,
         return false;
     sender->connection = client->connection;
     sender->idempotent = true;
+    sender->asks_access = true;
     sender->head_only = string_equal(auth->method, "HEAD");
     forward_auth_write_request(auth, head, from, bytes_of_buf(&path), &sender->sent);
     shedding_note_request(client);

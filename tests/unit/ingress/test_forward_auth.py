@@ -10,7 +10,7 @@ import sys
 import threading
 import unittest
 
-from rig import BEGIN, END, Edge, access, backend, frame, routes
+from rig import BEGIN, END, ON_DEMAND, Edge, access, backend, frame, routes
 
 EXE = sys.argv.pop(1)
 
@@ -154,6 +154,14 @@ class ForwardAuth(unittest.TestCase):
             self.feed(forward(host=host, to=""), *others, path="/app")
             self.assertEqual(self.ask("/app", Cookie="200").status, status, (host, others))
         self.assertEqual([seen[2]["Host"] for seen in self.auth.seen], ["web", "login"])
+
+    def test_the_proxy_does_not_respond_for_a_server_that_sleeps(self):
+        self.feed(forward(host="login", to=""), frame(ON_DEMAND, b"r/any/auth", b"m"), routes("any/auth", ("login", "/", False, "asleep")))
+        wake = threading.Timer(0.5, self.edge.feed, [backend("asleep", self.auth.server_address)])
+        wake.start()
+        response = self.ask(fields={"X-Prometheus-Scrape-Timeout-Seconds": "9"})
+        wake.join()
+        self.assertEqual((response.status, self.pod.seen), (401, []))
 
     def test_a_canary_with_another_server_gets_no_requests(self):
         for rules, count in (forward(path="/admins"), 1), (forward(), 2):
