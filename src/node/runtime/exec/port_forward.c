@@ -4,6 +4,7 @@
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "base/integer.h"
@@ -11,6 +12,7 @@
 #include "base/share.h"
 #include "base/text.h"
 #include "src/node/runtime/common/netns.h"
+#include "src/node/runtime/lifecycle/open_requests.h"
 #include "src/node/runtime/lifecycle/shared_network.h"
 #include "src/node/runtime/runtime_internal.h"
 #include "tcp/stream.h"
@@ -130,6 +132,13 @@ static int connect_socket(uv_loop_t *loop, struct runtime_dial *dial, int fd, ui
     return tcp_stream_open(loop, &options, &dial->stream);
 }
 
+static uint16_t source_port_of(int fd)
+{
+    struct sockaddr_in source = {.sin_port = 0};
+    (void)getsockname(fd, (struct sockaddr *)&source, &(socklen_t){sizeof(source)});
+    return ntohs(source.sin_port);
+}
+
 int runtime_dial_open(struct runtime *runtime, const char *pod_id,
                       struct runtime_dial_target target,
                       const struct runtime_dial_callbacks *callbacks,
@@ -163,6 +172,8 @@ int runtime_dial_open(struct runtime *runtime, const char *pod_id,
     const int status = connect_socket(runtime->loop, dial, fd, ip);
     if (status < 0)
         return dial_fail(dial, status, error);
+    if (!target.at_pod_ip)
+        open_requests_note_forward(pod, source_port_of(fd));
     runtime_dial_pause(dial, false);
     *ret_dial = dial;
     return 0;

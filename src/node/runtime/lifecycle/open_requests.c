@@ -42,19 +42,26 @@ struct tracked_connection {
     struct connection_use use;
 };
 
+struct port_set {
+    uint8_t bits[65536 / 8];
+};
+
 struct open_requests {
     struct tracked_connection *items; /* Sorted by cookie. */
     size_t count;
     uint64_t measured_ms;
-    struct request_tap *tap; /* NULL until the first survey, and on the host's network. */
+    struct request_tap *tap;         /* NULL until the first survey, and on the host's network. */
+    struct port_set forwarded_ports; /* The source ports of `shoal port-forward`. */
     bool are_finished, has_failed, are_watched;
 };
 
 struct socket_survey {
     const struct managed_pod *pod;
-    uint8_t served_ports[65536 / 8]; /* A bit for each port. */
+    struct port_set served_ports;
+    struct port_set forwarded_ports; /* Those of the pod that are still connected. */
     struct tracked_connection *items;
     size_t count, capacity;
+    bool is_for_stop;
     bool listens;
     bool was_used; /* A request has arrived since the last survey, or may have. */
 };
@@ -85,15 +92,20 @@ static struct connection_counters counters_of(struct nlmsghdr *header)
                                         .close_retries = only_closes ? diag->idiag_retrans : 0};
 }
 
-static void note_served_port(struct socket_survey *survey, uint16_t port)
+static void add_port(struct port_set *set, uint16_t port)
 {
-    survey->served_ports[port / 8] |= (uint8_t)(1u << port % 8);
+    set->bits[port / 8] |= (uint8_t)(1u << port % 8);
+}
+
+static bool has_port(const struct port_set *set, uint16_t port)
+{
+    return (set->bits[port / 8] >> port % 8 & 1) != 0;
 }
 
 static bool is_served_port(const void *context, uint16_t port)
 {
     const struct socket_survey *survey = context;
-    return (survey->served_ports[port / 8] >> port % 8 & 1) != 0;
+    return has_port(&survey->served_ports, port);
 }
 
 /* Connections between the pod's own containers serve a request that is counted already. */
@@ -101,6 +113,7 @@ static bool is_from_client(const struct socket_survey *survey, const struct inet
 {
     return is_served_port(survey, ntohs(diag->id.idiag_sport)) &&
            (survey->pod->spec.host_network ||
+            has_port(&survey->pod->open_requests->forwarded_ports, ntohs(diag->id.idiag_dport)) ||
             memcmp(diag->id.idiag_src, diag->id.idiag_dst, sizeof(diag->id.idiag_src)) != 0);
 }
 
@@ -120,7 +133,7 @@ static void note_socket(void *context, struct nlmsghdr *header)
     const struct inet_diag_msg *diag = NLMSG_DATA(header);
     const struct open_requests *requests = survey->pod->open_requests;
     if (diag->idiag_state == TCP_LISTEN) {
-        note_served_port(survey, ntohs(diag->id.idiag_sport));
+        add_port(&survey->served_ports, ntohs(diag->id.idiag_sport));
         survey->listens = true;
     } else if (is_from_client(survey, diag) && !is_closed_unused(header)) {
         const struct connection_counters counters = counters_of(header);
@@ -135,19 +148,23 @@ static void note_socket(void *context, struct nlmsghdr *header)
                                 : NULL;
         connection.use = connection_use_update(before != NULL ? &before->use : NULL, &counters,
                                                requests->measured_ms);
+        if (has_port(&requests->forwarded_ports, ntohs(diag->id.idiag_dport)))
+            add_port(&survey->forwarded_ports, ntohs(diag->id.idiag_dport));
         MEM_GROW(survey->items, survey->count, survey->capacity);
         survey->items[survey->count++] = connection;
     }
 }
 
 /* The tap gets a segment before its socket does. Read after the dump, it therefore knows the
- * purpose of every request that the dump has shown. */
+ * purpose of every request that the dump has shown. The purpose is only a guess from the start of
+ * a segment, so a stop also waits for a supposed check that lasts. */
 static void omit_monitors(struct socket_survey *survey, struct request_tap *tap)
 {
     size_t count = 0;
     survey->was_used = request_tap_read(tap, is_served_port, survey);
     for (size_t i = 0; i < survey->count; i++)
-        if (!request_tap_is_monitor(tap, survey->items[i].client))
+        if (!request_tap_is_monitor(tap, survey->items[i].client) ||
+            (survey->is_for_stop && connection_outlasts_check(&survey->items[i].use.counters)))
             survey->items[count++] = survey->items[i];
     survey->count = count;
 }
@@ -158,10 +175,11 @@ static int survey_sockets(struct socket_survey *survey, struct error *error)
     /* The listening sockets of the host belong to other programs too. A dump has them first. */
     const uint32_t states = STATES_SENDING | (pod->spec.host_network ? 0 : 1u << TCP_LISTEN);
     for (size_t i = 0; i < pod->spec.ports_count; i++)
-        note_served_port(survey, pod->spec.ports[i].pod_port);
+        add_port(&survey->served_ports, pod->spec.ports[i].pod_port);
     struct open_requests *requests = pod->open_requests;
     if (socket_dump(pod->pause_pid, pod->spec.id, states, note_socket, survey, error) < 0)
         return -1;
+    requests->forwarded_ports = survey->forwarded_ports;
     if (pod->spec.host_network)
         return 0;
     if (requests->tap == NULL)
@@ -192,7 +210,7 @@ static bool survey_or_report(struct managed_pod *pod, struct socket_survey *surv
 static bool measure_requests(struct managed_pod *pod, uint32_t idle_ms)
 {
     struct open_requests *requests = pod->open_requests;
-    struct socket_survey survey = {.pod = pod};
+    struct socket_survey survey = {.pod = pod, .is_for_stop = true};
     bool are_finished = survey_or_report(pod, &survey);
     for (size_t i = 0; i < survey.count && are_finished; i++)
         are_finished =
@@ -250,6 +268,12 @@ struct runtime_traffic runtime_pod_traffic(struct runtime *runtime, const char *
 bool open_requests_are_watched(const struct managed_pod *pod)
 {
     return pod->open_requests != NULL && pod->open_requests->are_watched;
+}
+
+void open_requests_note_forward(const struct managed_pod *pod, uint16_t source_port)
+{
+    if (open_requests_are_watched(pod))
+        add_port(&pod->open_requests->forwarded_ports, source_port);
 }
 
 void open_requests_free(struct open_requests *requests)

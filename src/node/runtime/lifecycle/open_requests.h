@@ -5,6 +5,8 @@
 
 #define OPEN_REQUESTS_POLL_MS 1000
 
+#include <stdint.h>
+
 struct managed_pod;
 struct open_requests;
 
@@ -14,6 +16,9 @@ struct open_requests;
 bool open_requests_remain(struct managed_pod *pod);
 /* Returns true if requests from outside its network namespace keep the pod from being idle. */
 bool open_requests_are_watched(const struct managed_pod *pod);
+/* Counts the connection from this port of the pod's loopback address as a client's, if the pod is
+ * watched. It must have been opened already. */
+void open_requests_note_forward(const struct managed_pod *pod, uint16_t source_port);
 void open_requests_free(struct open_requests *requests); /* Accepts NULL. */
 
 #endif

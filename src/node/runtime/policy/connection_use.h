@@ -28,5 +28,7 @@ struct connection_use connection_use_update(const struct connection_use *before,
                                             const struct connection_counters *counters,
                                             uint64_t now_ms);
 bool connection_has_request(const struct connection_use *use, uint32_t idle_ms, uint64_t now_ms);
+/* Returns true if the response to the last request takes, or took, longer than that to a check. */
+bool connection_outlasts_check(const struct connection_counters *counters);
 
 #endif

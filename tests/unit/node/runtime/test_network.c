@@ -13,10 +13,12 @@
 #include <sys/socket.h>
 
 #include "base/array.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "network/podnet.h"
 #include "os/file.h"
+#include "runtime/dial.h"
 #include "runtime/traffic.h"
 #include "src/node/runtime/common/fs.h"
 #include "src/node/runtime/pod/pod_store.h"
@@ -1014,6 +1016,57 @@ START_TEST(only_requests_that_use_a_pod_keep_it_busy)
 }
 END_TEST
 
+/* Any client can label a request as a check, and a body may begin like one. */
+START_TEST(a_stop_waits_for_a_check_that_lasts)
+{
+    struct rig_spec spec;
+    rig_script(&rig, &spec, 1, "httpd -f -p 8080");
+    make_probe(&spec.containers[0].readiness_probe, RUNTIME_ACTION_TCP);
+    rig_start(&rig, &spec);
+    wait_ready(1);
+    (void)is_busy(0);
+    fd_auto_t fd = connect_to_pod(8080);
+    send_text(fd, HEALTH_CHECK);
+    rig_wait(&rig, has_come, &(uint64_t){uv_now(&rig.loop) + 1100}, "a pause");
+    ck_assert(!is_busy(0));
+    ck_assert(is_busy(60000));
+}
+END_TEST
+
+static void ignore_data(void *, struct bytes)
+{
+}
+
+static void ignore_writable(void *)
+{
+}
+
+static void ignore_end(void *, const struct error *)
+{
+}
+
+START_TEST(a_forwarded_port_keeps_a_pod_busy)
+{
+    const struct runtime_dial_callbacks callbacks = {
+        .on_data = ignore_data, .on_writable = ignore_writable, .on_ended = ignore_end};
+    struct runtime_dial *dial = NULL;
+    struct rig_spec spec;
+    rig_script(&rig, &spec, 1, "httpd -f -p 8080");
+    make_probe(&spec.containers[0].readiness_probe, RUNTIME_ACTION_TCP);
+    rig_start(&rig, &spec);
+    wait_ready(1);
+    (void)is_busy(0);
+    ck_assert_int_eq(runtime_dial_open(rig.runtime, rig_id(1),
+                                       (struct runtime_dial_target){.port = 8080}, &callbacks,
+                                       &dial, &ERROR_INIT),
+                     0);
+    runtime_dial_write(dial, bytes_of_string("GET /work HTTP/1.1\r\n"));
+    rig_wait(&rig, has_come, &(uint64_t){uv_now(&rig.loop) + 100}, "a pause");
+    ck_assert(is_busy(0) && is_busy(0) && is_busy(60000));
+    runtime_dial_close(dial);
+}
+END_TEST
+
 static Suite *suite(void)
 {
     Suite *s = suite_create("node/runtime/network");
@@ -1051,6 +1104,8 @@ static Suite *suite(void)
     tcase_add_test(c, fifty_pods);
     tcase_add_loop_test(c, a_stop_waits_for_an_open_request, 0, 3);
     tcase_add_test(c, only_requests_that_use_a_pod_keep_it_busy);
+    tcase_add_test(c, a_stop_waits_for_a_check_that_lasts);
+    tcase_add_test(c, a_forwarded_port_keeps_a_pod_busy);
     suite_add_tcase(s, c);
     c = tcase_create("cgroup v1");
     tcase_set_timeout(c, 120);

@@ -904,10 +904,32 @@ START_TEST(open_requests_differ_from_idle_connections)
 }
 END_TEST
 
+START_TEST(a_long_response_is_not_that_to_a_check)
+{
+    static const struct {
+        uint32_t received_ago_ms, sent_ago_ms;
+        bool outlasts;
+    } cases[] = {
+        {100, 15000, false}, /* Just asked again. */
+        {9000, 8990, false}, /* Answered at once, and kept open. */
+        {1500, 15000, true}, /* No response yet. */
+        {1500, 100, true},   /* A stream. */
+    };
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
+        const struct connection_counters counters = {.received_bytes = 9,
+                                                     .sent_bytes = 9,
+                                                     .received_ago_ms = cases[i].received_ago_ms,
+                                                     .sent_ago_ms = cases[i].sent_ago_ms};
+        ck_assert_msg(connection_outlasts_check(&counters) == cases[i].outlasts, "case %zu", i);
+    }
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("node/runtime/policy");
     TCase *tcase = tcase_create("policy");
+    tcase_add_test(tcase, a_long_response_is_not_that_to_a_check);
     tcase_add_test(tcase, backoff_doubles_to_the_maximum);
     tcase_add_test(tcase, backoff_resets_after_a_long_run);
     tcase_add_loop_test(tcase, restart_follows_the_policy, 0, ARRAY_LENGTH(restarts));
