@@ -92,6 +92,20 @@ START_TEST(a_full_disk_is_blamed_on_the_volume_beyond_its_size)
 }
 END_TEST
 
+/* The administrator would otherwise delete lost writes to free space that they do not take. */
+START_TEST(a_trimmed_volume_is_blamed_only_for_what_it_takes)
+{
+    struct surveyed_volume *orphan = add("orphan", 0, 15);
+    orphan->is_bound = false;
+    orphan->dedicated_bytes = 256 * MI;
+    orphan->trimmed_bytes = 236 * MI;
+    survey.all.bytes = 720 * MI;
+    survey_describe_disk(&survey, &text);
+    ck_assert_str_eq(buf_text(&text), "the disk of the volumes is almost full; 20Mi in the unused "
+                                      "volume pvc-orphan; 700Mi in replicas and snapshots");
+}
+END_TEST
+
 START_TEST(a_disk_is_reported_only_if_it_is_low_and_volumes_matter)
 {
     struct surveyed_volume *volume = add("data", 10, 99);
@@ -116,6 +130,7 @@ int main(void)
     tcase_add_test(tcase, many_volumes_fit_into_one_problem);
     tcase_add_test(tcase, a_full_file_system_is_reported_whatever_its_files_add_up_to);
     tcase_add_test(tcase, a_full_disk_is_blamed_on_the_volume_beyond_its_size);
+    tcase_add_test(tcase, a_trimmed_volume_is_blamed_only_for_what_it_takes);
     tcase_add_test(tcase, a_disk_is_reported_only_if_it_is_low_and_volumes_matter);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

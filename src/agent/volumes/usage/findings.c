@@ -91,7 +91,8 @@ static uint64_t amount_of(const struct volume_survey *survey, const struct dirtr
 static uint64_t amount_on_host(const struct volume_survey *survey,
                                const struct surveyed_volume *volume)
 {
-    const struct dirtree_size image = {.bytes = volume->dedicated_bytes, .files_count = 1};
+    const struct dirtree_size image = {.bytes = volume->dedicated_bytes - volume->trimmed_bytes,
+                                       .files_count = 1};
     return amount_of(survey, volume->dedicated_bytes > 0 ? &image : &volume->used);
 }
 

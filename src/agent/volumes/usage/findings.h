@@ -15,7 +15,8 @@ struct surveyed_volume {
     struct dirtree_size used;
     uint64_t dedicated_bytes; /* The size of its own file system, or 0 for a directory. */
     uint64_t dedicated_free_bytes;
-    bool is_enforced; /* Writes fail soon after it has reached its size. */
+    uint64_t trimmed_bytes; /* The part of `dedicated_bytes` that takes no space on the disk. */
+    bool is_enforced;       /* Writes fail soon after it has reached its size. */
 };
 
 /* One measurement of the volumes directory. */

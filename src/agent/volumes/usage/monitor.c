@@ -6,6 +6,7 @@
 
 #include "base/array.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/units/display.h"
@@ -62,6 +63,9 @@ static bool survey_volume(void *context, const char *name, struct bytes about)
         space_of_path(buf_text(&path), &dedicated) == 0) {
         volume->dedicated_bytes = dedicated.total_bytes;
         volume->dedicated_free_bytes = dedicated.free_bytes;
+        volume->trimmed_bytes =
+            dedicated.total_bytes -
+            min_u64(volume_disk_bytes(data_dir, name, 0, 1), dedicated.total_bytes);
     }
     TEXT_COPY(volume->name, name);
     ARRAY_COPY(volume->claim_key, manifest.pvc);
