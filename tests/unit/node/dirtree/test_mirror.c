@@ -273,6 +273,31 @@ START_TEST(a_hash_does_not_outlive_its_piece)
 }
 END_TEST
 
+/* With only two byte values, pieces often get back contents that they had before. */
+START_TEST(hashes_follow_random_changes_of_a_large_file)
+{
+    static char data[6 * MIB];
+    struct prng prng;
+    prng_seed(&prng, 1);
+    fd_auto_t fd = openat(from_fd, "table", O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    for (int step = 0; step < 300; step++) {
+        const off_t at = (off_t)prng_below(&prng, 6 * MIB);
+        const off_t size_bytes = 1 + (off_t)prng_below(&prng, (6 * MIB) >> prng_below(&prng, 10));
+        const uint64_t choice = prng_below(&prng, 6);
+        memset(data, choice == 0 ? 0 : 'x', (size_t)size_bytes);
+        if (choice <= 2)
+            ck_assert_int_eq(fd_write_all_at(fd, data, (size_t)size_bytes, (uint64_t)at), 0);
+        else if (choice == 3)
+            ck_assert_int_eq(ftruncate(fd, at), 0);
+        else
+            (void)fallocate(fd, choice == 4 ? FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE : 0, at,
+                            size_bytes);
+        if (prng_below(&prng, 2) == 0)
+            finish();
+    }
+}
+END_TEST
+
 /* A store to a page that is dirty already changes no timestamp. */
 START_TEST(changes_that_keep_the_mtime_are_found)
 {
@@ -515,6 +540,7 @@ int main(void)
     tcase_add_test(tcase, only_changes_are_written);
     tcase_add_test(tcase, a_pass_reads_a_changed_file_only_once);
     tcase_add_loop_test(tcase, a_hash_does_not_outlive_its_piece, 0, 2);
+    tcase_add_test(tcase, hashes_follow_random_changes_of_a_large_file);
     tcase_add_test(tcase, changes_that_keep_the_mtime_are_found);
     tcase_add_test(tcase, a_slow_append_is_copied_in_full);
     tcase_add_loop_test(tcase, the_copy_follows_random_changes, 0, seeds != NULL ? atoi(seeds) : 1);
