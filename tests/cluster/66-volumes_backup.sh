@@ -286,3 +286,56 @@ case_the_hooks_of_many_namespaces_delay_no_other_backup() {
     expect_soon 45 "the backup in the other namespace" _has_backup quick
     discard_cluster
 }
+
+_given_first_backup() { # STORAGE OPTION...
+    discard_cluster
+    machines_make 1
+    cluster_start 1
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
+    mkdir -p "$1"
+    echo secret >"$MACHINES_DIR/shared/password"
+    apply_diary
+    expect_soon 60 "the first pod" diary_says 1
+    machine_exec m1 shoal exec deployment/diary -- sh -c 'head -c 1000000 /dev/urandom >/data/noise' </dev/null
+    machine_exec m1 shoal backup configure "$@" --password-file "$MACHINES_DIR/shared/password" --schedule @yearly --force
+    machine_exec m1 shoal backup verify
+}
+
+_snapshots_of() { # STORAGE
+    find "$1" -path '*/snapshots/*' -type f | sort
+}
+
+# The status asks for `shoal backup run`, which must leave time to look for the files.
+case_requests_do_not_remove_a_damaged_backup_or_its_image() {
+    local -r storage=$MACHINES_DIR/shared/damaged
+    local first packs file
+    _given_first_backup "$storage" --keep 1
+    first=$(_snapshots_of "$storage")
+    expect_equal "the snapshots of the objects, the image and the volume" 3 "$(wc -l <<<"$first")"
+    mapfile -t packs < <(find "$storage" -path '*/data/??/*' -size +200k)
+    machine_exec m1 shoal exec deployment/diary -- rm /data/noise </dev/null
+    machine_exec m1 shoal delete deployment/diary
+    expect_soon 30 "the image is removed" machine_exec m1 shoal image rm shoal.example/busybox:1
+    machine_exec m1 shoal backup run
+
+    for file in "${packs[@]}"; do mv -- "$file" "$MACHINES_DIR/shared/${file##*/}"; done
+    expect_fail 1 machine_exec m1 shoal backup verify
+    for _ in 1 2 3; do machine_exec m1 shoal backup run || true; done
+    expect_equal "the removed snapshots" "" "$(comm -23 - <(_snapshots_of "$storage") <<<"$first")"
+
+    for file in "${packs[@]}"; do mv -- "$MACHINES_DIR/shared/${file##*/}" "$file"; done
+    machine_exec m1 shoal backup verify || true # It reports that it has repaired the index.
+    machine_exec m1 shoal backup verify
+    machine_exec m1 shoal volume restore diary --replace --backup "$(machine_exec m1 shoal backup list pvc/diary -o json | jq -r '.[] | select(.scheduled) | .id')"
+    expect_equal "the restored file" 1000000 "$(stat -c %s "$(data_of m1)/volumes/$(diary_volume)/data/noise")"
+    discard_cluster
+}
+
+case_the_retention_outlasts_a_pause_of_the_backups() {
+    local -r storage=$MACHINES_DIR/shared/paused
+    _given_first_backup "$storage" --keep 30 --keep-monthly 60
+    machine_exec m1 shoal backup disable
+    expect_match "the retention" "the last 30, 14 daily, 8 weekly, 60 monthly" \
+        "$(machine_exec m1 shoal backup configure "$storage" --password-file "$MACHINES_DIR/shared/password" --keep 30 --force)"
+    discard_cluster
+}

@@ -29,11 +29,13 @@ static void setup(void)
 static size_t back_up(wall_ms_t run_wall_ms, bool is_requested)
 {
     size_t count = 0;
+    const struct model_backup_mark mark = {.series = SERIES,
+                                           .sequence = ++record.sequence,
+                                           .run_wall_ms = run_wall_ms,
+                                           .is_requested = is_requested};
     ck_assert_uint_lt(marks.count, MARKS_MAX);
-    items[marks.count++] = (struct model_backup_mark){.series = SERIES,
-                                                      .sequence = ++record.sequence,
-                                                      .run_wall_ms = run_wall_ms,
-                                                      .is_requested = is_requested};
+    model_backup_count_damaged_day(&record, marks, &mark);
+    items[marks.count++] = mark;
     model_backup_judge(&record, &retention, marks, verdicts);
     for (size_t i = 0; i < marks.count; i++)
         if (verdicts[i] != MODEL_BACKUP_EXPIRED)
@@ -133,16 +135,38 @@ START_TEST(a_jump_in_time_counts_as_one_period)
 }
 END_TEST
 
-START_TEST(an_incomplete_backup_stays_only_for_a_while)
+static void check(bool has_new_damage)
+{
+    record.damage[0] = 'x';
+    model_backup_note_checked(&record, MODEL_BACKUP_SAMPLE_ALL, has_new_damage, START);
+}
+
+START_TEST(damage_is_final_after_14_days_of_scheduled_backups)
+{
+    if (_i == 1)
+        retention = (struct model_backup_retention){.last_count = 1};
+    back_up_daily(0, 100);
+    check(true);
+    for (uint64_t day = 100; day < 120; day++)
+        (void)back_up(START + day * DAY, true);
+    for (uint64_t day = 500; day < 513; day++) /* After an outage. */
+        for (uint64_t hour = 0; hour < 20; hour++) {
+            (void)back_up(START + day * DAY + hour * HOUR, hour % 2 == 1);
+            check(false);
+        }
+    ck_assert(!model_backup_damage_is_final(&record));
+    back_up_daily(513, 1);
+    ck_assert(model_backup_damage_is_final(&record));
+    check(true);
+    ck_assert(!model_backup_damage_is_final(&record));
+}
+END_TEST
+
+START_TEST(an_incomplete_backup_is_not_kept_for_its_period)
 {
     back_up_daily(0, 100);
     items[0].is_incomplete = true;
-    record.damage[0] = 'x';
-    record.suspect_sequence = 100;
-    record.good_sequence = 101;
-    back_up_daily(100, 13);
-    ck_assert(has(1));
-    back_up_daily(113, 1);
+    back_up_daily(100, 1);
     ck_assert(!has(1) && has(31));
 }
 END_TEST
@@ -248,7 +272,8 @@ int main(void)
     tcase_add_test(tcase, the_default_always_reaches_back_a_year);
     tcase_add_loop_test(tcase, requests_never_change_which_scheduled_backups_stay, 0, 2);
     tcase_add_loop_test(tcase, a_jump_in_time_counts_as_one_period, 0, 4);
-    tcase_add_test(tcase, an_incomplete_backup_stays_only_for_a_while);
+    tcase_add_loop_test(tcase, damage_is_final_after_14_days_of_scheduled_backups, 0, 2);
+    tcase_add_test(tcase, an_incomplete_backup_is_not_kept_for_its_period);
     tcase_add_test(tcase, nothing_expires_that_0_4_0_kept);
     tcase_add_test(tcase, settings_and_backups_of_0_4_0_mean_what_they_did);
     tcase_add_test(tcase, settings_change_only_the_counts_that_they_name);

@@ -11,12 +11,18 @@
 
 #define SETTINGS_BYTES_MAX ((size_t)64 << 10)
 
-/* The retention is not encrypted, so it outlasts the loss of the key to the other settings. */
+/* The retention is not encrypted, so it outlasts the loss of the key to the other settings. It also
+ * outlasts `shoal backup disable`, because the series continues afterward, and the defaults could
+ * remove years of it. */
 static int set_retention(const struct core *core, const json_t *changes, json_t *settings,
                          struct error *error)
 {
     struct model_backup_plan plan;
+    struct core_backup cluster;
+    core_backup_of_cluster(core, &cluster);
     if (!core_backup_plan(core, &plan))
+        plan.retention = cluster.record.retention;
+    if (plan.retention.last_count == 0)
         plan.retention = model_backup_retention_initial(
             changes, core_all_support(core, CORE_FEATURE_BACKUP_PERIODS));
     if (model_backup_retention_read(changes, &plan.retention, error) < 0)

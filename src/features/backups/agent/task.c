@@ -169,6 +169,7 @@ static int back_up(struct backup_task *task, struct target *target, struct error
         (void)repository_prune(target->repository, &(uint64_t){0}, &failure);
     if (result < 0)
         return -1;
+    model_backup_count_damaged_day(record, target->marks, &mark);
     record->sequence = mark.sequence;
     record->begun_wall_ms = record->attempt_wall_ms;
     record->data_wall_ms = data_wall_ms;
@@ -197,8 +198,10 @@ static int check_data(struct backup_task *task, struct target *target, struct er
         damage.code != ERROR_NONE && (record->damage[0] == '\0' || result.damaged_files_count > 0 ||
                                       result.incomplete_count == result.snapshots_count);
     if (result.incomplete_count > 0)
-        error_set(&damage, ERROR_CORRUPT, "%zu of %zu snapshots cannot be restored in full; %s",
-                  result.incomplete_count, result.snapshots_count,
+        error_set(&damage, ERROR_CORRUPT,
+                  "%zu of %zu snapshots cannot be restored in full, and expire early unless their "
+                  "files are back within %d days; %s",
+                  result.incomplete_count, result.snapshots_count, MODEL_BACKUP_DAMAGED_DAYS,
                   has_new_damage ? "check the storage, and run `shoal backup run`"
                                  : "a backup made after the damage was found is not affected");
     if (damage.code == ERROR_NONE && target_list(target, error) < 0)
@@ -217,17 +220,16 @@ static int check_data(struct backup_task *task, struct target *target, struct er
 
 /* ---- Removing */
 
-/* A snapshot whose own file is damaged has no tags, and blocks every prune. Once a verification has
- * reported damage, it expires if it is older than all current backups. */
-static size_t list_expired_damaged(const struct model_backup_record *record,
-                                   const struct target *target,
+/* A snapshot whose own file is damaged has no tags, and blocks every prune. It expires if it is
+ * older than all current backups. */
+static size_t list_expired_damaged(const struct target *target,
                                    const enum model_backup_verdict *verdicts, const char **ret_ids)
 {
     const struct repository_snapshots *snapshots = &target->snapshots;
     size_t oldest = 0, count = 0;
     while (oldest < snapshots->count && verdicts[oldest] != MODEL_BACKUP_CURRENT)
         oldest++;
-    if (record->damage[0] == '\0' || oldest == snapshots->count)
+    if (oldest == snapshots->count)
         return 0;
     for (size_t i = 0; i < snapshots->damaged_count; i++)
         if (snapshots->damaged[i].time_ms < snapshots->items[oldest].time_ms)
@@ -252,7 +254,7 @@ static void expire_incomplete_images(const struct target *target, uint64_t serie
 
 /* `ret_ids` needs space for all snapshots of the target, including the damaged ones. */
 static size_t list_expired(const struct backup_task *task, const struct target *target,
-                           const char **ret_ids)
+                           bool removes_damaged, const char **ret_ids)
 {
     const struct model_backup_record *record = &task->backup.record;
     const size_t marks_count = target->marks.count;
@@ -268,7 +270,7 @@ static size_t list_expired(const struct backup_task *task, const struct target *
     for (size_t i = 0; i < marks_count; i++)
         if (expired[i])
             ret_ids[count++] = target->snapshots.items[i].id;
-    return count + list_expired_damaged(record, target, verdicts, ret_ids + count);
+    return count + (removes_damaged ? list_expired_damaged(target, verdicts, ret_ids + count) : 0);
 }
 
 static int mark_incomplete(struct target *target, struct error *error)
@@ -281,16 +283,19 @@ static int mark_incomplete(struct target *target, struct error *error)
     return 0;
 }
 
-static int remove_expired(struct backup_task *task, struct target *target, struct error *error)
+/* Only a check notices lost files that have come back, and damage that is new. */
+static int remove_expired(struct backup_task *task, struct target *target, bool is_checked,
+                          struct error *error)
 {
     struct model_backup_record *record = &task->backup.record;
     const bool is_damaged = record->damage[0] != '\0';
+    const bool removes_damaged = is_checked && model_backup_damage_is_final(record);
     record->undeleted_count = 0;
-    if (target_list(target, error) < 0 || (is_damaged && mark_incomplete(target, error) < 0))
+    if (target_list(target, error) < 0 || (removes_damaged && mark_incomplete(target, error) < 0))
         return -1;
     MEM_AUTO const char **ids =
         MEM_NEW_ARRAY(const char *, target->marks.count + target->snapshots.damaged_count + 1);
-    const size_t count = list_expired(task, target, ids);
+    const size_t count = list_expired(task, target, removes_damaged, ids);
     if (count == 0)
         return 0;
     /* Pruning fails while a snapshot is incomplete, and that is already reported. */
@@ -334,8 +339,9 @@ static void follow_backup(struct backup_task *task)
 {
     struct model_backup_record *record = &task->backup.record;
     struct error failure = ERROR_INIT;
-    (void)check_data(task, &task->target, &ERROR_INIT);
-    if (remove_expired(task, &task->target, &failure) == 0 || record->warning[0] != '\0')
+    const bool is_checked = check_data(task, &task->target, &ERROR_INIT) == 0;
+    if (remove_expired(task, &task->target, is_checked, &failure) == 0 ||
+        record->warning[0] != '\0')
         return;
     error_prefix(&failure, "cannot remove old backups");
     note_message(record->warning, &failure);

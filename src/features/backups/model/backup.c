@@ -144,6 +144,7 @@ static const struct {
     {"damage", AT(damage), .text_bytes = MODEL_BACKUP_MESSAGE_BYTES_MAX},
     {"good", AT(good_sequence), .text_bytes = 0},
     {"suspect", AT(suspect_sequence), .text_bytes = 0},
+    {"damagedDays", AT(damaged_days_count), .omits_zero = true},
 };
 #define FIELDS_COUNT ARRAY_LENGTH(fields)
 
@@ -169,6 +170,8 @@ json_t *model_backup_record_encode(const struct model_backup_record *record)
                             fields[i].text_bytes > 0 ? model_backup_text(field)
                                                      : json_integer(number));
     }
+    if (record->retention.last_count > 0)
+        model_backup_retention_write(&record->retention, json);
     return json;
 }
 
@@ -184,6 +187,7 @@ void model_backup_record_decode(struct bytes body, struct model_backup_record *r
         else
             memcpy(field, &number, sizeof(number));
     }
+    (void)model_backup_retention_read(json, &ret_record->retention, &ERROR_INIT);
 }
 
 /* ---- When */
@@ -275,6 +279,8 @@ void model_backup_begin(const struct model_backup_plan *plan, enum model_backup_
     }
     record->node = node;
     record->version = plan->version;
+    if (record->claim[0] == '\0')
+        record->retention = plan->retention;
     record->requests[task] = plan->requests[task];
     record->attempt_wall_ms = now_wall_ms;
 }
@@ -330,6 +336,8 @@ void model_backup_note_checked(struct model_backup_record *record,
         record->cycle_sequence = record->sequence;
     if (has_new_damage)
         record->suspect_sequence = record->sequence;
+    if (has_new_damage || record->damage[0] == '\0')
+        record->damaged_days_count = 0;
     if (sample.until < MODEL_BACKUP_POSITIONS_COUNT)
         return;
     record->verified_wall_ms = record->checked_wall_ms;

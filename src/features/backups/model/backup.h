@@ -92,6 +92,7 @@ struct model_backup_record {
 
     /* The last attempt, and the plan that it followed. */
     uint64_t node, storage, version, requests[MODEL_BACKUP_TASKS_COUNT];
+    struct model_backup_retention retention; /* Only in the cluster's record. */
     wall_ms_t attempt_wall_ms;
     uint64_t failures_count; /* Consecutive failures. */
     uint64_t failed_task;    /* The `enum model_backup_task` that caused `error`. */
@@ -111,6 +112,7 @@ struct model_backup_record {
     char damage[MODEL_BACKUP_MESSAGE_BYTES_MAX]; /* What the last check found wrong. */
     /* The newest backup that is known to be good, and the newest one that may be damaged. */
     uint64_t good_sequence, suspect_sequence;
+    uint64_t damaged_days_count; /* The days with a scheduled backup since damage was last found. */
 };
 
 /* Returns a new JSON string for a message. Messages quote file names and responses of the storage,
@@ -205,7 +207,7 @@ struct model_backup_mark {
     wall_ms_t run_wall_ms;
     /* It was not scheduled. Backups of 0.4.0 do not say, and count as scheduled. */
     bool is_requested;
-    bool is_incomplete; /* It is known to have lost data. This is not a tag. */
+    bool is_incomplete; /* It has lost data for good. This is not a tag. */
 };
 
 struct model_backup_marks {

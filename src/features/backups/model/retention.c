@@ -77,13 +77,13 @@ static void keep_periods(struct candidates candidates, enum model_backup_period 
 
 /* Keeps the history of either the scheduled backups or the others. */
 static void keep_history(struct candidates series, const struct model_backup_retention *retention,
-                         bool is_requested, bool keeps_incomplete)
+                         bool is_requested)
 {
     MEM_AUTO struct candidate *items = MEM_NEW_ARRAY(struct candidate, series.count + 1);
     struct candidates sort = {.items = items};
     for (size_t i = 0; i < series.count; i++) {
         const struct model_backup_mark *mark = series.items[i].mark;
-        if (mark->is_requested == is_requested && (keeps_incomplete || !mark->is_incomplete))
+        if (mark->is_requested == is_requested && !mark->is_incomplete)
             items[sort.count++] = series.items[i];
     }
     for (size_t i = 0; i < sort.count && is_among_last(sort, i, retention->last_count); i++)
@@ -105,14 +105,24 @@ static void keep_current(const struct model_backup_record *record, struct candid
     }
 }
 
-/* A backup that has lost data cannot be restored, and blocks every prune, so it must not stay for a
- * year. It stays for `last_count` backups after the damage was found, which leaves the
- * administrator time to bring back the lost files. */
-static bool is_damage_recent(const struct model_backup_record *record, struct candidates series,
-                             uint32_t last_count)
+void model_backup_count_damaged_day(struct model_backup_record *record,
+                                    struct model_backup_marks earlier,
+                                    const struct model_backup_mark *mark)
 {
-    return series.count < last_count ||
-           series.items[last_count - 1].mark->sequence <= record->suspect_sequence;
+    if (record->damage[0] == '\0' || mark->is_requested)
+        return;
+    for (size_t i = 0; i < earlier.count; i++) {
+        const struct model_backup_mark *other = &earlier.items[i];
+        if (other->series == mark->series && !other->is_requested &&
+            period_of(other, MODEL_BACKUP_DAY) == period_of(mark, MODEL_BACKUP_DAY))
+            return;
+    }
+    record->damaged_days_count++;
+}
+
+bool model_backup_damage_is_final(const struct model_backup_record *record)
+{
+    return record->damage[0] != '\0' && record->damaged_days_count >= MODEL_BACKUP_DAMAGED_DAYS;
 }
 
 void model_backup_judge(const struct model_backup_record *record,
@@ -130,7 +140,6 @@ void model_backup_judge(const struct model_backup_record *record,
     }
     qsort(items, series.count, sizeof(*items), compare_candidates);
     keep_current(record, series, retention->last_count);
-    const bool keeps_incomplete = is_damage_recent(record, series, retention->last_count);
-    keep_history(series, retention, false, keeps_incomplete);
-    keep_history(series, retention, true, keeps_incomplete);
+    keep_history(series, retention, false);
+    keep_history(series, retention, true);
 }

@@ -22,7 +22,21 @@ enum model_backup_verdict {
                            */
 };
 
-/* Sets a verdict for each mark. Takes O(n^2), so call it on a job's thread. */
+/* A snapshot that has lost data blocks every prune, so it must not stay for a year. The files may
+ * only be misplaced, however, and one of them can be part of all old backups. The administrator
+ * gets this many days to bring them back. Only days with a scheduled backup count, so that neither
+ * requests, a frequent schedule nor an outage shortens that time. */
+#define MODEL_BACKUP_DAMAGED_DAYS 14
+
+/* Notes the new backup `mark` in the record. `earlier` are those that were stored before it. */
+void model_backup_count_damaged_day(struct model_backup_record *record,
+                                    struct model_backup_marks earlier,
+                                    const struct model_backup_mark *mark);
+/* Returns true once those days have passed. Until then, nothing may be removed for its damage. */
+bool model_backup_damage_is_final(const struct model_backup_record *record);
+
+/* Sets a verdict for each mark. An incomplete one is never MODEL_BACKUP_HISTORY. Takes O(n^2), so
+ * call it on a job's thread. */
 void model_backup_judge(const struct model_backup_record *record,
                         const struct model_backup_retention *retention,
                         struct model_backup_marks marks, enum model_backup_verdict *ret_verdicts);
