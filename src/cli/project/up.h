@@ -66,6 +66,7 @@ struct up {
     struct project project;
     const struct cli_arguments *arguments;
     bool is_rollback;
+    bool is_reversal;            /* It undoes a failed run, which prints no URLs. */
     bool is_named;               /* The project comes from an operand, not from its files. */
     const char *restored_commit; /* That of the revision which a rollback deploys, or "". */
     bool reverts;                /* Undoes its changes if it fails. */
@@ -132,8 +133,10 @@ int up_deploy(struct up *up, const json_t *objects, const json_t *orphans, const
               struct error *error);
 
 /* up_revert.c: undoes what a failed up_replace_objects() did to the objects `before`, unless no
- * service was ready. Prints its errors. Returns true if everything but Jobs is as it was. */
-bool up_revert(const struct up *up, const json_t *before, const json_t *orphans);
+ * service was ready. `revision` is the one that had deployed them, or NULL. Prints its errors.
+ * Returns true if everything but Jobs is as it was. */
+bool up_revert(const struct up *up, const json_t *revision, const json_t *before,
+               const json_t *orphans);
 
 /* up_names.c: gives the objects names that are free in the namespace, or that they have there.
  * Replaces all manifests. */

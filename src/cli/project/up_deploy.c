@@ -220,7 +220,7 @@ int up_replace_objects(struct up *up, const json_t *objects, const json_t *orpha
     if (!has_failed && !project->is_dry_run) {
         up_warn_volumes(up);
         /* The URLs may take minutes, in which a service that was ready may crash. */
-        if (up_has_urls(up))
+        if (!up->is_reversal && up_has_urls(up))
             has_failed = up_print_urls(up, error) < 0 || (up->waits && up_start(up, error) < 0);
     }
     has_failed = has_failed || project_delete(project, late, is_ingress, error) < 0;
@@ -346,8 +346,11 @@ static bool is_superseded(const struct up *up, const json_t *revisions)
 static void handle_failure(const struct up *up, json_t *revisions, bool is_new,
                            const json_t *objects, const json_t *orphans)
 {
-    bool is_reverted =
-        up->reverts && !is_superseded(up, revisions) && up_revert(up, objects, orphans);
+    json_auto_t *earlier = json_copy(revisions);
+    if (is_new)
+        json_array_remove(earlier, json_array_size(earlier) - 1);
+    bool is_reverted = up->reverts && !is_superseded(up, revisions) &&
+                       up_revert(up, project_history_deployed(earlier), objects, orphans);
     finish_revision(up, revisions, is_reverted && is_new ? HISTORY_REVERTED : HISTORY_FAILED);
     if (!is_reverted || !project_history_has_succeeded(project_history_deployed(revisions)))
         suggest_rollback(up, revisions);

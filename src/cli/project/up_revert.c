@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
+#include "base/json_text.h"
 #include "base/text.h"
 #include "compose/groups.h"
 #include "model/encoding/json_field.h"
@@ -10,6 +11,7 @@
 #include "model/object/revision.h"
 #include "src/cli/client/patch.h"
 #include "src/cli/output/output.h"
+#include "src/cli/project/history.h"
 #include "src/cli/project/networks/route_keys.h"
 #include "src/cli/project/stopping.h"
 #include "src/cli/project/up.h"
@@ -21,7 +23,8 @@
 
 struct reversal {
     const struct up *failed;
-    json_t *current; /* The project's objects after the failure. */
+    const json_t *recorded; /* The snapshot of the revision that worked before; may be NULL. */
+    json_t *current;        /* The project's objects after the failure. */
     /* The manifests of all earlier workloads, and of the other objects to restore. */
     json_t *snapshot;
     json_t *changed; /* The manifests to restore. */
@@ -134,11 +137,16 @@ static void plan_object(struct reversal *reversal, const json_t *before, const j
     TEXT_FORMAT(key, "%zu", json_object_size(reversal->snapshot));
     if (is_changed)
         json_array_append(reversal->changed, manifest);
+    /* A service without a health check is ready before it listens, so its ports must be known. */
+    json_auto_t *recorded_key = compose_snapshot_key(old);
+    const json_t *entry =
+        is_changed ? json_object_get(reversal->recorded, json_text(recorded_key)) : NULL;
     if (is_changed || compose_is_workload(project_kind(old)))
         json_object_set_new(reversal->snapshot, key,
-                            json_pack("{s:s, s:O}", "service",
+                            json_pack("{s:s, s:O*, s:O}", "service",
                                       project_service_name(&reversal->failed->project, old),
-                                      "object", manifest));
+                                      "endpoints", field_at(entry, "endpoints"), "object",
+                                      manifest));
 }
 
 static void plan(struct reversal *reversal, const json_t *before, const json_t *orphans)
@@ -180,6 +188,7 @@ static int carry_out(const struct reversal *reversal, struct error *error)
     struct up up = {.project = failed->project,
                     .arguments = failed->arguments,
                     .is_rollback = true,
+                    .is_reversal = true,
                     .is_named = failed->is_named,
                     .waits = failed->waits};
     if (up.project.timeout_ms < TIMEOUT_MIN_MS) {
@@ -272,7 +281,8 @@ static bool has_only_old_failures(const struct up *up)
     return has_any;
 }
 
-bool up_revert(const struct up *up, const json_t *before, const json_t *orphans)
+bool up_revert(const struct up *up, const json_t *revision, const json_t *before,
+               const json_t *orphans)
 {
     struct cli *cli = up->project.cli;
     struct error error = ERROR_INIT;
@@ -293,8 +303,13 @@ bool up_revert(const struct up *up, const json_t *before, const json_t *orphans)
                              "and were failing before.\n");
         return false;
     }
-    struct reversal reversal = {
-        .failed = up, .snapshot = json_object(), .changed = json_array(), .added = json_array()};
+    json_auto_t *recorded =
+        project_history_has_succeeded(revision) ? project_history_snapshot(revision) : NULL;
+    struct reversal reversal = {.failed = up,
+                                .recorded = recorded,
+                                .snapshot = json_object(),
+                                .changed = json_array(),
+                                .added = json_array()};
     int result = project_list(&up->project, &reversal.current, &error);
     if (result == 0)
         plan(&reversal, before, orphans);

@@ -229,6 +229,24 @@ START_TEST(restart_waits_until_the_service_listens)
 }
 END_TEST
 
+START_TEST(a_reversal_waits_until_the_service_listens)
+{
+    static const char file[] =
+        "services: {api: {image: 'img/api:%d', ports: ['8081:80'], volumes: ['data:/d']}}\n"
+        "volumes: {data: {}}";
+    write_project(file, 1);
+    SHOAL(1, "up");
+    write_project(file, 2);
+    listens_boot_ms = cluster_boot_ms + 100000; /* The new version gets a minute. */
+    const char *output = FAILS("up");
+    EXPECT_MATCH(output, "service api ready");
+    EXPECT_NO_MATCH(output, "URL|not fully restored");
+    ck_assert_uint_ge(cluster_boot_ms, listens_boot_ms);
+    listens_boot_ms = UINT64_MAX;
+    EXPECT_MATCH(FAILS("up"), "the earlier version is not fully restored");
+}
+END_TEST
+
 START_TEST(the_rollback_of_one_service_waits_until_it_listens)
 {
     static const char file[] =
@@ -291,6 +309,7 @@ int main(void)
     tcase_add_test(tcase, a_reversal_names_the_migration_that_it_does_not_undo);
     tcase_add_test(tcase, a_rollback_continues_if_only_the_earlier_migration_fails);
     tcase_add_test(tcase, restart_waits_until_the_service_listens);
+    tcase_add_test(tcase, a_reversal_waits_until_the_service_listens);
     tcase_add_test(tcase, the_rollback_of_one_service_waits_until_it_listens);
     tcase_add_test(tcase, what_was_not_observed_is_not_checked);
     tcase_add_loop_test(tcase, a_revision_of_one_service_has_the_policies_of_its_neighbors, 0, 2);
