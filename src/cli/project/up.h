@@ -84,6 +84,7 @@ struct up {
     /* Maps the PVCs of bind mounts, and then subPaths, to another checkout that has last sent files
      * there. NULL before up_keep_storage(). */
     json_t *other_senders;
+    json_t *removed; /* The last recorded workloads of the services that `shoal rm` has deleted. */
 };
 
 /* Entries for the option table of a command that calls up_prepare(). */
@@ -269,6 +270,8 @@ int up_note_other_files(const struct project *project, const json_t *live, struc
 int up_upload(struct up *up, struct error *error);
 /* Returns true if the service may get the copies of local files that its live workload has. */
 bool up_may_keep_files(const struct up_service *service);
+/* Returns the live workload, or the one that `shoal rm` has deleted, or NULL. */
+const json_t *up_last_workload(const struct up *up, const struct up_service *service);
 /* Records in the existing PVCs of the selected services that this checkout sends their files. Only
  * that checkout can then delete them all. */
 int up_record_sender(const struct up *up, struct error *error);

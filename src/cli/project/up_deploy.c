@@ -63,6 +63,7 @@ void up_fini(struct up *up)
     json_decref(up->nodes);
     json_decref(up->stored);
     json_decref(up->other_senders);
+    json_decref(up->removed);
     compose_project_free(up->project.compose);
 }
 

@@ -400,7 +400,10 @@ START_TEST(an_ignored_model_replaces_that_of_another_user_only_with_consent)
     }
     ck_assert_int_eq(unlink("models/a.pkl"), 0);
     EXPECT_HAS(expect_no_change(), "service api keeps those that admin/alice has sent");
+    SHOAL(1, "rm -sf api");
+    EXPECT_HAS(SHOAL(1, UP), "service api keeps those that admin/alice has sent");
     write_file("models/a.pkl", "mine");
+    EXPECT_HAS(fails(UP), "To keep the deployed files, move yours out");
     EXPECT_MATCH(fails(UP), "Git ignores, and that admin/alice has sent: ./models\n.*--yes");
     EXPECT_HAS(fails("restart api"), "admin/alice has sent");
     SHOAL(1, UP " --yes");

@@ -233,27 +233,29 @@ static int find_copy_author(const struct project *project, const json_t *live, c
 /* A copy outside a PVC has no index, so only the whole of it can be compared. Returns 1 if one that
  * consists of ignored files would replace another user's, and otherwise 0 or -1. A clone has such a
  * directory with only a placeholder, which like a missing one changes nothing. */
-static int review_copy(struct project *project, const struct up_service *service,
-                       const char *target, struct error *error)
+static int review_copy(struct up *up, const struct up_service *service, const char *target,
+                       struct error *error)
 {
+    struct project *project = &up->project;
+    const json_t *last = up_last_workload(up, service);
     json_t *manifest = service->compose->workload;
     const json_t *entry = json_object_get(service->compose->local_mounts, target);
     const char *path = field_text(entry, "path"), *author = NULL;
     const bool is_empty = json_is_false(field_at(entry, "hasFiles"));
     if (!field_true(entry, "isBind") || field_true(entry, "isMissing") ||
         field_at(mounts_volume_at(manifest, target), "persistentVolumeClaim") != NULL ||
-        !mounts_correspond(service->live, manifest, target, path) ||
-        has_same_files(service->live, manifest, target) ||
+        !mounts_correspond(last, manifest, target, path) ||
+        has_same_files(last, manifest, target) ||
         !(is_empty || ignored_has_all(project->compose->directory, field_text(entry, "source"))))
         return 0;
-    if (find_copy_author(project, service->live, target, &author, error) < 0 ||
+    if (find_copy_author(project, last, target, &author, error) < 0 ||
         author_identify(project, error) < 0)
         return -1;
     if (author[0] == '\0' || string_equal(author, project->author))
         return 0;
     const bool keeps = is_empty && up_may_keep_files(service);
     if (keeps)
-        (void)mounts_take_files(manifest, service->live, target);
+        (void)mounts_take_files(manifest, last, target);
     output_warning(
         project->cli,
         keeps ? cli_keep(project->cli,
@@ -262,6 +264,9 @@ static int review_copy(struct project *project, const struct up_service *service
               : cli_keep(project->cli,
                          "this replaces files that Git ignores, and that %.200s has sent: %s",
                          author, path));
+    if (!keeps && !is_empty && up_may_keep_files(service))
+        fputs("To keep the deployed files, move yours out of that directory.\n",
+              project->cli->io.err);
     return !keeps;
 }
 
@@ -273,7 +278,7 @@ int conflicts_review_ignored(struct up *up, struct error *error)
         const struct up_service *service = &up->services[i];
         JSON_OBJECT_FOREACH (target, unused, service->compose->local_mounts) {
             const int result = service->stage != UP_SKIPPED && !service->is_one_off
-                                   ? review_copy(&up->project, service, target, error)
+                                   ? review_copy(up, service, target, error)
                                    : 0;
             if (result < 0)
                 return -1;

@@ -164,17 +164,26 @@ bool up_may_keep_files(const struct up_service *service)
            up_needs_administrator(service->live);
 }
 
+const json_t *up_last_workload(const struct up *up, const struct up_service *service)
+{
+    JSON_ARRAY_FOREACH (workload, up->removed)
+        if (service->live == NULL && project_is_same_service(workload, service->compose->workload))
+            return workload;
+    return service->live;
+}
+
 /* A PVC keeps its files by itself. */
-static void keep_missing_copies(const struct up_service *service)
+static void keep_missing_copies(const struct up *up, const struct up_service *service)
 {
     json_t *manifest = service->compose->workload;
+    const json_t *last = up_last_workload(up, service);
     if (!up_may_keep_files(service))
         return;
     JSON_OBJECT_FOREACH (target, entry, service->compose->local_mounts)
-        if (field_true(entry, "isMissing") && mounts_files_at(service->live, target) != NULL &&
+        if (field_true(entry, "isMissing") && mounts_files_at(last, target) != NULL &&
             field_at(mounts_volume_at(manifest, target), "emptyDir") != NULL &&
-            mounts_correspond(service->live, manifest, target, field_text(entry, "path")))
-            (void)mounts_take_files(manifest, service->live, target);
+            mounts_correspond(last, manifest, target, field_text(entry, "path")))
+            (void)mounts_take_files(manifest, last, target);
 }
 
 int up_upload(struct up *up, struct error *error)
@@ -188,7 +197,7 @@ int up_upload(struct up *up, struct error *error)
             return -1;
     }
     for (size_t i = 0; i < up->services_count; i++)
-        keep_missing_copies(&up->services[i]);
+        keep_missing_copies(up, &up->services[i]);
     return 0;
 }
 

@@ -89,8 +89,13 @@ int up_keep_values(struct up *up, const json_t *objects, struct error *error)
     JSON_ARRAY_FOREACH (object, objects)
         if (string_equal(project_label(object, COMPOSE_LABEL_PROJECT), up->project.compose->label))
             json_array_append(own, object);
+    const size_t live_count = json_array_size(own);
     if (add_removed_services(up, own, error) < 0)
         return -1;
+    json_decref(up->removed);
+    up->removed = json_array();
+    for (size_t i = live_count; i < json_array_size(own); i++)
+        json_array_append(up->removed, json_array_get(own, i));
     json_auto_t *earlier = up->stored;
     if (values_fetch(&up->project, own, &up->stored, error) < 0)
         return -1;
