@@ -311,6 +311,61 @@ YAML
         "$(compose_run one get deployment plain -o 'jsonpath={.spec.template.spec.containers[0].image}')"
 }
 
+_compose_follows_a_rebuilt_image() {
+    local version before
+    compose_write rebuilt <<<"{services: {web: {image: '$1', command: sleep 1000, init: true}}}"
+    for version in 1 2 3; do
+        printf 'FROM shoal.example/busybox:1\nENV VERSION=%s\n' "$1-$version" >"$MACHINES_DIR/shared/rebuilt/Dockerfile"
+        compose_run rebuilt image build -t "$@" .
+        expect_no_match "a dry run" 'web unchanged' "$(compose_run rebuilt up --dry-run)"
+        compose_run rebuilt up
+        expect_match "the image of web" "VERSION=$1-$version" "$(compose_run rebuilt exec web env)"
+        before=$(compose_pod web)
+        expect_match "a repeated up" 'web unchanged' "$(compose_run rebuilt up)"
+        expect_equal "the pod" "$before" "$(compose_pod web)"
+    done
+}
+
+case_up_replaces_a_service_whose_image_was_built_again() {
+    given_disposable_cluster
+    _compose_follows_a_rebuilt_image shoal.example/rebuilt:1
+    _compose_follows_a_rebuilt_image rebuilt -n default
+}
+
+# _compose_blob TYPE FILE: adds the file to the OCI layout in the current directory, and prints its descriptor.
+_compose_blob() {
+    local hash
+    hash=$(sha256sum <"$2" | cut -d' ' -f1)
+    cp -- "$2" "blobs/sha256/$hash"
+    printf '{"mediaType": "application/vnd.oci.image.%s", "digest": "sha256:%s", "size": %d}' "$1" "$hash" "$(stat -c %s "$2")"
+}
+
+# The node has this image under another manifest too, so the pod reports another digest than the one that was loaded.
+case_up_keeps_a_service_whose_image_has_two_digests() {
+    local directory=$MACHINES_DIR/shared/indexed digest
+    given_disposable_cluster
+    compose_write indexed <<<'{services: {web: {image: "shoal.example/indexed:1", command: sleep 1000, init: true,
+        deploy: {placement: {constraints: [node.hostname == m1]}}}}}'
+    machine_exec m1 shoal image save shoal.example/busybox:1 | tar -C "$directory" -x
+    mkdir -p "$directory/blobs/sha256"
+    cd -- "$directory" || return
+    jq -n --argjson config "$(_compose_blob config.v1+json "$(jq -r '.[0].Config' manifest.json)")" \
+        --argjson layer "$(_compose_blob layer.v1.tar "$(jq -r '.[0].Layers[0]' manifest.json)")" \
+        '{schemaVersion: 2, config: $config, layers: [$layer]}' >inner
+    _compose_blob manifest.v1+json inner | jq --arg architecture "$(host_architecture)" \
+        '{schemaVersion: 2, manifests: [.platform = {os: "linux", architecture: $architecture}]}' >outer
+    _compose_blob index.v1+json outer |
+        jq '{schemaVersion: 2, manifests: [.annotations = {"io.containerd.image.name": "shoal.example/indexed:1"}]}' >index.json
+    digest=$(jq -r '.manifests[0].digest' outer)
+    echo '{"imageLayoutVersion": "1.0.0"}' >oci-layout
+    cd -- "$OLDPWD" || return
+    tar -C "$directory" -cf "$directory/image.tar" oci-layout index.json blobs
+    machine_exec m1 shoal image load "$directory/image.tar"
+    compose_run indexed up
+    expect_no_match "the digest that the pod reports" "$digest" "$(pods m1 '.items[].status.containerStatuses[]?.imageID')"
+    expect_match "a repeated up" 'web unchanged' "$(compose_run indexed up)"
+}
+
 case_up_uploads_large_directories() {
     local dir before said
     given_disposable_cluster

@@ -15,6 +15,7 @@
 #include "src/cli/client/patch.h"
 #include "src/cli/images/images.h"
 #include "src/cli/output/output.h"
+#include "src/cli/project/images/rebuilt.h"
 #include "src/cli/project/up.h"
 
 static json_t *container_of(const json_t *workload)
@@ -188,16 +189,28 @@ void up_forget_pulled(const struct up *up)
     }
 }
 
+static bool keeps_tag(const struct up_service *service)
+{
+    const char *image = field_text(container_of(service->compose->workload), "image");
+    return strchr(image, '@') == NULL &&
+           string_equal(image, field_text(container_of(service->live), "image"));
+}
+
 int up_pull(struct up *up, struct error *error)
 {
-    json_auto_t *pods = NULL;
-    if (read_pulled(up, error) < 0)
-        return -1;
-    for (size_t i = 0; i < up->services_count; i++) {
+    struct rebuilt_survey survey = {};
+    int result = read_pulled(up, error);
+    for (size_t i = 0; i < up->services_count && result == 0; i++) {
         struct up_service *service = &up->services[i];
-        if (service->stage != UP_SKIPPED && follows_tag(up, service) &&
-            choose_image(up, service, &pods, error) < 0)
-            return -1;
+        if (service->stage == UP_SKIPPED || !follows_tag(up, service))
+            continue;
+        result = choose_image(up, service, &survey.pods, error);
+        if (result < 0 || !keeps_tag(service))
+            continue;
+        rebuilt_keep_mark(service);
+        if (!must_pull(up, service))
+            result = rebuilt_update_mark(&up->project, &survey, service, error);
     }
-    return 0;
+    rebuilt_survey_fini(&survey);
+    return result;
 }
