@@ -64,7 +64,7 @@ struct comparison {
     const struct project *project;
     const json_t *mount;
     struct volume_source volume;
-    json_t *index;
+    json_t *volume_index;
     struct buf root; /* The directory: absolute, without links, and with a final "/". */
     int root_fd;
     struct gitignore *ignore; /* Of the project. NULL until it is needed. */
@@ -92,14 +92,14 @@ static void comparison_init(struct comparison *comparison, const struct project 
         .volume = {project->client, project->namespace_name, field_text(mount, "claim")},
         .root_fd = directory_open_path(directory)};
     buf_printf(&comparison->root, "%s/", real != NULL ? real : directory);
-    if (volume_read_index(&comparison->volume, &comparison->index, &error) < 0 &&
+    if (volume_read_index(&comparison->volume, &comparison->volume_index, &error) < 0 &&
         !volume_read_is_unused(&error))
         print_unchecked(comparison, &error);
 }
 
 static void comparison_fini(struct comparison *comparison)
 {
-    json_decref(comparison->index);
+    json_decref(comparison->volume_index);
     buf_fini(&comparison->root);
     fd_close(comparison->root_fd);
     gitignore_free(comparison->ignore);
@@ -189,7 +189,7 @@ static bool review_mount(const struct project *project, const json_t *mount, con
     struct comparison comparison;
     struct path_list replaced = {}, deleted = {};
     comparison_init(&comparison, project, mount);
-    JSON_OBJECT_FOREACH (remote, version, field_at(comparison.index, "sent")) {
+    JSON_OBJECT_FOREACH (remote, version, field_at(comparison.volume_index, "sent")) {
         const char *path = local_path_of(&comparison, remote);
         if (path == NULL || is_bytecode(path) || !is_ignored(&comparison, path))
             continue;
@@ -366,7 +366,7 @@ static int confirm_conflicts(struct comparison *comparison, const struct cli_arg
         return -1;
     struct receipts *receipts = receipts_new(cli->io.environment, cluster, root);
     int result = 0;
-    JSON_OBJECT_FOREACH (remote, unused, field_at(comparison->index, "conflicts")) {
+    JSON_OBJECT_FOREACH (remote, unused, field_at(comparison->volume_index, "conflicts")) {
         const char *path = local_path_of(comparison, remote);
         json_auto_t *key = json_sprintf("%s%s", root, string_or_empty(path));
         if (result < 0 || path == NULL || json_object_size(found) == CONFLICTS_SHOWN_MAX ||
@@ -392,7 +392,7 @@ int conflicts_check_arrival(const struct project *project, const struct cli_argu
     JSON_ARRAY_FOREACH (mount, mounts) {
         struct comparison comparison;
         comparison_init(&comparison, project, mount);
-        const int result = json_object_size(field_at(comparison.index, "conflicts")) > 0
+        const int result = json_object_size(field_at(comparison.volume_index, "conflicts")) > 0
                                ? confirm_conflicts(&comparison, arguments, found, error)
                                : 0;
         comparison_fini(&comparison);
