@@ -307,12 +307,12 @@ _snapshots_of() { # STORAGE
 
 # The status asks for `shoal backup run`, which must leave time to look for the files.
 case_requests_do_not_remove_a_damaged_backup_or_its_image() {
-    local -r storage=$MACHINES_DIR/shared/damaged
+    local -r directory=$MACHINES_DIR/shared/damaged
     local first packs file
-    _given_first_backup "$storage" --keep 1
-    first=$(_snapshots_of "$storage")
+    _given_first_backup "$directory" --keep 1
+    first=$(_snapshots_of "$directory")
     expect_equal "the snapshots of the objects, the image and the volume" 3 "$(wc -l <<<"$first")"
-    mapfile -t packs < <(find "$storage" -path '*/data/??/*' -size +200k)
+    mapfile -t packs < <(find "$directory" -path '*/data/??/*' -size +200k)
     machine_exec m1 shoal exec deployment/diary -- rm /data/noise </dev/null
     machine_exec m1 shoal delete deployment/diary
     expect_soon 30 "the image is removed" machine_exec m1 shoal image rm shoal.example/busybox:1
@@ -321,7 +321,7 @@ case_requests_do_not_remove_a_damaged_backup_or_its_image() {
     for file in "${packs[@]}"; do mv -- "$file" "$MACHINES_DIR/shared/${file##*/}"; done
     expect_fail 1 machine_exec m1 shoal backup verify
     for _ in 1 2 3; do machine_exec m1 shoal backup run || true; done
-    expect_equal "the removed snapshots" "" "$(comm -23 - <(_snapshots_of "$storage") <<<"$first")"
+    expect_equal "the removed snapshots" "" "$(comm -23 - <(_snapshots_of "$directory") <<<"$first")"
 
     for file in "${packs[@]}"; do mv -- "$MACHINES_DIR/shared/${file##*/}" "$file"; done
     machine_exec m1 shoal backup verify || true # It reports that it has repaired the index.
@@ -332,10 +332,10 @@ case_requests_do_not_remove_a_damaged_backup_or_its_image() {
 }
 
 case_the_retention_outlasts_a_pause_of_the_backups() {
-    local -r storage=$MACHINES_DIR/shared/paused
-    _given_first_backup "$storage" --keep 30 --keep-monthly 60
+    local -r directory=$MACHINES_DIR/shared/paused
+    _given_first_backup "$directory" --keep 30 --keep-monthly 60
     machine_exec m1 shoal backup disable
     expect_match "the retention" "the last 30, 14 daily, 8 weekly, 60 monthly" \
-        "$(machine_exec m1 shoal backup configure "$storage" --password-file "$MACHINES_DIR/shared/password" --keep 30 --force)"
+        "$(machine_exec m1 shoal backup configure "$directory" --password-file "$MACHINES_DIR/shared/password" --keep 30 --force)"
     discard_cluster
 }

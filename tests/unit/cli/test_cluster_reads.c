@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/text.h"
 #include "shoal/coordinator.h"
 #include "tests/unit/cli/cluster.h"
 
@@ -94,7 +95,7 @@ START_TEST(kubectl_finds_the_new_number_after_a_rollback)
         cluster_run(3000);
         nodes[node].deaf_until_boot_ms = cluster_boot_ms + DEAF_MS;
         APPLY(1, WORKLOAD(.replicas = 1, .image = "web:1"));
-        snprintf(number, sizeof(number), "revision\":\"%d\"", 2 * node - 1);
+        TEXT_FORMAT(number, "revision\":\"%d\"", 2 * node - 1);
         EXPECT_MATCH(revisions_for_kubectl(node, 0), number);
         cluster_run(3000);
     }

@@ -1,6 +1,7 @@
 /* Tests which off-site backups stay, and compares that with the rule of version 0.4.0. */
 #include <check.h>
 
+#include "base/array.h"
 #include "base/buf.h"
 #include "model/units/timestamp.h"
 #include "src/features/backups/model/retention.h"
@@ -255,7 +256,7 @@ START_TEST(settings_change_only_the_counts_that_they_name)
     ck_assert(json_equal(stored, expected));
     model_backup_retention_write(&(struct model_backup_retention){.last_count = 1}, stored);
     ck_assert_ptr_null(json_object_get(stored, "periods")); /* It would prevent a rollback. */
-    for (size_t i = 0; i < sizeof(invalid) / sizeof(*invalid); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(invalid); i++) {
         json_auto_t *json = json_loads(invalid[i], 0, NULL);
         ck_assert_int_eq(model_backup_retention_read(json, &retention, &ERROR_INIT), -1);
     }

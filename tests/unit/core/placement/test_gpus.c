@@ -7,6 +7,7 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/prng.h"
+#include "base/text.h"
 #include "model/pod/gpu_sharing.h"
 #include "placement/eligibility.h"
 #include "placement/preemption.h"
@@ -185,7 +186,7 @@ static int victims_of(const struct model_workload *spec)
             .created_wall_ms = i,
             .gpu_card = held.gpu_card,
             .is_in_group = held.gpu_group != 0 && held.gpu_group == spec->requests.gpu_group &&
-                           strcmp(pods[i].spec.namespace_name, spec->namespace_name) == 0};
+                           string_equal(pods[i].spec.namespace_name, spec->namespace_name)};
         for (size_t j = PLACE_EXTENDED_AT; j < need.count; j++)
             occupants[count].amounts[j] =
                 model_requests_count(requests, spec->requests.extended[j - PLACE_EXTENDED_AT].name);
@@ -354,7 +355,7 @@ static void check_sharing(void)
             if ((assignment_of(j).held_gpus >> gpus[i].number & 1) == 0)
                 continue;
             ck_assert(first == NULL || (first->requests.gpu_group & spec->requests.gpu_group) != 0);
-            ck_assert(first == NULL || strcmp(first->namespace_name, spec->namespace_name) == 0);
+            ck_assert(first == NULL || string_equal(first->namespace_name, spec->namespace_name));
             first = spec;
             used_mib += model_requests_count(&spec->requests, MODEL_GPU_MEMORY);
         }
