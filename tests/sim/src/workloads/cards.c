@@ -288,7 +288,7 @@ void cards_run(struct sim *sim)
         cards.gpus[i / CARDS_PER_NODE][number] = (struct wire_gpu){
             .number = number,
             .index = number,
-            .memory_mib = (cards.differ && number == 0 ? SMALL_GIB : CARD_GIB) << 10,
+            .memory_mib = (uint32_t)(cards.differ && number == 0 ? SMALL_GIB : CARD_GIB) << 10,
             .healthy = true};
     }
     sim->cards = &cards;
