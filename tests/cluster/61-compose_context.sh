@@ -301,5 +301,9 @@ YAML
     echo 2 | tee "$dir"/{bound,code,named}/last >/dev/null
     expect_soon_equal 10 "the project's files" '2 2 2' inside '/bound/last /code/last /named/last'
     expect_equal "the service's files" 'own own own own own own' "$(inside '/bound/*ed /named/*ed /code/data/*')"
-    compose_interrupt
+    # The exit status is that of the first deployment, in which the service's files have kept the local ones out.
+    local -i status=0
+    compose_interrupt || status=$?
+    expect_equal "the exit status" 1 "$status"
+    expect_match "the reason" 'not with all of your files' "$(<"$log")"
 }
