@@ -1,12 +1,18 @@
 /* Measures how long each dead member has been absent (proto/gossip.md 7.3).
  *
- * Waits for a silent node must not run while this node could not have heard it, as in a minority
- * or during a pause of this process. The table therefore has a second clock, the listening time,
- * which stops in those cases. Each dead member remembers that clock's reading at its death. */
+ * Other modules wait for some time before they give up on a dead node's pods. While this node is in
+ * a minority or its process is paused, however, it would not notice that the member is running. If
+ * that time counted, this node could return from a partition with all its waits expired, and
+ * replace the pods of healthy nodes.
+ *
+ * The table therefore has a second clock, the *listening time*, which stops in those cases. Each
+ * dead member remembers that clock's reading at its death. */
 #include "base/assert.h"
 #include "base/minmax.h"
 #include "src/core/membership/table.h"
 
+/* Returns the current listening time. Times on this clock are signed, because a death that was
+ * restored from disk or reported by a peer may be earlier than the clock's zero. */
 static int64_t listening_ms(const struct member_table *table)
 {
     const boot_ms_t until_boot_ms = min_u64(table->now_boot_ms, table->deaf_since_boot_ms);
@@ -24,6 +30,8 @@ void member_set_listening(struct member_table *table, bool is_listening)
 
 void absence_skip_stall(struct member_table *table, uint64_t stall_ms)
 {
+    /* If the clock is already stopped, the stall is part of that interval and must not count
+     * twice. */
     if (table->deaf_since_boot_ms == BOOT_MS_NEVER)
         table->deaf_ms += stall_ms;
 }

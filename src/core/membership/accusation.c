@@ -1,11 +1,23 @@
-/* Handles and encodes accusations (proto/gossip.md 4.4, 4.5). An accusation has no effect on a
- * newer generation or incarnation. */
+/* Handles and encodes accusations (proto/gossip.md 4.4, 4.5), which correspond to the Suspect and
+ * Confirm messages of SWIM 4.2.
+ *
+ * An accusation cites the generation and incarnation of its subject's record. If this node has a
+ * newer record, the accusation has been refuted and is dropped. If this node has an older record or
+ * none, it requests the cited one and keeps the accusation until then. Otherwise the effect depends
+ * on the subject's status here:
+ *
+ * - An alive member is verified (suspect.c), even if the accusation says that it is dead.
+ * - For a suspect, each new accuser is a confirmation that shortens the timeout.
+ * - An unknown member is marked dead if the accusation says so. This node has no evidence to the
+ *   contrary, and does not make the member evictable before it has tried to contact it. */
 #include "base/assert.h"
 #include "base/minmax.h"
 #include "src/core/membership/table.h"
 
-/* Returns true if the accuser is another live member. The message's sender always counts as
- * live. */
+/* Returns true if an accusation by `accuser` counts. Accusations are not signed, so a peer could
+ * invent accusers to shorten a suspicion. The accuser must therefore be a live member or the
+ * authenticated sender of the message. This node's own accusation does not count when a peer sends
+ * it back, because only its own failed check may add it. */
 static bool may_accuse(struct member_table *table, uint64_t from_node, uint64_t accuser,
                        uint64_t subject)
 {
@@ -27,6 +39,9 @@ static uint32_t add_accusers(struct member_table *table, struct inquiry *inquiry
             !inquiry_accuse(inquiry, accuser, i == 0 && accuse->connection_refused))
             continue;
         new_count++;
+        /* Forward only the accusations that can still shorten the timeout, and none before this
+         * node's own verification has failed. `suspect_enter` forwards those that arrive
+         * earlier. */
         bool spread = index < inquiry->accusers_count && index <= inquiry->confirmations_wanted;
         if (inquiry->kind == INQUIRY_SUSPECT && spread)
             suspect_spread(table, inquiry, index, output);
@@ -58,14 +73,19 @@ static enum member_verdict against_suspect(struct member_table *table, uint32_t 
     return MEMBER_OK;
 }
 
+/* Backdates the member's death or departure by the age that a peer reports. Otherwise each node
+ * that learns of it would remember it for another `dead_memory_ms`, and pass it on to further
+ * nodes. */
 static void set_age(struct member_table *table, struct entry *entry, uint32_t age_s)
 {
     uint64_t age_ms = (uint64_t)age_s * 1000;
     entry->settled_ms = table->now_ms - min_u64(age_ms, table->now_ms);
 }
 
-/* Adopts the age of a death that this node did not see. It omits the time in which the accuser was
- * a minority, so that a minority's view moves no work when a partition heals. */
+/* Continues the absence of a member whose death this node did not see, from the age in the
+ * accusation. That age is the time for which the accuser has waited, which leaves out its time in a
+ * minority (absence.c). When a partition heals, the reports of the smaller side therefore do not
+ * make the members of the larger side seem long dead. */
 static void continue_absence(struct member_table *table, struct entry *entry,
                              const struct wire_accuse *accuse)
 {
@@ -84,7 +104,8 @@ static enum member_verdict against_unknown(struct member_table *table, uint32_t 
     change_dead(table, slot, MEMBER_CHANGE_REPORTED, output);
     set_age(table, entry, accuse->age_s);
     continue_absence(table, entry, accuse);
-    /* After a shorter time, the member's agent may only be restarting. */
+    /* A member that died less than `restart_hold_ms` ago may only be restarting its agent while its
+     * pods keep running, so only an older death is presumed to be real. */
     entry->presumed_dead = accuse->age_s >= table->timing.restart_hold_ms / 1000;
     return MEMBER_OK;
 }
@@ -125,6 +146,8 @@ enum member_verdict accuse_receive(struct member_table *table, uint64_t from_nod
     struct entry *entry = roster_at(&table->roster, slot);
     if (compare_age(accuse, &entry->record->value) < 0)
         return stale(table, slot, from_node, from_address, accuse, output);
+    /* Only a member's own signed record can make it leave. This message merely follows such a
+     * record, to say how long ago that was. */
     if (accuse->status == WIRE_MEMBER_STATUS_LEFT) {
         if (entry->status == MEMBER_LEFT)
             set_age(table, entry, accuse->age_s);
@@ -138,6 +161,8 @@ enum member_verdict accuse_receive(struct member_table *table, uint64_t from_nod
     case MEMBER_SUSPECT:
         return against_suspect(table, slot, from_node, accuse, output);
     case MEMBER_DEAD:
+        /* This node saw an earlier incarnation die, and was checking whether the member is back
+         * under its newer record. The peer reports that the newer incarnation has died too. */
         if (entry->renewed && accuse->status == WIRE_MEMBER_STATUS_DEAD) {
             entry->renewed = false;
             continue_absence(table, entry, accuse);
@@ -153,6 +178,10 @@ enum member_verdict accuse_receive(struct member_table *table, uint64_t from_nod
 
 /* ---- Outgoing accusations */
 
+/* Returns true if this node has an accusation to send along with the member's record, or with a
+ * ping to the member. While it verifies an alive member, that is the peer's accusation, so that the
+ * member can refute it. A dead member that is `renewed` is not accused, because the death that this
+ * node saw was that of an earlier incarnation. */
 static bool is_accused(const struct entry *entry)
 {
     const struct inquiry *inquiry = entry_inquiry(entry);

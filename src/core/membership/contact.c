@@ -1,15 +1,27 @@
-/* Contacts members that do not count as alive (proto/gossip.md 5): those known only from peers or
- * from disk, and dead ones, which may only be partitioned. A member counts as alive only after it
- * has responded to this node, which prevents phantom members (as in Tarantool). */
+/* Contacts members that are not live (proto/gossip.md 5).
+ *
+ * An *unknown* member is one whose record came from a peer or from disk. The record may be long out
+ * of date, and nodes that trusted it could keep a phantom member alive by passing it around. As in
+ * Tarantool's SWIM, the member therefore counts as alive only after this node has heard from it. It
+ * is retried for `unknown_max_ms`, and then declared dead.
+ *
+ * A *dead* member may only be on the other side of a partition. Once both sides have declared each
+ * other dead, neither probes the other, so the partition would never heal. Each node therefore
+ * keeps contacting random dead members and its seeds. The ping tells a member that it is considered
+ * dead, and the member rejoins by refuting that. */
 #include <string.h>
 
 #include "base/array.h"
 #include "base/assert.h"
 #include "src/core/membership/table.h"
 
-#define RETRY_MS        1000u
-#define RETRY_MAX_MS    5000u
+/* The pause between attempts to reach an unknown member grows by `RETRY_MS` with each attempt, up
+ * to `RETRY_MAX_MS`. A random part of up to half is subtracted. */
+#define RETRY_MS     1000u
+#define RETRY_MAX_MS 5000u
+/* How many dead members are contacted at a time. */
 #define HEAL_DEAD_COUNT 2
+/* The minimum time between searches for members that have moved, each of which opens streams. */
 #define SEARCH_PAUSE_MS 500u
 /* How long after a death the smaller side of a partition retries dead members in every period. */
 #define EAGER_HEAL_MS 300000u
@@ -18,7 +30,9 @@
 #define SEED_EAGER_TRIES 10u
 /* Number of dead members that are remembered beyond `dead_memory_ms`, so that a long partition can
  * heal without seeds. */
-#define DEAD_KEPT_COUNT  32u
+#define DEAD_KEPT_COUNT 32u
+/* Looking for members to forget scans the whole table, so it is done only once in this many heal
+ * intervals, or once a minute. */
 #define REAP_EVERY_HEALS 12u
 
 enum contact_step {
@@ -38,8 +52,10 @@ void contact_open(struct member_table *table, uint32_t slot, uint64_t reported_b
     inquiry_due(table, inquiry, table->now_ms + spread_ms);
 }
 
-/* Returns true if the member is the old identity of a reinstalled node. Peers may reload it from
- * disk after a restart, and must not count its pods as running. */
+/* Returns true if the member is the old identity of a reinstalled node: an alive member has the
+ * same name and address, and a later generation. A node that restarts loads the old identity from
+ * its disk as unknown. It will never respond, so it is declared dead after one attempt. Otherwise
+ * its pods would count as running for `unknown_max_ms`. */
 static bool is_superseded(struct member_table *table, uint32_t slot)
 {
     uint32_t other = roster_find_same_name(&table->roster, slot);
@@ -51,9 +67,10 @@ static bool is_superseded(struct member_table *table, uint32_t slot)
            ARRAY_EQUAL(old->address.ip, live->address.ip);
 }
 
-/* Returns true if this node should retry dead members in every period. Only a node that has lost at
- * least half of the members does so. That is enough to heal a partition, and a large cluster does
- * not flood the address of one dead member. */
+/* Returns true if this node should retry dead members in every period, so that a partition heals
+ * quickly. Only a node that has lost at least half of the members does so. Every partition has such
+ * a side, and one side is enough to reconnect both. A large cluster that has lost one member thus
+ * does not flood that member's address. */
 static bool heals_eagerly(const struct member_table *table)
 {
     return table->roster.lost.count >= roster_live_count(&table->roster) &&
@@ -71,8 +88,9 @@ static bool has_live_member(struct member_table *table, const struct address *ad
     return false;
 }
 
-/* Sends this node's record to whichever member has the address. That takes a stream, because a
- * datagram is sealed for one node. */
+/* Sends this node's record to whichever member now has the address, unless an alive member is known
+ * there. This needs a stream, because a datagram is encrypted for a particular node, and this node
+ * does not know which one will receive it. */
 static void send_self_to_address(struct member_table *table, const struct address *address,
                                  struct member_output *output)
 {
@@ -81,7 +99,9 @@ static void send_self_to_address(struct member_table *table, const struct addres
     struct buf *buf = send_begin(table);
     send_put_self(table, buf);
     send_message(table, 0, address, MEMBER_VIA_STREAM, buf, false, output);
-    /* Eager retries must not open more streams than the usual ones. */
+    /* Any failed contact can start a search, and eager retries are ten times as frequent as normal
+     * ones. Limit their searches to the normal rate, so that a partition does not cause a flood of
+     * connections. */
     table->search_due_ms =
         table->now_ms +
         (heals_eagerly(table) ? table->timing.heal_interval_ms / HEAL_DEAD_COUNT : SEARCH_PAUSE_MS);
@@ -96,12 +116,16 @@ static void search_moved(struct member_table *table, const struct inquiry *inqui
     const struct address last = record_address(roster_at(&table->roster, inquiry->slot)->record);
     if (table->now_ms < table->search_due_ms)
         return;
+    /* If the port was closed, no agent runs at that address, and a stream would be refused too. */
     if (inquiry->refused_count == 0)
         send_self_to_address(table, &last, output);
     send_self_to_address(table, &table->former_addresses[0], output);
     send_self_to_address(table, &table->former_addresses[1], output);
 }
 
+/* Ends an attempt that got no response. A dead member stays dead, and becomes evictable after the
+ * hold if it is not yet. An unknown member is retried after a pause, or declared dead if its time
+ * is up. */
 static void contact_failed(struct member_table *table, struct inquiry *inquiry,
                            struct member_output *output)
 {
@@ -110,8 +134,8 @@ static void contact_failed(struct member_table *table, struct inquiry *inquiry,
     inquiry->own_failed = true;
     entry->renewed = false;
     if (entry->status == MEMBER_DEAD && entry->evictable) {
-        /* Report the member as evictable again. It may have restarted and died again while this
-         * node was unreachable. */
+        /* Report the member as evictable again. It may have restarted, taken on pods and died again
+         * without this node noticing, and the caller must treat those assignments as stale too. */
         (void)output_add(output, MEMBER_EVICTABLE, entry_node(entry));
         inquiry_close(table, inquiry->slot);
         return;
@@ -144,6 +168,7 @@ void contact_step(struct member_table *table, struct inquiry *inquiry, struct me
 {
     const struct entry *entry = roster_at(&table->roster, inquiry->slot);
     ASSERT(entry->status == MEMBER_UNKNOWN || entry->status == MEMBER_DEAD);
+    /* The host has reported that the port is closed, so the remaining steps would be pointless. */
     if (inquiry->refused_count > 0 && inquiry->step != CONTACT_START)
         inquiry->step = CONTACT_VERDICT;
     switch ((enum contact_step)inquiry->step) {
@@ -159,6 +184,9 @@ void contact_step(struct member_table *table, struct inquiry *inquiry, struct me
         inquiry_due(table, inquiry, table->now_ms + inquiry->timeout_ms);
         return;
     case CONTACT_INDIRECT:
+        /* Relays and a stream are worth their cost only if a peer has just sent the member's
+         * record, which suggests that it can be reached somehow. Routine retries use only
+         * datagrams. */
         if (inquiry->reported_by != 0) {
             send_ping_requests(table, inquiry, output);
             send_ping(table, inquiry, MEMBER_VIA_STREAM, output);
@@ -176,8 +204,9 @@ void contact_step(struct member_table *table, struct inquiry *inquiry, struct me
 
 /* ---- Seeds */
 
-/* Contacts the seeds. Uses streams, because a joining node needs the full member list. Passes node
- * ID 0, because a seed's ID may have changed. */
+/* Contacts the seeds at which no alive member is known. Uses streams, because a joining node needs
+ * the full member list. Passes node ID 0, which accepts any node, because a seed is only an address
+ * and may have been reinstalled with a new ID. */
 static void try_seeds(struct member_table *table, struct member_output *output)
 {
     for (size_t i = 0; i < table->seeds_count; i++)
@@ -203,6 +232,9 @@ void seeds_run(struct member_table *table, struct member_output *output)
 
 /* ---- Dead members */
 
+/* Contacts random dead members. If an attempt is already waiting for a response, pings again at
+ * once. On an isolated node the local health score makes the timeouts several times longer, and the
+ * partition may have healed since the last ping. */
 static void try_dead(struct member_table *table, struct member_output *output)
 {
     for (int i = 0; i < HEAL_DEAD_COUNT; i++) {
@@ -213,10 +245,13 @@ static void try_dead(struct member_table *table, struct member_output *output)
         if (inquiry == NULL)
             contact_open(table, slot, 0);
         else if (inquiry->kind == INQUIRY_CONTACT && inquiry->step != CONTACT_START)
-            send_ping(table, inquiry, MEMBER_VIA_DATAGRAM, output); /* Its timeout may be long. */
+            /* Do not wait for its timeout. */
+            send_ping(table, inquiry, MEMBER_VIA_DATAGRAM, output);
     }
 }
 
+/* Forgets the members that left or died more than `dead_memory_ms` ago, but never reduces the dead
+ * ones below `DEAD_KEPT_COUNT`. */
 static void reap(struct member_table *table, struct member_output *output)
 {
     for (uint32_t slot = 0; slot < table->roster.slots_count; slot++) {
@@ -239,7 +274,8 @@ protocol_ms_t heal_deadline(const struct member_table *table)
     const protocol_ms_t due_ms = heals_eagerly(table)
                                      ? clock_earlier(table->eager_due_ms, table->heal_due_ms)
                                      : table->heal_due_ms;
-    /* Never return a past time, which `clock_enter` would mistake for a stall. */
+    /* `heal_due_ms` may have passed while there was nothing to heal and no timer was set. Never
+     * return a past time, because `clock_enter` would conclude that this process had stalled. */
     return due_ms > table->now_ms ? due_ms : table->now_ms;
 }
 

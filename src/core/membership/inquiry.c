@@ -69,8 +69,9 @@ bool inquiry_accuse(struct inquiry *inquiry, uint64_t accuser, bool refused)
         i++;
     bool is_new = i == inquiry->accusers_count;
     if (i == MEMBER_ACCUSERS_MAX) {
-        /* The list is full. Make room by replacing an accuser whose pings were not refused, because
-         * three refusals must be counted (proto/gossip.md 4.6). */
+        /* The list is full. An accuser whose pings were refused still has to be recorded, because
+         * three of those end the suspicion (proto/gossip.md 4.6). It replaces an accuser whose
+         * pings were not refused. The number of confirmations stays the same. */
         i = 0;
         while (i < MEMBER_ACCUSERS_MAX && (inquiry->refused_mask >> i & 1) != 0)
             i++;

@@ -1,15 +1,21 @@
-/* Probes one member per period (proto/gossip.md 4.1). A small cluster probes the member that has
- * been silent longest. In a larger one, members that agree on the view and the time each probe a
- * different target, so a failure is probed within one period.
+/* Probes one member per period (SWIM 3.1; proto/gossip.md 4.1 and 4.2).
+ *
+ * In SWIM 4.3, each member works through its own shuffled list, so by chance a failed member can go
+ * unprobed for several periods. Here the live members form a ring in ID order, and in each round
+ * every member probes the one that is the same distance ahead of it. The distance comes from the
+ * wall clock. If views and clocks agree, each member is therefore probed exactly once per round. A
+ * small cluster instead probes the member that has been silent longest.
  *
  * A probe pings, pings again at 40% of the period, tries three relays and a stream at 50%, and
- * fails at 80 to 100% (proto/gossip.md 4.2). A short measured round trip shortens the first two
- * steps. Any packet from the target in the meantime prevents a suspicion, unless the target
- * is unresponsive (receive.c). */
+ * fails at 80 to 100%. A short measured round trip shortens the first two steps. The second ping
+ * covers a single lost packet, the relays a broken link between two nodes, and the stream a network
+ * that drops only datagrams. Any packet from the target in the meantime prevents a suspicion,
+ * unless the target is unresponsive (receive.c). */
 #include "base/assert.h"
 #include "base/minmax.h"
 #include "src/core/membership/table.h"
 
+/* How many other members `probe_silent_members` considers after one failure. */
 #define SILENT_PROBES_COUNT 8
 /* With up to this many peers, the longest-silent peer is probed. This detects failures soonest in a
  * small cluster. */
@@ -17,10 +23,13 @@
 /* Maximum probe targets to try in search of one that is not already being checked. */
 #define TURNS_MAX 16u
 /* With up to this many peers, `probe_silent_members` scans all of them for silence. */
-#define SCAN_ALL_MAX    128u
+#define SCAN_ALL_MAX 128u
+/* One round in this many may be skipped, with more than `FEW_COUNT` peers and with fewer. */
 #define SKIP_EVERY_MANY 4u
 #define SKIP_EVERY_FEW  8u
-/* A flap is a refuted suspicion. One is forgotten per FLAP_MEMORY_MS, and at most `FLAPS_MAX` count
+/* A *flap* is a suspicion from which the member recovered. Each recent flap gives the member one
+ * more probe before it is suspected again, so that a slow member does not cause a stream of
+ * accusations. One flap is forgotten per `FLAP_MEMORY_MS`, and at most `FLAPS_MAX` count
  * (proto/gossip.md 4.7). */
 #define FLAP_MEMORY_MS ((protocol_ms_t)30000)
 #define FLAPS_MAX      3u
@@ -40,19 +49,21 @@ uint32_t entry_flaps(const struct member_table *table, const struct entry *entry
     return forgotten >= flaps ? 0 : flaps - (uint32_t)forgotten;
 }
 
+/* Returns the time from the start of a probe to its second ping. */
 static uint32_t again_ms(const struct inquiry *inquiry)
 {
     return (uint32_t)min_u64(2 * inquiry->timeout_ms, inquiry->period_ms * 4 / 10);
 }
 
+/* Returns the time from the start of a probe to its indirect pings. */
 static uint32_t indirect_ms(const struct inquiry *inquiry)
 {
     return (uint32_t)min_u64(3 * inquiry->timeout_ms, inquiry->period_ms / 2);
 }
 
-/* Returns the time after which a probe fails: two ping timeouts after the indirect pings, limited
- * to 80 to 100% of the period. It comes before the next round, which may have to repeat the probe.
- */
+/* Returns the time from the start of a probe to its failure: two ping timeouts after the indirect
+ * pings, but at least 80% of the period. It is less than a whole period, because the next round
+ * must know whether it has to repeat the probe. */
 static uint32_t verdict_ms(const struct inquiry *inquiry)
 {
     uint32_t relayed_ms = indirect_ms(inquiry) + 2 * inquiry->timeout_ms;
@@ -70,8 +81,9 @@ static uint64_t silence_ms(const struct member_table *table, const struct entry 
     return unheard_ms > unacked_ms ? unheard_ms : unacked_ms;
 }
 
-/* Returns the member that has been silent longest. Up to 100% jitter is added, so that members that
- * joined together probe in different orders. */
+/* Returns the live peer that has been silent longest and is not being checked, or `SLOT_NONE`.
+ * Members that joined together last heard each peer at the same time, and would all choose the same
+ * target. Each silence is therefore lengthened by a random 0 to 100%. */
 static uint32_t longest_silent(struct member_table *table)
 {
     uint32_t best = SLOT_NONE;
@@ -91,9 +103,12 @@ static uint32_t longest_silent(struct member_table *table)
     return best;
 }
 
-/* Advances the probe round number. It follows the wall clock, so that members roughly agree; being
- * one round off only duplicates a probe. If the clock stops or is set back, the number is
- * incremented locally. */
+/* Advances the round number, which selects the probe target. Members probe different targets only
+ * if they use the same number, so it follows the wall clock, measured in periods.
+ *
+ * Rounds do not start exactly on those boundaries. A number that is one ahead of the clock is
+ * therefore kept, because correcting it would probe the same member twice. If the clock stops or is
+ * set back, the number is simply incremented, so that the targets keep rotating. */
 static void next_round(struct member_table *table)
 {
     uint64_t by_wall = table->now_wall_ms / table->timing.period_ms;
@@ -137,8 +152,10 @@ static uint32_t next_target(struct member_table *table)
     return choose(table);
 }
 
-/* After one failure, pings silent members to detect a wider outage, such as of a rack. This lets
- * a minority recognize itself before the first eviction (proto/gossip.md 7.2), and lets a sole
+/* Called when this node is the first to find that a member has failed. The cause may be a wider
+ * outage, such as of a rack or of this node's own link, which one probe per period would take long
+ * to reveal. This function therefore verifies several other silent members at once. That lets a
+ * minority recognize itself before the first eviction (proto/gossip.md 7.2), and lets a sole
  * survivor detect all deaths in seconds. */
 void probe_silent_members(struct member_table *table, struct member_output *output)
 {
@@ -154,8 +171,9 @@ void probe_silent_members(struct member_table *table, struct member_output *outp
     }
 }
 
-/* Returns true if the member was heard from recently enough to skip a probe round. Its silence must
- * stay below the time it takes to probe all members. */
+/* Returns true if the probe of this member can wait for one more period. Without other traffic,
+ * this node hears from each peer at least once per cycle through all peers. The member's silence,
+ * including the extra period, must stay below 9/8 of that cycle, or 10/8 in a small cluster. */
 static bool is_heard(struct member_table *table, uint32_t slot)
 {
     uint64_t others_count = table->roster.live.count;
@@ -164,8 +182,10 @@ static bool is_heard(struct member_table *table, uint32_t slot)
     return silence_ms(table, roster_at(&table->roster, slot)) + table->timing.period_ms < usual_ms;
 }
 
-/* Returns true if the next probe round may be skipped: every fourth round (eighth in a small
- * cluster), unless a member is overdue. Members with synchronized clocks skip the same round. */
+/* Returns true if the next probe round may be skipped, which saves an idle node a wakeup. That
+ * applies to every fourth round (every eighth in a small cluster), unless this node is unhealthy or
+ * a member that it might probe has been silent for too long. Members with synchronized clocks skip
+ * the same round. */
 static bool may_skip_next_round(struct member_table *table)
 {
     const struct slots *live = &table->roster.live;
@@ -184,8 +204,9 @@ static bool may_skip_next_round(struct member_table *table)
     return true;
 }
 
-/* Starts the next probe round early if it is due within a period. This node is already awake, and
- * wakeups are the main cost of probing on an idle node. */
+/* Called when a datagram has woken this node. A round's probe may be sent at any time during the
+ * round, and the timer sends it only at the end. If the round has begun, this function makes the
+ * probe due now. That saves the timer's wakeup, and wakeups are the main cost of an idle node. */
 void probe_woken(struct member_table *table)
 {
     if (table->round_end_ms <= table->now_ms + clock_period_ms(table))
@@ -213,7 +234,10 @@ void probe_round(struct member_table *table, struct member_output *output)
     probe_step(table, inquiry, output);
 }
 
-/* Raises the local health multiplier for each relay that sent no nack (Lifeguard 4.1). */
+/* Decides whether a failed probe was this node's own fault (Lifeguard 4.1). A relay that cannot
+ * reach the target sends a nack, so a relay that sent nothing suggests that this node is slow or
+ * cut off. Each such relay raises the local health score by one. Without relays there is no way to
+ * tell, and the score rises by one. */
 static void update_local_health(struct member_table *table, const struct inquiry *inquiry)
 {
     if (inquiry->relays_count == 0)
@@ -222,16 +246,22 @@ static void update_local_health(struct member_table *table, const struct inquiry
         clock_health(table, (int32_t)(inquiry->relays_count - inquiry->nacks_count));
 }
 
+/* Ends a probe that got no ack, and suspects the target unless there is a reason for doubt. */
 static void verdict(struct member_table *table, struct inquiry *inquiry,
                     struct member_output *output)
 {
     struct entry *entry = roster_at(&table->roster, inquiry->slot);
     table->stats.probes_failed++;
+    /* The target has sent some other packet, so it is running, or this node has just stalled and
+     * may not have read the ack yet. */
     if (inquiry->heard || clock_is_muted(table)) {
         inquiry_close(table, inquiry->slot);
         return;
     }
     update_local_health(table, inquiry);
+    /* The target has recently recovered from suspicions, so it may be slow again. It must fail one
+     * more probe for each of them. Repeat the probe in the next round, and do not let that round be
+     * skipped or delayed. */
     if (++entry->peer->unacked <= entry_flaps(table, entry)) {
         table->retry_slot = inquiry->slot;
         table->retry_node = entry_node(entry);
@@ -247,8 +277,9 @@ static void verdict(struct member_table *table, struct inquiry *inquiry,
     suspect_enter(table, inquiry, MEMBER_CHANGE_PROBE_FAILED, output);
 }
 
-/* Returns true if the target has sent a packet during this probe, and an ack since the pings of the
- * last one. Four more pings would not change the verdict, and only lengthen its queue. */
+/* Returns true if the target is running but slow: it has sent a packet during this probe, and no
+ * ping from before this probe is still unanswered. The probe can then no longer lead to a
+ * suspicion. Three indirect pings and one over a stream would only add to the target's load. */
 static bool is_only_slow(struct member_table *table, const struct inquiry *inquiry)
 {
     const struct peer *peer = roster_at(&table->roster, inquiry->slot)->peer;

@@ -1,12 +1,20 @@
-/* Protocol time (proto/gossip.md 4.8). A process that was stopped, starved or suspended must not
- * blame its peers, whose responses may be unread in its socket. The protocol clock therefore skips
- * the time by which this process is late, and resumes shortly before the overdue timer. After a gap
- * of more than two periods, this node accuses nobody until one of its pings is acknowledged. */
+/* Protocol time, local health and ping timeouts (proto/gossip.md 4.8 and 9).
+ *
+ * When this process resumes after it was stopped, starved or suspended, all of its timeouts have
+ * expired, while the responses may be waiting unread in its socket. It would then accuse healthy
+ * peers. Lifeguard's local health score reacts only after probes have failed, so this module also
+ * detects the stall itself, from a timer that is overdue.
+ *
+ * All timers run on *protocol time*. That clock leaves out the time by which the process is late,
+ * and resumes shortly before the overdue timer. After a stall of more than two periods, called a
+ * *gap*, the node is also *muted*: it suspects nobody and lets no suspicion time out, until a new
+ * ping is acknowledged or two periods have passed. */
 #include "base/assert.h"
 #include "base/minmax.h"
 #include "src/core/membership/table.h"
 
-/* The times grow up to this factor, which is reached at a round trip of 1 s. */
+/* The largest factor by which `clock_stretch_ms` lengthens a time. It is reached at a round trip of
+ * 1 s. */
 #define STRETCH_MAX 10
 
 protocol_ms_t clock_earlier(protocol_ms_t a, protocol_ms_t b)
@@ -27,6 +35,7 @@ static uint32_t grace_ms(const struct member_table *table)
     return table->timing.period_ms / 5;
 }
 
+/* Mutes this node and worsens its local health after a stall of more than two periods. */
 static void gap(struct member_table *table, uint64_t late_ms)
 {
     absence_skip_stall(table, late_ms);
@@ -75,8 +84,10 @@ uint32_t clock_period_ms(const struct member_table *table)
     return table->timing.period_ms * (1 + table->health);
 }
 
-/* Uses the shorter of two round trips, so that one stall of a member does not delay the detection
- * of its death. */
+/* The default times allow for a round trip of half of `timeout_max_ms`, and the factor is how many
+ * times longer the member's round trip is. That is taken as the shorter of the last two
+ * measurements. One stall of a member would otherwise lengthen its timeouts, and delay the
+ * detection of its death. */
 uint32_t clock_stretch_ms(const struct member_table *table, const struct entry *entry, uint32_t ms)
 {
     const struct peer *peer = entry->peer;
@@ -86,6 +97,8 @@ uint32_t clock_stretch_ms(const struct member_table *table, const struct entry *
                       usual_ms);
 }
 
+/* The timeout is the smoothed round trip plus four deviations, as in TCP (RFC 6298). It is kept
+ * within the configured bounds, and then multiplied for local health (Lifeguard 4.1). */
 uint32_t clock_timeout_ms(const struct member_table *table, const struct entry *entry)
 {
     const uint32_t max_ms = clock_stretch_ms(table, entry, table->timing.timeout_max_ms);

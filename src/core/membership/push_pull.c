@@ -1,6 +1,10 @@
-/* The full membership exchange (push_pull) over a stream (proto/gossip.md 6). It runs at each
- * start, after a partition, and when two view hashes stay different. There is no periodic exchange:
- * pings and acks carry the hash, so a lost update is noticed within about two periods. */
+/* Exchanges the full member lists of two nodes over a stream (push_pull; proto/gossip.md 6). This
+ * repairs whatever gossip has missed, and gives a joining node its first list.
+ *
+ * An exchange takes place at each start, after a partition, and when two nodes keep disagreeing.
+ * Unlike in memberlist, there is no periodic exchange. Pings and acks carry the *view hash*, a hash
+ * of the live members with their generations and incarnations, so a lost update is noticed within
+ * about two periods, and nodes that agree exchange nothing. */
 #include "base/backoff.h"
 #include "src/core/membership/table.h"
 
@@ -8,8 +12,9 @@
  * exchanges. */
 #define EXCHANGE_BYTES_MAX ((size_t)3 << 20)
 
-/* Returns true if a push_pull includes the member. Unknown members are omitted, so that phantom
- * members do not spread. */
+/* Returns true if a push_pull includes the member. A member of unknown status is omitted, because
+ * this node has never heard from it. Nodes could otherwise keep passing around the record of a
+ * member that no longer exists. */
 static bool is_exchanged(const struct entry *entry)
 {
     return entry->status != MEMBER_UNKNOWN;
@@ -21,7 +26,8 @@ static size_t count_exchanged(const struct member_table *table)
 }
 
 /* Appends this node's record, and then members in node ID order from `first`, wrapping around,
- * until the message is full. */
+ * until the message is full. The caller chooses `first` at random, so that repeated exchanges cover
+ * a list that is too long for one. */
 static void put_members(struct member_table *table, size_t first, struct buf *buf)
 {
     size_t count = table->roster.by_id.count;
@@ -59,6 +65,9 @@ void exchange_start(struct member_table *table, uint64_t node, const struct addr
     send_push_pull(table, node, address, false, output);
 }
 
+/* Asks the caller to run anti-entropy with the other node of an exchange, because nodes that
+ * disagree on the members have probably missed other updates too. A joining node is not live yet at
+ * this point, so its request is kept until `change_alive`. */
 static void sync_with(struct member_table *table, uint64_t node, struct member_output *output)
 {
     if (member_is_live(table, node))
@@ -67,6 +76,8 @@ static void sync_with(struct member_table *table, uint64_t node, struct member_o
         table->sync_with = node;
 }
 
+/* Handles the message that opens an exchange or its reply. The records and accusations follow it as
+ * ordinary messages, so the sender's own record has not been processed yet. */
 enum member_verdict exchange_receive(struct member_table *table, uint64_t from_node,
                                      const struct address *from_address,
                                      const struct wire_push_pull *push_pull,
@@ -96,9 +107,10 @@ void exchange_record_arrived(struct member_table *table, uint64_t node,
     send_push_pull(table, node, &address, true, output);
 }
 
-/* Starts a push-pull exchange if the membership views have differed for a whole period. Shorter
- * differences are just updates in flight. While exchanges do not help, their interval doubles, up
- * to a limit that grows with the cluster. */
+/* Compares a peer's view hash with this node's, and starts an exchange if peers have reported a
+ * different one for a whole period. Shorter differences are just updates in flight. Nodes that
+ * cannot all reach each other may never agree, so the interval between exchanges doubles until a
+ * hash matches, up to a limit that grows with the cluster. */
 void exchange_compare(struct member_table *table, uint32_t slot, uint64_t view,
                       struct member_output *output)
 {

@@ -1,4 +1,12 @@
-/* Handles incoming SWIM messages and liveness evidence (proto/gossip.md 4). */
+/* Handles pings, acks and nacks, and dispatches the other membership messages (proto/gossip.md 4).
+ *
+ * There are two kinds of evidence that a member is running. Any authenticated packet shows that it
+ * can send, and is normally enough to end a verification or a suspicion. An ack of one of this
+ * node's pings shows that it can also receive. Only an ack counts once a member has ignored pings
+ * for a long time.
+ *
+ * Neither is enough for a dead member. It must also refute its death with a newer record, because
+ * that record is what spreads to the other nodes and cancels the accusations against it. */
 #include "base/assert.h"
 #include "base/minmax.h"
 #include "src/core/membership/table.h"
@@ -9,9 +17,12 @@
 
 /* ---- Liveness evidence */
 
-/* Tells a member that is marked dead but still sending that it is considered dead, so that it can
- * refute this (proto/gossip.md 4.7). Rate-limited, because two members that consider each other
- * dead would reply in a loop (as seen in foca). */
+/* Handles a packet from a member that is marked dead. The member may not know of its death, so this
+ * function sends it the accusation to refute (proto/gossip.md 4.7). If a peer has already relayed a
+ * newer record, there is nothing to refute, and the member only has to acknowledge a ping.
+ *
+ * This happens at most once per period. Two members that consider each other dead would otherwise
+ * respond to each other in an endless loop, as has happened in the foca library. */
 static void echo_death(struct member_table *table, uint32_t slot, struct member_output *output)
 {
     struct peer *peer = entry_peer(roster_at(&table->roster, slot));
@@ -28,8 +39,9 @@ static void echo_death(struct member_table *table, uint32_t slot, struct member_
     send_to(table, slot, MEMBER_VIA_DATAGRAM, buf, true, output);
 }
 
-/* Returns true if the member has left many pings unanswered. It may be able to send but not to
- * receive, so only an ack shows that it works (proto/gossip.md 4.2). */
+/* Returns true if the member has left many pings unanswered. A member that can send but not receive
+ * keeps sending packets, and each of them would clear its suspicion, so it would never be declared
+ * dead. Once it is unresponsive, only an ack counts as a sign of life (proto/gossip.md 4.2). */
 static bool is_unresponsive(const struct member_table *table, const struct peer *peer)
 {
     return peer->unanswered_count >= UNRESPONSIVE_PINGS &&
@@ -63,7 +75,9 @@ static void note_alive(struct member_table *table, uint32_t slot, bool responded
             entry->peer->responded_boot_ms = table->now_boot_ms;
         }
         if (inquiry != NULL && inquiry->kind == INQUIRY_PROBE && !responded)
-            inquiry->heard = true; /* Not suspect, but keep waiting for the ack's RTT. */
+            /* This prevents a suspicion. The probe stays open, so that its ack can still be
+             * timed. */
+            inquiry->heard = true;
         else
             inquiry_close(table, slot);
         return;
@@ -90,8 +104,9 @@ void member_heard(struct member_table *table, struct instant now, uint64_t node,
         return;
     uint32_t slot = roster_find(&table->roster, node);
     if (slot == SLOT_NONE) {
-        /* The sender is unknown. Request its record, unless it follows in the same packet or
-         * push_pull, as it usually does. */
+        /* The sender is unknown. Its record usually follows in the same packet, so request it only
+         * after a short delay, and the record's arrival cancels the request. A stream from a new
+         * member normally holds a push_pull, which includes the record. */
         if (via == MEMBER_VIA_DATAGRAM)
             unknown_node_note(table, node, node, address, NULL, table->timing.timeout_min_ms / 5);
         return;
@@ -108,7 +123,8 @@ void member_heard(struct member_table *table, struct instant now, uint64_t node,
 
 /* ---- Ping, ack, nack */
 
-/* Requests the member's record if a peer knows a newer generation or incarnation. */
+/* Requests the member's record if a ping or an ack shows a newer generation or incarnation than the
+ * known one. `incarnation` is NULL for a ping, which carries none. */
 static void compare_record(struct member_table *table, uint32_t slot, uint64_t generation,
                            const uint32_t *incarnation, uint64_t query_node,
                            const struct address *query_address)
@@ -121,7 +137,8 @@ static void compare_record(struct member_table *table, uint32_t slot, uint64_t g
         unknown_node_note(table, value->node, query_node, query_address, NULL, 0);
 }
 
-/* Signs the ack, so that the requester of an indirect probe need not trust the relay. */
+/* Signs the challenge of an indirect probe. Without the signature, a relay could acknowledge pings
+ * on behalf of a dead member and keep it alive. */
 static void sign_ack(const struct member_table *table, uint64_t challenge,
                      uint8_t proof[static SIGNER_SIGNATURE_BYTES], struct wire_ack *ack)
 {
@@ -152,6 +169,8 @@ static enum member_verdict receive_ping(struct member_table *table, uint64_t fro
     if (ping->challenge != 0)
         sign_ack(table, ping->challenge, proof, &ack);
     struct buf *buf = send_begin(table);
+    /* Include this node's record if the sender may need it: to lift a suspicion, or because the two
+     * nodes do not know each other yet. */
     if (ping->suspected || ping->target == 0 || slot == SLOT_NONE)
         send_put_self(table, buf);
     if (slot != SLOT_NONE && ping->generation != 0 &&
@@ -159,6 +178,7 @@ static enum member_verdict receive_ping(struct member_table *table, uint64_t fro
         /* The sender has an older generation than its known record, so send it that record. It is a
          * duplicate process (proto/gossip.md 4.9), or its generation went backward (3.4). */
         wire_put_member(buf, &roster_at(&table->roster, slot)->record->value);
+    /* If this node accuses the sender, tell it, so that it can refute the accusation. */
     if (slot != SLOT_NONE)
         (void)accuse_put(table, slot, buf);
     wire_put_ack(buf, &ack);
@@ -171,6 +191,8 @@ static enum member_verdict receive_ping(struct member_table *table, uint64_t fro
     return MEMBER_OK;
 }
 
+/* Returns true if `seq` is in the range of the pings that this inquiry has sent. The unsigned
+ * subtractions keep this correct when the sequence numbers wrap around. */
 static bool is_our_ping(const struct inquiry *inquiry, uint32_t seq)
 {
     return inquiry != NULL && inquiry->pings_count > 0 &&
@@ -186,8 +208,10 @@ static void take_round_trip(const struct member_table *table, struct peer *peer,
     peer_rtt_sample(peer, rtt_us);
 }
 
-/* Records the round trip of the first unanswered ping, however late its ack is. `srtt_us` cannot
- * show a slow link, because it learns only from acks that arrive within the timeouts. */
+/* Measures the round trip that `clock_stretch_ms` uses. The smoothed RTT learns only from the ack
+ * of an open inquiry's latest ping. On a link that is slower than the timeouts, no ack qualifies,
+ * so the timeouts would never grow. The first ping after each ack is therefore timed separately,
+ * however late its ack arrives. */
 static void take_timed_ack(const struct member_table *table, struct peer *peer, uint32_t seq)
 {
     if (peer->timed_seq == 0 || seq != peer->timed_seq)
@@ -197,7 +221,8 @@ static void take_timed_ack(const struct member_table *table, struct peer *peer, 
     peer->trips_ms[0] = (uint16_t)min_u64(table->now_ms - peer->unanswered_ms, UINT16_MAX);
 }
 
-/* Call this when a live member has acknowledged a ping. See `member_review_absences`. */
+/* Starts the exchange that `member_review_absences` has requested, if any, with a member that has
+ * just acknowledged a probe and is thus known to be reachable. */
 static void review_absences_with(struct member_table *table, uint32_t slot,
                                  struct member_output *output)
 {
@@ -208,6 +233,7 @@ static void review_absences_with(struct member_table *table, uint32_t slot,
     table->needs_review = false;
 }
 
+/* Handles an ack that came directly from the member. */
 static void take_response(struct member_table *table, uint32_t slot, const struct wire_ack *ack,
                           enum member_via via, struct member_output *output)
 {
@@ -217,7 +243,9 @@ static void take_response(struct member_table *table, uint32_t slot, const struc
     link_loss_note_ack(entry, output);
     if (entry->peer->acks_count < entry->peer->pings_count)
         entry->peer->acks_count++;
-    /* A late ack counts too, or a slow member would be everyone's next target. */
+    /* Record the ack even if its probe has already ended. Probes prefer the member that has not
+     * responded for longest, so all nodes would otherwise keep probing a member that is already
+     * slow. */
     entry->peer->unanswered_count = 0;
     entry->peer->responded_boot_ms = table->now_boot_ms;
     if (!is_our_ping(inquiry, ack->seq))
@@ -225,6 +253,7 @@ static void take_response(struct member_table *table, uint32_t slot, const struc
     bool probed = inquiry->kind == INQUIRY_PROBE;
     entry->peer->knows_us = ack->view_matches;
     clock_unmute(table, inquiry->ping_sent_ms);
+    /* Only the send time of the last ping is known, and a stream's delay may include connecting. */
     if (via == MEMBER_VIA_DATAGRAM && ack->seq == inquiry->seq_last)
         take_round_trip(table, entry->peer, inquiry);
     if (probed && via == MEMBER_VIA_DATAGRAM)
@@ -234,6 +263,8 @@ static void take_response(struct member_table *table, uint32_t slot, const struc
     note_alive(table, slot, true, output);
 }
 
+/* Returns true if the target itself has signed a relayed ack, or if this table uses no
+ * signatures. */
 static bool is_proven(const struct member_table *table, const struct entry *entry,
                       uint64_t challenge, const struct wire_ack *ack)
 {
@@ -246,6 +277,8 @@ static bool is_proven(const struct member_table *table, const struct entry *entr
                                 (struct bytes){statement, sizeof(statement)}, ack->proof);
 }
 
+/* Handles an ack that a relay has forwarded. It counts only if it responds to the indirect probe
+ * that is in progress, and carries the target's signature of that probe's challenge. */
 static enum member_verdict take_relayed(struct member_table *table, const struct wire_ack *ack,
                                         struct member_output *output)
 {
@@ -280,6 +313,8 @@ static enum member_verdict receive_ack(struct member_table *table, uint64_t from
     compare_record(table, slot, ack->generation, &ack->incarnation, from_node, from_address);
     const struct inquiry *inquiry = entry_inquiry(roster_at(&table->roster, slot));
     uint64_t view = ack->view;
+    /* An ack omits the view hash if it equals the one in the ping. This node's view may have
+     * changed since then, so compare with the hash that was sent. */
     if (ack->view_matches && is_our_ping(inquiry, ack->seq))
         view = inquiry->ping_view;
     take_response(table, slot, ack, via, output);
@@ -376,7 +411,8 @@ void member_unreachable(struct member_table *table, struct instant now,
     for (size_t i = at; i < at + count; i++) {
         uint32_t slot = table->roster.by_address.items[i];
         const struct entry *entry = roster_at(&table->roster, slot);
-        /* At this node's site, a private address may belong to any host. */
+        /* The address of a member behind NAT is valid only at its own site. Here it may belong to
+         * an unrelated host, so an error from it says nothing about the member. */
         if (slot == table->roster.self || entry->record->value.behind_nat)
             continue;
         if (refused && entry_inquiry(entry) == NULL && entry->status == MEMBER_ALIVE)
@@ -386,7 +422,7 @@ void member_unreachable(struct member_table *table, struct instant now,
         else if (!refused && entry_inquiry(entry) != NULL &&
                  entry_inquiry(entry)->kind == INQUIRY_PROBE && entry_inquiry(entry)->step < 3)
             inquiry_due(table, entry_inquiry(entry),
-                        table->now_ms); /* Run the next probe stage now. */
+                        table->now_ms); /* The ping was never sent, so do not wait for its ack. */
     }
 }
 
@@ -395,7 +431,8 @@ void member_stream_failed(struct member_table *table, struct instant now, uint64
     clock_enter(table, now);
     if (table->reply_to == node)
         table->reply_to = 0;
-    /* Retry a failed exchange without backoff. */
+    /* The interval between exchanges grows when they do not make the views agree. An exchange that
+     * was never delivered is no reason to wait that long, so allow the next one soon. */
     if (node != 0 && table->differs_since_ms != PROTOCOL_MS_NEVER &&
         table->exchange_due_ms > table->now_ms + table->timing.push_pull_min_ms)
         table->exchange_due_ms = table->now_ms + table->timing.push_pull_min_ms;

@@ -34,6 +34,8 @@ static size_t block_bytes(const struct wire_member *value)
            value->capacity.gpus_count * sizeof(*value->capacity.gpus);
 }
 
+/* Decodes a newly interned record. Its block holds the `struct record`, then the lists, and then
+ * the encoded form, into which the strings point. */
 static void fill(struct record *record)
 {
     struct wire_arena arena;
@@ -65,6 +67,8 @@ const struct record *record_new(struct intern *shared, const struct wire_member 
     return record;
 }
 
+/* Returns the part of a record that its signature covers, which is everything except the
+ * signature. */
 static struct wire_member statement_of(const struct wire_member *value)
 {
     struct wire_member statement = *value;

@@ -22,12 +22,13 @@ struct address record_address(const struct record *record);
 /* Signs the record's map form without the signature field (proto/gossip.md 3.5). */
 const struct record *record_new_signed(struct intern *shared, const struct wire_member *value,
                                        const struct signer *signer);
-/* Returns true if the node that the record describes signed it, or if there is no signer. */
+/* Returns true if the record is signed by the node that it describes, or if there is no signer. */
 bool record_is_authentic(const struct wire_member *value, const struct signer *signer);
 
 /* Compares by (generation, incarnation), like `strcmp`. */
 int record_compare_age(const struct wire_member *a, const struct wire_member *b);
-/* Returns true if the records differ only in generation, incarnation, status and signature. */
+/* Returns true if the records are equal apart from their generation, incarnation, status and
+ * signature. */
 bool record_same_content(const struct wire_member *a, const struct wire_member *b);
 /* Returns true if the record has the status "alive" or "left", a name, and a usable address. */
 bool record_is_valid(const struct wire_member *value);

@@ -1,14 +1,23 @@
-/* Merges incoming member records (proto/gossip.md 3). */
+/* Merges incoming member records (proto/gossip.md 3), which correspond to the Alive messages of
+ * SWIM 4.2. The record with the higher (generation, incarnation) wins, provided that its subject
+ * has signed it.
+ *
+ * A record is *direct* if its subject sent it, and otherwise *relayed*. A direct record shows that
+ * the member is running now. A relayed one shows only that it was running at some time. That is
+ * enough to refute a suspicion of an older incarnation, but a member that is not live must respond
+ * to this node before it becomes alive (contact.c). Its record is not gossiped until then. */
 #include "base/assert.h"
 #include "src/core/membership/table.h"
 
 #include <string.h>
 
-/* Records received in a push_pull are rebroadcast only up to this cluster size. In larger clusters,
- * the view hash reveals missed records. */
+/* A new record that arrives over a stream, normally in a push_pull, is gossiped only up to this
+ * cluster size. A node that joins a larger cluster would otherwise broadcast thousands of records
+ * that all others know. A node that does lack one finds out from the view hash. */
 #define SPREAD_PUSHED_MAX 256u
 
-/* Forgets the oldest evictable member if the table is full. Returns false if there is none. */
+/* Makes room for a new member. If the table is full, forgets the evictable member that died or left
+ * first. Returns false if the table is full and has no such member. */
 static bool reserve_entry(struct member_table *table, struct member_output *output)
 {
     if (table->roster.by_id.count < table->members_max)
@@ -74,8 +83,9 @@ void member_import_record(struct member_table *table, struct instant now,
     roster_set_status(&table->roster, slot, MEMBER_ALIVE);
 }
 
-/* Contacts the member now. `is_new` restarts a contact in progress, because a partition may have
- * healed since its pings were sent. */
+/* If an attempt is already waiting for responses, it is normally left to finish. `is_new` says that
+ * a newer record has just arrived, and restarts the attempt. Its pings may have been lost in a
+ * partition that has now healed, and its failure would mark the new incarnation dead. */
 void contact_now(struct member_table *table, uint32_t slot, uint64_t reported_by, bool is_new)
 {
     struct entry *entry = roster_at(&table->roster, slot);
@@ -122,10 +132,13 @@ static void renew_live(struct member_table *table, uint32_t slot, bool direct, b
             spread_record(table, slot, output);
     }
     if (restarted && !direct)
-        verify_open(table, slot, output); /* Verify a restart that a peer reported. */
+        verify_open(table, slot, output); /* The new run has not been heard from directly. */
 }
 
-/* Tells a dead member that has restarted how long it was absent. It had nothing to refute. */
+/* Tells a member that has restarted how long this node has considered it dead. A member normally
+ * learns that from the accusation that it refutes, and uses it to detect that it is flapping
+ * (proto/gossip.md 7.5). A new generation is not accused, so it would never find out. Call this
+ * before the record is replaced, so that the accusation cites the previous run. */
 static void tell_restarted(struct member_table *table, uint32_t slot, struct member_output *output)
 {
     const struct entry *entry = roster_at(&table->roster, slot);
@@ -168,7 +181,11 @@ static enum member_verdict take_newer(struct member_table *table, uint32_t slot,
         change_unknown(table, slot, output);
         contact_open(table, slot, from_node);
     } else {
-        if (status_old == MEMBER_DEAD) /* It has been back, so its earlier absence is over. */
+        /* A peer relayed a newer record of a member that is dead or unknown here. The death that
+         * this node knows was that of an older record, so the member counts as having been back,
+         * and its absence starts anew. It stays dead until it responds, but is no longer accused
+         * (`renewed`). */
+        if (status_old == MEMBER_DEAD)
             absence_begin(table, entry, 0, 0);
         entry->renewed = status_old == MEMBER_DEAD;
         entry->restarted = status_old == MEMBER_DEAD && restarted;
@@ -201,6 +218,9 @@ static enum member_verdict take_equal(struct member_table *table, uint32_t slot,
             return take_newer(table, slot, value, direct, from_node, true, output);
         return MEMBER_STALE;
     }
+    /* The record is the known one. If this node had it only from a peer and the dead member now
+     * sends it itself, the member is back. If a peer sends the record of a member that is not live
+     * here, that peer may be able to reach it, so try again, at most once per period. */
     bool gone = entry->status == MEMBER_DEAD || entry->status == MEMBER_UNKNOWN;
     if (direct && entry->renewed)
         change_revived(table, slot, output);
@@ -264,6 +284,7 @@ enum member_verdict record_receive(struct member_table *table, uint64_t from_nod
         verdict = take_older(table, slot, direct, from_address, via, output);
     slot = roster_find(&table->roster, value->node);
     struct wire_accuse accuse;
+    /* An accusation may have been waiting for this record (record_query.c). */
     if (slot != SLOT_NONE &&
         unknown_node_resolve(table, &roster_at(&table->roster, slot)->record->value, &accuse))
         (void)accuse_receive(table, from_node, from_address, &accuse, output);

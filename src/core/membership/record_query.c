@@ -1,7 +1,13 @@
-/* Requests a node's record if the node is unknown, or if an accusation cites a newer record
- * (proto/gossip.md 4.5). Unlike in memberlist, the accusation is kept until the record arrives. */
+/* Requests the records that this node lacks (proto/gossip.md 4.5). A packet may come from an
+ * unknown node, and a ping, an ack or an accusation may show that the known record is outdated.
+ *
+ * Gossip does not preserve order, so an accusation can arrive before the record that it cites.
+ * memberlist ignores an accusation of a node that it does not know, which can leave a dead member
+ * alive until the next probe. Here the accusation is kept, and applied when the record arrives. */
 #include "src/core/membership/table.h"
 
+/* A record is requested at this interval, at most `QUERY_MAX` times. The limit is needed because an
+ * accusation may cite a record that does not exist. */
 #define QUERY_AGAIN_MS 500u
 #define QUERY_MAX      5u
 
@@ -14,8 +20,8 @@ static void update_due(struct member_table *table)
                 clock_earlier(table->unknown_node_due_ms, table->unknown_nodes[i].due_ms);
 }
 
-/* Returns the entry for `node`. If there is none, returns a free entry, or else the most queried
- * one. */
+/* Returns the entry for `node`. If there is none, returns a free entry, or else the one that has
+ * been requested most often, for the caller to overwrite. */
 static struct unknown_node *find_slot(struct member_table *table, uint64_t node)
 {
     struct unknown_node *best = &table->unknown_nodes[0];
@@ -60,8 +66,9 @@ void unknown_node_note(struct member_table *table, uint64_t node, uint64_t query
     }
 }
 
-/* Ends the query for `known` and returns any accusation that waited for it. An accusation that
- * cites a newer record stays pending; otherwise each response would trigger a new query. */
+/* The response to a query may still be older than the record that the waiting accusation cites. The
+ * entry then stays, with its count of queries. If the accusation were returned, handling it would
+ * start a new query at once, and the two nodes would loop. */
 bool unknown_node_resolve(struct member_table *table, const struct wire_member *known,
                           struct wire_accuse *ret_accuse)
 {

@@ -5,7 +5,7 @@
 
 #include "src/core/membership/table.h"
 
-/* A relay entry lasts this many ping timeouts, so that a late ack is still forwarded. */
+/* After its nack, a relay waits this many more ping timeouts, and still forwards a late ack. */
 #define KEPT_TIMEOUTS 3u
 
 void ack_statement(uint64_t subject, uint64_t challenge,
@@ -59,6 +59,7 @@ enum member_verdict relay_request(struct member_table *table, uint64_t from_node
     uint32_t slot = roster_find(&table->roster, request->target);
     struct entry unknown = {.peer = NULL};
     const struct entry *entry = slot == SLOT_NONE ? &unknown : roster_at(&table->roster, slot);
+    /* Prefer the address that the target has signed to the one that the requester supplies. */
     if (slot != SLOT_NONE)
         address = record_address(entry->record);
     *relay = (struct relay){

@@ -40,8 +40,10 @@ static int compare(enum sorting sorting, const struct wire_member *a, const stru
     return order != 0 ? order : compare_u64(a->node, b->node);
 }
 
-/* Maximum interpolation steps before falling back to binary search, in case IDs were crafted. IDs
- * are hashes, so with 10,000 members interpolation needs 3 or 4 cache misses instead of 13. */
+/* Node IDs are hashes and thus evenly distributed, so a lookup can estimate an ID's position from
+ * its value. With 10,000 members, that takes 3 or 4 cache misses instead of the 13 of a binary
+ * search. Crafted IDs could make it linear, so it falls back to bisection after this many
+ * estimates. */
 #define GUESSES_MAX 8
 
 static size_t lower_bound_id(const struct roster *roster, const struct slots *slots, uint64_t node)
@@ -108,6 +110,8 @@ static void index_remove(struct roster *roster, struct slots *slots, enum sortin
 
 /* ---- The live and dead sets */
 
+/* Returns the set to which the member's status assigns it, `live` or `lost`, or NULL for
+ * neither. */
 static struct slots *set_of(struct roster *roster, uint32_t slot)
 {
     uint8_t status = roster->entries[slot].status;
@@ -136,6 +140,9 @@ uint32_t roster_random_dead(const struct roster *roster, struct prng *prng)
 
 /* ---- The roster */
 
+/* Returns the member's contribution to the view hash (proto/gossip.md 6.2). Alive and suspect
+ * members hash alike, so a suspicion does not make views differ. The contributions are combined
+ * with XOR, so one can be removed by applying it again. */
 static uint64_t hash_of(const struct entry *entry)
 {
     if (!member_status_is_live(entry->status))
@@ -232,6 +239,7 @@ void roster_set_status(struct roster *roster, uint32_t slot, enum member_status 
     roster->count_of[status]++;
     roster->view_hash ^= hash_of(entry);
     struct slots *set_new = set_of(roster, slot);
+    /* A change between alive and suspect keeps the revision (see `member_revision`). */
     roster->revision += set != &roster->live || set_new != &roster->live;
     if (set == set_new)
         return;

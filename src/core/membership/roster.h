@@ -19,9 +19,10 @@ struct inquiry;
 /* State from direct contact with a member. To save memory in large clusters, it is allocated only
  * on first contact. It is freed with the entry. */
 struct peer {
-    struct inquiry *inquiry;     /* The open inquiry, or NULL. */
-    boot_ms_t heard_boot_ms;     /* When its last packet arrived; 0 if never. */
-    boot_ms_t direct_boot_ms;    /* Likewise, without the acks that other members have relayed. */
+    struct inquiry *inquiry; /* The open inquiry, or NULL. */
+    boot_ms_t heard_boot_ms; /* When its last packet arrived; 0 if never. */
+    /* Like `heard_boot_ms`, but does not count acks that other members have relayed. */
+    boot_ms_t direct_boot_ms;
     boot_ms_t responded_boot_ms; /* When the member last acknowledged a ping; 0 if never. */
     /* When this node last contacted the member or told it that it is marked dead, in protocol time.
      * For rate limiting. */
@@ -31,14 +32,17 @@ struct peer {
     int64_t died_listening_ms; /* While it is dead: when it died, in listening time (absence.c). */
     uint32_t srtt_us;          /* Smoothed round-trip time; 0 before the first sample. */
     uint32_t rttvar_us;
-    uint32_t timed_seq;   /* The ping of `unanswered_ms`. Its ack is timed, however late it is. */
-    uint16_t trips_ms[2]; /* The last two round trips of such pings. */
+    /* The sequence number of the ping that was sent at `unanswered_ms`. Its ack is timed however
+     * late it arrives, and `trips_ms` holds the last two such round trips, newest first. */
+    uint32_t timed_seq;
+    uint16_t trips_ms[2];      /* Used by `clock_stretch_ms`. */
     uint32_t unanswered_count; /* Pings sent since its last ack. */
     struct address
         endpoint;    /* The source of its last datagram, if it is behind NAT and not dead. */
     uint8_t unacked; /* Consecutive failed probes. */
-    uint8_t pings_count, acks_count; /* Of recent pings while it was alive. */
-    uint8_t loss_penalty;            /* See link_loss.c. */
+    /* The recent pings that were sent while it was alive, and their acks, for `loss_percent`. */
+    uint8_t pings_count, acks_count;
+    uint8_t loss_penalty; /* See link_loss.c. */
     bool is_lossy;
     bool knows_us; /* Its last ack had this node's view hash, so it knows this node's generation. */
 };
@@ -53,14 +57,16 @@ struct entry {
     /* Boot time of the last status change. 40 bits cover 35 years. */
     uint64_t since_boot_ms : 40;
     uint64_t status : 8; /* enum member_status */
-    uint64_t flaps : 8;  /* Recent refutations (proto/gossip.md 4.7). */
+    uint64_t flaps : 8;  /* Recent recoveries from suspicion. Read it with `entry_flaps`. */
     uint64_t evictable : 1;
     uint64_t presumed_dead : 1;   /* See `struct member_view`. */
-    uint64_t was_temporary : 1;   /* As in the last `MEMBER_CHANGED`. */
+    uint64_t was_temporary : 1;   /* The record's `temporary` at the last `MEMBER_CHANGED`. */
     uint64_t needs_broadcast : 1; /* The record is new and has not been gossiped yet. */
     uint64_t first_met : 1;       /* Has responded since this process started. */
-    uint64_t renewed : 1;         /* Marked dead, but peers reported a newer record. */
-    uint64_t restarted : 1;       /* With `renewed`: the reported record has a later generation. */
+    /* The member is dead, but a peer has since relayed a newer record, and this node is checking
+     * whether the member is back. */
+    uint64_t renewed : 1;
+    uint64_t restarted : 1; /* With `renewed`: the reported record has a later generation. */
 };
 static_assert(sizeof(struct entry) == 32, "an entry must take 32 bytes");
 
@@ -79,8 +85,8 @@ struct roster {
     struct slots by_id;
     struct slots by_address;
     struct slots by_name;
-    struct slots live; /* Sorted by ID. */
-    struct slots lost; /* Sorted by ID. */
+    struct slots live; /* The alive and suspect peers, sorted by ID. */
+    struct slots lost; /* The dead peers, sorted by ID. */
     size_t count_of[MEMBER_STATUS_COUNT];
     uint64_t view_hash; /* XOR of the live members' (node, generation, incarnation) hashes. */
     uint64_t revision;  /* See `member_revision`. */
@@ -109,9 +115,9 @@ size_t roster_find_name(const struct roster *roster, struct bytes name, size_t *
  * the first few matches. */
 uint32_t roster_find_same_name(const struct roster *roster, uint32_t slot);
 size_t roster_live_count(const struct roster *roster); /* Counts this node too while it is alive. */
-/* Returns the probe target for `round`: the live member `round` places ahead in the ID ring, or
- * `SLOT_NONE` if there are no live peers. If all views agree, each member is probed by exactly one
- * other. */
+/* Returns the probe target for `round`: the live peer that is `round` places after this node's
+ * successor in the ID ring, or `SLOT_NONE` if there are no live peers. If all members have the same
+ * view and round, each is probed by exactly one other. */
 uint32_t roster_target(const struct roster *roster, uint64_t round);
 /* Returns a random dead peer, or `SLOT_NONE` if there is none. */
 uint32_t roster_random_dead(const struct roster *roster, struct prng *prng);
@@ -125,8 +131,9 @@ static inline struct inquiry *entry_inquiry(const struct entry *entry)
 {
     return entry->peer != NULL ? entry->peer->inquiry : NULL;
 }
-/* Returns a copy of the peer state. If there was no direct contact, reports the member as last
- * heard when it became alive. */
+/* Returns a copy of the entry's `struct peer` without allocating one. If the entry has none, all
+ * fields are zero, except that a member that has been alive counts as last heard at its last change
+ * of status. */
 struct peer entry_peer_known(const struct entry *entry);
 /* Returns the entry's `struct peer`, creating it if needed. */
 struct peer *entry_peer(struct entry *entry);

@@ -1,11 +1,22 @@
-/* Maintains this node's own record: refutation (SWIM 4.2), duplicate node keys, updates and leaving
- * (proto/gossip.md 3.4, 4.7, 4.9, 5.4, 5.7). */
+/* Maintains this node's own record (proto/gossip.md 3.4, 4.7, 4.9, 5.4, 5.7). Only this node can
+ * sign it, and every change gets a higher incarnation, so that it replaces the previous record on
+ * all peers. That is how the node refutes an accusation (SWIM 4.2), publishes new settings, and
+ * announces a restart or its departure.
+ *
+ * A peer may also present a record of this node with a later generation than this process has.
+ * There are two explanations. An earlier run wrote it, and the disk or the clock has since been set
+ * back. This process must then move to a higher generation, or peers would keep ignoring it. Or the
+ * data directory was copied, and a second process is running with the same key. If both raised
+ * their generations in turn, they would never stop, so the older process exits instead. To tell the
+ * cases apart, this node pings the address in the record if that is not its own. */
 #include "base/array.h"
 #include "base/assert.h"
 #include "src/core/membership/table.h"
 
 #include <string.h>
 
+/* A leaving node will not be there to retransmit its record, so besides gossiping it, the node
+ * sends it to `LEAVE_TARGETS` random peers in each of `LEAVE_ROUNDS` rounds. */
 #define LEAVE_ROUNDS   3u
 #define LEAVE_TARGETS  4u
 #define LEAVE_PAUSE_MS 50u
@@ -37,8 +48,8 @@ static void stop_exhausted(struct member_table *table, struct member_output *out
                  (unsigned long long)member_self(table));
 }
 
-/* Publishes `value` with an incarnation greater than `above`. At INCARNATION_MAX, starts a new
- * generation instead. */
+/* Publishes `value` with an incarnation that is greater than both its own and `above`. At
+ * `INCARNATION_MAX`, starts a new generation instead. */
 static void advance(struct member_table *table, struct wire_member value, uint32_t above,
                     struct member_output *output)
 {
@@ -70,8 +81,9 @@ static void send_self(struct member_table *table, uint64_t node, const struct ad
 
 /* ---- Accusations */
 
-/* Asks the accuser for its copy of this node's record, because the accusation cites a later
- * generation. */
+/* Handles an accusation that cites a later generation of this node than its own. An accusation is
+ * not signed, so it cannot justify a new generation. This function asks the sender for the signed
+ * record, which `self_record` then handles. */
 static enum member_verdict query_for_self(struct member_table *table, uint64_t from_node,
                                           const struct address *from_address)
 {
@@ -79,8 +91,11 @@ static enum member_verdict query_for_self(struct member_table *table, uint64_t f
     return MEMBER_UNKNOWN_NODE;
 }
 
-/* Reports MEMBER_WAS_ABSENT if the accusation of this node is the first word of an absence.
- * `is_current` means that it cites this node's present record. */
+/* Reports `MEMBER_WAS_ABSENT` if an accusation says that this node has been dead for some time.
+ * Many peers send such an accusation, but each absence must be reported only once. One that cites
+ * the current record (`is_current`) is the first, because this node refutes it at once and later
+ * copies are then outdated. For the death of an earlier run, `knows_downtime` records the first
+ * report. */
 static void note_own_absence(struct member_table *table, const struct wire_accuse *accuse,
                              bool is_current, struct member_output *output)
 {
@@ -95,6 +110,8 @@ static void note_own_absence(struct member_table *table, const struct wire_accus
     item->absent_ms = (uint64_t)accuse->age_s * 1000;
 }
 
+/* Refutes an accusation of the current record by raising the incarnation (SWIM 4.2). Any other
+ * accusation in this generation or an earlier one only gets the current record in response. */
 enum member_verdict self_accused(struct member_table *table, uint64_t from_node,
                                  const struct address *from_address,
                                  const struct wire_accuse *accuse, struct member_output *output)
@@ -111,12 +128,14 @@ enum member_verdict self_accused(struct member_table *table, uint64_t from_node,
     note_own_absence(table, accuse, current, output);
     if (current) {
         table->stats.refutations++;
-        clock_health(table, 1); /* Being suspected lowers local health (Lifeguard 4.1). */
+        clock_health(table, 1); /* This node may be the slow one (Lifeguard 4.1). */
         advance(table, *value, 0, output);
     }
     send_self(table, from_node, from_address, output);
     if (never_published)
-        return MEMBER_REJECTED; /* Do not let a peer force the incarnation up. */
+        /* The cited incarnation never existed. Moving above it would let a peer exhaust the
+         * counter. */
+        return MEMBER_REJECTED;
     return current ? MEMBER_OK : MEMBER_STALE;
 }
 
@@ -134,6 +153,7 @@ static void adopt_generation(struct member_table *table, uint64_t generation,
     }
     value.generation = generation + 1;
     value.incarnation = 0;
+    /* Pings omit the generation for peers that know it. None of them knows the new one. */
     for (size_t slot = 0; slot < table->roster.slots_count; slot++)
         if (table->roster.entries[slot].peer != NULL)
             table->roster.entries[slot].peer->knows_us = false;
@@ -155,9 +175,10 @@ static void stop_for_duplicate(struct member_table *table, const struct address 
                  (unsigned long long)member_self(table), address_format(address, text));
 }
 
-/* Handles a newer record of this node with a different address, by pinging that address. A response
- * means that another process uses this identity, so this one must stop. Otherwise the record dates
- * from before this node moved. */
+/* Handles a record of this node with a later generation and a different address, by pinging that
+ * address. A response means that a newer process uses this identity, so this one must stop
+ * (`self_duplicate`). Without a response, the record dates from an earlier run at that address, and
+ * `self_run` moves to a higher generation. */
 static void probe_duplicate(struct member_table *table, const struct wire_member *theirs,
                             struct member_output *output)
 {
@@ -210,7 +231,9 @@ enum member_verdict self_record(struct member_table *table, uint64_t from_node,
     return age < 0 ? MEMBER_STALE : MEMBER_DUPLICATE;
 }
 
-/* Handles a packet from another process with this node's key. The newer generation wins. */
+/* The sender has proved that it holds this node's key. The process with the later generation keeps
+ * running, and the higher address breaks a tie, so that both processes reach the same decision. If
+ * this process wins, it sends its record, which makes the other one stop. */
 enum member_verdict self_duplicate(struct member_table *table, const struct address *from_address,
                                    const struct wire_message *message, struct member_output *output)
 {
@@ -218,7 +241,8 @@ enum member_verdict self_duplicate(struct member_table *table, const struct addr
     struct address own_address =
         record_address(roster_at(&table->roster, table->roster.self)->record);
     uint64_t generation = 0;
-    /* A seed or a former address may be another address of this host. */
+    /* This node sends its record to its seeds and former addresses, any of which may lead back to
+     * this host. Do not mistake its own message for that of a duplicate. */
     if (address_equal(from_address, &own_address) ||
         (message->type == WIRE_MESSAGE_MEMBER && message->as.member.generation == own->generation &&
          wire_address_equal(&message->as.member.address, &own->address)))
@@ -340,6 +364,7 @@ void member_update_self(struct member_table *table, struct instant now,
     }
     const bool is_setting_changed = value.temporary != own->temporary;
     advance(table, value, 0, output);
+    /* The next run takes `temporary` from the stored record (`member_restore`). */
     if (is_setting_changed)
         persist_self(table, output);
 }

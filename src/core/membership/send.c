@@ -5,7 +5,8 @@
 #include "effect/effects.h"
 #include "src/core/membership/table.h"
 
-/* After this many pings, the counts from which the loss is computed are halved. */
+/* When a member's count of pings reaches this number, its counts of pings and acks are both halved,
+ * so that `loss_percent` reflects recent pings. */
 #define LOSS_PINGS_MAX 32
 
 const struct wire_member *self_value(struct member_table *table)
@@ -55,6 +56,8 @@ static void put_introduction(struct member_table *table, const struct inquiry *i
     (void)accuse_put(table, inquiry->slot, buf);
 }
 
+/* Returns true if the member's last ack showed the same view hash as this node's. It then knows
+ * this node's generation, and pings can omit it. */
 static bool knows_us(const struct entry *entry)
 {
     return entry->status == MEMBER_ALIVE && entry->peer != NULL && entry->peer->knows_us;
@@ -118,6 +121,7 @@ void send_ping_requests(struct member_table *table, struct inquiry *inquiry,
         .seq = ++table->seq,
         .target = entry_node(entry),
         .address = address_to_wire(&address),
+        /* A challenge of 0 would mean that no signature is wanted. */
         .challenge = prng_next(&table->prng) | 1,
     };
     inquiry->relay_seq = request.seq;

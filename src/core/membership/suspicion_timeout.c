@@ -1,11 +1,19 @@
 /* Computes how long a suspect has to refute its suspicion (Lifeguard 4.2). The timeout starts long,
  * and each independent confirmation shortens it. One slow node thus cannot get a healthy member
- * declared dead quickly, while a real failure, which all members confirm, is detected soon. */
+ * declared dead quickly, while a real failure, which all members confirm, is detected soon.
+ *
+ * With C confirmations out of K wanted, the timeout is the paper's:
+ *
+ *   max - (max - min) * log(1 + C) / log(1 + K)
+ *
+ * The minimum differs. Lifeguard's is several probe periods. Here a refutation spreads within tens
+ * of milliseconds, so the minimum is 600 ms, plus 250 ms for each doubling of the cluster beyond
+ * eight members. The maximum is six times the minimum, as in the paper. */
 #include "base/assert.h"
 #include "src/core/membership/table.h"
 
-/* log(1 + c) / log(1 + wanted) in 1/65536, for c = 0..wanted (Lifeguard 4.2). A table keeps traces
- * reproducible, because libm results can differ in the last bit between hosts. */
+/* `confirmed_part[wanted][c]` is log(1 + c) / log(1 + wanted), in units of 1/65536. A table keeps
+ * traces reproducible, because libm results can differ in the last bit between hosts. */
 static const uint32_t confirmed_part[CONFIRMATIONS_MAX + 1][CONFIRMATIONS_MAX + 1] = {
     {0, 0, 0, 0},
     {0, 65536, 0, 0},
@@ -23,7 +31,7 @@ uint32_t suspicion_timeout_ms(uint32_t min_ms, uint32_t max_ms, uint32_t confirm
     return max_ms - (uint32_t)(less >> 16);
 }
 
-/* Returns log2(n) in 1/256, interpolated linearly between powers of two. */
+/* Returns log2(n) in units of 1/256, interpolated linearly between powers of two. */
 static uint32_t log2_q8(size_t n)
 {
     uint32_t exponent = 0;

@@ -1,5 +1,88 @@
-/* Creates the member table, restores it from disk, and runs its timers. `member_timer` starts each
- * probe round (probe.c) and advances the liveness checks that are due (inquiry.c). */
+/* Membership and failure detection. This comment describes the whole module. The file itself
+ * creates the member table, restores it from disk, and runs its timers.
+ *
+ * The protocol is SWIM (Das, Gupta and Motivala, 2002) with the extensions of Lifeguard (Dadgar,
+ * Phillips and Currey, 2018). "SWIM 4.2" and "Lifeguard 4.1" are sections of those papers, and bare
+ * section numbers refer to proto/gossip.md. The times given here are the defaults (timing.c).
+ *
+ * Records and statuses
+ *
+ * Each member describes itself in a *record*, which only it can sign (3.5). Records are ordered by
+ * generation, which rises with each start of the agent, and then by incarnation, which rises when
+ * the member refutes an accusation or changes its record. A record says only "alive" or "left". The
+ * statement that a member is suspect or dead is a separate message, an *accusation*, which cites
+ * the generation and incarnation of a record and has no effect on a newer one.
+ *
+ * A member's *status* is this node's own opinion of it. Alive and suspect members are called
+ * *live*.
+ *
+ *   from           to        when
+ *   unknown        alive     any packet arrives from the member
+ *   unknown        dead      it is silent for 30 s, or a peer or an earlier run reports its death
+ *   alive          suspect   this node's own probe or verification fails
+ *   suspect        alive     a packet from the member arrives, or a newer record
+ *   suspect        dead      the suspicion times out, or its host refuses enough pings
+ *   dead           alive     this node has a newer record, and hears from the member itself
+ *   any            left      its record says so, or the caller expels it
+ *   left           alive     the member itself sends a newer record
+ *   left           unknown   a peer relays a newer record, or the caller readmits the member
+ *
+ * The course of a failure
+ *
+ * 1. In each period of 500 ms, a node probes one member (SWIM 3.1; probe.c). It pings twice, and
+ *    then asks three other members to ping the target (relay.c).
+ * 2. If the target stays silent, the node suspects it and broadcasts an accusation (SWIM 4.2).
+ * 3. Each node that receives the accusation pings the member itself. If that *verification* fails
+ *    too, it adds its own accusation (accusation.c, suspect.c).
+ * 4. Each further accuser shortens the suspicion timeout (Lifeguard 4.2; suspicion_timeout.c).
+ *    Pings to the suspect carry the accusation (the buddy system, Lifeguard 4.3; send.c), so a
+ *    member that still runs learns of it, and refutes it with a higher incarnation (self.c).
+ * 5. When a node's timeout expires, it declares the member dead (transition.c). After a short hold
+ *    the member becomes *evictable*, and only then may other nodes replace its pods.
+ *
+ * A node whose probes go unanswered, or that is accused, may itself be the slow one. Its *local
+ * health* score then rises, which lengthens its period and ping timeouts (Lifeguard 4.1;
+ * protocol_time.c).
+ *
+ * Differences from the papers
+ *
+ * - No node takes a peer's word for the failure of a live member. In SWIM, every receiver of a
+ *   Suspect or Confirm message adopts it. Here both only start a verification, so one faulty or
+ *   malicious member cannot have a healthy one evicted. It also means that a real failure is
+ *   confirmed by all members in parallel, which allows a minimum suspicion timeout of 600 ms.
+ * - Likewise, a relayed record never makes a member alive that was not live. The node contacts the
+ *   member first (contact.c), which is why there is a status "unknown". An ack that a relay
+ *   forwards must be signed by the target.
+ * - Any authenticated packet is a sign of life, not only an ack. The exception is a member that
+ *   keeps sending but has stopped acknowledging pings (receive.c).
+ * - Death is not final. SWIM's Confirm overrides every incarnation, but here a dead member may only
+ *   be partitioned. It stays in the table, is contacted now and then, and returns by refuting its
+ *   death (contact.c).
+ * - Probe targets follow a schedule that all members share, instead of each member's own shuffled
+ *   list (SWIM 4.3), and a small cluster probes the member that has been silent longest (probe.c).
+ * - Ping timeouts follow the measured round trip of each member. A member that was recently
+ *   suspected in error must fail more probes before it is suspected again (4.7).
+ * - A failed probe raises the local health score only for missing nacks, or if there was no relay.
+ *   If all relays send nacks, the fault is the target's.
+ * - A node that was itself stalled discounts the lost time, and accuses nobody until it has
+ *   evidence from after the stall (protocol_time.c).
+ * - A crashed agent on a running host is found without a timeout. Its idle connection to a neighbor
+ *   closes (watch.c), and the host refuses pings (4.6).
+ * - Updates are sent at once in packets of their own, and not only piggybacked on pings as in SWIM
+ *   4.1 (src/core/gossip). Pings and acks carry a hash of the live members, and two nodes whose
+ *   hashes stay different exchange their lists (push_pull.c).
+ *
+ * What the module does not provide
+ *
+ * Nodes do not agree on the members at any given instant, and each side of a partition declares the
+ * other side dead. "Dead" and "evictable" therefore do not prove that a node has stopped. Anything
+ * that must have a single owner needs a register (src/core/register).
+ *
+ * Structure
+ *
+ * The roster (roster.c) holds one entry for each member. Every check in progress on a member is an
+ * *inquiry* (inquiry.c), which is a small state machine with one timer. `member_validate` (view.c)
+ * asserts which kind of inquiry each status may have. */
 #include "src/core/membership/table.h"
 #include "base/assert.h"
 #include "base/memory.h"
@@ -63,6 +146,9 @@ void member_restore(struct member_table *table, const struct wire_member *record
     ASSERT(!table->started);
     if (!record_is_valid(record) || table->roster.by_id.count >= table->members_max)
         return;
+    /* This is the record of this node's previous run. Peers ignore records that are older than the
+     * one they know, so this run needs a higher generation even if the wall clock, from which the
+     * caller derived it, has been set back. */
     if (record->node == member_self(table)) {
         struct wire_member own = *self_value(table);
         self_note_move(table, &record->address, &own.address);
@@ -78,8 +164,8 @@ void member_restore(struct member_table *table, const struct wire_member *record
         return;
     uint32_t slot = roster_add(&table->roster, record_new(table->roster.shared, record));
     struct entry *entry = roster_at(&table->roster, slot);
-    /* Restart the member's timer, so that this node's downtime does not count toward
-     * `dead_memory_ms`. */
+    /* Dead and departed members are forgotten `dead_memory_ms` after their last change of status.
+     * Count that time from now, so that it does not include this node's downtime. */
     entry_settle(entry, table->now_ms, table->now_boot_ms);
     if (record->status == WIRE_MEMBER_STATUS_LEFT) {
         roster_set_status(&table->roster, slot, MEMBER_LEFT);
@@ -142,6 +228,8 @@ void member_set_seeds(struct member_table *table, struct instant now, const stru
         table->seed_due_ms = table->now_ms;
 }
 
+/* A node that has left only repeats the announcement of its departure, so no other timer applies to
+ * it. */
 protocol_ms_t clock_due(const struct member_table *table)
 {
     if (!table->started)
@@ -161,6 +249,7 @@ protocol_ms_t clock_due(const struct member_table *table)
     return clock_earlier(due_ms, table->duplicate_due_ms);
 }
 
+/* The timers are in protocol time, which is `lost_ms` behind the caller's boot time. */
 boot_ms_t member_deadline(const struct member_table *table)
 {
     protocol_ms_t due_ms = clock_due(table);

@@ -1,4 +1,6 @@
-/* Status transitions. Only this file changes a member's status and reports the change. */
+/* Status transitions. Whenever a peer's status changes in a running table, a function in this file
+ * makes the change, reports it to the caller, and persists or gossips the record as needed. The
+ * comment at the top of table.c lists the transitions. */
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "src/core/membership/table.h"
@@ -25,8 +27,8 @@ static void persist(const struct entry *entry, struct member_output *output)
     output_payload(output, item, entry->record->encoded);
 }
 
-/* Returns true if the change must be persisted. A refutation need not be, because it only raises
- * the incarnation. */
+/* Returns true if the member's record must be written to disk after this change. A refutation
+ * changes only the incarnation, which a restarted node learns again from its peers. */
 static bool needs_persist(enum member_change change)
 {
     return change == MEMBER_CHANGE_JOINED || change == MEMBER_CHANGE_RESTARTED ||
@@ -51,8 +53,9 @@ static void report_same_name(struct member_table *table, uint32_t slot,
                  BYTES_ARGS(name));
 }
 
-/* When a new member responds from an address, checks whether other members with that address are
- * still alive (proto/gossip.md 4.9). */
+/* Called when this node first hears from a member. If an alive member has the same address, its
+ * node was probably reinstalled or its address reassigned. This function verifies such members at
+ * once, instead of waiting for their turn to be probed (proto/gossip.md 4.9). */
 static void verify_displaced(struct member_table *table, uint32_t slot,
                              struct member_output *output)
 {
@@ -98,7 +101,9 @@ void change_alive(struct member_table *table, uint32_t slot, enum member_change 
         report_same_name(table, slot, output);
     if (!met_before)
         verify_displaced(table, slot, output);
-    /* The view hash covers only live members, so it does not show which others are dead. */
+    /* This is the first peer that this node has heard from since its start. If the two agree on the
+     * live members, their view hashes match and no exchange would follow. The hash does not cover
+     * dead members, however, so exchange lists once to learn which are dead, and since when. */
     if (!met_before && !table->has_exchanged && roster_live_count(&table->roster) == 2) {
         const struct address address = record_address(entry->record);
         exchange_start(table, entry_node(entry), &address, output);
@@ -137,7 +142,9 @@ static void spread_death(struct member_table *table, uint32_t slot, struct membe
     output_payload(output, item, bytes_of_buf(buf));
 }
 
-/* Marks a suspect or unknown member dead. It becomes evictable later. */
+/* Marks a suspect or unknown member dead, and schedules the end of the hold after which it becomes
+ * evictable (proto/gossip.md 7.1). Only the death of a suspect is gossiped. This node has never
+ * reached a member of unknown status, so it has not seen that member fail. */
 void change_dead(struct member_table *table, uint32_t slot, enum member_change change,
                  struct member_output *output)
 {
@@ -148,13 +155,19 @@ void change_dead(struct member_table *table, uint32_t slot, enum member_change c
     if (change != MEMBER_CHANGE_REPORTED)
         inquiry_become(table, inquiry, INQUIRY_DEAD);
     roster_set_status(&table->roster, slot, MEMBER_DEAD);
-    entry->peer->endpoint = (struct address){.port = 0}; /* It may return at this node's site. */
+    /* Forget the public address of a member behind NAT. It may return at this node's own site,
+     * where the address in its record is the one that works. */
+    entry->peer->endpoint = (struct address){.port = 0};
     emit_changed(table, entry, status_old, change, output);
     absence_begin(table, entry, 0, 0);
+    /* No live peer is left. Reset the count, or `member_is_unheard` could be true as soon as one
+     * returns. */
     if (roster_live_count(&table->roster) <= 1)
         table->unanswered_count = 0;
     table->death_ms = table->now_ms;
-    /* If this node can send but not receive, its peers need some silence to detect that. */
+    /* A node that can send but not receive declares all its peers dead. If it then retried them in
+     * every period, they would take its pings as signs of life and not suspect it. Delay the eager
+     * retries, so that the peers have a few silent periods in which to detect the failure. */
     table->eager_due_ms = table->now_ms + EAGER_PAUSE_PERIODS * table->timing.period_ms;
     table->stats.deaths++;
     if (status_old == MEMBER_UNKNOWN && change == MEMBER_CHANGE_REPORTED)
@@ -168,7 +181,9 @@ void change_dead(struct member_table *table, uint32_t slot, enum member_change c
         spread_death(table, slot, output);
 }
 
-/* The record is persisted because a stored absence applies only to this incarnation. */
+/* The caller stores the member's absence for the next run, where it applies only if the stored
+ * record has the same incarnation (`member_restore_absence`). Refutations are not persisted, so the
+ * record on disk may be older, and is written again here. */
 void change_evictable(struct member_table *table, uint32_t slot, struct member_output *output)
 {
     struct entry *entry = roster_at(&table->roster, slot);

@@ -48,7 +48,8 @@ struct member_link member_link(const struct member_table *table, uint64_t node)
     if (peer == NULL)
         return (struct member_link){.loss_percent = 0};
     const uint32_t lost_count = (uint32_t)(peer->pings_count - peer->acks_count);
-    const uint32_t awaited_count = peer->unanswered_count == 1; /* Its ack may be on its way. */
+    /* A single unanswered ping does not count as lost, because its ack may be on its way. */
+    const uint32_t awaited_count = peer->unanswered_count == 1;
     return (struct member_link){.direct_boot_ms = peer->direct_boot_ms,
                                 .is_lossy = peer->is_lossy,
                                 .loss_percent =
@@ -87,6 +88,8 @@ bool member_is_superseded(const struct member_table *table, uint64_t node)
     return false;
 }
 
+/* Returns true if `a` takes precedence over `b` for their common name (see
+ * `member_is_shadowed`). */
 static bool shadows(const struct entry *a, const struct entry *b)
 {
     const struct wire_member *left = &a->record->value, *right = &b->record->value;

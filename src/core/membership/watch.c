@@ -4,9 +4,11 @@
 #include "base/backoff.h"
 #include "src/core/membership/table.h"
 
+/* The shortest and longest delay before a lost connection is opened again. */
 #define WATCH_AGAIN_MS     ((protocol_ms_t)5000)
 #define WATCH_AGAIN_MAX_MS ((protocol_ms_t)320000)
 
+/* Returns true if the watch is for this member, in its current run and at its current address. */
 static bool is_watched(const struct watch *watch, const struct wire_member *value)
 {
     return watch->node == value->node && watch->generation == value->generation &&

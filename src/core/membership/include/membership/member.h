@@ -1,5 +1,6 @@
 /* Cluster membership and failure detection: SWIM with the Lifeguard extensions, as specified in
- * proto/gossip.md.
+ * proto/gossip.md. The comment at the top of table.c gives an overview, and lists the differences
+ * from the papers.
  *
  * The table is pure and single-threaded. Each call supplies the time, randomness comes from the
  * configured seed, and actions are returned in `struct member_output`.
@@ -24,10 +25,10 @@
 #include "wire/wire.h"
 
 #define MEMBER_SEEDS_MAX        32
-#define MEMBER_ACCUSERS_MAX     8
+#define MEMBER_ACCUSERS_MAX     8 /* How many accusers of one member are remembered. */
 #define MEMBER_PICK_MAX         32
 #define MEMBER_MEMBERS_MAX      65536 /* The default for `members_max`. */
-#define MEMBER_LOCAL_HEALTH_MAX 8
+#define MEMBER_LOCAL_HEALTH_MAX 8     /* The worst local health score (S in Lifeguard 4.1). */
 
 struct member_config {
     /* The record to advertise, which is copied. Node, generation, name and address are required,
@@ -70,8 +71,8 @@ struct member_table *member_table_new(const struct member_config *config, struct
 void member_table_free(struct member_table *table); /* Accepts NULL. */
 
 /* Loads a record from disk before `member_start`. Unless it has left, the member starts as unknown
- * and will be contacted. This node's own earlier record raises its generation, and decides
- * whether it is temporary. */
+ * and will be contacted. If the record is this node's own, from its previous run, the table chooses
+ * a higher generation and keeps that run's `temporary` flag. */
 void member_restore(struct member_table *table, const struct wire_member *record);
 /* Starts probing and joins through the seeds. Also rejoins after `member_leave`. */
 void member_start(struct member_table *table, struct instant now, struct member_output *output);
@@ -82,8 +83,10 @@ struct member_absence {
     uint64_t silent_ms,
         waited_ms; /* See `since_boot_ms` and `waited_ms` in `struct member_view`. */
 };
-/* Presumes a restored member dead, unless its record is a different one. Call this right after
- * `member_start`. */
+/* Marks a restored member as presumed dead, and continues the times that the previous run measured.
+ * The member becomes evictable only after this run has failed to reach it too. Does nothing if the
+ * member's record has another generation or incarnation, because the member has then been back.
+ * Call this right after `member_start`. */
 void member_restore_absence(struct member_table *table, const struct member_absence *absence,
                             struct member_output *output);
 /* Replaces the seed addresses after their names have been resolved again. */
@@ -130,10 +133,12 @@ void member_duplicate_seen(struct member_table *table, struct instant now,
 
 /* Returns true if this process has stopped because another process uses its node key. */
 bool member_is_displaced(const struct member_table *table);
-/* Returns true if the node that the record describes signed it, or if `signer` does not verify
- * signatures. */
+/* Returns true if the record is signed by the node that it describes, or if `signer` does not
+ * verify signatures. */
 bool member_record_is_authentic(const struct wire_member *record, const struct signer *signer);
 
+/* Runs all timers that are due. It may be called early. A late call is taken as a stall of this
+ * process (proto/gossip.md 4.8). */
 void member_timer(struct member_table *table, struct instant now, struct member_output *output);
 /* Returns when `member_timer` is due, or `BOOT_MS_NEVER` before `member_start`. O(1). */
 boot_ms_t member_deadline(const struct member_table *table);
@@ -141,8 +146,9 @@ boot_ms_t member_deadline(const struct member_table *table);
 /* Announces to several peers, three times, that this node is leaving. `MEMBER_LEAVE_DONE`
  * follows. */
 void member_leave(struct member_table *table, struct instant now, struct member_output *output);
-/* Tells several peers, once, that this process is about to exit and leaves its pods running, so
- * that they wait `restart_hold_ms` for the next one. Does nothing after `member_leave`. */
+/* Tells several peers, once, that this process is about to exit and leaves its pods running. They
+ * still declare it dead, but wait `restart_hold_ms` for the next process before they make it
+ * evictable. Does nothing after `member_leave`. */
 void member_announce_restart(struct member_table *table, struct instant now,
                              struct member_output *output);
 /* Updates this node's labels, taints, capacity, cordon, zone or address, raises its incarnation,
@@ -151,8 +157,9 @@ void member_announce_restart(struct member_table *table, struct instant now,
 void member_update_self(struct member_table *table, struct instant now,
                         const struct wire_member *record, struct member_output *output);
 
-/* Marks a member as left, without a broadcast, and reports `change`. Ignores this node and unknown
- * nodes. A newer record brings the member back, unless the caller drops it. */
+/* Marks a banned or removed member as left, in this table only, and reports `change`. Ignores this
+ * node and unknown nodes. A newer record of the member brings it back, so a caller that wants to
+ * keep it out must not pass its records to `member_receive`. */
 void member_expel(struct member_table *table, struct instant now, uint64_t node,
                   enum member_change change, struct member_output *output);
 /* Reverses `member_expel`: the member becomes unknown and is contacted. */
@@ -166,15 +173,23 @@ struct member_view {
     const struct wire_member *record; /* Includes the generation and incarnation. */
     enum member_status status;
     bool self;
-    bool evictable;
-    /* An earlier run or a peer found it dead long ago, and this node is still checking that. */
+    bool evictable; /* It has left, or has been dead long enough for its pods to be replaced. */
+    /* The member is dead according to this node's previous run, or has been for some time according
+     * to a peer, and this node's own check has not finished yet. */
     bool is_presumed_dead;
-    bool is_restarting;      /* Dead but not evictable, and only its agent has stopped. */
-    boot_ms_t since_boot_ms; /* When the status last changed, which may be before the start. */
-    uint64_t waited_ms; /* How much of the time since its death this node was listening; or 0. */
+    /* The member is dead but not yet evictable, and its pods probably still run: it announced a
+     * restart of its agent, or its host is up and refuses pings. */
+    bool is_restarting;
+    /* When the status last changed. For a death that was restored or reported, this may be before
+     * the start of this process. */
+    boot_ms_t since_boot_ms;
+    /* For a dead member, the time since its death without the intervals in which this node could
+     * not have heard it (see `member_set_listening`). Otherwise 0. */
+    uint64_t waited_ms;
     boot_ms_t last_heard_boot_ms; /* When its last packet arrived; 0 if never. */
     uint32_t rtt_us;              /* Smoothed round-trip time; 0 if unknown. */
-    /* Kept from the first suspicion until the member is evictable. */
+    /* The members that have accused it, which may include this node. They are kept from the first
+     * suspicion until the member is evictable. */
     uint64_t accusers[MEMBER_ACCUSERS_MAX];
     size_t accusers_count;
 };
@@ -183,32 +198,36 @@ struct member_view {
 size_t member_count(const struct member_table *table);
 /* Gets the member at `index` in node ID order. `index` must be below `member_count`. O(1). */
 void member_at(const struct member_table *table, size_t index, struct member_view *ret_view);
-/* Gets the member at `*index`, and advances that. Returns false past the last. */
+/* Gets the member at `*index`, and increments `*index`. Returns false if there are no more
+ * members. */
 bool member_next(const struct member_table *table, size_t *index, struct member_view *ret_view);
-/* Declares a `struct member_view` for each member. The outer `for` runs only once. */
+/* Runs the following statement for each member, with `view` declared as its `struct member_view`.
+ * The outer `for` only declares the index and runs once, so `break` works as usual. */
 #define MEMBERS_FOREACH(view, table)                                                               \
     for (size_t view##_next = 0; view##_next == 0;)                                                \
         for (struct member_view view; member_next(table, &view##_next, &view);)
-/* Like `member_at`, among the members with this name. Returns false past the last. O(log n + their
- * number). */
+/* Like `member_at`, but `index` counts only the members with this name. Returns false if there are
+ * no more. O(log n + their number). */
 bool member_named(const struct member_table *table, struct bytes name, size_t index,
                   struct member_view *ret_view);
 /* Like `member_at`, but gets only the record and the status, which is several times faster. */
 const struct wire_member *member_record_at(const struct member_table *table, size_t index,
                                            enum member_status *ret_status);
-/* Returns a number that rises whenever a record is added, replaced or removed, a status changes
- * other than between alive and suspect, or an absence begins or becomes evictable. Pointers to
- * records stay valid until it does. */
+/* Returns a counter that callers can use to invalidate what they have derived from the table. It
+ * rises whenever a record is added, replaced or removed, a status changes other than between alive
+ * and suspect, the absence of a dead member begins, or a member becomes evictable. Pointers to
+ * records stay valid until it rises. */
 uint64_t member_revision(const struct member_table *table);
 /* Returns false if there is no such member. O(log n). */
 bool member_find(const struct member_table *table, uint64_t node, struct member_view *ret_view);
-/* Replaces `address` with the source of the member's last datagram, if the member is behind NAT
- * (proto/gossip.md 2.5). O(log n). */
+/* Replaces `*address` with the source of the member's last datagram, if the member is behind NAT.
+ * The address in such a member's record is valid only at its own site (proto/gossip.md 2.5). O(log
+ * n). */
 void member_translate(const struct member_table *table, uint64_t node, struct address *address);
 
 struct member_link {
     boot_ms_t direct_boot_ms; /* When the member's last packet arrived without a relay, or 0. */
-    uint32_t loss_percent;    /* Of recent pings. */
+    uint32_t loss_percent;    /* The share of recent pings that got no ack. */
     bool is_lossy;            /* The member is live, and pings to it are lost again and again. */
 };
 /* Returns zeros for an unknown member. O(log n). */
@@ -223,23 +242,30 @@ bool member_is_live(const struct member_table *table, uint64_t node);
 /* Returns true if another live member has the same name. */
 bool member_name_is_shared(const struct member_table *table, uint64_t node);
 /* Returns true if the member is an earlier identity of a reinstalled node (proto/gossip.md 4.9): it
- * is not live, and another member with its name and address is live or has a later generation. A
- * wrong clock can swap two identities that are both down, so use this only to count and list nodes.
- * The result changes only with `member_revision`. */
+ * is not live, and another member with its name and address is live or has a later generation.
+ * Generations start from the wall clock, so if both identities are down and a clock was wrong, the
+ * new one can be mistaken for the old one. Use this only to count and list nodes. The result
+ * changes only with `member_revision`. */
 bool member_is_superseded(const struct member_table *table, uint64_t node);
-/* Returns true if another member has a better right to the member's name, so that exactly one
- * member of each name is not shadowed. Live members come first, and among them the one that started
- * first. Members that left come last. Among members that are down, the newest comes first. */
+/* Several members may have the same name, but only one of them can be the Node object of that name.
+ * Returns true if another member takes precedence over this one. Live members come first, and among
+ * them the one that started first. Members that left come last. Among members that are not live,
+ * the one that started last comes first. */
 bool member_is_shadowed(const struct member_table *table, uint64_t node);
-/* Returns true if peers count as live, but none has responded to this node for a while. O(1). */
+/* Returns true if some peers still count as live, but at least ten pings over 10 s have had no ack
+ * from any of them. This node can then probably receive but not send. O(1). */
 bool member_is_unheard(const struct member_table *table);
-/* Pauses or resumes `waited_ms` of all members, which is also the age that this node reports for
- * their deaths. A new table is listening. */
+/* Tells the table whether this node could hear a dead member if it returned. A node in a minority
+ * could not. While it is not listening, `waited_ms` of all members stops growing, and so does the
+ * age that this node reports for their deaths. A new table is listening. */
 void member_set_listening(struct member_table *table, bool is_listening);
-/* Exchanges the list of members with the next peer that responds, if any member is dead. Such a
- * member may have been back while this node was not listening. */
+/* Call this when this node can hear the cluster again, after a pause or a partition. A member that
+ * it considers dead may have been back in the meantime, and the view hash would not show that. If
+ * any member is dead, the table therefore exchanges its list with the next peer that acknowledges a
+ * probe. */
 void member_review_absences(struct member_table *table);
-/* Returns how often this process stalled for more than two periods (proto/gossip.md 4.8). O(1). */
+/* Returns the number of times that this process has stalled for more than two periods
+ * (proto/gossip.md 4.8). O(1). */
 uint64_t member_gaps(const struct member_table *table);
 
 /* Filter for `member_pick`. Returns false to exclude a member. */

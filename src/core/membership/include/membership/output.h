@@ -29,8 +29,9 @@ enum member_output_kind {
     /* The assignments of the dead `node` may now be taken over. Sent again whenever a later attempt
      * to contact it fails, because it may have restarted in between. */
     MEMBER_EVICTABLE,
-    /* A peer has counted this node as absent for `absent_ms`. Reported once for each absence.
-     * `change` is MEMBER_CHANGE_RESTARTED if an earlier run was absent. */
+    /* A peer reports that it has considered this node dead for `absent_ms`. Reported once for each
+     * absence. `change` is MEMBER_CHANGE_RESTARTED if the death was that of an earlier run, and
+     * otherwise MEMBER_CHANGE_REFUTED. */
     MEMBER_WAS_ABSENT,
     /* `is_lossy` of the link to `node` has changed. */
     MEMBER_LOSS_CHANGED,
@@ -58,7 +59,9 @@ struct member_output_item {
     enum member_status status_new;
     enum member_change change;
     bool may_piggyback;
-    bool was_temporary; /* For MEMBER_CHANGED: what the record said at the previous report. */
+    /* For MEMBER_CHANGED: the `temporary` flag of the member's record at the previous
+     * MEMBER_CHANGED. */
+    bool was_temporary;
     uint64_t absent_ms;
     uint64_t node;
     uint64_t key;

@@ -3,7 +3,7 @@
 #define SHOAL_MEMBERSHIP_STATUS_H
 
 enum member_status {
-    MEMBER_UNKNOWN, /* Known from disk or from peers, but has not responded to this node yet. */
+    MEMBER_UNKNOWN, /* Known from disk or from peers, but no packet from it has arrived yet. */
     MEMBER_ALIVE,
     MEMBER_SUSPECT, /* Placement treats a suspect as alive, because it may still refute. */
     MEMBER_DEAD,
@@ -17,7 +17,7 @@ static inline bool member_status_is_live(enum member_status status)
 }
 
 enum member_change {
-    MEMBER_CHANGE_JOINED, /* Responded to this node for the first time. */
+    MEMBER_CHANGE_JOINED, /* A packet arrived from a member that was new, unknown or had left. */
     /* The member has a higher generation and has lost its in-memory state. */
     MEMBER_CHANGE_RESTARTED,
     MEMBER_CHANGE_RESPONDED, /* The suspect sent a packet, which cleared the suspicion. */
@@ -25,10 +25,12 @@ enum member_change {
     MEMBER_CHANGE_REFUTED,
     MEMBER_CHANGE_UPDATED, /* The member changed its labels, capacity, cordon or address. */
     MEMBER_CHANGE_PROBE_FAILED,
-    MEMBER_CHANGE_VERIFIED,    /* Peers accused it, and it did not respond to this node either. */
-    MEMBER_CHANGE_TIMED_OUT,   /* The suspicion timed out. */
-    MEMBER_CHANGE_REFUSED,     /* Its host reported a closed port. */
-    MEMBER_CHANGE_REPORTED,    /* Peers reported it dead before this node ever reached it. */
+    MEMBER_CHANGE_VERIFIED,  /* Peers accused it, and it did not respond to this node either. */
+    MEMBER_CHANGE_TIMED_OUT, /* The suspicion timed out. */
+    MEMBER_CHANGE_REFUSED,   /* Its host reported a closed port. */
+    /* Peers or an earlier run reported it dead before this node reached it. Also used when a member
+     * that had left becomes unknown. */
+    MEMBER_CHANGE_REPORTED,
     MEMBER_CHANGE_NO_RESPONSE, /* The member never responded while its status was unknown. */
     MEMBER_CHANGE_LEFT,
     MEMBER_CHANGE_BANNED,

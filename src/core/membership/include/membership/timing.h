@@ -1,5 +1,6 @@
-/* The times of the membership protocol on a LAN. Those that wait for a member grow with its round
- * trip. proto/gossip.md 9 explains each value. */
+/* The times of the membership protocol on a LAN. For a member with a long round trip, the steps of
+ * a probe, the ping and suspicion timeouts and `evict_hold_ms` grow in proportion. proto/gossip.md
+ * 9 explains each value. */
 #ifndef SHOAL_MEMBERSHIP_TIMING_H
 #define SHOAL_MEMBERSHIP_TIMING_H
 
