@@ -1,6 +1,11 @@
 /* Keeps recent batches, and schedules their announcements and the requests for missing ones.
- * Requests are paced by the measured *lag* of batches, so that a congested node does not ask for
- * those that are merely late. */
+ *
+ * When a peer announces a batch that this node lacks, the batch is either lost or still waiting in
+ * some queue. A lost batch should be requested at once. Under overload, however, most are only
+ * late, and requesting them would add to the load and make the next ones later still. The table
+ * therefore estimates how late batches are, the *lag*, and waits that long before it requests one.
+ * The lag rises when a requested batch arrives twice or this node's own timer is late, and decays
+ * with time. */
 #include "gossip/batches.h"
 
 #include <bsd/sys/queue.h>
@@ -10,15 +15,17 @@
 #include "base/memory.h"
 #include "base/tree.h"
 
-/* The lag shrinks by 1 ms in this time, so the longest one is forgotten after 20 s. */
+/* The lag shrinks by 1 ms in each interval of this length, so the largest lag is gone after 20
+ * s. */
 #define LAG_DECAY_MS 20
-/* One sample closes a quarter of the difference, so a single slow peer has little effect. */
+/* A sample above the current lag raises it by a quarter of the difference, so that a single slow
+ * peer has little effect. */
 #define LAG_GAIN 4
-/* A batch and the reaction to it pass this many event loops, which may all be as late as this one.
- */
+/* Converts the lateness of this node's timer into a sample of the lag. A batch and the reaction to
+ * it pass through about this many event loops, each of which may be as late as this node's. */
 #define HOPS_COUNT 4
-/* Maximum requests within one lag. Without a limit, requests would use up the bandwidth that the
- * missing batches need. */
+/* At most this many request messages are sent in a time equal to the lag. Without a limit, they
+ * would use up the bandwidth that the missing batches need. */
 #define REQUESTS_PER_LAG 16
 /* The lag that counts as one unit of congestion. */
 #define CONGESTION_LAG_MS 100
@@ -26,7 +33,7 @@
 /* A batch that this node holds, or one that it lacks and requests. */
 struct batch {
     RB_ENTRY(batch) by_id;
-    RB_ENTRY(batch) by_due; /* In one of the two schedules, unless it is never due. */
+    RB_ENTRY(batch) by_due; /* In `announcements` or `requests`, unless it is never due. */
     TAILQ_ENTRY(batch) by_age;
     boot_ms_t added_boot_ms, due_boot_ms;
     boot_ms_t requested_boot_ms; /* Time of the last request; 0 if there was none. */
@@ -185,7 +192,9 @@ bool batches_note_duplicate(struct batches *batches, boot_ms_t now_boot_ms, uint
     const struct batch *batch = find(batches, id);
     if (batch == NULL || batch->size_bytes == 0)
         return false;
-    /* The last request was unnecessary. Waiting twice its round-trip time allows for variance. */
+    /* This node requested the batch and has now received it twice, so the request was unnecessary.
+     * The time since the request shows how long batches are delayed. Double it to allow for
+     * variance. */
     if (batch->requested_boot_ms != 0)
         sample_lag(batches, now_boot_ms, 2 * (now_boot_ms - batch->requested_boot_ms));
     return true;

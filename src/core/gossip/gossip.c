@@ -1,7 +1,29 @@
-/* Plain piggybacking (SWIM 4.1) is too slow: memberlist was measured at 6 to 13 updates per second,
- * with membership traffic starving user updates. Here a new update is sent at once in dedicated
- * packets (proto/gossip.md 8.3), and the two classes share every packet. Within a class, start-time
- * fair queueing (Goyal, Vin, Cheng 1996) ensures that a busy origin delays only itself. */
+/* The gossip queue, which spreads updates to all members (proto/gossip.md 8).
+ *
+ * The method is the infection-style dissemination of SWIM 4.1. A node that learns something new
+ * queues it, sends it to random members a limited number of times, and then drops it. Each receiver
+ * to which it is new does the same, so it reaches N members in O(log N) hops. When a packet cannot
+ * hold all updates, those that have been sent least often go first. Delivery is only very likely,
+ * and anti-entropy repairs the rest, so the queue may also drop updates when it is full.
+ *
+ * The queue differs from the paper in four ways:
+ *
+ * - SWIM only piggybacks updates on pings and acks. That is too slow for the state of a cluster:
+ *   memberlist was measured at 6 to 13 updates per second. Here a new update is also sent within
+ *   milliseconds in dedicated packets, to `GOSSIP_FANOUT` members, and again every 50 ms until it
+ *   has been sent often enough. Each such round is called a *flush* (8.3).
+ * - There are two classes of updates, membership and state, each with its own queue, or *lane*.
+ *   Each may use half of every packet, and whatever the other leaves. A large rollout thus cannot
+ *   delay a refutation, and failures cannot starve the state.
+ * - Within a class, updates that have been sent equally often are ordered by fair queueing over the
+ *   origins that the caller names, so that a busy origin delays only itself (lane.c).
+ * - Every member receives each update about ten times. That is costly during a *storm*, which is
+ *   more than 100 state updates per second. A state update is then sent in full only three times,
+ *   and afterward as a *hint*: its key and version, which a member that lacks it can request (8.2).
+ *
+ * The queue does not interpret updates or know the members. The caller decides what is new, and
+ * chooses the targets. In a cluster of more than eight members, writers distribute most records in
+ * batches instead (batches.c). */
 #include "gossip/gossip.h"
 
 #include "base/assert.h"
@@ -16,14 +38,16 @@
 /* More than `STORM_UPDATES` state updates per window, or 100 per second, is a storm. */
 #define STORM_WINDOW_MS 250u
 #define STORM_UPDATES   25u
-/* During a burst of updates, each is sent in full this many times (fewer if a duplicate arrives),
- * and then only as a hint. With 3, one member in twenty must request it, which minimizes the total
- * cost. */
+/* During a storm, each update is sent in full this many times (fewer if a duplicate arrives), and
+ * then only as a hint. With 3, one member in twenty misses it and must request it. That costs less
+ * than further full transmissions to everyone. */
 #define STORM_FULL 3
-/* Multiplies the coalescing time during a burst of updates, to fill packets. */
+/* Multiplies the coalescing time during a storm, so that packets are fuller. */
 #define STORM_COALESCE 2
-#define HINT_BYTES     40
-/* How many oversized updates are skipped in search of smaller ones. */
+/* The approximate size of an encoded hint. An update that is no larger is always sent in full. */
+#define HINT_BYTES 40
+/* When an update does not fit in the rest of a packet, a later and smaller one may. The search ends
+ * after this many misses, so that filling a packet does not scan the whole queue. */
 #define SKIP_MAX 32
 
 struct gossip *gossip_new(const struct gossip_config *config)
@@ -82,6 +106,8 @@ uint32_t gossip_transmissions(enum gossip_class class, size_t members_count)
 
 /* ---- Storms */
 
+/* Starts a new counting window if the current one has ended, and counts `entry` new state
+ * updates. */
 static void watch_for_storms(struct gossip *gossip, boot_ms_t now_boot_ms, uint32_t entry)
 {
     struct storm *storm = &gossip->storm;
@@ -105,8 +131,8 @@ bool gossip_in_storm(const struct gossip *gossip, struct instant now)
            is_storm(&gossip->storm);
 }
 
-/* Returns true if the update may now be sent as a hint only. This applies during bursts, when most
- * traffic is duplicates. */
+/* Returns true if the update's remaining transmissions may be hints. That requires a storm, and a
+ * state update that peers can request and that is larger than its hint. */
 static bool becomes_hint(const struct gossip *gossip, const struct update *update)
 {
     return update->class == GOSSIP_STATE && update->may_hint && !update->hinted &&
@@ -120,8 +146,9 @@ static bool has_capacity(const struct gossip *gossip, const struct lane *lane, s
            lane->bytes + size_bytes <= gossip->config.bytes_max / GOSSIP_CLASS_COUNT;
 }
 
-/* Drops lower-priority updates until the new update fits. Returns false if the new update has the
- * lowest priority. */
+/* Drops queued updates until a new one fits. Those that have been sent most often go first, because
+ * other members are most likely to have them. Returns false if the new update would itself be the
+ * last to be sent, and should be dropped instead. */
 static bool evict_for(struct gossip *gossip, struct lane *lane, uint64_t origin, size_t size_bytes)
 {
     while (!has_capacity(gossip, lane, size_bytes)) {
@@ -135,6 +162,8 @@ static bool evict_for(struct gossip *gossip, struct lane *lane, uint64_t origin,
     return true;
 }
 
+/* Drops the queued updates that a new one makes obsolete: the one with the same key and variant, or
+ * all with that key if `variant` is 0. */
 static void supersede(struct gossip *gossip, struct lane *lane, uint64_t key, uint64_t variant)
 {
     struct update *update = lane_first_of_key(lane, key);
@@ -148,8 +177,9 @@ static void supersede(struct gossip *gossip, struct lane *lane, uint64_t key, ui
     }
 }
 
-/* Returns when to send a new update. After an idle period it is sent almost at once, so that three
- * hops take under 30 ms. Otherwise updates are batched. */
+/* Returns when to flush a new update. After an idle period it is sent almost at once, so that three
+ * hops take under 30 ms. Otherwise it waits until `coalesce_ms` after the last flush, so that
+ * updates in quick succession share packets. */
 static boot_ms_t update_due(const struct gossip *gossip, struct instant now,
                             enum gossip_class class)
 {
@@ -182,6 +212,7 @@ enum gossip_verdict gossip_enqueue(struct gossip *gossip, struct instant now,
 
 /* ---- Sending */
 
+/* Counts one transmission of an update, and frees the update if that was its last. */
 static void count_sent(struct gossip *gossip, struct lane *lane, struct update *update,
                        size_t members_count)
 {
@@ -209,6 +240,7 @@ void gossip_batched(struct gossip *gossip, struct instant now, uint64_t key, str
 {
     struct lane *lane = &gossip->lanes[GOSSIP_STATE];
     struct update *update = lane_first_of_key(lane, key);
+    /* An update that is in the queue was already counted toward a storm when it was added. */
     if (update != NULL && bytes_equal((struct bytes){update->message, update->size_bytes}, message))
         lane_drop(lane, update);
     else
@@ -264,6 +296,8 @@ size_t gossip_fill(struct gossip *gossip, struct buf *packet, size_t packet_byte
         gossip->pass++;
     if (members_count < 2 || packet->size_bytes >= packet_bytes_max)
         return 0;
+    /* Membership gets up to half of the free space, state gets all that remains, and membership
+     * then gets whatever state has left. */
     size_t half = packet->size_bytes + (packet_bytes_max - packet->size_bytes) / 2;
     size_t appended = fill_from(gossip, GOSSIP_SYSTEM, packet, half, members_count);
     appended += fill_from(gossip, GOSSIP_STATE, packet, packet_bytes_max, members_count);

@@ -1,6 +1,11 @@
-/* The queue for one class of updates. The least transmitted update goes first. Among equals, the
- * order follows a tag that grows with the bytes that each origin has queued, so that a busy origin
- * cannot delay the others. */
+/* The queue for one class of updates. The least transmitted update goes first.
+ *
+ * One node may queue thousands of updates at once, and in arrival order another node's single
+ * update would wait behind all of them. Among updates that have been sent equally often, the order
+ * therefore follows fair queueing (after Goyal, Vin and Cheng, 1996). Each update gets a *tag*,
+ * which is its size plus the tag of the previous update from the same origin, and lower tags go
+ * first. An origin with nothing waiting starts from the lane's virtual time, the largest tag sent
+ * so far. Its update thus goes near the front, but it gains no credit for having been idle. */
 #include "base/assert.h"
 #include "base/integer.h"
 #include "base/memory.h"

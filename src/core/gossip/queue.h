@@ -24,11 +24,13 @@ struct update {
     uint64_t high, low; /* The update's version, which hints carry. */
     uint64_t tag;       /* Fair-queueing tag; lower goes first. */
     uint64_t sequence;  /* Unique, to break ties. */
-    uint64_t pass;      /* The value of `gossip.pass` when it was last sent. */
+    /* The value of `gossip.pass` when it was last sent. If they are equal, the current target
+     * already has it. */
+    uint64_t pass;
     struct origin *origin;
     enum gossip_class class;
     bool may_hint, hinted; /* `hinted`: only the key and version are sent. */
-    uint32_t sent;
+    uint32_t sent;         /* Transmissions so far, including hints. */
     uint32_t size_bytes;
     uint8_t message[];
 };
@@ -39,9 +41,9 @@ RB_HEAD(gossip_by_order, update);
  * `hints`. */
 struct lane {
     struct gossip_by_key by_key;
-    struct gossip_by_order small;
-    struct gossip_by_order large;
-    struct gossip_by_order hints;
+    struct gossip_by_order small; /* Updates that are sent in datagrams. */
+    struct gossip_by_order large; /* Updates that need a stream. */
+    struct gossip_by_order hints; /* Updates that are now sent only as hints. */
     struct gossip_origins origins;
     uint64_t virtual_tag; /* The largest tag that has been sent. */
     size_t count;
@@ -49,7 +51,7 @@ struct lane {
     size_t bytes;
 };
 
-/* Counts GOSSIP_STATE updates in the current and previous time windows, to detect bursts. */
+/* Counts GOSSIP_STATE updates in the current and previous time windows, to detect storms. */
 struct storm {
     boot_ms_t since_boot_ms;
     uint32_t updates, updates_before;
@@ -59,10 +61,10 @@ struct gossip {
     struct gossip_config config;
     struct lane lanes[GOSSIP_CLASS_COUNT];
     uint64_t sequence;
-    uint64_t pass;
+    uint64_t pass; /* Incremented for each new target. */
     boot_ms_t due_boot_ms;
-    boot_ms_t flushed_boot_ms; /* Time of the last flush; 0 if never. */
-    enum gossip_class large_turn;
+    boot_ms_t flushed_boot_ms;    /* Time of the last flush; 0 if never. */
+    enum gossip_class large_turn; /* The classes take turns to send large updates. */
     struct storm storm;
     struct gossip_stats stats;
 };

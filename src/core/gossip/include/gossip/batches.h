@@ -1,6 +1,8 @@
-/* Repairs the loss of batches (proto/gossip.md 8.5). A batch is a datagram of records that its
- * writer sends to every member once. This table keeps recent batches, says which of them to
- * announce to random peers, and which announced ones to request.
+/* Repairs the loss of batches (proto/gossip.md 8.5). A *batch* is a datagram of records that its
+ * writer sends to every member once, which is far cheaper than gossip but does not survive packet
+ * loss. Members therefore announce the IDs of the batches that they have received to random peers,
+ * and a peer that lacks one requests it. This table keeps recent batches, and tells the caller
+ * which IDs to announce and which to request.
  *
  * Invariant: the table holds at most `BATCHES_MAX` batches and `BATCHES_BYTES_MAX` bytes. At either
  * limit it drops the oldest batch, and anti-entropy delivers what peers can no longer request. */
@@ -17,19 +19,22 @@
 /* Enough for 5,000 pods that start at once. */
 #define BATCHES_MAX       16384u
 #define BATCHES_BYTES_MAX ((size_t)4 << 20)
-/* Longer than a batch is announced and requested, even by an overloaded peer. */
+/* How long a batch is kept. Its announcements and the requests for it end before that, even on an
+ * overloaded peer. */
 #define BATCHES_KEPT_MS 5000
 /* A batch is announced this long after it arrived, when the other members should have it too. */
 #define BATCHES_SETTLE_MS 10
-/* Three rounds to four peers each miss a member with probability e^-12. */
+/* Each member announces a batch in this many rounds, to four peers each. A given member then
+ * receives no announcement with probability e^-12. */
 #define BATCHES_ROUNDS   3
 #define BATCHES_ROUND_MS 50
 /* A request is repeated after this time, which doubles after every third attempt. With 20% loss,
  * all attempts fail for one missing batch in 200,000. */
 #define BATCHES_RETRY_MS     15
 #define BATCHES_REQUESTS_MAX 12
-/* If batches turn out to be late rather than lost, requests only add to the load that delays them.
- * Every request and round then waits longer, by up to this time. */
+/* In an overloaded cluster, batches are late rather than lost, and requests only add to the load
+ * that delays them. The table estimates that delay, the *lag*, and adds it to the wait before every
+ * request and round of announcements. This is the largest lag. */
 #define BATCHES_LAG_MS_MAX 1000
 
 struct batches;
@@ -39,20 +44,22 @@ void batches_free(struct batches *batches);         /* Accepts NULL. */
 
 /* Returns the records of a batch, valid until the table changes, or no bytes if it is not held. */
 struct bytes batches_find(struct batches *batches, uint32_t id);
-/* Keeps a copy of a batch, which must not be empty. O(log n). */
+/* Keeps a copy of a batch, which must not be empty, and stops requesting it. If `announce` is set,
+ * schedules its announcements. O(log n). */
 void batches_add(struct batches *batches, boot_ms_t now_boot_ms, uint32_t id, struct bytes records,
                  bool announce);
 /* Notes that `peer` has a batch. If this node lacks it, a request becomes due. O(log n). */
 void batches_announced(struct batches *batches, boot_ms_t now_boot_ms, uint32_t id, uint64_t peer);
-/* Returns true if a batch that has arrived is already held, and learns from that how slow peers
- * are. */
+/* Call this when a batch arrives. Returns true if the table already holds it. If this node had
+ * requested that batch, the first copy was late rather than lost, so the lag is raised. */
 bool batches_note_duplicate(struct batches *batches, boot_ms_t now_boot_ms, uint32_t id);
-/* Learns how slow this node is from a deadline that it has missed by `late_ms`. */
+/* Reports that this node has handled `batches_deadline` `late_ms` too late. That is a sign of
+ * overload, and may raise the lag. */
 void batches_note_late_timer(struct batches *batches, boot_ms_t now_boot_ms, uint64_t late_ms);
 /* Returns how late batches have recently been. It is 0 on a LAN that is not overloaded. */
 uint64_t batches_lag_ms(const struct batches *batches, boot_ms_t now_boot_ms);
-/* Returns how overloaded this node and its peers are, from 0 to 10. Each unit extends a timeout by
- * its normal length, so that the reaction to a delay does not add to its cause. */
+/* Returns the lag as a level of overload from 0 to 10. Callers multiply their timeouts by one plus
+ * this level, so that retries do not add to the load that delays the responses. */
 uint32_t batches_congestion(const struct batches *batches, boot_ms_t now_boot_ms);
 
 /* Starts a round of announcements if one is due, and returns the number of IDs in it. */

@@ -16,8 +16,9 @@
 /* Lifetime of a cache entry. It is longer than an update is retransmitted (11 rounds of 50 ms), and
  * shorter than any record takes to expire. */
 #define GOSSIP_HEARD_MS 3000
-/* Messages are looked up by this prefix, which holds a record's writer and version. Shorter
- * messages are not cached. */
+/* The size of a message in a packet is not known until it is decoded, so the cache looks it up by a
+ * prefix of this length, which holds a record's writer and version. The entry then supplies the
+ * size and the hash of the whole message. Shorter messages are not cached. */
 #define GOSSIP_HEARD_BEGIN_BYTES 24
 
 struct gossip_heard;

@@ -31,7 +31,9 @@ enum gossip_class {
 #define GOSSIP_FANOUT          4
 #define GOSSIP_SMALL_BYTES_MAX 1100 /* Size limit for updates in datagrams. */
 #define GOSSIP_PACKETS_MAX     8    /* Maximum packets to one target in one flush. */
-/* Long enough for a disk write or a batch, and a fifth of an assignment round. */
+/* The usual `wait_ms` of an update that may become unnecessary. It is long enough for a newer
+ * version to follow after a disk write, or for a batch to deliver the same record, and only a fifth
+ * of an assignment round. */
 #define GOSSIP_WAIT_MS 20
 
 struct gossip_config {
@@ -68,33 +70,40 @@ struct gossip_entry {
     uint64_t origin;    /* The update's source node, for fair queuing. */
     uint64_t high, low; /* The update's version. */
     bool may_hint;      /* Peers can request the update by key. */
-    uint64_t wait_ms;   /* If not 0, the update causes no flush for this long, but joins one. */
+    /* If not 0, the update does not cause a flush until this much time has passed. It is still
+     * included in any earlier flush. */
+    uint64_t wait_ms;
     struct bytes message;
 };
 /* Queues a copy of an update, replacing any with the same (class, key, variant). When the queue is
  * full, drops the most transmitted update, from the busiest origin. O(log n). */
 enum gossip_verdict gossip_enqueue(struct gossip *gossip, struct instant now,
                                    const struct gossip_entry *entry);
-/* Records that a peer sent a duplicate. Under load (`gossip_in_storm`), the update is then sent
- * only as a hint. O(log n). */
+/* Records that a peer sent an update that this node already had. That suggests that many members
+ * have it, so during a storm (`gossip_in_storm`) its remaining transmissions are hints. O(log
+ * n). */
 void gossip_heard_again(struct gossip *gossip, enum gossip_class class, uint64_t key);
-/* Records that a batch takes this state update to all members. Drops the update if it is queued,
- * and counts it toward a storm. O(log n). */
+/* Records that a state update was in a batch, which its writer sends to all members
+ * (gossip/batches.h). Gossiping it would be redundant, so an identical queued update is dropped.
+ * The update still counts toward a storm. O(log n). */
 void gossip_batched(struct gossip *gossip, struct instant now, uint64_t key, struct bytes message);
 void gossip_clear(struct gossip *gossip);
 
 /* Appends small updates to `packet`, up to a total of `packet_bytes_max`, and returns how many. The
  * least transmitted go first, with origins sharing fairly and each class getting half of the space
- * if it needs it. An update is dropped after `gossip_transmissions`. Unless `fresh_target` is set,
- * the packet continues the previous one and repeats nothing. Appends nothing with fewer than two
- * members. O(appended * log n), or O(n) when continuing. */
+ * if it needs it. An update leaves the queue once it has been sent `gossip_transmissions` times.
+ *
+ * Set `fresh_target` for the first packet to a member. Otherwise the packet is for the same member
+ * as the previous call of this function or of `gossip_hints`, and repeats nothing that it was sent.
+ * Appends nothing with fewer than two members. O(appended * log n), or O(n) for the same member. */
 size_t gossip_fill(struct gossip *gossip, struct buf *packet, size_t packet_bytes_max,
                    size_t members_count, bool fresh_target);
 /* Like `gossip_fill` for a fresh target, but leaves out the class GOSSIP_STATE. */
 void gossip_fill_system(struct gossip *gossip, struct buf *packet, size_t packet_bytes_max,
                         size_t members_count);
-/* Gets up to `hints_max` hints for a new target, or none unless `gossip_in_storm`. Each hint counts
- * as a transmission, and `gossip_fill` does not send the same update to this target. */
+/* Starts on a new target, gets up to `hints_max` hints for it, and returns their number. An update
+ * becomes a hint only during a storm (`gossip_in_storm`), and then stays one. Each hint counts as a
+ * transmission. */
 size_t gossip_hints(struct gossip *gossip, struct gossip_hint *ret_hints, size_t hints_max,
                     size_t members_count);
 /* Dequeues the next update that is too large for a datagram, or returns false. The caller must
@@ -108,7 +117,8 @@ bool gossip_flush_due(const struct gossip *gossip, struct instant now);
 void gossip_flushed(struct gossip *gossip, struct instant now, size_t members_count);
 boot_ms_t gossip_deadline(const struct gossip *gossip); /* `BOOT_MS_NEVER` if idle. */
 
-/* Returns how often each member sends a small update, including hints. At least `GOSSIP_FANOUT`. */
+/* Returns how many times each member sends a small update, including hints. At least
+ * `GOSSIP_FANOUT`. */
 uint32_t gossip_transmissions(enum gossip_class class, size_t members_count);
 /* Returns true in a storm: more than 100 state updates per second. */
 bool gossip_in_storm(const struct gossip *gossip, struct instant now);
