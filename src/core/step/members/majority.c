@@ -9,8 +9,8 @@
  * As in Raft, a term is valid once a quorum of the voters knows it, and a node that is cut off
  * cannot get a new one. Unlike in Raft, a term elects nobody: each origin obtains its own whenever
  * a coordinator may have changed, and many are in use at once. The voters also keep terms only in
- * memory. A new term is at least the wall clock, which stands in for what a restarted voter has
- * forgotten. */
+ * memory, so a restarted voter has forgotten them. A new term is therefore at least the wall clock,
+ * which normally puts it above the forgotten ones. */
 #include "src/core/step/members/majority.h"
 
 #include "base/bytes.h"

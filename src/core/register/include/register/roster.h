@@ -77,7 +77,7 @@ enum register_handicap {
 
 struct register_member {
     uint64_t node;
-    uint64_t zone_hash; /* 0 if there is no roster. */
+    uint64_t zone_hash; /* 0 if the member has no zone. */
     bool live;          /* Alive in this node's view. */
     bool stable;        /* The member has been alive long enough to vote. */
     bool gone;          /* The member is leaving, has left, or was removed or reinstalled. */
