@@ -1,3 +1,4 @@
+/* The one rule that decides whether a ResourceQuota allows more pods (proto/queue.md 2). */
 #include "placement/quota.h"
 
 void place_quota_usage_add(struct place_quota_usage *usage, const struct place_quota_usage *more)
@@ -18,6 +19,9 @@ place_quota_sum_t place_quota_used(const struct place_quota_limit *limit)
 
 uint32_t place_quota_places(const struct place_quota_limit *limit, bool is_charged)
 {
+    /* The API server has already checked that all charged replicas fit the quota together. While
+     * the namespace has no uncharged usage, apart from this workload's own old pods, that check
+     * still holds and a charged pod needs no other. */
     if (limit->wanted == 0 || (is_charged && limit->usage.uncharged <= limit->own_outdated))
         return UINT32_MAX;
     const place_quota_sum_t used = place_quota_used(limit);

@@ -1,6 +1,7 @@
-/* Records what each workload runs and waits for. A workload's *account* has one *entry* for each
- * group of identical waiting pods. Entries of a namespace with the same requests and allowed nodes
- * share a *shape*, so a plan can skip all of them once one does not fit. */
+/* Records what each workload runs and waits for. A workload has an *account*, with one *entry* for
+ * each group of its waiting pods that are alike. Entries of one namespace that have the same
+ * requests, allowed nodes and other constraints share a *shape*, so a plan can skip all of them
+ * once one does not fit. plan.c introduces the queue. */
 #include "base/array.h"
 #include "base/assert.h"
 #include "base/compare.h"
@@ -63,6 +64,8 @@ bool place_queue_is_empty(const struct place_queue *queue)
 
 /* ---- Shapes */
 
+/* Returns the queue's shared copy of a list of nodes, and creates it if necessary. A new set has no
+ * users until a shape refers to it. */
 static struct node_set *ensure_set(struct place_queue *queue, const uint64_t *nodes, size_t count)
 {
     struct node_set probe = {.count = count, .nodes = nodes};
@@ -76,6 +79,8 @@ static struct node_set *ensure_set(struct place_queue *queue, const uint64_t *no
     return set;
 }
 
+/* Returns the namespace's shape that equals `probe`, and creates it if necessary. The caller gets a
+ * reference, which it drops with `release_shape`. */
 static struct shape *hold_shape(const struct place_account *account, struct shape probe)
 {
     struct shape *shape = RB_FIND(shapes, &account->tenant->shapes, &probe);
@@ -112,10 +117,12 @@ static void release_shape(const struct place_account *account, struct shape *sha
     mem_free(shape);
 }
 
-/* A gang's size is part of its shape, because a smaller gang may fit where it does not. */
+/* Moves a gang's entry to the shape for its current number of pods. The size of a gang is part of
+ * its shape, because the plan skips a whole shape when its first entry does not fit, and a smaller
+ * gang might. The gang stops being atomic unless `may_be_atomic` is true. */
 static void reshape_gang(struct entry *entry, bool may_be_atomic)
 {
-    /* A queued entry is in the tree of its shape. */
+    /* A queued entry is linked into the tree of its shape, so its shape must not change. */
     ASSERT(entry->shape->traits.is_gang && !entry->is_queued);
     struct shape *old = entry->shape, probe = *old;
     probe.gang_count = entry->count;
@@ -141,6 +148,8 @@ static struct place_account *open_account(struct place_queue *queue, const char 
                    sizeof(struct place_account));
 }
 
+/* Replaces the account's usage, updates its namespace's total, and invalidates the plan if the
+ * usage has changed. */
 static void set_usage(struct place_account *account, const struct usage *usage)
 {
     struct usage *total = &account->tenant->usage;
@@ -171,18 +180,21 @@ static void remove_entries(struct place_account *account)
     }
 }
 
-/* Notes that the workload has a new pod, while the account still has the entries that it had. */
+/* Handles the assignment of a new pod of the workload. Call it before removing the account's old
+ * entries, because they show whether the namespace's ticket covered that pod. */
 static void note_assigned(struct place_account *account, const struct place_workload *workload)
 {
     struct tenant *tenant = account->tenant;
     account->assigned_wall_ms = workload->assigned_wall_ms;
     reservation_spend(account, workload->priority);
-    /* If the pod replaces one of its size with a higher priority, no node's status shows that. */
+    /* The new pod may have replaced one of the same size and a higher priority. Its node's status
+     * then looks the same, although waiting pods may now have a victim there. */
     place_queue_victims_changed(account->queue);
     if (workload->requests == NULL)
         return;
-    /* This includes a pod that has not waited. The next pod of a Job joins the queue just as its
-     * predecessor frees the capacity, and would otherwise win every tie. */
+    /* Restart the namespace's wait (`waiting_since`), even if this pod never had to queue. The next
+     * pod of a Job enters the queue just as its predecessor frees the capacity. If such pods did
+     * not count, the Job would win every tie with other namespaces. */
     wall_ms_t *served_wall_ms = &tenant->served_wall_ms[workload->requests->extended_count > 0];
     *served_wall_ms = max_u64(*served_wall_ms, workload->assigned_wall_ms);
     account->queue->has_plan = false;
@@ -282,11 +294,15 @@ void place_account_commit(struct place_account **account)
         has_ticket = has_ticket || reservation_adopt(entry);
         entry_set_queued(entry, true);
     }
+    /* Forget the reservation and its lapses if the pod that held the ticket has left the queue, or
+     * if the namespace has no ticket and nothing left in the queue. */
     if ((tenant->reservation.account == own && !has_ticket) ||
         (tenant->reservation.account == NULL && RB_EMPTY(&tenant->heads)))
         tenant->reservation = (struct reservation){.account = NULL};
     own->has_waited &= own->entries_count > 0;
-    /* Pods that no node may run yet keep the namespace's last turn from being forgotten. */
+    /* Free the account only if the workload neither has nor lacks pods. A missing pod has no entry
+     * while no node may run it, but still keeps the account. Otherwise the namespace's record could
+     * be freed, and with it the time at which it was last served. */
     if (own->entries_count > 0 || own->missing_count > 0 || own->usage.of[COLUMN_PODS] > 0)
         return;
     ASSERT(tenant->accounts_count > 0);

@@ -15,6 +15,9 @@ struct gpu_demand gpu_demand_of(const char *namespace_name, const struct model_r
                                place_gpu_need_of(requests)};
 }
 
+/* Returns the GPUs of a node that the allotments of accounts other than `except` have named. Only
+ * the allotments that `row` subtracts count: none for the free and eventual rows, places for
+ * ROW_UNPLANNED, and also reservations for ROW_UNALLOTTED. */
 static place_gpu_set_t allotted_on(const struct place_queue *queue, size_t node, enum row row,
                                    const struct place_account *except)
 {

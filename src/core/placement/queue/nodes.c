@@ -1,4 +1,7 @@
-/* The free capacity of each node, as numbers that are cheap to compare. */
+/* Keeps the queue's copy of each node's capacity. A plan compares many pods with many nodes, so
+ * named resources are converted once to arrays of integers, with one column for each resource. A
+ * node is read again only after it was reported as changed, and the plan is discarded only if
+ * something that it depends on differs. */
 #include <string.h>
 
 #include "base/bisect.h"
@@ -12,7 +15,8 @@
 #include "model/pod/huge_pages.h"
 #include "src/core/placement/queue/queue_internal.h"
 
-/* Larger amounts count as this one, so that no sum of allotments overflows. It is 256 TiB. */
+/* Larger amounts are clamped to this one, so that sums of allotments do not overflow. As a number
+ * of bytes, it is 256 TiB. */
 #define AMOUNT_MAX (UINT64_C(1) << 48)
 
 size_t queue_column_of(const struct place_queue *queue, struct bytes name)
@@ -23,6 +27,8 @@ size_t queue_column_of(const struct place_queue *queue, struct bytes name)
     return column;
 }
 
+/* Gives an extended resource a column, unless it has one or all are taken. That changes the layout
+ * of the rows, so all nodes must be read again. */
 static void add_column(struct place_queue *queue, struct bytes name)
 {
     if (queue->columns_count == COLUMNS_MAX || queue_column_of(queue, name) < queue->columns_count)
@@ -173,7 +179,8 @@ void place_queue_victims_changed(struct place_queue *queue)
     queue->epoch++;
 }
 
-/* Returns true if the list has changed. */
+/* Copies the list of the files that the node is downloading. Like the next two functions, it
+ * returns true if the queue's copy has changed. */
 static bool take_fetching(struct queue_node *known, const struct place_node *node)
 {
     const size_t size_bytes = node->fetching_count * sizeof(node->fetching[0]);
@@ -219,6 +226,8 @@ static bool take_gpus(struct queue_node *known, const struct place_node *node)
     return true;
 }
 
+/* Updates the queue's copy of the node at index `at`, and invalidates the plan if it differs. While
+ * all nodes are being read (`knows_nodes` is false), it also adds up the cluster's capacity. */
 static void take_node(struct place_queue *queue, size_t at, const struct place_node *node)
 {
     const struct amounts capacity = amounts_of_resources(queue, &node->capacity),
@@ -231,7 +240,8 @@ static void take_node(struct place_queue *queue, size_t at, const struct place_n
     differs |= take_shared_gpus(&queue->nodes[at], node);
     differs |= take_gpus(&queue->nodes[at], node);
     for (size_t i = 0; i < queue->columns_count; i++) {
-        /* The memory of listed GPUs is checked for each GPU, so its sum must not be a limit. */
+        /* On a node that lists its GPUs, memory is checked for each GPU (gpus.c). The column for
+         * the node's total is made unlimited, so that it never rejects a pod. */
         const bool is_per_gpu =
             node->capacity.gpus_count > 0 && i != 0 && i == queue->gpu_memory_column;
         const int64_t amount = is_per_gpu ? (int64_t)AMOUNT_MAX : capacity.of[i] - allocated.of[i];

@@ -1,5 +1,10 @@
-/* The order of the queue. Shares change with every start, so only the order within a namespace is
- * stored, and a walk merges the namespaces. */
+/* Defines the order of the queue (proto/queue.md 1), and walks through it.
+ *
+ * The order of two namespaces depends on their shares of the cluster, which change with every pod
+ * that starts or gets a place. A single sorted list would have to be sorted again each time. Only
+ * the order within each namespace is therefore stored (`compare_entries`). A walk merges the
+ * namespaces, by always taking the next pod from the one that comes first at that point
+ * (`compare_tenants`). */
 #include "base/assert.h"
 #include "base/integer.h"
 #include "base/memory.h"
@@ -16,15 +21,17 @@ int compare_ages(const struct place_account *a, const struct place_account *b)
     return order != 0 ? order : b->is_offer - a->is_offer;
 }
 
-/* A ticket for CPUs is easy to get, and must not take a namespace to the front for GPUs. */
+/* A tenant can easily get a ticket with a pod that waits only for CPU. That must not put its GPU
+ * pods ahead of other namespaces, so a ticket counts only for the kinds of extended resources that
+ * its holder requested. */
 bool entry_is_of_ticket_kind(const struct entry *entry)
 {
     const struct reservation *reservation = &entry->account->tenant->reservation;
     return reservation->is_ahead && (entry->shape->kinds & ~reservation->kinds) == 0;
 }
 
-/* A pod that cannot reserve is not covered. Only its own node knows that the pod of a DaemonSet
- * waits, so it could spend the same ticket on every node. */
+/* A ticket does not cover pods that cannot reserve, such as those of a DaemonSet. Such a pod is
+ * only in the queue of its own node, so one ticket could put a pod ahead on every node at once. */
 uint64_t entry_ticket(const struct entry *entry)
 {
     const struct reservation *reservation = &entry->account->tenant->reservation;
@@ -36,7 +43,9 @@ uint64_t entry_ticket(const struct entry *entry)
     return is_covered ? reservation->ticket : 0;
 }
 
-/* Returns the entry's ticket at this point of a walk. A ticket gives one pod or gang its place. */
+/* Returns the entry's ticket at this point of a walk, or 0. A ticket is good for one pod or one
+ * gang. Once it has given that a place, the namespace's other pods are ordered by its share
+ * again. */
 static uint64_t unspent_ticket(const struct entry *entry)
 {
     const struct place_account *spender = entry->account->tenant->walk.spender;
@@ -45,7 +54,9 @@ static uint64_t unspent_ticket(const struct entry *entry)
     return is_left ? entry_ticket(entry) : 0;
 }
 
-/* Returns the standing that counts between namespaces. */
+/* Returns the standing by which the entry is compared with those of other namespaces. A ticket
+ * raises it to PLACE_BEGUN. A gang that must keep its position (`note_beginning`) counts as new,
+ * and so does PLACE_AWAITED, which only matters within a namespace. */
 static enum place_standing standing_of(const struct entry *entry)
 {
     if (unspent_ticket(entry) != 0)
@@ -55,6 +66,8 @@ static enum place_standing standing_of(const struct entry *entry)
     return entry->standing == PLACE_AWAITED ? PLACE_NEW : entry->standing;
 }
 
+/* Orders the entries of one namespace: by priority, standing, the workload's age, and the order in
+ * which they were added. */
 static int compare_entries(const struct entry *a, const struct entry *b)
 {
     if (a->priority != b->priority)
@@ -65,8 +78,10 @@ static int compare_entries(const struct entry *a, const struct entry *b)
     return order != 0 ? order : compare_u64(a->number, b->number);
 }
 
-/* Returns since when the namespace has waited for its next pod. The age of a workload would not do:
- * a tenant could create Jobs in advance, and win every tie for as long as its stock lasts. */
+/* Returns the time since which the namespace has waited for its next pod, which breaks ties between
+ * equal shares. Such ties are common, as when two tenants want the only GPU. If the older workload
+ * won, a tenant could create Jobs in advance and win every tie until they are used up. The wait
+ * therefore starts again whenever the namespace is assigned a pod, or the workload is written. */
 static wall_ms_t waiting_since(const struct tenant *tenant)
 {
     const struct place_account *account = tenant->walk.entry->account;
@@ -74,6 +89,10 @@ static wall_ms_t waiting_since(const struct tenant *tenant)
                    max_u64(account->created_wall_ms, account->written_wall_ms));
 }
 
+/* Orders two namespaces by the entries that the walk has reached in each. Priority decides first,
+ * and then standing. Entries that have begun are ordered by their tickets, where a gang without one
+ * comes first. All others are ordered by their namespace's share, and new ones then by how long it
+ * has waited. `compare_entries` handles different priorities and the remaining ties. */
 static int compare_tenants(const struct tenant *left, const struct tenant *right)
 {
     const struct entry *a = left->walk.entry, *b = right->walk.entry;
@@ -122,7 +141,8 @@ void usage_add(struct usage *usage, const struct amounts *requests, uint32_t cou
         usage->of[i] += (uint64_t)requests->of[i] * count;
 }
 
-/* The result can exceed the whole, while the pods of lost nodes keep their slots. */
+/* Returns amount / total in units of 2^-32. It can be more than 1, because the pods of a dead node
+ * count as usage while they keep their slots, but that node's capacity is not in the total. */
 static uint64_t fraction_of(uint64_t amount, uint64_t total)
 {
     const unsigned __int128 fraction = ((unsigned __int128)amount << 32) / total;
@@ -143,8 +163,12 @@ static uint64_t dominant_share(const struct place_queue *queue, const struct ten
     return share;
 }
 
-/* Moves the namespace past `count` pods, or past the entry's shape for 0. Returns the entry that
- * this has added to its heads, or NULL. */
+/* Advances a namespace's walk after a step has placed `count` pods of the current entry. For 0, it
+ * skips the rest of the entry's shape.
+ *
+ * `heads` normally has only the first entry of each shape. When an entry is completely placed, the
+ * next one of its shape is inserted there, so that the walk reaches it in order. Returns that
+ * entry, which the caller must remove after the walk, or NULL. */
 static struct entry *advance_tenant(struct tenant *tenant, uint32_t count)
 {
     struct entry *entry = tenant->walk.entry, *next = NULL;
@@ -202,6 +226,8 @@ struct lister {
     void *context;
 };
 
+/* The `queue_step` of a listing. It reports each entry as completely placed, so the walk visits all
+ * entries, and shares grow as if their pods had started. */
 static uint32_t list_entry(void *context, struct entry *entry, uint32_t placed_count)
 {
     const struct lister *lister = context;

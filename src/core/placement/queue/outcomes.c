@@ -29,8 +29,10 @@ void place_queue_each_changed(struct place_queue *queue,
     for (struct entry *entry = LIST_FIRST(&queue->visited), *next; entry != NULL; entry = next) {
         const struct entry_plan *plan = &entry->plan, *old = &entry->reported;
         const bool preempts = entry->shape->traits.may_preempt && plan->outcome.is_next;
-        /* A node that had no room for the pod has no timer for it. If a reservation then moves
-         * away, that node gets the place without freeing anything, and must still be woken. */
+        /* A place that moves to another node is urgent too, even if the number of places is the
+         * same. A node that had no room for the pod has set no timer for it. It can get the place
+         * without freeing anything, when a reservation moves away, and nothing else would wake the
+         * workload there. */
         const bool is_urgent = plan->outcome.placed_count != old->outcome.placed_count ||
                                plan->nodes_hash != old->nodes_hash ||
                                (preempts && !old->outcome.is_next);
@@ -45,6 +47,8 @@ void place_queue_each_changed(struct place_queue *queue,
     }
 }
 
+/* Returns true if pods of the shape may run on the node, and it is not downloading their files for
+ * another pod. */
 static bool shape_allows(const struct place_queue *queue, const struct shape *shape, uint64_t node)
 {
     const size_t index = queue_find_node(queue, node);
@@ -70,8 +74,9 @@ bool place_account_has_earlier_preemptor(
     return false;
 }
 
-/* Returns how many kinds of free devices a pod could leave unusable on this node, by taking CPU or
- * memory without requesting a device. */
+/* Returns how many kinds of devices are free on a node, if the pod requests CPU or memory but no
+ * device. Otherwise returns 0. Such a pod could take the CPU or memory that a later pod needs in
+ * order to use those devices, so it should prefer nodes for which this is low. */
 static uint32_t count_strandable_kinds(const struct place_queue *queue, const int64_t *row,
                                        const struct amounts *requests)
 {
@@ -84,6 +89,8 @@ static uint32_t count_strandable_kinds(const struct place_queue *queue, const in
     return requests->of[COLUMN_CPU] > 0 || requests->of[COLUMN_MEMORY] > 0 ? count : 0;
 }
 
+/* Records in `room` which limit stops the entry. It prefers one that the entry exceeds all by
+ * itself, because waiting cannot resolve that. */
 static void note_lack_of_quota(const struct entry *entry, struct place_room *room)
 {
     const struct counter *exceeded = entry_exceeded_limit(entry),
@@ -99,7 +106,9 @@ static const struct entry *entry_of(const struct place_seeker *seeker)
     return seeker->entry != 0 ? seeker->account->entries[seeker->entry - 1] : NULL;
 }
 
-/* Returns the number of the first allotment that does not precede the entry, which may be NULL. */
+/* Returns the number, from 1, of the first allotment that was made after the plan reached the
+ * entry. If the entry is NULL or was not reached, all allotments precede it, and the result is
+ * UINT32_MAX. */
 static uint32_t horizon_of(const struct entry *entry)
 {
     return entry != NULL && entry->plan.horizon != 0 ? entry->plan.horizon : UINT32_MAX;
@@ -142,15 +151,21 @@ struct place_room place_queue_room(const struct place_queue *queue,
     left = queue_row_for(queue, index, &gpus, left);
     room.places_count = queue_places(queue, left.amounts.of, &requests);
     room.free_devices = queue_free_devices(queue, left.amounts.of, &requests);
-    if (room.places_count < room.planned_count) /* A reservation came between two of its pods. */
+    /* The loop has subtracted everything that precedes the entry's last pod. That can include a
+     * reservation that came after an earlier pod of the entry had got its place here. That place is
+     * still valid. */
+    if (room.places_count < room.planned_count)
         room.places_count = room.planned_count;
+    /* If the workload has never waited and takes no devices here, it does not matter which node the
+     * plan picked. Dropping that preference lets the nodes' load decide. */
     if (own != NULL && !own->account->has_waited &&
         queue_free_devices(queue, queue_row(queue, index, ROW_FREE), &requests) == 0)
-        room.planned_count = 0; /* The load is a better guide while nobody competes. */
+        room.planned_count = 0;
     if (own == NULL || !own->account->has_waited)
         room.free_devices += count_strandable_kinds(queue, left.amounts.of, &requests);
+    /* Joining a shared GPU uses no free device, which is the best packing possible. */
     if (left.joins)
-        room.free_devices = 0; /* No other node packs better. */
+        room.free_devices = 0;
     if (room.places_count == 0 && ahead != NULL) {
         room.ahead = ahead->entry->account->uid;
         room.is_reserved = ahead->is_reservation;

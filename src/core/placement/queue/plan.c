@@ -1,4 +1,48 @@
-/* Divides the free capacity among the first pods of the queue. */
+/* Divides the free capacity among the pods that wait for a node. This comment also introduces the
+ * queue as a whole. Section numbers refer to proto/queue.md.
+ *
+ * When pods wait for capacity, something must decide which of them gets the next free CPU or GPU.
+ * If each pod simply retried, the first timer would win, waiting would cost traffic, and small pods
+ * would starve large ones. Shoal has no scheduler process that could keep a queue. Every node
+ * therefore keeps its own, fills it from replicated state, and computes from it a *plan*: which
+ * pods can start now. The plan starts nothing itself. It wakes the workloads whose pods have a
+ * place, and removes the nodes without room from their preference lists.
+ *
+ * THE ALGORITHM
+ *
+ * A plan walks through the queue in order (order.c, 1), and does this for each pod (`plan_step`):
+ *
+ * 1. If a ResourceQuota does not allow the pod, skip it (quotas.c).
+ * 2. If the pod fits on one of its nodes, give it a *place* there, which later pods cannot use. A
+ *    gang, which is a Job whose pods must run together, normally gets all of its places or none.
+ * 3. Otherwise, if it would fit once the batch pods and models have ended, let it *reserve* its
+ *    requests on the nodes that lack the least. Later pods cannot use those either, so the capacity
+ *    accumulates until the pod fits (reservations.c, 3).
+ *
+ * Places and reservations are both called *allotments*. Each plan computes them from scratch.
+ *
+ * INVARIANTS
+ *
+ * - A pod gets a place only in capacity that is free, and that no earlier pod has been allotted.
+ * - A plan has at most PLACE_RESERVATIONS_MAX reservations.
+ * - Apart from priority, nothing that a tenant can do at will moves its pods ahead of a namespace
+ *   with a smaller share. Most special cases in order.c and reservations.c exist for this reason.
+ * - The plan only predicts. Plans differ while gossip spreads, and because each node derives
+ *   tickets from what it has seen itself. The node that has the capacity then goes by its own plan,
+ *   and its allocator still checks every pod.
+ *
+ * RELATION TO PUBLISHED ALGORITHMS
+ *
+ * - Namespaces are ordered by Dominant Resource Fairness (Ghodsi et al., NSDI 2011): the one whose
+ *   largest share of any resource is smallest goes next. Here priority, the replacement of lost
+ *   pods and turns that have already begun come before the share. No pod is stopped to even out
+ *   shares.
+ * - Reservations serve the same purpose as in backfilling batch schedulers. Those know how long
+ *   each job runs, and let short jobs use reserved capacity. Jobs declare no duration here, so
+ *   reserved capacity stays idle, and a reservation lapses if it makes no progress.
+ * - Pods that are alike have one *shape*, as in Borg's equivalence classes (Verma et al., EuroSys
+ *   2015, section 3.4). Once one of them finds no place, the others are skipped, so a long backlog
+ *   of equal Jobs costs no more than one. */
 #include <stdlib.h>
 
 #include "base/array.h"
@@ -9,32 +53,43 @@
 #include "base/minmax.h"
 #include "src/core/placement/queue/queue_internal.h"
 
-/* A pod that has never waited, and fits on more nodes than this, needs no place kept for it. That
- * makes the plan cheap in a large cluster that is not full. */
+/* A pod without devices that has never waited, and fits on more nodes than this, competes with
+ * nobody. The plan lets it start without setting capacity aside for it, which keeps plans cheap in
+ * a large cluster that is not full. */
 #define AMPLE_NODES 16
-/* A plan that has placed a pod ends after this many comparisons, which take about a millisecond.
- * The start of that pod leads to the next plan. */
+/* A plan must not stall the event loop, so it ends after this many comparisons, which take about a
+ * millisecond. It does so only once it has placed a pod, because the start of that pod triggers
+ * another plan, in which the rest of the queue moves up. */
 #define COMPARISONS_MAX 65536
 /* The fixed cost of visiting an entry, in comparisons. */
 #define STEP_COMPARISONS 8
 /* The shortfall of a pod that lacks all of one resource. */
 #define SHORTFALL_UNIT 1024
 
+/* The state of one pass over the queue. */
 struct planner {
     struct place_queue *queue;
     boot_ms_t now_boot_ms;
-    struct amounts most_free, most_eventual; /* For each resource, on any node. */
-    uint32_t *nodes;                         /* Those that the current entry may use. */
+    /* For each resource, the most that any one node has. A pod that needs more fits nowhere, which
+     * is known without visiting the nodes. */
+    struct amounts most_free, most_eventual;
+    uint32_t *nodes; /* The indexes of the nodes that the current entry may use. */
     size_t nodes_count;
     size_t comparisons_count, reservations_count;
     uint32_t steps_count;
     bool has_placed;
 };
 
-/* One place on a node. The first of these fields that differs decides; less is better. */
+/* A node on which a pod could get a place or a reservation. Options are compared by `shortfall`,
+ * `order` and `hash`, in that order, and less is better. */
 struct option {
-    uint64_t shortfall; /* What Jobs have yet to free for it, as fractions of the requests. */
-    uint32_t order;     /* The node's free devices, or else the entry's earlier pods there. */
+    /* How much the node still has to free before the pod fits, or 0 if it fits now. It is the sum
+     * over all resources of the missing fraction of the request, in SHORTFALL_UNITs. */
+    uint64_t shortfall;
+    /* The node's free devices of the kinds that the pod requests, so that devices are packed. If
+     * there are none, the number of the entry's earlier pods on the node, so that pods are
+     * spread. */
+    uint32_t order;
     uint64_t hash;
     uint32_t node;
 };
@@ -47,12 +102,15 @@ static int compare_options(const void *left, const void *right)
     return a->order != b->order ? compare_u64(a->order, b->order) : compare_u64(a->hash, b->hash);
 }
 
+/* Returns the seed of the hash that breaks ties between nodes. It depends only on the workload and
+ * the pod's position in the entry, so all nodes break a tie in the same way. */
 static uint64_t seed_of(const struct entry *entry, uint32_t placed_count)
 {
     return hash64(entry->account->uid, sizeof(entry->account->uid), entry->ordinal + placed_count);
 }
 
-/* Returns the node's row as a pod of the shape sees it. The result may point into `space`. */
+/* Returns a node's amounts, counting only the GPUs that a pod of the shape can use. The result may
+ * point into `space`. */
 static const int64_t *row_for(const struct place_queue *queue, const struct shape *shape,
                               uint32_t node, enum row row, struct pod_row *space)
 {
@@ -63,6 +121,8 @@ static const int64_t *row_for(const struct place_queue *queue, const struct shap
     return space->amounts.of;
 }
 
+/* Rates a node for one more pod of the shape, after `earlier_count` pods of the same entry that are
+ * about to be allotted there. */
 static struct option option_of(const struct place_queue *queue, const struct shape *shape,
                                uint32_t node, uint32_t earlier_count, uint64_t seed)
 {
@@ -81,6 +141,9 @@ static struct option option_of(const struct place_queue *queue, const struct sha
     return option;
 }
 
+/* Lists in `planner->nodes` the nodes that the shape allows. It leaves out those that are
+ * downloading the shape's files for another pod and, unless the pod has volumes, those under
+ * pressure. Both lists of nodes are sorted by ID, so one pass merges them. */
 static void select_nodes(struct planner *planner, const struct shape *shape)
 {
     const struct place_queue *queue = planner->queue;
@@ -98,6 +161,7 @@ static void select_nodes(struct planner *planner, const struct shape *shape)
     planner->comparisons_count += queue->nodes_count;
 }
 
+/* Returns how many of the entry's pods fit in one row of a node. */
 static uint32_t places_on(const struct place_queue *queue, const struct entry *entry, uint32_t node,
                           enum row row)
 {
@@ -120,6 +184,8 @@ static uint32_t count_places(const struct planner *planner, const struct entry *
     return (uint32_t)min_u64(count, count_max);
 }
 
+/* Sets aside the requests of one pod on a node, as a place or as a reservation. It extends the
+ * node's newest allotment if that belongs to the same entry and is of the same type. */
 static void allot_place(struct place_queue *queue, struct entry *entry, uint32_t node,
                         bool is_reservation)
 {
@@ -145,8 +211,10 @@ static void allot_place(struct place_queue *queue, struct entry *entry, uint32_t
     entry->plan.nodes_hash += is_reservation ? 0 : hash64_pair(queue->nodes[node].id, 1);
 }
 
-/* Allots the best `count` of the places in `row`, which must have that many. A reservation thus
- * takes the nodes that are closest to having room, and moves only to a closer one. */
+/* Allots the best `count` of the places in `row`, which must have that many. For ROW_EVENTUAL, they
+ * are reservations. Options are sorted by shortfall first, so a reservation goes to the nodes that
+ * are closest to having room. A later plan therefore moves it only to a node that is at least as
+ * close. */
 static void allot_best(struct planner *planner, struct entry *entry, enum row row, uint32_t count)
 {
     MEM_AUTO struct option *options = NULL;
@@ -171,6 +239,8 @@ static void allot_best(struct planner *planner, struct entry *entry, enum row ro
 
 /* ---- One step. These functions return how many pods they have placed. */
 
+/* Gives a gang as many places as there are, or none if it is atomic and they are too few. If the
+ * walk returns to an entry that got only some of its places, there are no more to find. */
 static uint32_t place_gang(struct planner *planner, struct entry *entry, uint32_t missing_count)
 {
     const uint32_t count = count_places(planner, entry, ROW_UNALLOTTED, missing_count);
@@ -181,6 +251,9 @@ static uint32_t place_gang(struct planner *planner, struct entry *entry, uint32_
     return count;
 }
 
+/* Gives the entry's next pod a place on the best node, and returns 1, or 0 if it fits nowhere. If
+ * room is ample (AMPLE_NODES), it counts all remaining pods of the entry as placed, and allots
+ * nothing. */
 static uint32_t place_pod(struct planner *planner, struct entry *entry, uint32_t placed_count)
 {
     const uint64_t seed = seed_of(entry, placed_count);
@@ -201,8 +274,9 @@ static uint32_t place_pod(struct planner *planner, struct entry *entry, uint32_t
     return found_count > 0;
 }
 
-/* Marks the reservations that deny `denied` a place on this node. It undoes them, newest first, and
- * marks each one that adds a place. */
+/* Finds the reservations on a node that keep the entry `denied` from getting a place there, and
+ * marks them as keeping capacity idle. It takes the reservations out of a copy of the node's
+ * amounts, newest first, and marks each one whose removal adds a place. */
 static void blame_on_node(const struct place_queue *queue, const struct entry *denied,
                           uint32_t node)
 {
@@ -223,7 +297,9 @@ static void blame_on_node(const struct place_queue *queue, const struct entry *d
     }
 }
 
-/* Marks the reservations without which the entry would have `count` more places. */
+/* Handles an entry that has found no place. If it would have the `count` places that it needs were
+ * there no reservations, it marks the reservations that are in its way. Only such a reservation
+ * costs anything, so only it gets a ticket and a deadline (reservations.c). */
 static void blame_reservations(const struct planner *planner, const struct entry *entry,
                                uint32_t count)
 {
@@ -238,6 +314,9 @@ static void blame_reservations(const struct planner *planner, const struct entry
     }
 }
 
+/* Returns true if the entry may reserve capacity in this plan. A namespace reserves for its first
+ * pod or gang that needs it, and also for the holder of its ticket. It reserves nothing during the
+ * pause that follows a lapse. */
 static bool may_reserve(const struct planner *planner, const struct entry *entry)
 {
     const struct tenant *tenant = entry->account->tenant;
@@ -250,8 +329,10 @@ static bool may_reserve(const struct planner *planner, const struct entry *entry
            queue_places(planner->queue, planner->most_eventual.of, &entry->shape->requests) > 0;
 }
 
-/* Returns true if another namespace has a place or a reservation at the same priority. Its node
- * and its devices do not matter, because precedence counts on all nodes, and for their CPUs too. */
+/* Returns true if the plan has already given a place or a reservation to a competitor: a pod of
+ * another namespace with the same priority. The callers use this to keep an entry from moving ahead
+ * of such pods. It does not matter which node or devices the competitor wants, because an entry
+ * that moves ahead does so on all nodes, and for CPU and memory too. */
 static bool follows_competitor(const struct place_queue *queue, const struct entry *entry)
 {
     for (uint32_t i = 0; i < queue->allotments_count; i++) {
@@ -262,9 +343,17 @@ static bool follows_competitor(const struct place_queue *queue, const struct ent
     return false;
 }
 
-/* A gang can begin on a node that an earlier pod cannot use, which must not take its other pods
- * past that one. An atomic gang still goes ahead while it has its places, because its first pods
- * raise its share. The last plan before it has begun decides whether it was behind. */
+/* Records whether a gang may go ahead of other namespaces once it has some of its pods
+ * (proto/queue.md 2).
+ *
+ * A gang that has begun normally goes first, because its pods hold resources and can do nothing
+ * without the rest. But a gang can begin on a node that an earlier pod of another namespace cannot
+ * use, and would then overtake that pod on all other nodes. A gang that had a competitor ahead of
+ * it in the last plan before it began therefore keeps its position in the fair-share order.
+ *
+ * The exception is an atomic gang, which got all of its places at once. Its first pods raise its
+ * namespace's share, which could cost it the places of the others. It goes ahead until a plan has
+ * no place for it. */
 static void note_beginning(const struct place_queue *queue, const struct entry *entry,
                            bool has_place)
 {
@@ -277,6 +366,8 @@ static void note_beginning(const struct place_queue *queue, const struct entry *
     account->keeps_position = account->began_behind && !entry->shape->traits.is_atomic;
 }
 
+/* Reserves capacity for `count` pods of the entry, provided that all of them would fit once the
+ * batch pods and models have ended. */
 static void reserve_places(struct planner *planner, struct entry *entry, uint32_t count)
 {
     ASSERT(entry->shape->traits.may_reserve &&
@@ -287,6 +378,10 @@ static void reserve_places(struct planner *planner, struct entry *entry, uint32_
         return;
     entry->plan.is_behind = entry->account->keeps_position || follows_competitor(queue, entry);
     allot_best(planner, entry, ROW_EVENTUAL, count);
+    /* A ticket can move the entry ahead in the next plan, where it would take the places that
+     * earlier pods have in this one. That is a risk if the entry would fit were it not for earlier
+     * pods, or if one of them has a place on a node that it reserves. It then gets no ticket
+     * yet. */
     entry->plan.yields =
         planner->has_placed && count_places(planner, entry, ROW_FREE, count) == count;
     for (uint32_t i = first; i < queue->allotments_count; i++)
@@ -297,8 +392,10 @@ static void reserve_places(struct planner *planner, struct entry *entry, uint32_
     planner->reservations_count++;
 }
 
-/* Returns how many pods must fit the quota for the entry to get any place. The ranks of a gang can
- * be in several entries. */
+/* Returns how many pods the quotas must allow before the entry gets any place. That is 1, except
+ * for a gang, which is useless unless all of its missing pods can start. Those can be in several
+ * entries, and the ones that this plan has already placed are in the usage, so they are
+ * subtracted. */
 static uint32_t quota_pods_needed(const struct entry *entry)
 {
     const struct place_account *account = entry->account;
@@ -308,6 +405,7 @@ static uint32_t quota_pods_needed(const struct entry *entry)
     return count > 0 ? count : 1;
 }
 
+/* Plans the entry's next pod, or its whole gang. It is the `queue_step` of a plan. */
 static uint32_t plan_step(void *context, struct entry *entry, uint32_t placed_count)
 {
     ASSERT(entry->is_queued && placed_count < entry->count);
@@ -332,6 +430,8 @@ static uint32_t plan_step(void *context, struct entry *entry, uint32_t placed_co
     }
     const bool reserves = may_reserve(planner, entry);
     planner->nodes_count = 0;
+    /* Skip the pass over the nodes if the pod cannot fit on any. A pod that shares a GPU may fit
+     * even though no GPU is free. */
     if (reserves || entry->shape->gpus.group != 0 ||
         queue_places(queue, planner->most_free.of, &entry->shape->requests) > 0)
         select_nodes(planner, entry->shape);
@@ -350,6 +450,7 @@ static uint32_t plan_step(void *context, struct entry *entry, uint32_t placed_co
     return count;
 }
 
+/* Discards the previous plan, and walks the queue once. Returns the number of comparisons. */
 static size_t plan_once(struct place_queue *queue, boot_ms_t now_boot_ms)
 {
     MEM_AUTO uint32_t *nodes = MEM_NEW_ARRAY(uint32_t, queue->nodes_count);
@@ -387,6 +488,8 @@ size_t place_queue_plan(struct place_queue *queue, const struct place_cluster *c
         return 0;
     reservations_expire(queue, now_boot_ms);
     do
+        /* Issuing or releasing a ticket changes the order of the queue, so the plan is then
+         * computed again. The number of rounds is limited in case the tickets do not settle. */
         count += plan_once(queue, now_boot_ms);
     while (reservations_update(queue, now_boot_ms) && ++rounds <= PLACE_RESERVATIONS_MAX);
     queue->has_plan = true;

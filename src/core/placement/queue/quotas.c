@@ -66,6 +66,7 @@ void account_clear_charges(struct place_account *account)
     while (account->charges_count > 0) {
         const struct charge *charge = &account->charges[--account->charges_count];
         const struct place_quota_usage *own = &charge->usage;
+        /* The sums are unsigned and wrap around, so adding the negated charge subtracts it. */
         place_quota_usage_add(&charge->counter->usage,
                               &(struct place_quota_usage){-own->amount, -own->uncharged,
                                                           -own->outdated, -own->estimated,

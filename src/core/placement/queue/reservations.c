@@ -1,11 +1,25 @@
-/* Tracks reservations from one plan to the next. A reservation holds capacity for a pod that does
- * not fit yet, and is free until that denies a later pod a place. It then gets a *ticket*, which
- * lapses unless the shortfall keeps shrinking. Once no competitor precedes it, the
- * ticket also ranks it ahead of the fair-share order. Otherwise a newcomer could take the capacity
- * that was kept idle. */
+/* Tracks reservations from one plan to the next (proto/queue.md 3).
+ *
+ * A large pod would never start if smaller ones took each bit of capacity as soon as it is freed.
+ * The plan therefore reserves capacity for it. That costs nothing until a later pod is denied a
+ * place because of it. From then on capacity is idle, and the reservation gets a *ticket*, of which
+ * each namespace has at most one. The ticket has two purposes:
+ *
+ * - It limits the waste. The running Jobs may never end, so the reservation *lapses* unless its
+ *   shortfall, the amount that it still lacks, keeps shrinking. The namespace must then pause
+ *   before it reserves again.
+ * - It protects what has accumulated. A namespace with a smaller share could arrive and take the
+ *   idle capacity just before the pod fits. The ticket therefore goes *ahead* of the fair-share
+ *   order, but only once no pod of another namespace and the same priority has a place or a
+ *   reservation before it.
+ *
+ * Tickets are not replicated. Each node derives them from its own plans, and forgets them when it
+ * restarts. */
 #include "base/minmax.h"
 #include "src/core/placement/queue/queue_internal.h"
 
+/* Returns how long the reservation may go without progress, which is also the length of the pause
+ * after it lapses. */
 static uint64_t patience_ms(const struct reservation *reservation)
 {
     return PLACE_PATIENCE_MS << min_u64(reservation->lapses_count, PLACE_PATIENCE_DOUBLINGS_MAX);
@@ -29,9 +43,11 @@ static void release_ticket(struct reservation *reservation)
     reservation->account = NULL;
 }
 
-/* A ticket is one turn ahead of the shares. If it outlasted the start of a pod that it covers, a
- * namespace could pass any number of older Jobs, or of the holder's other pods, through the
- * capacity that it keeps idle. A gang needs it until its last pod. */
+/* A ticket entitles a namespace to one turn ahead of the fair-share order. It also covers the pods
+ * that precede its holder in the namespace. If it survived the start of such a pod, the namespace
+ * could run any number of older Jobs, or of the holder's other pods, on the capacity that it keeps
+ * idle. The first covered pod that is assigned therefore ends it. Only a gang that holds the ticket
+ * keeps it, until its last pod. */
 void reservation_spend(const struct place_account *account, int32_t priority)
 {
     struct reservation *reservation = &account->tenant->reservation;
@@ -65,9 +81,10 @@ void reservations_expire(struct place_queue *queue, boot_ms_t now_boot_ms)
     }
 }
 
-/* Gives the namespace's only ticket to the entry. Any previous holder is later in the queue, and
- * loses it. At the same priority, its deadline stays. Otherwise a namespace could keep capacity
- * idle for good, by resuming another old Job before each lapse. */
+/* Gives the namespace's only ticket to the entry. A previous holder is later in the queue, and
+ * loses it. If both have the same priority, the new holder inherits the deadline. Otherwise a
+ * tenant could keep capacity idle forever, by resuming an older suspended Job just before each
+ * lapse. */
 static void issue_ticket(struct place_queue *queue, struct entry *entry)
 {
     struct reservation *reservation = &entry->account->tenant->reservation;
@@ -83,8 +100,10 @@ static void issue_ticket(struct place_queue *queue, struct entry *entry)
     entry->ticket = reservation->ticket;
 }
 
-/* Handles a reservation that keeps capacity idle. A namespace can cause that at will, with a small
- * pod of its own. The ticket therefore only keeps a place at the front, and never gains one. */
+/* Gives a ticket to a reservation that keeps capacity idle, and moves the ticket ahead of the
+ * fair-share order if no competitor precedes the entry. A tenant can make its reservation keep
+ * capacity idle at will, by submitting a small pod that is then denied a place. Going ahead must
+ * therefore only preserve a position at the front, and never gain one. */
 static void update_ticket(struct place_queue *queue, struct entry *entry)
 {
     struct reservation *reservation = &entry->account->tenant->reservation;
@@ -107,19 +126,28 @@ bool reservations_update(struct place_queue *queue, boot_ms_t now_boot_ms)
         struct reservation *reservation = &entry->account->tenant->reservation;
         if (!queue->allotments[i].is_reservation)
             continue;
+        /* A ticket number above `tickets_count` was issued in this call, for an earlier allotment
+         * of the namespace. A later one must not take it away. */
         if (entry->plan.keeps_idle && !entry->plan.yields && reservation->ticket <= tickets_count)
             update_ticket(queue, entry);
+        /* An older pod of the holder's namespace is reserving, but has not taken over the ticket.
+         * The ticket covers older pods, and would keep this one ahead of other namespaces although
+         * it has not earned that. Release it, without a pause. */
         if (reservation->account != NULL && reservation->priority == entry->priority &&
             compare_ages(entry->account, reservation->account) < 0 &&
             entry->standing == PLACE_NEW) {
-            release_ticket(reservation); /* It must not keep the older pod ahead of the shares. */
+            release_ticket(reservation);
             reservation->until_boot_ms = 0;
             has_released = true;
         }
+        /* A new lowest shortfall is progress, and renews the deadline. */
         if (entry->ticket != 0 && entry->plan.shortfall < reservation->shortfall) {
             reservation->shortfall = entry->plan.shortfall;
             reservation->until_boot_ms = now_boot_ms + patience_ms(reservation);
         }
+        /* Patience grows to hours after several lapses. A pod that is not a batch pod must not be
+         * kept waiting that long, so a reservation that delays one gets only the initial
+         * patience. */
         if (entry->ticket != 0 && entry->plan.delays_service)
             reservation->until_boot_ms =
                 min_u64(reservation->until_boot_ms, now_boot_ms + PLACE_PATIENCE_MS);
