@@ -1,6 +1,25 @@
-/* Records what this node's pods have reserved, and decides whether another pod fits. Other nodes
- * place pods from gossip, which may be out of date. This check uses only local state, so concurrent
- * decisions cannot overcommit the node. */
+/* Records what this node's pods have reserved, and decides whether another pod fits
+ * (proto/placement.md 2).
+ *
+ * Other nodes choose a node for a pod from gossip, which may be out of date, and several of them
+ * can choose this one at the same moment. If their choice were final, the node would be
+ * overcommitted. Every pod must therefore be admitted here, against local state that is always
+ * current. A stale view then costs only a decline, and an attempt on the next node.
+ *
+ * INVARIANTS
+ *
+ * - Each total in `struct place_allocator` is the sum over its entries, one for each pod.
+ *   `place_allocator_validate` checks that.
+ * - An admission without `force`, or a resize, never raises a total above the capacity. For GPUs,
+ *   `devices_used` defines which part of the total counts.
+ *
+ * A total can still exceed the capacity, because a device can fail, and because some pods are
+ * admitted with `force`. A pod that is found running after a restart uses its resources whether or
+ * not they fit. A pod that preempts reserves its resources while its victims still hold theirs, so
+ * that no third pod takes what they free. It starts only once `place_allocator_is_clear` is true.
+ *
+ * GPUs are counted here like other devices. held_gpus.c decides which GPUs a pod gets, and
+ * shared_gpus.c lets several pods use one. */
 #include "placement/allocator.h"
 
 #include <stdio.h>
@@ -23,6 +42,8 @@ TREE_GENERATE_BY_ARRAY(place_entries, place_entry, link, pod_uid)
 static void entry_free(struct place_entry *entry)
 {
     for (size_t i = 0; i < entry->host_ports_count; i++) {
+        /* The entry owns this string, but the field is const. Copying the pointer frees it without
+         * a cast. */
         MEM_AUTO char *host_ip = NULL;
         memcpy(&host_ip, &entry->host_ports[i].host_ip, sizeof(host_ip));
     }
@@ -42,8 +63,9 @@ void place_allocator_init(struct place_allocator *allocator, const struct wire_r
     place_allocator_set_devices(allocator, capacity);
 }
 
-/* Returns the index of the kind, which is added without capacity if it is new. Returns
- * PLACE_DEVICES_MAX if the table is full: removed kinds still occupy it. */
+/* Returns the index of a kind of device, and adds the kind with a capacity of 0 if it is new.
+ * Entries refer to kinds by index, so a kind is never removed, even if the node no longer has it.
+ * Returns PLACE_DEVICES_MAX if the table is full. */
 static size_t ensure_device(struct place_allocator *allocator, const char *name)
 {
     size_t at = 0;
@@ -86,13 +108,15 @@ static struct place_entry *find(const struct place_allocator *allocator,
                                 const uint8_t pod_uid[static 16])
 {
     struct place_entry key;
-    struct place_entries entries = allocator->entries; /* A copy of the head is not const. */
+    struct place_entries entries = allocator->entries; /* RB_FIND rejects a const tree. */
     ARRAY_COPY(key.pod_uid, pod_uid);
     return RB_FIND(place_entries, &entries, &key);
 }
 
-/* Returns how much of a kind counts against the capacity. On a node that lists its GPUs, their
- * memory is checked for each GPU instead. */
+/* Returns how much of the kind of device at index `at` counts against its capacity. Two kinds
+ * differ from what is reserved. On a node that lists its GPUs, GPU memory is checked for each GPU,
+ * so its sum counts as 0. GPUs that have failed are no longer in the capacity, so they do not count
+ * as used either. */
 static uint64_t devices_used(const struct place_allocator *allocator, size_t at)
 {
     const struct place_device *device = &allocator->devices[at];
@@ -103,6 +127,8 @@ static uint64_t devices_used(const struct place_allocator *allocator, size_t at)
                : device->used;
 }
 
+/* Returns true if one of the pod's extended resources is short, and writes why to `reason`. A pod
+ * that can join a shared GPU needs no free one. */
 static bool lacks_devices(const struct place_allocator *allocator,
                           const struct model_workload *workload, char *reason)
 {
@@ -146,7 +172,9 @@ const struct model_host_port *place_conflicting_port(const struct model_host_por
     return NULL;
 }
 
-/* Returns one of the namespace's `ports` that a pod other than `own` has, or NULL. */
+/* Returns one of `ports` that conflicts with a host port of a pod other than `own`, or NULL.
+ * `namespace_name` is that of the pod that wants them. A pod that yields its ports blocks only pods
+ * of its own namespace; see `place_allocator_yield_ports`. */
 static const struct model_host_port *taken_port(const struct place_allocator *allocator,
                                                 const struct place_entry *own,
                                                 const char *namespace_name,
@@ -197,6 +225,8 @@ bool place_allocator_fits(const struct place_allocator *allocator,
     return port == NULL;
 }
 
+/* Fills in a new entry, inserts it, and adds its requests to the totals. It does not check whether
+ * they fit. */
 static void reserve(struct place_allocator *allocator, struct place_entry *entry,
                     const struct model_workload *workload)
 {
@@ -210,7 +240,9 @@ static void reserve(struct place_allocator *allocator, struct place_entry *entry
     allocator->cpu_milli += entry->cpu_milli;
     allocator->memory_bytes += entry->memory_bytes;
     allocator->ephemeral_bytes += entry->ephemeral_bytes;
-    /* An adopted pod may hold a kind that the node will report only later. */
+    /* After a restart, a running pod can be adopted before the node has reported the kind of device
+     * that it holds. The kind is added now, so that the device counts as used once it is
+     * reported. */
     for (size_t i = 0; i < requests->extended_count; i++) {
         const struct model_resource *request = &requests->extended[i];
         const size_t at =
@@ -247,7 +279,8 @@ bool place_allocator_admit(struct place_allocator *allocator, const uint8_t pod_
     struct place_entry *entry = MEM_NEW(struct place_entry);
     ARRAY_COPY(entry->pod_uid, pod_uid);
     reserve(allocator, entry, workload);
-    /* A pod that requests none of a resource fits even if forced pods have overcommitted it. */
+    /* Forced pods may have overcommitted a resource. A pod that requests none of it is still
+     * admitted, so only the resources that this pod requests must be within the capacity. */
     const struct wire_resources *capacity = &allocator->capacity;
     ASSERT(force || allocator->pods <= capacity->pods);
     ASSERT(force || entry->cpu_milli == 0 || allocator->cpu_milli <= capacity->cpu_milli);
@@ -255,7 +288,8 @@ bool place_allocator_admit(struct place_allocator *allocator, const uint8_t pod_
     return true;
 }
 
-/* Returns true if `entry` cannot grow to the amounts of `wanted` beside those of `others`. */
+/* Returns true if `wanted` raises the entry's CPU or memory to more than the node has beside
+ * `others`. A resource that stays the same or shrinks is not checked. */
 static bool cannot_grow(const struct place_allocator *allocator, const struct place_entry *entry,
                         const struct wire_resources *wanted, const struct wire_resources *others,
                         char *reason)
@@ -478,6 +512,8 @@ void place_allocator_report(const struct place_allocator *allocator, struct plac
     for (size_t i = 0; i < allocator->devices_count; i++) {
         const struct place_device *device = &allocator->devices[i];
         const bool is_gpu = string_equal(device->name, MODEL_GPU);
+        /* Correct the GPUs that will become free. A shared GPU will not if another pod on it stays,
+         * and neither will one that has failed. */
         if (is_gpu)
             devices[i] -=
                 min_u64(devices[i], staying_count + held_gpus_lost_count(allocator, true));

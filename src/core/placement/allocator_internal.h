@@ -6,6 +6,7 @@
 #include "model/kind.h"
 #include "placement/allocator.h"
 
+/* The reservation of one pod. */
 struct place_entry {
     RB_ENTRY(place_entry) link;
     struct place_entry *next_gpu_holder; /* In `place_allocator.gpu_holders`, if it has GPUs. */
@@ -14,24 +15,33 @@ struct place_entry {
     uint64_t devices[PLACE_DEVICES_MAX];
     struct model_host_port *host_ports; /* Owned, including each `host_ip`. */
     size_t host_ports_count;
-    /* A pod that shares a GPU has a group, which has a meaning only in its namespace. One pod of
-     * each card counts it in `devices`. A pod without a card, which only `force` admits, counts a
-     * GPU of its own. */
+    /* `gpu_group` is not 0 if the pod may share a GPU with other pods of that group and namespace.
+     * `gpu_card` identifies the pods that do share one (shared_gpus.c), and is 0 until the pod has
+     * a card. A shared GPU must count once, so only one pod of each card has it in `devices`. A pod
+     * that is still without a card, such as one that waits for its victims, counts a GPU of its
+     * own. */
     uint64_t gpu_group, gpu_card, gpu_memory_mib;
     uint64_t gpus_count;
-    char *gpu_ids;        /* Owned; see `model_requests`. */
-    place_gpu_set_t gpus; /* 0 while the pod waits for them. The pods of a card have the same. */
-    bool has_started;     /* The runtime has reported `gpus`. */
+    char *gpu_ids; /* Owned; see `model_requests`. */
+    /* The GPUs that the pod holds. All pods of a card hold the same one. It is 0 while the pod
+     * waits for them, and on a node that does not list its GPUs. */
+    place_gpu_set_t gpus;
+    bool has_started; /* The runtime has reported `gpus`, so the allocator cannot change them. */
     char namespace_name[MODEL_NAMESPACE_CHARS_MAX + 1];
+    /* See `place_allocator_yield_ports`, `place_is_batch` and `place_allocator_set_yielding`. */
     bool yields_ports;
     bool is_batch, yields;
-    uint64_t fetching_hash; /* See `published_hash`; 0 unless the pod is nominated. */
+    /* The `published_hash` of the files that the pod waits for, or 0; see
+     * `place_allocator_nominate`. */
+    uint64_t fetching_hash;
 };
 
 #define GPU_HOLDERS_FOREACH(entry, allocator)                                                      \
     for (struct place_entry *entry = (allocator)->gpu_holders; entry != NULL;                      \
          entry = entry->next_gpu_holder)
 
+/* Returns true if the pod is expected to free its resources without being deleted: it runs to
+ * completion, or yields to other pods. Waiting pods can reserve such capacity. */
 static inline bool place_entry_is_ending(const struct place_entry *entry)
 {
     return entry->is_batch || entry->yields;
@@ -42,7 +52,7 @@ static inline struct place_gpu_need place_entry_gpu_need(const struct place_entr
     return (struct place_gpu_need){entry->gpu_memory_mib, entry->gpu_ids};
 }
 
-/* Returns PLACE_DEVICES_MAX if the node has never had the resource. */
+/* Returns the index of an extended resource in `devices`, or PLACE_DEVICES_MAX if it has none. */
 static inline size_t place_allocator_device_index(const struct place_allocator *allocator,
                                                   const char *name)
 {
@@ -54,26 +64,33 @@ static inline size_t place_allocator_device_index(const struct place_allocator *
 
 /* ---- held_gpus.c */
 
-/* Both take an entry that requests GPUs. Call `held_gpus_settle` once a removed one is gone. */
+/* These add an entry that requests GPUs to `gpu_holders`, and remove it. Adding also gives it GPUs
+ * if possible. After a removal, the caller subtracts the entry from the totals, and then calls
+ * `held_gpus_settle` to pass its GPUs on. */
 void held_gpus_add(struct place_allocator *allocator, struct place_entry *entry);
 void held_gpus_remove(struct place_allocator *allocator, struct place_entry *entry);
+/* Records that the pod runs on `gpus`, and takes them from pods that have not started. */
 void held_gpus_confirm(struct place_allocator *allocator, struct place_entry *entry,
                        place_gpu_set_t gpus);
-/* Gives GPUs and cards to the pods that have none, as far as there is room. */
+/* Revises the choice of GPUs after any change. Pods that have not started lose the GPUs that they
+ * can no longer use, and pods without GPUs or a card get them if enough are free. */
 void held_gpus_settle(struct place_allocator *allocator);
 place_gpu_set_t held_gpus_all(const struct place_allocator *allocator);
-/* Returns the GPUs that only ending pods hold. */
+/* Returns the GPUs that will become free, because all pods that hold them are ending. */
 place_gpu_set_t held_gpus_ending(const struct place_allocator *allocator);
-/* Returns the GPUs for which admitted pods wait that cannot use just any. */
+/* Returns the GPUs that are kept for admitted pods that have none yet, and that can use only some
+ * of the node's GPUs. It includes every GPU that would suit such a pod. */
 place_gpu_set_t held_gpus_awaited(const struct place_allocator *allocator);
-/* Returns true if the pod may join a card of its group. */
+/* Returns true if a new pod of the workload may join a GPU that its group already uses. */
 bool held_gpus_can_share(const struct place_allocator *allocator,
                          const struct model_workload *workload);
-/* Returns true if the pod could not get the GPUs that it needs, even if their number sufficed. */
+/* Returns true if too few of the GPUs that suit the pod are neither held nor awaited, and writes
+ * why to `reason`. The caller still has to compare the plain number of GPUs with the capacity. */
 bool held_gpus_are_short(const struct place_allocator *allocator,
                          const struct model_requests *requests, char *reason);
-/* Returns how many of the reserved GPUs have failed or disappeared. The capacity no longer has
- * them, so counting them as used would keep healthy GPUs idle. */
+/* Returns how many reserved GPUs have failed or disappeared, including those of waiting pods that
+ * the remaining GPUs can never satisfy. The capacity no longer includes such GPUs, so counting them
+ * as used would keep healthy ones idle. With `only_ending`, it counts only those of ending pods. */
 uint64_t held_gpus_lost_count(const struct place_allocator *allocator, bool only_ending);
 void held_gpus_validate(const struct place_allocator *allocator);
 
@@ -82,15 +99,17 @@ void held_gpus_validate(const struct place_allocator *allocator);
 /* Returns a pod on the best card of the workload's group that has room for it, or NULL. */
 const struct place_entry *shared_gpus_find_holder(const struct place_allocator *allocator,
                                                   const struct model_workload *workload);
-/* These three take an entry that has a group and no card. They put it on `card`, on the best card
- * of its group if one has room, or on a new card. */
+/* These three take an entry that has a group, but no card. The first puts it on `card`. The second
+ * puts it on the fullest card of its group that has room, and returns false if there is none. The
+ * third puts it on a new card. */
 void shared_gpus_enter(struct place_allocator *allocator, struct place_entry *entry, uint64_t card);
 bool shared_gpus_join(struct place_allocator *allocator, struct place_entry *entry);
 void shared_gpus_open(struct place_allocator *allocator, struct place_entry *entry);
 /* Takes the entry off its card, if any. It then counts a GPU of its own. */
 void shared_gpus_leave(struct place_allocator *allocator, struct place_entry *entry);
-/* Adds the shared cards to a status. Returns how many GPUs ending pods count although a pod on the
- * same card stays. */
+/* Adds the shared cards to a status. Returns the number of cards whose GPU is counted by an ending
+ * pod, although another pod on the card is not ending. Those GPUs will not become free, so the
+ * caller subtracts them from the status's `ending`. */
 uint64_t shared_gpus_report(const struct place_allocator *allocator,
                             struct wire_node_status *status);
 

@@ -1,3 +1,4 @@
+/* Selects among a node's GPUs by health, memory and ID, and explains why none suits a pod. */
 #include "placement/gpus.h"
 
 #include <inttypes.h>
@@ -85,7 +86,8 @@ uint64_t place_gpus_memory_mib(struct place_gpus gpus, place_gpu_set_t set)
     return total_mib;
 }
 
-/* Returns the best one of `candidates`, or 0. Of equal GPUs, that is the first. */
+/* Returns the smallest of `candidates` if the pod states its memory, and otherwise the largest. Of
+ * equal GPUs, it returns the first. Returns 0 if there are no candidates. */
 static place_gpu_set_t choose_one(struct place_gpus gpus, struct place_gpu_need need,
                                   place_gpu_set_t candidates)
 {

@@ -1,8 +1,16 @@
 /* Decides which of a node's listed GPUs each pod holds (docs/adr/0321).
  *
- * A choice is provisional until the runtime reports the pod's GPUs. A pod whose GPU fails before
- * that gets another one. Afterward the report is the fact, also for pods that an earlier agent has
- * started. The functions take O(pods with GPUs ^ 2). */
+ * The allocator chooses GPUs when it admits a pod, but the choice is provisional until the runtime
+ * reports which GPUs the pod really has. Until then it can be revised, so a pod whose GPU fails
+ * before it starts gets another one. The report overrides the choice, because a running pod cannot
+ * change its GPUs. That also covers pods that an earlier agent has started.
+ *
+ * A pod can be admitted before its GPUs are free, for example when it preempts. It then holds none,
+ * and `held_gpus_settle` gives them to it once they are released.
+ *
+ * The invariant is that two pods hold the same GPU only if they share a card (shared_gpus.c), or if
+ * the runtime has reported it for both. Most functions compare the pods that request GPUs with each
+ * other, which is affordable because a node has few. */
 #include "base/assert.h"
 #include "model/pod/gpu_sharing.h"
 #include "src/core/placement/allocator_internal.h"
@@ -14,6 +22,7 @@ static place_gpu_set_t suitable_for(const struct place_allocator *allocator,
     return place_gpus_suitable(allocator->gpus, place_entry_gpu_need(entry));
 }
 
+/* Returns true if the node has enough GPUs that suit the pod, whether or not they are free. */
 static bool could_ever_fit(const struct place_allocator *allocator, const struct place_entry *entry)
 {
     return place_gpus_count(suitable_for(allocator, entry)) >= entry->gpus_count;
@@ -76,6 +85,8 @@ uint64_t held_gpus_lost_count(const struct place_allocator *allocator, bool only
     return count;
 }
 
+/* Returns true if more GPUs are reserved than the node has, not counting those that have failed.
+ * That is the case while a preempting pod waits for its victims. */
 static bool is_overcommitted(const struct place_allocator *allocator)
 {
     const size_t at = place_allocator_device_index(allocator, MODEL_GPU);
@@ -84,7 +95,9 @@ static bool is_overcommitted(const struct place_allocator *allocator)
                allocator->devices[at].capacity + held_gpus_lost_count(allocator, false);
 }
 
-/* While pods are preempted, the room that they leave is not free for others. */
+/* A preempting pod may be waiting for a shared GPU to become empty. A new pod that joined it would
+ * take the memory that the victims free, and keep the GPU occupied. No pod may therefore join while
+ * the GPUs are overcommitted, or join a GPU that an admitted pod waits for. */
 bool held_gpus_can_share(const struct place_allocator *allocator,
                          const struct model_workload *workload)
 {
@@ -94,6 +107,7 @@ bool held_gpus_can_share(const struct place_allocator *allocator,
     return holder != NULL && (holder->gpus & held_gpus_awaited(allocator)) == 0;
 }
 
+/* Gives `gpus` to the entry and the other pods on its card, except for those that have started. */
 static void set_gpus(struct place_allocator *allocator, const struct place_entry *entry,
                      place_gpu_set_t gpus)
 {
@@ -102,6 +116,8 @@ static void set_gpus(struct place_allocator *allocator, const struct place_entry
             other->gpus = gpus;
 }
 
+/* Returns true if a pod that has not started holds a GPU that it cannot use: the GPU no longer
+ * suits it, or the runtime has given it to a pod that is not on the same card. */
 static bool must_give_up(const struct place_allocator *allocator, const struct place_entry *entry)
 {
     place_gpu_set_t usable = suitable_for(allocator, entry);
@@ -111,7 +127,9 @@ static bool must_give_up(const struct place_allocator *allocator, const struct p
     return !entry->has_started && (entry->gpus & ~usable) != 0;
 }
 
-/* Gives GPUs to an entry that has none, if enough are free and outside `awaited`. */
+/* Gives GPUs to an entry that has none. A pod that shares first tries to join a card of its group.
+ * Otherwise the pod gets all the GPUs that it requests, or none, from those that are free and not
+ * in `awaited`. */
 static void take_gpus(struct place_allocator *allocator, struct place_entry *entry,
                       place_gpu_set_t awaited)
 {
@@ -128,7 +146,9 @@ static void take_gpus(struct place_allocator *allocator, struct place_entry *ent
     set_gpus(allocator, entry, chosen);
 }
 
-/* On a node that only counts its GPUs, there are only cards to give out. */
+/* Settles a node that does not list its GPUs. There the agent chooses the devices, so the allocator
+ * only decides which pods share a card. Pods join existing cards first, because each one that does
+ * stops counting a GPU of its own, which may leave a GPU for a new card. */
 static void settle_counted(struct place_allocator *allocator)
 {
     GPU_HOLDERS_FOREACH (entry, allocator)
@@ -151,8 +171,10 @@ void held_gpus_settle(struct place_allocator *allocator)
         shared_gpus_leave(allocator, entry);
         entry->gpus = 0;
     }
-    /* Pods with the fewest choices go first. One that must still wait, such as a preemptor with
-     * several victims, keeps its GPUs from the pods that have other choices. */
+    /* Serve the pods in ascending order of how many GPUs suit them, or a pod that can use any GPU
+     * might take the only one that another can use. A pod may still have to wait, such as a
+     * preemptor whose victims exit one by one. The GPUs that suit it are then withheld from the
+     * pods that have more choices. */
     place_gpu_set_t awaited = 0;
     for (unsigned choices = 1; choices <= allocator->gpus.count; choices++) {
         place_gpu_set_t missed = 0;

@@ -1,6 +1,16 @@
-/* Chooses the pods to preempt on one node, as kube-scheduler does. It first assumes that every pod
- * of lower priority is gone. If the new pod then fits, it puts those pods back, most important
- * first, as long as they fit too. The rest are the victims. */
+/* Chooses the pods to preempt on one node, as kube-scheduler does (proto/placement.md 10).
+ *
+ * The algorithm first assumes that every pod of lower priority is gone. If the new pod does not fit
+ * even then, preemption on this node is useless. Otherwise it puts those pods back, the most
+ * important first, and keeps each one that still fits. The rest are the victims. This is greedy: it
+ * spares important pods, but does not always find the smallest number of victims.
+ *
+ * Every node runs this for the other nodes too, and only the node with the lowest cost acts. Pods
+ * are therefore sorted in a total order, so that nodes with the same view reach the same result.
+ *
+ * Shared GPUs are an addition to the algorithm. Such a GPU becomes free only when all of its pods
+ * are gone, and a pod that shares may need only some of its memory. `place_choose_victims` runs the
+ * algorithm once for each way to get a GPU, and takes the cheapest result. */
 #include "placement/preemption.h"
 
 #include <stdlib.h>
@@ -68,7 +78,10 @@ void place_occupant_limit_gpus(const struct place_need *need, const struct wire_
     uint64_t *count = &occupant->amounts[need->gpus_at];
     if (held != 0) {
         *count = place_gpus_count(held & suitable);
-    } else if (requests != NULL) { /* It counts as far as it cannot go elsewhere. */
+    } else if (requests != NULL) {
+        /* The occupant has not been given its GPUs yet. It competes with the new pod only for
+         * those that it cannot get among the GPUs that the new pod has no use for. If the node
+         * lacks enough GPUs that suit it, it will get none. */
         const place_gpu_set_t own = place_gpus_suitable(gpus, place_gpu_need_of(requests));
         *count = place_gpus_count(own) < *count
                      ? 0
@@ -125,7 +138,9 @@ static bool take(const uint64_t *capacity, const uint64_t *amounts, size_t count
     return true;
 }
 
-/* One pod that stays is enough to keep a shared GPU, whose amount is at `gpus_at`. */
+/* Call this after counting a pod that stays. If it is on a shared GPU, that GPU is now counted as
+ * used, and the other pods on the card can stay without using another. Their amount of GPUs, at
+ * index `gpus_at`, is therefore set to 0. */
 static void keep_card(struct place_occupant *occupants, size_t count, uint64_t card, size_t gpus_at)
 {
     for (size_t i = 0; i < count && card != 0 && gpus_at != 0; i++)
@@ -133,6 +148,8 @@ static void keep_card(struct place_occupant *occupants, size_t count, uint64_t c
             occupants[i].amounts[gpus_at] = 0;
 }
 
+/* Runs the algorithm that the top of this file describes. Returns false if the new pod does not fit
+ * without all pods of lower priority, or if it conflicts with a pod that it cannot preempt. */
 static bool choose_victims(const struct place_need *need, const uint64_t *capacity,
                            struct place_occupant *occupants, size_t count,
                            struct place_cost *ret_cost)
@@ -175,8 +192,10 @@ static bool choose_victims(const struct place_need *need, const uint64_t *capaci
 
 /* ---- Shared GPUs */
 
-/* Chooses the victims for joining `card`, or for 0, for emptying any GPU. `capacity` has the memory
- * of one card. */
+/* Chooses the victims for one way in which a pod that shares can get a GPU. If `card` is 0, the pod
+ * takes a GPU of its own, so the GPU memory of other pods does not matter. Otherwise it joins that
+ * card, so it competes for no whole GPU, and only with the pods on that card for memory. The GPU
+ * memory in `capacity` must be that of one GPU. Changes the occupants' amounts. */
 static bool try_card(const struct place_need *need, const uint64_t *capacity, uint64_t card,
                      struct place_occupant *occupants, size_t count, struct place_cost *ret_cost)
 {
@@ -189,6 +208,7 @@ static bool try_card(const struct place_need *need, const uint64_t *capacity, ui
     return choose_victims(need, capacity, occupants, count, ret_cost);
 }
 
+/* Returns true if the occupant is on a shared GPU, and no earlier occupant is on the same one. */
 static bool is_first_on_card(const struct place_occupant *occupants, size_t index)
 {
     for (size_t i = 0; i < index; i++)

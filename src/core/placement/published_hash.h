@@ -5,10 +5,14 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 
-/* Returns the number under which nodes publish a workload's `gpu_group` or `files_hash`, or 0 for
- * 0. A tenant can give those two any value, including a neighbor's, and a status has no room for
- * the name of the namespace. The result depends on that name in a way that no other input can
- * cancel. */
+/* Returns the number under which nodes publish a workload's `gpu_group` or `files_hash`, or 0 if
+ * `hash` is 0.
+ *
+ * Both values mean something only within one namespace, but a node's status has no space for
+ * namespace names. They are non-cryptographic hashes of names that a tenant chooses, so a tenant
+ * can make them equal to those of another namespace, and would then be mistaken for it. Hashing the
+ * value with the namespace's name, by a cryptographic hash, prevents that. The lowest bit is set
+ * because 0 means "none". */
 static inline uint64_t published_hash(const char *namespace_name, uint64_t hash)
 {
     return hash != 0 ? secure_hash64(bytes_of_string(namespace_name), hash) | 1 : 0;

@@ -1,12 +1,19 @@
-/* Packs the pods of a group onto shared GPUs (docs/adr/0321). A *card* is a number that its pods
- * have in common. It stands for the GPU that they hold, or on a node that lists none, for a device
- * that the agent chooses. The functions take O(pods with GPUs ^ 2). */
+/* Packs pods that request only part of a GPU's memory onto shared GPUs (docs/adr/0321).
+ *
+ * Nothing isolates the pods on one GPU from each other, so pods share only within their *group*,
+ * which never spans namespaces. The pods that share one GPU have the same *card*, an arbitrary
+ * number other than 0. It stands for the GPU that they hold or, on a node that does not list its
+ * GPUs, for a device that the agent chooses.
+ *
+ * A card counts as one used GPU, however many pods are on it. One of its pods carries that count in
+ * `devices`, and passes it to another when it leaves. */
 #include "base/hash.h"
 #include "base/text.h"
 #include "model/pod/gpu_sharing.h"
 #include "src/core/placement/allocator_internal.h"
 #include "src/core/placement/published_hash.h"
 
+/* Returns the total memory of the GPU behind the holder's card. */
 static uint64_t card_mib(const struct place_allocator *allocator, const struct place_entry *holder)
 {
     if (allocator->gpus.count > 0)
@@ -29,6 +36,8 @@ static uint64_t free_mib(const struct place_allocator *allocator, const struct p
     return used_mib < size_mib ? size_mib - used_mib : 0;
 }
 
+/* Returns true if the GPU behind the holder's card meets the need. A node that does not list its
+ * GPUs cannot tell which one that is, so its cards suit only pods that select no particular GPU. */
 static bool card_suits(const struct place_allocator *allocator, const struct place_entry *holder,
                        struct place_gpu_need need)
 {
@@ -37,9 +46,10 @@ static bool card_suits(const struct place_allocator *allocator, const struct pla
                : need.ids == NULL;
 }
 
-/* Returns true if all pods on the card are in the namespace. A tenant can choose a name that gives
- * its group the number of a neighbor's, so the group alone proves nothing. One pod is no proof
- * either, because an agent of 0.4.0 may have put both on one card. */
+/* Returns true if all pods on the card are in the namespace. A group is a non-cryptographic hash of
+ * a name that the tenant chooses, so a tenant can make it equal to the group of another namespace,
+ * and would then get onto that namespace's GPU. Checking one pod of the card is not enough, because
+ * an agent of 0.4.0 may already have put pods of two namespaces on it. */
 static bool card_belongs_to(const struct place_allocator *allocator, uint64_t card,
                             const char *namespace_name)
 {
@@ -49,7 +59,8 @@ static bool card_belongs_to(const struct place_allocator *allocator, uint64_t ca
     return true;
 }
 
-/* Returns the fullest card of the namespace's group that suits the pod and has room, or 0. */
+/* Returns the card of the namespace's group that suits the pod and has the least free memory that
+ * is still enough, or 0. Filling the fullest card leaves the larger gaps for larger pods. */
 static uint64_t find_card(const struct place_allocator *allocator, const char *namespace_name,
                           uint64_t group, struct place_gpu_need need)
 {
@@ -98,8 +109,10 @@ bool shared_gpus_join(struct place_allocator *allocator, struct place_entry *ent
 
 void shared_gpus_open(struct place_allocator *allocator, struct place_entry *entry)
 {
+    /* The number is derived from the pod's UID. It can already be in use, if this pod has opened a
+     * card before and left it while other pods stayed. */
     uint64_t card = hash64(entry->pod_uid, sizeof(entry->pod_uid), 0) | 1;
-    while (find_on_card(allocator, card) != NULL) /* The pod may have opened a card before. */
+    while (find_on_card(allocator, card) != NULL) /* Odd numbers are never 0. */
         card += 2;
     shared_gpus_enter(allocator, entry, card);
 }
@@ -112,6 +125,8 @@ void shared_gpus_leave(struct place_allocator *allocator, struct place_entry *en
     struct place_entry *other = find_on_card(allocator, card);
     if (other == NULL || at == PLACE_DEVICES_MAX)
         return;
+    /* If this pod carried the card's count of one GPU, a remaining pod takes it over. This pod now
+     * counts a GPU of its own, so the total grows by one. */
     other->devices[at] |= entry->devices[at];
     entry->devices[at] = 1;
     allocator->devices[at].used++;
@@ -125,6 +140,9 @@ const struct place_entry *shared_gpus_find_holder(const struct place_allocator *
                                              requests->gpu_group, place_gpu_need_of(requests)));
 }
 
+/* Adds the entry's card to the status, unless no pod could join it because its GPU is unhealthy or
+ * its pods are in several namespaces. Cards of one group that the status cannot tell apart, as on a
+ * node that does not list its GPUs, are reported as the one with the most free memory. */
 static void report_card(const struct place_allocator *allocator, const struct place_entry *entry,
                         struct wire_node_status *status)
 {

@@ -1,3 +1,4 @@
+/* Compares a request with what is free, and formats the shortage in the resource's own unit. */
 #include "src/core/placement/shortage.h"
 
 #include <inttypes.h>
@@ -33,6 +34,7 @@ bool is_short_of(const char *resource, enum amount_unit unit, uint64_t requested
         return false;
     if (reason == NULL)
         return true;
+    /* Huge pages and GPU memory are counted in pages and MiB, but shown as bytes. */
     if (model_extended_unit_bytes(resource) != 0) {
         unit = AMOUNT_BYTES;
         requested = model_extended_amount(resource, requested);

@@ -45,16 +45,17 @@ place_gpu_set_t place_gpus_healthy(struct place_gpus gpus);
 /* Returns the total memory of the GPUs in `set`. */
 uint64_t place_gpus_memory_mib(struct place_gpus gpus, place_gpu_set_t set);
 
-/* Returns up to `count` of `candidates`, and takes those in `spared` last. A pod that states its
- * memory gets the smallest GPU, which leaves the large ones to pods that need them. Any other pod
- * gets the largest, because it might not fit on a card that was only meant for a display. */
+/* Chooses `count` GPUs from `candidates`, or all of them if there are fewer. It takes those in
+ * `spared` only when no others are left. A pod that states its memory gets the smallest GPUs, which
+ * leaves the large ones to pods that need them. Any other pod gets the largest, because its need is
+ * unknown, and the smallest GPU may be one that is only meant for a display. */
 place_gpu_set_t place_gpus_choose(struct place_gpus gpus, struct place_gpu_need need,
                                   place_gpu_set_t candidates, place_gpu_set_t spared,
                                   uint64_t count);
 
-/* Returns true if the pod needs particular GPUs, and too few of them are outside `held`. Whether
- * the node has enough GPUs of any sort is left to the caller. `reason` is NULL, or
- * PLACE_REASON_BYTES long. */
+/* Returns true if the pod can use only particular GPUs, and too few of those are outside `held`. It
+ * then writes why to `reason`, which is NULL or PLACE_REASON_BYTES long. Returns false for a pod
+ * that can use any healthy GPU, so the caller must also check the plain number of free GPUs. */
 bool place_gpus_are_short(struct place_gpus gpus, const struct model_requests *requests,
                           place_gpu_set_t held, char *reason);
 
