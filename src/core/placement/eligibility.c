@@ -33,7 +33,8 @@ const struct bytes *place_node_label(const struct wire_member *member, const cha
     return NULL;
 }
 
-/* `value` is NULL if the node lacks the label. */
+/* Returns true if a label's value satisfies one requirement of a node selector term. `value` is
+ * NULL if the node lacks the label, which satisfies only NotIn and DoesNotExist. */
 static bool requirement_holds(const struct kube_node_selector_requirement *requirement,
                               const struct bytes *value)
 {
@@ -65,6 +66,8 @@ static bool all_hold(const struct kube_node_selector_term *term, const struct wi
     return true;
 }
 
+/* Returns true if the pod has no required nodeAffinity, or the node matches one of its terms. As in
+ * Kubernetes, a term without requirements matches no node. */
 static bool affinity_matches(const struct model_workload *workload,
                              const struct wire_member *member)
 {
@@ -108,7 +111,8 @@ static enum kube_taint_effect effect_of(struct bytes effect)
     return KUBE_TAINT_EFFECT_NO_SCHEDULE; /* Unknown effects count as NoSchedule. */
 }
 
-/* Returns the first toleration that matches, or NULL. */
+/* Returns the pod's first toleration that matches a taint, or NULL. The taint of a leaving node is
+ * never tolerated, not even by a toleration that matches every key. */
 static const struct kube_toleration *find_toleration(const struct model_workload *workload,
                                                      const char *key, const char *value,
                                                      enum kube_taint_effect effect)
@@ -135,6 +139,8 @@ static const struct kube_toleration *toleration_of(const struct model_workload *
     return find_toleration(workload, key, value, effect_of(taint->effect));
 }
 
+/* Returns true if the pod tolerates the taint. As in Kubernetes, every pod that is not BestEffort
+ * implicitly tolerates the NoSchedule taint for memory pressure. */
 static bool tolerated(const struct model_workload *workload, const struct wire_taint *taint)
 {
     return toleration_of(workload, taint) != NULL ||
@@ -174,6 +180,8 @@ bool place_is_short(const struct model_requests *requests, const struct wire_res
         return true;
     if (place_gpus_are_short(place_gpus_of(capacity), requests, used->held_gpus, reason))
         return true;
+    /* The GPU memory that a pod requests must be on one GPU, so the node's total is not enough to
+     * go by. A node that does not list its GPUs is assumed to have equal ones. */
     if (requests->gpu_group != 0 && capacity->gpus_count == 0 &&
         is_short_of(MODEL_GPU_MEMORY, AMOUNT_COUNT,
                     model_requests_count(requests, MODEL_GPU_MEMORY), 0,
@@ -183,6 +191,8 @@ bool place_is_short(const struct model_requests *requests, const struct wire_res
         return true;
     for (size_t i = 0; i < requests->extended_count; i++) {
         const char *name = requests->extended[i].name;
+        /* On a node that lists its GPUs, memory is a limit of each GPU, so the sum of what other
+         * pods have requested does not count. */
         const bool is_per_gpu = capacity->gpus_count > 0 && string_equal(name, MODEL_GPU_MEMORY);
         if (is_short_of(name, AMOUNT_COUNT, requests->extended[i].count,
                         is_per_gpu ? 0 : place_count_devices(used, name),

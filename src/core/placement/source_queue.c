@@ -1,5 +1,11 @@
-/* Decides from where each node reads the data of a source volume, and when its copy expires. Each
- * node reads from the one that asked before it, so the source is downloaded only once. */
+/* Decides from where each node reads the data of a source volume, and when its copy expires
+ * (proto/volumes.md 5).
+ *
+ * Many nodes can need the same large download at once, such as the weights of a model. If each
+ * fetched it from the source, they would all compete for one uplink. Instead, each node publishes a
+ * record with a position in a queue, and reads from the node before it while that one is still
+ * receiving. Only the first node reads the source. Nodes that have not seen each other's records
+ * can both download it, which wastes bandwidth but does no other harm. */
 #include "placement/source_queue.h"
 
 #include <string.h>
@@ -9,13 +15,16 @@
 #include "base/minmax.h"
 #include "base/text.h"
 
-/* Nodes that join at the same time take the same position. */
+/* Returns true if `a` precedes `b` in the queue. Nodes that join at the same time can choose the
+ * same position, so the node ID breaks ties. */
 static bool is_ahead(const struct model_source_copy *a, const struct model_source_copy *b)
 {
     return a->position != b->position ? a->position < b->position : a->node < b->node;
 }
 
-/* Chooses one of the nodes that have the same data as `first`, and another one for a retry. */
+/* Chooses the complete copy to read from, among those with the same list of files as `first`. The
+ * choice is a rendezvous hash of the ID of this node's attempt, so readers spread over the copies,
+ * and a retry can get another one. */
 static const struct model_source_copy *choose_complete(const struct model_source_copy *copies,
                                                        size_t count,
                                                        const struct model_source_copy *first,
@@ -59,7 +68,9 @@ void place_source_plan(const struct model_source_copy *copies, size_t count,
     if (complete != NULL) {
         ret_plan->complete = *complete;
         upstream = previous != NULL ? previous : choose_complete(copies, count, complete, own);
-    } else if (failed != NULL) { /* Otherwise, each node would try the broken source in turn. */
+    } else if (failed != NULL) {
+        /* No node has the data, and a download failed while this node was in the queue. Fail with
+         * it, or each waiting node would try the broken source in turn. */
         ret_plan->step = MODEL_SOURCE_FAIL;
         upstream = failed;
     }

@@ -48,6 +48,8 @@ void place_topology_fini(struct place_topology *topology)
     *topology = (struct place_topology){.domains = NULL};
 }
 
+/* Returns the number of the domain with this label value, and adds the domain if it is new. Values
+ * are compared only by their 64-bit hashes. */
 static uint32_t domain_of(struct place_topology *topology, struct bytes value)
 {
     struct place_domain_index *index = topology->index;
@@ -100,6 +102,9 @@ uint32_t place_topology_count(const struct place_topology *topology, size_t node
     return domain == PLACE_NO_DOMAIN ? 0 : topology->counts[domain];
 }
 
+/* Returns the number of pods in the emptiest domain that a spread constraint includes, from which
+ * the skew is measured. As in Kubernetes, it is 0 if there are fewer such domains than minDomains
+ * (`domains_min`). The minimum is cached until a count changes. */
 static uint32_t least_of(struct place_topology *topology, uint32_t domains_min)
 {
     uint32_t counted = 0;

@@ -12,6 +12,7 @@
  * soon stop all its pods. */
 #define PLACE_TAINT_LEAVING "shoal.dev/leaving"
 
+/* Whether a node may run a pod, or else the first check that it fails. */
 enum place_verdict {
     PLACE_ELIGIBLE,
     PLACE_OTHER_NODE_NAMED, /* spec.nodeName names another node. */
@@ -34,20 +35,25 @@ enum place_verdict place_explain(const struct model_workload *workload,
                                  const struct wire_member *member,
                                  char reason[static PLACE_REASON_BYTES]);
 
-/* Returns the value of a node's label, or NULL. */
+/* Returns the value of a node's label, or NULL if it has none. The result points into `member`. */
 const struct bytes *place_node_label(const struct wire_member *member, const char *key);
+/* Returns the amount of the extended resource `name` in `resources`, or 0 if it is not listed. */
 uint64_t place_count_devices(const struct wire_resources *resources, const char *name);
-/* Returns true if the requests do not fit beside `used`. `reason` is NULL, or PLACE_REASON_BYTES
- * long. */
+/* Returns true if a node with this `capacity`, of which `used` is taken, cannot fit one more pod
+ * with these requests. It then describes the first shortage in `reason`, which is NULL or
+ * PLACE_REASON_BYTES long. */
 bool place_is_short(const struct model_requests *requests, const struct wire_resources *used,
                     const struct wire_resources *capacity, char *reason);
 
-/* Returns true if the node has a NoExecute taint. Cheap. */
+/* Returns true if the node has any NoExecute taint. It reads no tolerations, so it is a cheap test
+ * of whether `place_evicts` can be true for any workload. */
 bool place_has_no_execute_taint(const struct wire_member *member);
 /* Returns true if the node has a NoExecute taint that the workload does not tolerate. */
 bool place_evicts(const struct model_workload *workload, const struct wire_member *member);
-/* Returns the shortest tolerationSeconds, at least 0, among the tolerations that the workload needs
- * for the node's NoExecute taints. Returns MODEL_TOLERATE_FOREVER if none has a limit. */
+/* Returns for how many seconds the workload's pods may stay on the node despite the NoExecute
+ * taints that they tolerate. That is the shortest tolerationSeconds of the matching tolerations,
+ * with negative values counted as 0, or MODEL_TOLERATE_FOREVER if none has a limit. Taints that are
+ * not tolerated are ignored here; see `place_evicts`. */
 int64_t place_toleration_seconds(const struct model_workload *workload,
                                  const struct wire_member *member);
 
@@ -59,8 +65,9 @@ bool place_is_tainted(const struct model_workload *workload, const struct wire_m
 /* Returns the total weight of the preferred nodeAffinity terms that the node matches. */
 int64_t place_node_points(const struct model_workload *workload, const struct wire_member *member);
 
-/* Returns true if the node flaps, or a PreferNoSchedule taint is not tolerated. Such nodes come
- * last in a preference list. */
+/* Returns true if the pod should run on the node only as a last resort: the node flaps (it keeps
+ * becoming unreachable), or has a PreferNoSchedule taint that the pod does not tolerate. Such nodes
+ * come last in a preference list. */
 bool place_avoided(const struct model_workload *workload, const struct wire_member *member);
 
 #endif

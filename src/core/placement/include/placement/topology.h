@@ -20,16 +20,17 @@ struct place_topology {
     size_t nodes_count;
     uint32_t domains_count;
     uint32_t pods_count;
-    uint32_t least; /* The fewest pods in any included domain; valid if `is_fresh`. */
+    uint32_t least; /* The fewest pods in any included domain; cached while `is_fresh`. */
     bool is_fresh;
     struct place_domain_index *index; /* Lookup table, needed only while adding nodes. */
 };
 
-/* Initializes an empty topology. Free it with `place_topology_fini`. */
+/* Initializes an empty topology for up to `nodes_max` nodes. Free it with `place_topology_fini`. */
 void place_topology_init(struct place_topology *topology, size_t nodes_max);
 void place_topology_fini(struct place_topology *topology);
-/* Adds the next node, whose domain is its value for the label `key`. If `counts`, spread
- * constraints include that domain. */
+/* Adds a node, which gets the next index. Its domain is its value for the label `key`. If `counts`
+ * is true for any node of a domain, a spread constraint includes that domain when it looks for the
+ * emptiest one. */
 void place_topology_add_node(struct place_topology *topology, const struct wire_member *member,
                              const char *key, bool counts);
 void place_topology_add_pod(struct place_topology *topology, size_t node);
@@ -43,8 +44,9 @@ uint32_t place_topology_count(const struct place_topology *topology, size_t node
  * O(1), and O(domains) once after a pod was added. */
 bool place_rule_allows(const struct model_pod_rule *rule, struct place_topology *topology,
                        bool counts_itself, size_t node);
-/* Returns true if the node's topology domain violates a required spread constraint and has the most
- * pods. In a tie, only the first domain qualifies. */
+/* Returns true if the node's domain is the fullest one, and exceeds the emptiest by more than the
+ * spread constraint's maxSkew. Of several equally full domains, only the first counts, so that they
+ * do not all give up a pod at once. */
 bool place_rule_is_broken(const struct model_pod_rule *rule, struct place_topology *topology,
                           size_t node);
 /* Writes why the rule excludes the node, for `describe`. */
