@@ -24,10 +24,13 @@
 /* The key ends with the node's ID. The value has its unfinished assignments, as messages. */
 #define PODS_PREFIX EFFECT_META_PREFIX "absent-pods/"
 
-/* A quick restart must not delay a wait. A long downtime must not shorten it, because the node may
- * have been back meanwhile. The next agent cannot tell when this one stopped, so it counts the
- * time since the last write up to a limit, and this one writes four times within that limit. The
- * limit grows with the absence, so that a node that is gone for good costs almost no writes. */
+/* How much of this agent's own downtime counts toward the absence of another node. If none counted,
+ * each restart would extend the waits for that node. If all of it counted, a long downtime would
+ * end those waits, although the node may have been back meanwhile.
+ *
+ * The next agent cannot tell when this one stopped, so it counts the time since the last write of
+ * the list, up to a limit. This agent rewrites the list four times within that limit. The limit
+ * grows with the absence, so that a node that is gone for good causes almost no writes. */
 #define DOWNTIME_MS_MIN     20000
 #define WRITES_PER_DOWNTIME 4
 
@@ -89,7 +92,9 @@ void absences_start(struct core *core)
     struct member_stats stats;
     member_stats(core->members, &stats);
     absences->has_all_peers = stats.dead_count > 0 && stats.unknown_count == 0;
-    absences->list_hash = list.size_bytes > 0; /* Differs from any list that can follow. */
+    /* If a list is on disk, set a hash that no real list has, so that it is rewritten or
+     * deleted. */
+    absences->list_hash = list.size_bytes > 0;
     buf_fini(&absences->stored_list);
 }
 
@@ -178,8 +183,9 @@ static void store_list(struct core *core)
                     (struct bytes){list.data, hash != 0 ? list.size_bytes : 0});
 }
 
-/* The list comes last, so that each node in it has its pods on disk. A refresh needs no wakeup,
- * because probes cause several steps per second. */
+/* Writes what has changed, with the pods of one node in each step. The list of absent nodes is
+ * written after the pods, so that a crash never leaves a node in the list without its pods. No
+ * timer is set for refreshing the list, because probes cause several steps per second anyway. */
 void absences_settle(struct core *core)
 {
     struct absences *absences = &core->absences;

@@ -6,7 +6,8 @@
 #include "placement/eligibility.h"
 #include "src/core/step/members/members.h"
 
-/* Longer than any default wait, and than it takes to replace a dead voter. */
+/* A member that has been dead for this long no longer makes the others a minority (side.c). This is
+ * longer than any default wait for a silent node, and than it takes to replace a dead voter. */
 #define LONG_DEAD_MS 600000
 
 static void read_allocated(const struct core *core, struct control_member *candidate)

@@ -1,3 +1,7 @@
+/* Wraps and unwraps *detours* (proto/gossip.md 2.2): payloads that travel through a relay, or over
+ * another transport than their usual one. The target handles the payload as if it had come directly
+ * from its origin. The transport authenticates only the relay, so the origin signs a relayed
+ * detour. */
 #include "src/core/step/members/detour.h"
 
 #include "base/bytes.h"
@@ -24,8 +28,10 @@ static void send_hop(struct core *core, uint64_t node, bool is_stream, struct by
         direct_send(core, node, swim_address_of(&view.record->address), is_stream, payload);
 }
 
-/* The generation keeps a relay from replaying acks to a later run, which reuses their numbers. No
- * other signed statement starts with an array. */
+/* Builds the bytes that the origin of a relayed detour signs: the detour without its signature, and
+ * the target's generation. A restarted target reuses the sequence numbers of its pings, so without
+ * the generation a relay could replay old acks to it. The encoding starts with an array, unlike
+ * anything else that a node signs, so the signature is valid for no other purpose. */
 static void put_detour_statement(const struct core *core, struct wire_detour detour,
                                  struct buf *statement)
 {

@@ -11,13 +11,15 @@
 #include "src/core/step/members/members.h"
 #include "src/core/step/problems.h"
 
-/* A path counts as lost once it has failed for this many rounds and this long. By then, a peer that
- * has died is no longer alive. */
+/* A path counts as lost once it has failed for this many rounds and this long. All paths also fail
+ * when a peer dies, which must not change any route. Only rounds with an alive peer count, and
+ * membership suspects a dead one well within this time. */
 #define LOST_ROUNDS 3
 #define LOST_MS     5000
 #define WARNING_MS  10000
 #define LINKS_MAX   1024
-/* A longer name would push the remedy out of the warning. */
+/* How much of a peer's name a warning shows. Messages have a limited length, and the advice at the
+ * end must not be cut off. */
 #define NAME_SHOWN_BYTES 63
 /* The value lists the IDs of each relayed peer and its relay. */
 #define RELAYS_KEY       EFFECT_META_PREFIX "relays"
@@ -163,7 +165,8 @@ static bool is_open_relay(void *context, const struct member_view *view)
     return !view->record->behind_nat && may_relay(context, view);
 }
 
-/* The pods of a node behind NAT are reached only through WireGuard. */
+/* Returns true if the member can relay for a node behind NAT. The pods of such a node are reached
+ * only through WireGuard, so the relay needs a tunnel key. */
 static bool is_tunnel_relay(void *context, const struct member_view *view)
 {
     return view->record->tunnel_key.size_bytes > 0 && is_open_relay(context, view);
@@ -202,7 +205,9 @@ uint64_t link_pod_relay(const struct core *core, uint64_t node)
     return link != NULL ? pod_relay_of(link) : 0;
 }
 
-/* The routes outlive the agent, so the next one must not begin with the direct path. */
+/* Stores the relay of each indirect link. Pods and their routes keep working while the agent
+ * restarts. If the next agent began with direct paths, it would replace those routes with ones that
+ * do not work, until it had found the relays again. */
 static void persist_relays(struct core *core)
 {
     buf_auto_t pairs = BUF_INIT;
@@ -249,7 +254,8 @@ void links_publish(struct core *core, struct wire_node_status *status)
                 .node = links->items[i].node, .relay = links->items[i].own_relay};
 }
 
-/* Names the peer's port, unless only the peer can open connections. */
+/* Writes the warning about a degraded link, with the port to open. That is the peer's port, unless
+ * the peer is behind NAT. It then opens all connections, to this node's port. */
 static void explain_link(const struct core *core, const struct link *link, size_t others_count,
                          struct buf *text)
 {
@@ -352,8 +358,11 @@ static bool is_lost(const struct core *core, const struct outage *outage)
     return outage->is_restored || has_lasted(core, outage, LOST_MS);
 }
 
-/* The routes of pods need one relay for both directions, so the lower node ID chooses it.
- * A node whose own datagrams arrive may have found none, and takes its peer's. */
+/* Returns the relay for an indirect link, or 0. Pod traffic must use the same relay in both
+ * directions, because WireGuard accepts a subnet from only one peer. Each end may have found a
+ * different one, so both use the one that the node with the lower ID lists in its status, if it is
+ * usable. A node that has found none, as when only one direction is broken, also takes its
+ * peer's. */
 static uint64_t agreed_relay(const struct core *core, const struct link *link)
 {
     struct wire_node_status space;
@@ -370,7 +379,8 @@ static uint64_t agreed_relay(const struct core *core, const struct link *link)
     return link->own_relay;
 }
 
-/* Without a relay that works, pods keep the last one, whose kernel may still forward. */
+/* Routes the link through the agreed relay. If no relay works, pods keep using the last one. Only
+ * its agent may be down, while its kernel still forwards their packets. */
 static void make_indirect(const struct core *core, struct link *link)
 {
     const uint64_t relay = agreed_relay(core, link);
@@ -388,14 +398,18 @@ void link_status_changed(struct core *core, uint64_t node)
     announce_link(core, &old, link);
 }
 
-/* A node behind NAT cannot be expected to reach the private address of another site. */
+/* Returns true if the two nodes may be at different sites with no direct route between them: one is
+ * behind NAT, and the other has only a private address. */
 static bool may_be_apart(const struct wire_member *a, const struct wire_member *b)
 {
     return (a->behind_nat && !ip_is_public(b->address.ip)) ||
            (b->behind_nat && !ip_is_public(a->address.ip));
 }
 
-/* A relay is no fault if both nodes are behind NAT, or if they have always been apart. */
+/* Chooses the link's path from its outages, and decides whether to warn about it. The warning tells
+ * the user to open a port, which would not help if both nodes are behind NAT, or if they may be at
+ * different sites and have never reached each other directly. Two nodes behind NAT that have never
+ * done so also take the first relay that works, without waiting for `LOST_MS`. */
 static void settle_link(const struct core *core, struct link *link, const struct wire_member *peer)
 {
     struct member_view own;

@@ -5,7 +5,8 @@
 
 #include "src/core/step/core_internal.h"
 
-/* Few nodes may reach both ends, so a round tries as many relays as an indirect probe does. */
+/* How many random relays a round tries. Only a few nodes may be able to reach both ends, so one
+ * would not be enough. An indirect probe of SWIM uses the same number. */
 #define TRIED_RELAYS_COUNT 3
 
 struct link_round {

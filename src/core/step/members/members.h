@@ -13,12 +13,17 @@ bool swim_address(const struct core *core, uint64_t node, struct address *ret_ad
 bool swim_has_successor(const struct core *core, const struct member_view *down, uint64_t alive_ms);
 /* Implements `core_member_is_counted`. */
 bool member_is_counted(const struct core *core, uint64_t node, enum member_status status);
-/* Returns true if the member counts toward no majority. A voter does, whatever its record says. */
+/* Returns true if the member is temporary, and thus counts toward no majority. A member of the
+ * roster is permanent, whatever its record says. */
 bool member_is_temporary(const struct core *core, const struct wire_member *record);
-/* Returns the counted member with the oldest schema, unless that one is kept out. O(members). */
+/* Returns the counted member with the oldest schema. Ignores agents that are too old for the stored
+ * objects, because they are kept out of the cluster (cluster/outdated.c). O(members). */
 const struct wire_member *members_oldest(const struct core *core);
 /* Returns true once this node has stopped waiting for the members it knew before its restart. */
 bool swim_start_hold_over(const struct core *core);
+/* Returns true if this node knows enough to replace missing pods: it has adopted its own pods and
+ * is synchronized, and all members have responded or the wait for them is over. Returns false on a
+ * node that is leaving or banned. */
 bool swim_may_heal(const struct core *core);
 /* Returns when this node stops waiting for the members it knew before its restart; BOOT_MS_NEVER if
  * it is not waiting. */
@@ -30,7 +35,8 @@ bool peer_is_behind_nat(const struct core *core, uint64_t node);
 bool peer_is_remote(const struct core *core, const struct member_view *view);
 /* Returns true if the node has reported that it is still receiving the state. */
 bool peer_lacks_state(const struct core *core, uint64_t node);
-/* Returns true if its current run has reported the opposite (proto/state.md 6.10). */
+/* Returns true if the node's current run has reported that it has the state (proto/state.md 6.10).
+ * Both this and `peer_lacks_state` are false for a node that has reported nothing. */
 bool peer_has_state(const struct core *core, uint64_t node);
 /* `record` may be NULL, which yields false. */
 bool leaving_is_announced(const struct wire_member *record);

@@ -1,3 +1,14 @@
+/* Finds a path that works to each peer whose direct paths are in doubt (proto/gossip.md 2.2).
+ *
+ * A firewall may block UDP but not TCP, or two nodes may be unable to reach each other although
+ * both reach a third. Membership would keep such a peer alive through its indirect probes, while
+ * all other messages to it were lost. Any overdue response therefore puts the peer's paths *in
+ * doubt*, and this file then tests them in *rounds* of path probes.
+ *
+ * Each tested peer has two *lanes*: one for payloads that fit in a datagram, and one for larger
+ * ones. A lane uses the cheapest path that works, in the order direct datagrams, a direct stream,
+ * relayed datagrams and relayed streams. The rounds end when both direct paths work again. Lanes
+ * react to a single lost packet, so links.c derives a steadier state from them. */
 #include "src/core/step/members/paths.h"
 
 #include "base/bytes.h"
@@ -16,7 +27,8 @@
 #define PATH_ROUND_MS     200
 #define PATH_ROUND_TRIPS  4
 #define PATH_ROUND_MS_MAX 5000
-/* A search takes this many rounds. Other rounds last as long as a whole search. */
+/* A search for a path gets this many quick rounds. Once it has succeeded or given up, each round
+ * lasts this many times as long. */
 #define SEARCH_ROUNDS 6
 
 enum lane_state { LANE_UNTESTED, LANE_WORKS, LANE_BROKEN };
@@ -68,7 +80,9 @@ static struct tested_peer *find_tested(const struct paths *paths, uint64_t node)
     return NULL;
 }
 
-/* A search begins with the path of the link, so that a relay that works is not replaced. */
+/* Returns the path with which a lane starts, and to which it returns when it is broken: the relay
+ * that the link has settled on (links.c), or else the direct path. Starting there keeps a relay
+ * that works from being replaced by a random one. */
 static struct peer_path settled_path(const struct core *core, uint64_t node, bool is_stream)
 {
     return (struct peer_path){.relay = link_pod_relay(core, node), .is_stream = is_stream};
@@ -142,7 +156,9 @@ void path_send(struct core *core, uint64_t node, const struct address *address, 
         detour_send(core, node, path, is_stream, payload);
     else
         direct_send(core, node, *address, is_stream, payload);
-    /* A peer that is not live has no rounds, and may be able to return only through its relay. */
+    /* Rounds end when a peer stops being live, so the payload has just taken the direct path. If
+     * the peer could only be reached through a relay, it would then never learn that it must refute
+     * its death. Send a copy through its last relay. */
     const struct peer_path last = settled_path(core, node, false);
     if (peer == NULL && last.relay != 0 &&
         payload.size_bytes + DETOUR_BYTES_MAX <= DATAGRAM_BYTES_MAX && !is_stream)
@@ -192,7 +208,9 @@ void path_member_changed(struct core *core, uint64_t node, enum member_status st
     links_members_changed(core);
 }
 
-/* A lane keeps its path until that fails or a cheaper one works. Returns true if it was broken. */
+/* Notes that `path` works. The lane switches to it only if the lane is broken or the path is
+ * cheaper, so that it does not alternate between equal paths. Returns true if the lane was
+ * broken. */
 static bool confirm_lane(struct lane *lane, struct peer_path path)
 {
     const bool was_broken = lane->state == LANE_BROKEN;
@@ -220,10 +238,14 @@ void path_stream_heard(struct core *core, uint64_t node)
         return;
     paths->stream_peer = node;
     for (size_t i = 0; i < paths->count; i++) {
-        if (paths->lacks_streams) /* The links have changed, so a new search may succeed. */
+        /* If this node had no streams at all until now, the network has changed. Searches that have
+         * given up may now succeed, so start them again. */
+        if (paths->lacks_streams)
             paths->peers[i].failed_rounds = 0;
         paths->peers[i].streamless_rounds = 0;
-        if (paths->peers[i].node == node) /* A response may wait behind a long transfer. */
+        /* Any stream message from the peer confirms the direct stream. The response to a probe may
+         * be stuck behind a long transfer on a connection that works. */
+        if (paths->peers[i].node == node)
             (void)confirm_lane(&paths->peers[i].large, direct_stream);
     }
     set_lacks_streams(core, false);
@@ -239,7 +261,10 @@ bool paths_lack_streams(const struct core *core)
     return core->paths->lacks_streams;
 }
 
-/* Links can work in one direction only, so the way back may differ from the probe's. */
+/* Responds to a path probe over the path on which it came. That path may work in one direction
+ * only, and the sender would then never learn that its probe has arrived. The response to a
+ * datagram is therefore also sent over this node's own path to the sender, and through random
+ * relays if neither node has found a path. */
 static void answer_probe(struct core *core, uint64_t node, const struct wire_path_probe *probe)
 {
     const struct tested_peer *peer = find_tested(core->paths, node);
@@ -262,7 +287,9 @@ static void answer_probe(struct core *core, uint64_t node, const struct wire_pat
         send_over(core, node, (struct peer_path){.relay = relays[i - 1]}, response);
 }
 
-/* Until this node knows better, it guesses that the peer's detour works in both directions. */
+/* Called when a peer keeps probing this node over `path`, so the peer has a problem with the direct
+ * paths, and this one works toward this node. Lanes that have no working path yet assume that it
+ * also works in the other direction. */
 static void follow_peer(struct tested_peer *peer, struct peer_path path)
 {
     if (peer->small.state != LANE_WORKS && path_cost(path) > 0)
@@ -290,7 +317,9 @@ bool path_take_probe(struct core *core, uint64_t node, const struct wire_path_pr
         max_u64(round_ms_for((uint32_t)core->now.boot_ms - probe->sent_ms), peer->round_ms * 3 / 4);
     if (path.relay != 0 && path.relay == link_pod_relay(core, node) && path.is_stream &&
         peer->large.path.relay != 0)
-        peer->large.path = path; /* Another relay may have responded first. */
+        /* The relay that pods use works, but another may have responded first, and `confirm_lane`
+         * keeps a path of equal cost. Switch back, so that the routes of pods need not change. */
+        peer->large.path = path;
     const bool has_small = confirm_lane(&peer->small, path) && path_cost(path) > 0;
     const bool has_large = path.is_stream && confirm_lane(&peer->large, path) && path.relay != 0;
     return has_small || has_large;
@@ -316,17 +345,22 @@ static void probe_relays(struct core *core, const struct tested_peer *peer,
     for (size_t i = 0; i < count; i++) {
         if (!peer->small.is_confirmed)
             send_over(core, peer->node, (struct peer_path){relays[i], false}, probe);
-        if (peer->streamless_rounds > 1) /* Shows at which end streams fail. */
+        /* No stream message has arrived from anyone for a while. Probe the relay itself, to find
+         * out whether it is this node or the peer that cannot use streams. */
+        if (peer->streamless_rounds > 1)
             send_over(core, relays[i], direct_stream, (struct wire_path_probe){.relay = 0});
     }
-    /* An overloaded peer can drop datagrams but not stream messages, so it gets only one more. */
+    /* Try only one relay with a stream. The peer may merely be overloaded, and it can drop excess
+     * datagrams, but has to process every stream message. */
     if (count > 0 && !peer_lacks_streams(core, peer->node))
         send_over(core, peer->node,
                   (struct peer_path){relays[peer->failed_rounds % 2 == 1 ? 0 : count - 1], true},
                   probe);
 }
 
-/* Gossip would not do, because a node that receives nothing suspects all of its targets. */
+/* Sends this node's status, which says that it lacks streams, directly to the peer. Gossip goes
+ * only to alive members, and a node that receives nothing soon suspects them all, so the status
+ * would never leave it. */
 static void send_own_status(struct core *core, const struct tested_peer *peer)
 {
     struct wire_node_status space;
@@ -364,7 +398,9 @@ static void begin_path_round(struct core *core, struct tested_peer *peer, uint32
 static struct link_round result_of(const struct core *core, const struct tested_peer *peer)
 {
     const struct lane *small = &peer->small, *large = &peer->large;
-    /* The lanes may have different relays, so one lost response must not switch between them. */
+    /* The two lanes may use different relays. Report that of the large lane for as long as it
+     * works, even in a round that has not confirmed it. Otherwise one lost response would move the
+     * routes of pods to the other relay. */
     const struct lane *relayed = large->state == LANE_WORKS ? large : small;
     return (struct link_round){.datagrams_work =
                                    small->is_confirmed && path_cost(small->path) == 0 &&
@@ -389,13 +425,16 @@ static bool end_path_round(struct core *core, struct tested_peer *peer,
         peer->small.state = LANE_BROKEN;
     if (!peer->large.is_confirmed)
         peer->large.state = LANE_BROKEN;
-    /* With a single peer, either end could be at fault. */
+    /* No stream message has arrived from any member during a whole search, so the fault is probably
+     * this node's. With only one peer, it could just as well be the peer's. */
     if (peer->streamless_rounds >= SEARCH_ROUNDS && member_live_count(core->members) > 2)
         set_lacks_streams(core, true);
     return true;
 }
 
-/* A peer that responds late has explained the doubts about it. */
+/* Returns when the peer's current round ends. Rounds are short only while a search is in progress.
+ * A peer whose direct paths work with a long round trip is not searched for, even if new doubts
+ * arise. Its slowness explains the overdue responses, and more probes would add to it. */
 static boot_ms_t round_end_of(const struct core *core, const struct tested_peer *peer)
 {
     if (core->config.self.behind_nat && is_reached(peer) && !peer->is_doubted &&
@@ -425,7 +464,8 @@ void paths_settle(struct core *core)
             begin_path_round(core, peer, view.rtt_us);
             continue;
         }
-        /* Its pods may outlive its agent, and still need their relay. */
+        /* Stop testing the peer, and forget its link unless the peer is down and has a relay. Its
+         * pods may still be running without their agent, and their traffic needs that relay. */
         if (!is_known || is_live_status(view.status) || view.status == MEMBER_LEFT ||
             link_pod_relay(core, peer->node) == 0)
             link_forget(core, peer->node);

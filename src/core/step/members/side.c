@@ -8,14 +8,19 @@
 #include "src/core/step/members/majority.h"
 #include "src/core/step/members/members.h"
 
-/* After a partition, peers return one by one. All of them are contacted within this time. It needs
- * no wakeup, because probes cause several steps per second. */
+/* How long a node stays in `SIDE_RETURNING` at most. After a partition, its peers come back one by
+ * one, and it contacts all of them within this time. No timer is set for the end, because probes
+ * cause several steps per second anyway. */
 #define RETURN_MS 10000
-/* A digest that arrives within this time of a return may have waited in a socket. */
+/* A matching digest shows that a returning node has caught up, but not within this time of its
+ * return. The digest may have waited in a socket since before the node's pause. */
 #define QUEUED_MS 500
 
-/* Nodes that were replaced but never removed would eventually outnumber the living. Only the
- * side that has most voters disregards them. */
+/* Returns true if `count` nodes are fewer than half of the permanent ones. Nodes that were replaced
+ * but never removed stay in the member list as dead, and could outnumber the live ones, so that a
+ * healthy cluster would take itself for a minority. Members that have long been dead are therefore
+ * left out. That applies only while this node reaches most voters, or both sides of a long
+ * partition would come to count as the majority. */
 static bool is_under_half(const struct core *core, size_t count)
 {
     return count * 2 < core->permanent_count &&
@@ -23,7 +28,8 @@ static bool is_under_half(const struct core *core, size_t count)
             majority_is_lost(core));
 }
 
-/* A node whose agent is restarting counts, because its silence is no sign of a partition. */
+/* Returns the number of permanent members that are live, or whose agent is only restarting. The
+ * silence of those is no sign of a partition. */
 static size_t count_live_permanent(const struct core *core)
 {
     const size_t count = member_live_count(core->members);
@@ -45,7 +51,9 @@ static size_t count_suspected_permanent(const struct core *core)
     return count;
 }
 
-/* Suspects do not count, because an isolated node declares its peers dead one after the other. */
+/* Suspects count as lost here. An isolated node declares its peers dead one after the other. If the
+ * remaining suspects counted as live, it would replace the pods of the first dead peers before it
+ * noticed that it is the one that is cut off. */
 bool side_is_minority(const struct core *core)
 {
     const size_t count = count_live_permanent(core);
@@ -77,7 +85,8 @@ static void enter_side(struct core *core, enum side_state state, size_t reachabl
 static void follow_members(struct core *core, const struct wire_member *self)
 {
     struct side *side = &core->side;
-    /* A node that can only receive is slow to declare its peers dead. */
+    /* A node that can receive but not send keeps hearing from its peers, and is slow to declare
+     * them dead. If none of them acknowledges its pings, it counts only itself. */
     const size_t count = member_is_unheard(core->members) ? !member_is_temporary(core, self)
                                                           : count_live_permanent(core);
     if (is_under_half(core, count)) {
@@ -96,7 +105,9 @@ static void follow_members(struct core *core, const struct wire_member *self)
     }
 }
 
-/* A node that was frozen or asleep has been cut off, although it has declared no peer dead. */
+/* Treats a long pause of this process like a partition that has just healed. A node that was frozen
+ * or suspended has declared no peer dead, but the others have acted without it, so its view is just
+ * as outdated. */
 static void notice_pause(struct core *core)
 {
     struct side *side = &core->side;

@@ -8,13 +8,16 @@
 
 struct core;
 
-/* In a pause of this length, peers have declared this node dead, and have acted without it. */
+/* If this process is paused for this long, its peers have probably declared it dead and acted
+ * without it. */
 #define SIDE_PAUSE_MS 3000
 
 enum side_state {
-    SIDE_MAJORITY, /* At least half of the permanent nodes are live, so either of two qualifies. */
+    /* At least half of the permanent nodes are live. Of two such nodes, either one is enough. */
+    SIDE_MAJORITY,
     SIDE_MINORITY,
-    SIDE_RETURNING, /* This node's view is from before the return of its peers, or a pause. */
+    /* The node was in a minority or paused, and has not yet caught up with its peers. */
+    SIDE_RETURNING,
 };
 
 struct side {
