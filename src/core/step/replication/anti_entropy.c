@@ -1,4 +1,11 @@
-/* Schedules anti-entropy rounds, picks their peers, and decides when this node is synchronized. */
+/* Schedules anti-entropy rounds, picks their peers, and decides when this node is synchronized
+ * (proto/state.md 6).
+ *
+ * Gossip may miss a node, and a node that was away has missed everything. In each *round*, this
+ * node therefore sends a *digest*, a hash of its records, to one peer. If the peer's digest
+ * differs, the two find and exchange the records in which they differ (transfers.c). Rounds are
+ * frequent while digests differ. While they match, the digest only travels along with a ping or an
+ * ack. */
 #include "base/bytes.h"
 #include "base/minmax.h"
 #include "src/core/step/members/members.h"
@@ -10,8 +17,9 @@
  * unknown to membership. These died before this node joined, and their assignments stay valid until
  * their member record arrives. */
 #define UNKNOWN_NODES_QUERIED_MAX 8
-/* While batches are late, digests differ by records that are on their way, and comparing them adds
- * to the load. Rounds are then at least this many times the lag apart. */
+/* In an overloaded cluster, batches arrive late (gossip/batches.h). Digests then differ by records
+ * that are already on their way, and exchanging those would add to the load. Rounds are therefore
+ * at least this many times the lag of batches apart. */
 #define LAGS_PER_PERIOD 16
 /* How often in a row a node asks for unknown nodes between rounds. */
 #define EARLY_QUERIES_MAX 5
@@ -68,8 +76,11 @@ void rounds_sync_with(struct core *core, uint64_t node)
         core->first_exchange_boot_ms = core->now.boot_ms;
 }
 
-/* Marks this node as synchronized after a timeout, because under constant writes the digests may
- * never match. That needs a peer that can send the state. Also does so if it has no peers. */
+/* A node normally counts as synchronized once its digest matches a peer's. Under constant writes
+ * that may never happen, so it also does after `SYNC_ASSUMED_MS` of exchanges, provided that
+ * streams work and no transfer is in progress. A node that has no live peer counts as synchronized
+ * once it has stopped waiting for them. Neither applies to the first synchronization of a new node
+ * (bootstrap.c). */
 void rounds_assume_synced(struct core *core)
 {
     if ((core->synced && !core->is_joining) || core->bootstrap.pending)
@@ -123,8 +134,10 @@ static void note_gap(struct core *core)
     core->sync_boot_ms = core->now.boot_ms;
 }
 
-/* The pods of an unknown node count as running, although it may be long dead. The queries therefore
- * do not wait for the next round, unless they keep going unanswered. */
+/* Requests the member records of nodes that have records in the store but are unknown to
+ * membership. Such a node may be long dead, but its pods count as running until this node learns
+ * that. The request therefore does not wait for the next round, unless several in a row have not
+ * helped. */
 static void query_between_rounds(struct core *core)
 {
     struct member_view targets[MEMBER_PICK_MAX];

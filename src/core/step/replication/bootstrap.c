@@ -82,7 +82,9 @@ void bootstrap_take_reply(struct core *core, uint64_t node, const struct wire_di
         persist_pending(core);
         problems_set(core, CORE_PROBLEM_UNSYNCHRONIZED, PROBLEM_ERROR, NULL);
         if (core->damage.has_lost_objects)
-            effects_services(core->effects); /* The agent has held back its rules. */
+            /* The agent has not updated its rules for Services while objects were missing. It may
+             * now. */
+            effects_services(core->effects);
     }
 }
 
@@ -128,7 +130,9 @@ uint64_t bootstrap_next_peer(struct core *core)
     bootstrap->source = 0;
     if (core->now.boot_ms < bootstrap->drawn_boot_ms + SOURCE_MS)
         return source;
-    /* This source may never match. It may be full, or hold a record that this node rejects. */
+    /* Use a random peer now and then, because this node's digest may never match that of its
+     * source. The source may be at its limit of objects, or hold a record that this node
+     * rejects. */
     bootstrap->drawn_boot_ms = core->now.boot_ms;
     return 0;
 }

@@ -5,11 +5,14 @@
 #include "src/core/step/members/paths.h"
 #include "src/core/step/replication/replication.h"
 
-/* A longer queue takes several flushes to send even once. */
+/* Queued state updates above this size are a backlog, which takes several flushes to send even
+ * once. */
 #define BACKLOG_BYTES ((size_t)64 << 10)
 
-/* A backlog of updates would repeat what the node's transfer brings. Only a synchronized sender
- * can tell a new node by its missing status. */
+/* Returns true if `node` should get only membership updates. A node that has just joined fetches
+ * the whole state in a transfer, and a backlog of gossip would send it the same records again. Such
+ * a node is recognized by not having reported that it has the state. That works only if this node
+ * is synchronized, because otherwise it may simply lack the report. */
 static bool skips_backlog(const struct core *core, uint64_t node)
 {
     struct gossip_stats queue;
@@ -69,7 +72,8 @@ struct large_update {
     size_t size_bytes;
 };
 
-/* A node that is catching up fetches large records once, instead of getting them from all sides. */
+/* Selects the members to which a large update is streamed. A node that is catching up is left out.
+ * It fetches the record once in its transfer, and copies from several peers would fill its link. */
 static bool takes_large_records(void *context, const struct member_view *view)
 {
     const struct large_update *update = context;

@@ -94,8 +94,10 @@ static bool is_majority(const struct core *core, const struct votes *votes)
     return agree_count * 2 > clock_voters_count(core);
 }
 
-/* Limits a time to the range of the system clocks, if all of them are known. Otherwise nodes whose
- * clocks do not agree would forever hand each other the time of a clock that has been corrected. */
+/* Limits a time to the range of the system clocks, if all of them are known. Without a majority of
+ * agreeing clocks, nodes adopt the time that their peers use. That time may come from a wrong clock
+ * that has since been corrected, and without this limit they would pass it to each other
+ * forever. */
 static int64_t limit_to_system_clocks(const struct core *core, const struct votes *systems,
                                       int64_t base_ms)
 {
@@ -116,7 +118,8 @@ static void use(struct core *core, int64_t base_ms, enum clock_trust trust)
     if (!overrides)
         clock->base_ms = clock->system_base_ms;
     else if (!clock->overridden || llabs(before_ms - base_ms) > CLOCK_TOLERANCE_MS / 2)
-        /* Reached only for a new override or a change larger than noise. */
+        /* Keep an existing override unless the new time differs by more than the error of a sample,
+         * so that the time in use does not jitter. */
         clock->base_ms = base_ms;
     clock->overridden = overrides;
     clock->trust = trust;

@@ -1,8 +1,12 @@
-/* Keeps a voter that has lost objects from confirming that it has the newest version.
+/* Keeps a voter that has lost objects from confirming that it has the newest version
+ * (proto/state.md 11).
  *
- * Such a node first joins like a new one (bootstrap.c), and fetches the objects of every live
- * voter. They may all have missed a write that this voter had confirmed. It therefore abstains
- * until it has the objects of so many others that every quorum has included one. */
+ * A write is acknowledged once a quorum of the voters has it, and a later quorum finds it because
+ * the two share a voter. If that voter's disk was damaged, the write could be overlooked. Such a
+ * node first synchronizes like a new one (bootstrap.c), and fetches the objects of every live
+ * voter. That is not enough, because they may all have missed the write. The node therefore
+ * *abstains* from coordinated writes until it has the objects of so many other voters that every
+ * quorum includes one of them. */
 #include "src/core/step/replication/damage.h"
 
 #include <string.h>
@@ -14,7 +18,8 @@
 #include "src/core/step/problems.h"
 #include "src/core/step/replication/replication.h"
 
-/* With all voters up, a node is back to normal within a few seconds. */
+/* An abstention is reported as a problem only after this long. If all voters are up, it ends within
+ * a few seconds. */
 #define ABSTENTION_REPORT_MS 10000
 #define VOTES_LOST           "VotesLost"
 #define ABSTAINS                                                                                   \
@@ -64,7 +69,9 @@ void damage_take_reply(struct core *core, uint64_t node, const struct wire_diges
             damage->equal_buckets[i] |= digests_equal_buckets(core, digest);
 }
 
-/* The first synchronization does not wait for a voter that lacks state itself. */
+/* Returns true if this node still has to compare its objects with those of this voter. During the
+ * first synchronization, a voter that lacks the state itself is skipped. It may be unable to reply,
+ * and two damaged voters would wait for each other. */
 static bool is_unheard(const struct core *core, size_t voter_index)
 {
     const uint64_t node = registers_roster(core->registers)->voters[voter_index];
@@ -72,7 +79,8 @@ static bool is_unheard(const struct core *core, size_t voter_index)
            !(core->bootstrap.pending && peer_lacks_state(core, node));
 }
 
-/* After a start, a member counts as dead until there is evidence that it is alive. */
+/* Right after a start, no member is live, because none has responded yet. Until the wait for them
+ * is over, every voter is therefore treated as if it were live. */
 bool damage_has_heard_live_voters(const struct core *core)
 {
     const struct register_roster *roster = registers_roster(core->registers);
@@ -108,7 +116,8 @@ static bool has_objects_of_enough_voters(const struct core *core)
     return count >= min_u64(roster->voters_count / 2 + 1, roster->voters_count - 1);
 }
 
-/* Accepting the loss does not replace the votes of one of several voters. */
+/* Returns the advice for an abstaining node. `--accept-loss` is suggested only where it helps. It
+ * cannot replace the lost votes of a node that is one of several voters. */
 static const char *abstention_message(const struct core *core)
 {
     if (registers_has_lost_votes(core->registers) &&

@@ -9,11 +9,13 @@
 #include "src/core/step/replication/replication.h"
 #include "src/core/step/writes/commits.h"
 
-/* How long a node on a slow link may need to report that it lacks the state. There has to be a
- * limit, because digests may never match under constant writes. */
+/* A peer that has just returned gets no redundant large messages until its digest matches, or for
+ * this long. That gives a node on a slow link time to report that it lacks the state. There has to
+ * be a limit, because digests may never match under constant writes. */
 #define UNREPORTED_MS 30000
-/* Under constant writes, digests may never match. By this time, a node that has returned has either
- * caught up or noticed that it is behind. */
+/* After a time without a majority, this node counts as current once its digest has matched those of
+ * a quorum of the voters. Under constant writes that may never happen, so it also does after this
+ * long. By then, it has either caught up or noticed that it is behind. */
 #define CATCH_UP_MS 10000
 
 /* When a peer's digest last matched this node's, and when it last differed; 0 if never. */
@@ -111,8 +113,9 @@ bool digests_should_spare(const struct core *core, uint64_t node, size_t size_by
         return true;
     if (size_bytes <= STORE_RESPONSE_BYTES_MAX || !member_find(core->members, node, &view))
         return false;
-    /* A peer that has just returned does not know yet what it has missed, and the exchange that
-     * would show it queues behind whatever is sent now. */
+    /* A peer that has just returned does not know yet how much it has missed, so it cannot have
+     * reported that it lacks the state. Large messages would fill its link, and delay the exchange
+     * from which it would find out. Spare it until its digest has matched. */
     digests_seen(core, node, &equal_boot_ms, &differs_boot_ms);
     return equal_boot_ms < view.since_boot_ms &&
            core->now.boot_ms < view.since_boot_ms + UNREPORTED_MS;

@@ -16,7 +16,8 @@
 #define QUERY_AGAIN_MS 200
 /* Further queries are dropped, and their senders repeat them. */
 #define WAITING_QUERIES_MAX 1024
-/* A workload with more pods has enough endpoints that a member knows. */
+/* How many pods `put_newest_ready` examines. If a workload has more, every member already knows
+ * other endpoints of it, so finding the newest does not matter. */
 #define EXAMINED_PODS_MAX 256
 
 /* Invariant: this node has an assignment for the pod, or had one at the last query. */
@@ -33,7 +34,9 @@ struct withdrawal_query {
     uint64_t node, routing_sequence;
 };
 
-/* Returns the `routed_sequence` from which on this node's traffic follows the present state. */
+/* Asks the agent to update its routing now. Returns the value that `routed_sequence` will have
+ * reached once this node's traffic follows the present state, or 0 if the driver does not report
+ * that. */
 static uint64_t request_routing(struct core *core)
 {
     if (!core->reports_routing)
@@ -122,7 +125,8 @@ static void send_queries(struct core *core, struct withdrawal *withdrawal,
     ARRAY_COPY(query.pod_uid, withdrawal->pod_uid);
     const struct wire_slot slot = assignment->slot;
     put_newest_ready(core, slot.workload_uid, &packet);
-    /* That has read other assignments, which invalidates the first. */
+    /* Look up the assignment again. `put_newest_ready` has read others from the store, which
+     * invalidates the pointer `assignment`. */
     wire_put_assignment(&packet, store_assignment(core->store, core->node, withdrawal->pod_uid));
     wire_put_withdraw(&packet, &query);
     for (size_t i = 0; i < withdrawal->nodes_count; i++) {

@@ -9,7 +9,7 @@
  * second hop is not worth its delay. The maximum limits what one datagram can cost a relay. */
 #define GROUP_MIN 16
 #define GROUP_MAX 128
-/* A flush sends as many distinct updates as two gossip targets could get. */
+/* The most batches in one flush. They hold as much as a gossip flush may send to two targets. */
 #define FLUSH_BATCHES_MAX (2 * GOSSIP_PACKETS_MAX)
 #define ANNOUNCED_MAX     WIRE_BATCH_HINT_IDS_COUNT_MAX
 
@@ -38,7 +38,9 @@ void relay_forward(struct core *core, const struct wire_batch *batch)
     }
 }
 
-/* The groups' ranges cover all IDs, so relays also reach members that this node does not know. */
+/* Divides the live members into groups by ID, and sends the batch to this node's own group and to
+ * one random relay in each other group. A relay gets a range of IDs instead of a list of members.
+ * The ranges cover all IDs, so the batch also reaches members that only the relay knows. */
 static void send_to_groups(struct core *core, struct wire_batch batch)
 {
     swim_refresh_candidates(core);

@@ -1,5 +1,9 @@
-/* Passes anti-entropy messages to the store, and paces its transfer (proto/state.md 6.8): one
- * source, one outstanding page, and no more than the disk has kept up with. */
+/* Passes anti-entropy messages to the store, and paces transfers (proto/state.md 6.8).
+ *
+ * A node that lacks many records fetches them in a *transfer*: a series of *pages* from one peer,
+ * the *source*. Fetching from several peers at once would bring the same records several times, and
+ * fetching faster than the disk writes would fill the memory. A transfer therefore has one source
+ * and one outstanding page, and requests a page only when the last but one is on disk. */
 #include "base/bytes.h"
 #include "base/minmax.h"
 #include "shoal/durability.h"
@@ -10,15 +14,17 @@
 #include "src/core/step/replication/damage.h"
 #include "src/core/step/replication/replication.h"
 
-/* How long a page may take. A lost page costs only time, but one that is requested twice slows down
- * a link that is already slow. */
+/* The bounds of the time to wait for a page. They are generous, because waiting for a lost page
+ * only costs time, whereas requesting a slow page again adds to the load of a link that is already
+ * slow. */
 #define PAGE_PATIENCE_MIN_MS 10000
 #define PAGE_PATIENCE_MAX_MS 60000
-/* A node is behind once a transfer has lasted this long, and for as long after that has failed. */
+/* A node counts as *behind*, and tells its peers that it lacks the state, once a transfer has
+ * lasted this long. If the transfer fails, the node stays behind for the same time. */
 #define BEHIND_MS 2000
 /* It is also behind after this many full pages. */
 #define BEHIND_PAGES 4
-/* A connection attempt can take this long to fail. */
+/* The failure of a stream may be reported this long after its message was sent (`is_page_lost`). */
 #define STALE_FAILURE_MS 3000
 
 static void begin_transfer(struct core *core, uint64_t node)
@@ -59,8 +65,10 @@ static void note_page(struct core *core, bool is_full)
     transfer->newer_sequence = core->persist_sequence;
 }
 
-/* The store cannot tell the records of a page from those that were gossiped while it waited. Under
- * constant writes, it would list all its records to a source that is itself catching up. */
+/* Returns true if the transfer should end because it is the source that lacks records: the source
+ * is receiving a transfer itself, and its page has brought nothing new. The store would not notice
+ * under constant writes, because it cannot tell the records of a page from those that gossip
+ * delivered meanwhile. It would then list all its records to a node that has nothing to add. */
 static bool is_source_behind(const struct core *core, const struct wire_digest *page_end)
 {
     return page_end->busy && !page_end->more &&
@@ -144,8 +152,11 @@ void transfers_take(struct core *core, uint64_t node, const struct address *addr
     note_digest(core, node, address, digest);
 }
 
-/* The fault that ended one transfer also fails the path probes of that time. If their reports ended
- * the next transfers at once, each would have a page sent again. */
+/* Returns true if a failed stream to the source means that the outstanding page is lost. The
+ * network fault that ended one transfer also makes other streams fail, such as path probes, and
+ * those failures may be reported after the next transfer has begun. If each ended that transfer, a
+ * page would be sent again each time. After a failed transfer, a failure therefore counts only if
+ * `STALE_FAILURE_MS` has passed and no page has followed it. */
 static bool is_page_lost(const struct core *core)
 {
     const struct transfer_pace *transfer = &core->transfer;
@@ -183,7 +194,9 @@ static void continue_transfer(struct core *core)
         path_send(core, view.node, &address, MEMBER_VIA_STREAM, bytes_of_buf(&request));
         transfer->waiting_boot_ms = core->now.boot_ms;
     } else if (core->now.boot_ms >= transfer->waiting_boot_ms + page_patience_ms(transfer)) {
-        /* If the disk is at fault, ordinary exchanges keep the node as current as they can. */
+        /* The wait was too long. If it was for a page, the transfer has failed, and the next one
+         * waits longer. If it was for this node's disk, a new transfer would not help. The node
+         * then reports a stall, and relies on ordinary exchanges to stay as current as it can. */
         if (!is_ready)
             transfer->slack_ms = page_patience_ms(transfer);
         transfer->is_stalled |= is_ready;
@@ -199,7 +212,9 @@ static bool has_possible_source(const struct core *core)
     return false;
 }
 
-/* Under constant writes digests may never match, so it also counts if no transfer is needed. */
+/* Publishes or clears the problem that this node's disk has stalled a transfer. A matching digest
+ * clears it, but under constant writes digests may never match. It is therefore also cleared once
+ * the disk has caught up and no transfer has been needed for some time. */
 static void report_stall(struct core *core)
 {
     struct transfer_pace *transfer = &core->transfer;
