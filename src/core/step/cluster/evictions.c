@@ -61,7 +61,9 @@ bool core_is_evicting_replacement(const struct core *core, boot_ms_t now_boot_ms
         const struct evicted_pod *evicted = &evictions->items[i];
         if (memcmp(evicted->replaced_uid, pod_uid, 16) != 0)
             continue;
-        /* Only a later update can show that the move was canceled. */
+        /* The old pod is going to stop unless its move was canceled. A missing `wants_move` shows
+         * that only in an assignment that is newer than the one seen at the eviction, because this
+         * node may not have received the flag yet. */
         const struct wire_assignment *old = store_assignment_of_pod(core->store, pod_uid);
         if (old != NULL && (old->wants_move || old->seq == evicted->replaced_seq))
             return true;
@@ -69,9 +71,10 @@ bool core_is_evicting_replacement(const struct core *core, boot_ms_t now_boot_ms
     return false;
 }
 
-/* A replica has two pods while it moves to another node. The old one stops as soon as its node
- * hears that the new one is Ready, even if the new one is gone by then. This node may have missed
- * `wants_move`, so the age also identifies the old pod. */
+/* If the evicted pod is replacing another, remembers that one too. A replica has two pods while it
+ * moves to another node. The old one stops as soon as its node hears that the new one is Ready,
+ * even if the new one has been evicted by then, so the budget must not rely on either. The old pod
+ * is recognized by `wants_move`, or by being older, in case that flag has not arrived yet. */
 static void note_replaced_pod(const struct store *store, struct evicted_pod *evicted)
 {
     const struct wire_assignment *found = store_assignment_of_pod(store, evicted->pod_uid);

@@ -14,13 +14,15 @@
 #include "src/core/step/problems.h"
 #include "src/core/step/records/records.h"
 
-/* The penalty is the time that the node must be present for it to disappear. Each second of an
- * absence adds four, up to a limit below the threshold, so that one absence is never enough. */
+/* The penalty falls by one second for each second that the node is present. Each second of an
+ * absence adds four, but one absence adds at most `PENALTY_STEP_MS_MAX`. That is below the
+ * threshold, so a single absence never counts as flapping. */
 #define PENALTY_PER_ABSENT_MS 4
 #define PENALTY_STEP_MS_MAX   100000
 #define PENALTY_THRESHOLD_MS  120000
 #define PENALTY_MS_MAX        160000
-/* A single disturbance of up to 45 s is not flapping, however often it is interrupted. */
+/* The node counts as flapping only if its absences span at least this long. One disturbance of up
+ * to 45 s is thus not flapping, even if the node returns briefly several times during it. */
 #define EPISODE_MS_MIN 50000
 /* The node stops counting as flapping at this penalty, after at most two minutes. */
 #define PENALTY_REUSE_MS 40000
@@ -28,7 +30,8 @@
 /* The value has the four times of `struct flapping`, and a byte for the verdict. */
 #define FLAPPING_KEY   EFFECT_META_PREFIX "flapping"
 #define FLAPPING_BYTES 33
-/* After a restart, the penalty is too high by at most this much. */
+/* A decaying penalty is written to disk each time it has fallen by this much. After a restart, it
+ * is therefore too high by at most this amount. */
 #define STORE_EVERY_MS 10000
 
 void flapping_restore(struct core *core, struct bytes key, struct bytes payload)
@@ -55,8 +58,10 @@ static void store_flapping(struct core *core)
                     (struct bytes){record, state->penalty_ms > 0 ? sizeof(record) : 0});
 }
 
-/* Of two equal sides, each finds the other absent. Where such a split is possible, a report
- * therefore counts only if this node was in a minority, asleep or not running. */
+/* Adds the absence that a peer has reported to the penalty. If a cluster splits into two equal
+ * halves, each reports the other as absent, and all nodes would end up flapping. With an even
+ * number of permanent nodes, a report therefore counts only if this node was in a minority, paused
+ * or not running. */
 static void add_reported_absence(struct core *core)
 {
     struct flapping *state = &core->flapping;
@@ -64,7 +69,8 @@ static void add_reported_absence(struct core *core)
     state->reported_ms = 0;
     if (!state->was_down && core->side.state == SIDE_MAJORITY && core->permanent_count % 2 == 0)
         return;
-    /* A node takes seconds to notice that it is cut off, and has counted those as present. */
+    /* A node takes some seconds to notice that it is cut off. `decay_penalty` has counted that part
+     * of the absence as time present, and has taken half of it off `absent_ms`. Add that back. */
     const uint64_t unnoticed_ms = state->was_down || state->absent_ms == 0
                                       ? 0
                                       : absent_ms - min_u64(absent_ms, state->noticed_ms);
@@ -72,7 +78,9 @@ static void add_reported_absence(struct core *core)
     state->last_ms = absent_ms;
     state->calm_ms = state->present_ms;
     state->present_ms = state->noticed_ms = 0;
-    if (state->penalty_ms == 0 || state->was_down) /* Otherwise the episode has included it. */
+    /* While there is a penalty and the agent runs, `decay_penalty` adds all time to the episode.
+     * Add the absence only if it was not counted in that way. */
+    if (state->penalty_ms == 0 || state->was_down)
         state->episode_ms += absent_ms;
     state->penalty_ms =
         min_u64(state->penalty_ms + min_u64(PENALTY_PER_ABSENT_MS * absent_ms, PENALTY_STEP_MS_MAX),
@@ -111,7 +119,8 @@ static void publish_flapping(struct core *core)
                        is_flapping ? "it keeps leaving and returning, so it gives up the pods that "
                                      "other nodes can run until it has been stable for two minutes"
                                    : NULL);
-    /* An older agent would not take over the volumes that this node gives up. */
+    /* Set the flag in the member record only if all agents understand it. A flapping node gives up
+     * its volumes, and an older agent would not take them over. */
     const bool is_shown = is_flapping && core->oldest_schema >= CORE_FEATURE_FLAPPING_NODES;
     if (!member_find(core->members, core->node, &self) || self.record->flapping == is_shown)
         return;
@@ -121,7 +130,8 @@ static void publish_flapping(struct core *core)
     core->members_changed = true;
 }
 
-/* The decay needs no wakeup, because probes cause several steps per second. */
+/* Updates the penalty, and publishes whether this node is flapping. No timer is set for the decay,
+ * because probes cause several steps per second anyway. */
 void flapping_settle(struct core *core)
 {
     struct flapping *state = &core->flapping;
@@ -135,6 +145,8 @@ void flapping_settle(struct core *core)
         add_reported_absence(core);
     if (core->leave.step <= LEAVE_HANDOVER)
         publish_flapping(core);
-    if (state->is_flapping && core->members_changed) /* The nodes that can take its pods return. */
+    /* A flapping node gives up a pod only if another node can run it. Review its pods when the
+     * membership changes, because such a node may have come back. */
+    if (state->is_flapping && core->members_changed)
         records_schedule_node(core, core->node);
 }

@@ -112,8 +112,9 @@ static void add_member(const struct core *core, const struct member_view *view, 
     if (status == NULL || status->links_count == 0)
         return;
     reserve_links(nodes, status);
-    /* A suspect is skipped, because its successor takes over only if the address is silent. After a
-     * restart, a node counts once it has reported again. */
+    /* Unlike placement, this does not wait for a suspect to be declared dead. That is safe, because
+     * the next node takes over an address only if nothing responds at it. A node that has restarted
+     * is also skipped until its new run has published a status. */
     if (view->status != MEMBER_ALIVE || status->generation != view->record->generation)
         return;
     nodes->holders[nodes->holders_count++] = (struct holder){
@@ -239,7 +240,8 @@ struct floating_choice floating_choose(const struct floating_nodes *nodes,
 {
     const struct service *service = address->service;
     const struct holder *best = NULL;
-    /* Services that share an address have the same policy and pods, unless one is over budget. */
+    /* Services that share an address have the same traffic policy and pods, so any of them can
+     * decide. Prefer one that is not over budget. */
     while (service != NULL && service->over_budget && service->next_sharing != NULL)
         service = service->next_sharing;
     if (floating_is_reserved(nodes, address->ip))

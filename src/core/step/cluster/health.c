@@ -75,7 +75,10 @@ void node_health_settle(struct core *core)
                                 "volumes and its pods with leases"
                               : NULL;
     (void)problems_set(core, "EvacuationPaused", PROBLEM_ERROR, obstacle);
-    if (is_common) /* Restart the delay, because nodes recover at different times. */
+    /* While most nodes are unhealthy, keep restarting the delay before the evacuation. They will
+     * recover at different times, and the last ones must not be evacuated the moment they become
+     * the minority. */
+    if (is_common)
         state->due_boot_ms = core->now.boot_ms + place_evacuation_delay_ms(state->fault);
     const struct place_health shown = place_health_of(self.record);
     const bool evacuates = is_faulty && core->now.boot_ms >= state->due_boot_ms;

@@ -165,7 +165,10 @@ static void member_changed(struct core *core, const struct member_output_item *i
         roster_reset_announce(core, item->node);
         sole_voter_peer_returned(core);
     }
-    /* During the start hold, nothing is replaced until this node has checked the presumption. */
+    /* The assignments of a member that has left are stale at once. So are those of a member that is
+     * only presumed dead, shortly after this agent's start, so that its pods get no requests. That
+     * is safe because no pod is replaced in that time before this node has tried to reach the
+     * member itself (`swim_may_heal`). */
     if (item->status_new == MEMBER_LEFT || (view.is_presumed_dead && !swim_start_hold_over(core)))
         set_stale_up_to(core, item->node, view.record->generation);
     else if (item->status_new == MEMBER_ALIVE &&
@@ -221,7 +224,9 @@ static void member_evictable(struct core *core, uint64_t node)
     nodes->items[nodes->count++] = node;
 }
 
-/* The loss of a node with 100 pods takes about 10 ms to handle, and a rack loses power at once. */
+/* Makes the assignments of one evictable node stale, and leaves the other nodes for later steps.
+ * The loss of a node with 100 pods takes about 10 ms to handle. When a whole rack loses power,
+ * handling all its nodes in one step would keep this node from responding to its peers. */
 void swim_evict_next(struct core *core)
 {
     struct member_view view;

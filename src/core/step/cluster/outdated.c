@@ -16,7 +16,8 @@
 #include "src/core/step/records/records.h"
 #include "src/core/step/registers/registers.h"
 
-/* An agent that is kept out contacts some member every few seconds. */
+/* An outdated agent is forgotten after this much silence. One that is still running contacts some
+ * member every few seconds. */
 #define FORGET_MS 60000
 #define NOTICE_MS 5000
 
@@ -36,7 +37,8 @@ static void explain(const struct core *core, const struct outdated_agent *agent,
                has_others ? "; so are other nodes" : "");
 }
 
-/* Names the latest arrival, which is the one that a user is waiting for. */
+/* Publishes a warning that names the outdated agent that was seen to start last. A user who has
+ * just started a node is probably waiting for that one to join. */
 static void report(struct core *core)
 {
     const size_t count = core->outdated.count;
@@ -102,7 +104,8 @@ static struct outdated_agent *note_outdated(struct core *core, const struct wire
     return agent;
 }
 
-/* Finds the sender's own record, which only a push_pull precedes (proto/gossip.md 2 and 6.1). */
+/* Returns true and the sender's own member record, if the payload has one. That record is the first
+ * message, or the second after a push_pull (proto/gossip.md 2 and 6.1). */
 static bool read_own_record(struct core *core, const struct event *event,
                             struct wire_message *ret_message)
 {
@@ -119,9 +122,13 @@ static bool read_own_record(struct core *core, const struct event *event,
     return ret_message->type == WIRE_MESSAGE_MEMBER && ret_message->as.member.node == event->node;
 }
 
-/* A node that was away may hold an object that the others deleted, or never got, before they rolled
- * back. It must not stop their pods, and neither must a node to which it gives that object. For
- * that node the outdated voters are still alive, so they are left out. */
+/* Returns true if this node may tell outdated agents to stop their pods. The cluster may have been
+ * rolled back while this node was away, and this node may hold an object that the others deleted or
+ * never received. All of them then look outdated to it, and it must not stop the whole cluster. It
+ * therefore needs a majority of the voters.
+ *
+ * A node that has just received such an object still counts the outdated voters as alive, so only
+ * voters that are not outdated count toward that majority. */
 static bool may_send_notices(struct core *core)
 {
     const struct register_roster *roster = registers_roster(core->registers);
@@ -176,8 +183,10 @@ static bool is_still_outdated(const struct core *core, const struct outdated_age
             view.record->generation <= agent->generation);
 }
 
-/* A notice reaches this node only from its own disk after an upgrade, or from a peer that is no
- * longer kept out. The tombstone lets that peer work again. */
+/* Deletes a notice that no longer applies, and returns true if there was one. The sender of a
+ * notice does not store it. A stored one thus comes from this node's own disk after an upgrade, or
+ * from a peer whose packets are no longer dropped. The tombstone spreads to that peer, and lets it
+ * run pods again. */
 static bool delete_void_notice(struct core *core)
 {
     char key[sizeof(CORE_BAN_PREFIX) + 16];

@@ -1,7 +1,7 @@
 /* Removed nodes (proto/gossip.md 5.5). A removal is a replicated object under CORE_REMOVAL_PREFIX,
- * named after the node's ID. It stands in for the departure that a dead node cannot announce: while
- * it exists, the node counts as having left unless it responds. A node that finds its own removal
- * is evidently running, so it deletes the object, which readmits it everywhere. */
+ * named after the node's ID. It replaces the announcement of a departure, which a dead node cannot
+ * make: while it exists, the node counts as having left unless it responds. A node that finds its
+ * own removal is evidently running, so it deletes the object, which readmits it everywhere. */
 
 #include "src/core/step/cluster/cluster.h"
 #include "src/core/step/members/members.h"

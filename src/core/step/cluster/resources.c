@@ -98,7 +98,7 @@ void swim_set_metadata(struct core *core, struct bytes encoded)
         record.unschedulable = updated.unschedulable;
         resources_note_devices(core, &updated.capacity);
         swim_update_self(core, &record);
-        /* Membership reports no change of this node's own record. */
+        /* The member table reports only changes of other members, so tell the controllers here. */
         core->members_changed = true;
         /* A NoExecute taint may have been added or removed, so review the local pods. */
         if (was_tainted || place_has_no_execute_taint(&record))

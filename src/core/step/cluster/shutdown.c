@@ -63,8 +63,10 @@ static void hand_over(struct core *core, const struct control_view *view)
         effects_warn(core->effects, "shutting down: a replica of %s is not complete", claim_key);
 }
 
-/* From this step on, even a cordoned node is a better voter. It comes last, so that the vote stays
- * with the node that stops last if all shut down together. */
+/* Hands this node's vote to another node, and finishes the shutdown when that is done, impossible
+ * or overdue. From this step on, any other node is preferred as a voter, even a cordoned one. The
+ * step comes last because all nodes may be shutting down together, and the vote should then stay
+ * with the node that stops last. */
 static void move_vote(struct core *core)
 {
     if (core->now.boot_ms < core->leave.check_boot_ms)

@@ -72,8 +72,10 @@ size_t core_source_holders(const struct core *core, const char *name, uint64_t *
 
 /* ---- Garbage collection */
 
-/* A dead node keeps the record of a complete copy, which it serves again if it returns. To a node
- * that is cut off, all others seem dead, although their downloads continue. */
+/* Returns true if the record of another node's copy should be deleted. That is so if the node has
+ * left, or has died in the middle of its download. A dead node's complete copy keeps its record,
+ * because the node serves it again if it returns. Deaths count only while this node has a majority.
+ * To a node that is cut off, all others seem dead, although their downloads continue. */
 static bool has_lost_writer(const struct core *core, const struct store_object *object)
 {
     const enum core_member_status status = status_of_writer(core, object->key);
@@ -89,7 +91,8 @@ bool core_source_is_orphaned(const struct core *core, const char *name)
     return !string_has_prefix(name, prefix);
 }
 
-/* Much cheaper than decoding. */
+/* Returns true if the body mentions the driver of source volumes. This rules out most workloads,
+ * and is much cheaper than decoding them. */
 static bool has_source_driver(struct bytes body)
 {
     const size_t length = strlen(MODEL_SOURCE_DRIVER);

@@ -39,7 +39,8 @@ void temporary_settle(struct core *core)
         (!is_wanted && !self.record->temporary))
         return;
     struct wire_member record = *self.record;
-    /* An older agent would give this node a vote, and choose other coordinators. */
+    /* An older agent ignores the flag. It would give this node a vote, and would disagree with the
+     * newer agents on who coordinates writes. Stay permanent until all have been upgraded. */
     if (core->oldest_schema < CORE_FEATURE_TEMPORARY_NODES)
         record.temporary = false;
     else if (record.temporary != is_wanted && core_sees_majority(core) && !side_is_minority(core))

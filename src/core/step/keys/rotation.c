@@ -168,7 +168,8 @@ static int step_of_authority(struct core *core, const struct core_request *reque
                                "the cluster already has %d CAs; run `shoal key retire` first",
                                CORE_KEYS_MAX);
     }
-    /* A full ring must be able to retire keys, although the last rotation could add none. */
+    /* Old CAs may normally be retired only after the last rotation has finished. If the ring is
+     * full, that rotation could not add its CA and will never finish, so allow it then too. */
     const bool is_due =
         request->verb == CORE_KEY_USE
             ? next.fingerprint == request->ring_key->fingerprint && next.fingerprint != 0
@@ -287,8 +288,11 @@ void keys_request_digests(struct core *core)
             send_to_node(core, view.node, bytes_of_buf(&digest));
 }
 
-/* This node has resealed all that it can. A peer may have a Secret that this node lacks. Or it may
- * lack a resealed one, and the loss of this node would then leave no readable copy. */
+/* Returns 0 if an old data key may be removed, which this node asks after it has re-encrypted all
+ * the Secrets that it can. A peer may have a Secret that this node lacks, and that still needs the
+ * key. Or it may lack a re-encrypted version, and the loss of this node would then leave no
+ * readable copy. Every live peer must therefore report the same set of Secrets that need an old
+ * key. Otherwise this function queries those peers, and fails so that the caller retries. */
 static int await_resealed(struct core *core, struct error *error)
 {
     const uint64_t digest = stale_secrets_digest(core);
@@ -368,10 +372,12 @@ struct data_key_step core_data_key_step(const struct core *core)
         else if (stale_secrets_may_differ(core, &view))
             is_catching_up = true;
     }
-    /* Resealing an outdated Secret could undo an update. */
+    /* While this node or a peer is catching up, this node may have an outdated version of a Secret.
+     * Re-encrypting it would write that version again, and could undo an update. */
     if (is_catching_up && step.removable != 0 && step.action == DATA_KEY_RESEAL)
         step.action = DATA_KEY_WAIT;
-    /* Try anyway, so that the client gets the error. */
+    /* A new key is due, but the ring is full, and no key can be removed while a member is
+     * unreachable. Attempt the installation anyway, so that the client gets an error. */
     if (is_due && step.action == DATA_KEY_DEFER)
         step.action = DATA_KEY_INSTALL;
     return step;

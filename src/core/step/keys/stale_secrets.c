@@ -16,8 +16,9 @@
 /* The base64 digits that cover the fingerprint. */
 #define FINGERPRINT_DIGITS 12
 
-/* How long resealing waits for equal digests. Under constant writes they may never be equal, and by
- * then a node that is behind reports it. The removal of a key has no such limit. */
+/* Before a rotation re-encrypts Secrets, it waits this long at most for the peers' digests to match
+ * this node's. Under constant writes they may never match, and by then a node that is behind has
+ * reported that. The check before a key is removed has no such limit. */
 #define COMPARISON_MS 30000
 
 struct data_keys {
@@ -46,7 +47,8 @@ static bool names_old_key(const struct data_keys *ring, const uint8_t *digits)
     return false;
 }
 
-/* It need not parse the body, because no other string starts with the mark and a fingerprint. */
+/* Returns true if the body has a value that is encrypted with an old key. Searching the bytes is
+ * enough, because no other JSON string starts with the mark and a key's fingerprint. */
 static bool needs_old_key(const struct data_keys *ring, struct bytes body)
 {
     for (size_t i = 1; i + FINGERPRINT_DIGITS < body.size_bytes; i++)
@@ -56,7 +58,9 @@ static bool needs_old_key(const struct data_keys *ring, struct bytes body)
     return false;
 }
 
-/* Remembers the result, so that each step does not read all the Secrets of earlier steps. */
+/* Returns true if the object needs an old key. A rotation re-encrypts Secrets over many steps, and
+ * each step scans from the start. A negative result is therefore cached with the object, so that
+ * the bodies that are done are not read again. */
 static bool is_stale_secret(const struct core *core, const struct data_keys *ring,
                             const struct store_object *object)
 {
@@ -113,7 +117,9 @@ static bool hash_stale_secret(void *context, const struct store_object *object)
     return true;
 }
 
-/* A body is sealed before it is submitted. Until the clock is verified, all writes wait. */
+/* Returns true if a write in progress may yet store a value that needs an old key. Values are
+ * encrypted before a write reaches the core, so a pending commit may use a key that has since been
+ * replaced. While the clock is unverified, all writes are held back, and any of them might. */
 static bool may_store_stale_secret(const struct core *core, const struct data_keys *ring)
 {
     for (size_t i = 0; i < core->commits->count; i++)
@@ -168,15 +174,19 @@ bool stale_secrets_may_differ(const struct core *core, const struct member_view 
            (equal_boot_ms < changed_boot_ms && core->now.boot_ms < changed_boot_ms + COMPARISON_MS);
 }
 
-/* If the remover has seen the same Secrets, those that remain are the ones that cannot be read. */
+/* Returns true if this node must keep a data key that a peer has removed, because a stored object
+ * needs it. There is one exception. If this node has reported its present set of such objects to a
+ * peer, the remover knew of them. They are then the ones that could not be decrypted anyway. */
 static bool is_needed(const struct core *core, const struct wire_ring_key *key)
 {
     const uint64_t confirmed = core->keys.confirmed_digest;
     return (confirmed == 0 || confirmed != stale_secrets_digest(core)) && is_stored(core, key);
 }
 
-/* A node that is catching up may yet receive resealed versions, so it only ignores the removal. Its
- * peers keep sending it, because the rings differ. */
+/* Keeps the data keys that a peer's ring has removed but that this node still needs, by putting
+ * them back into `merged`. A node that is up to date reinstalls such a key with a new timestamp,
+ * which restores it on all nodes. A node that is catching up may yet receive re-encrypted versions,
+ * so it only ignores the removal for now. Its peers keep sending it, because the rings differ. */
 void stale_secrets_keep_keys(struct core *core, const struct member_view *sender,
                              struct ring *merged)
 {
