@@ -110,7 +110,8 @@ struct control_view control_view_of(struct core *core)
 json_t *core_pod_state(const struct core *core, const uint8_t uid[static 16],
                        const struct wire_assignment *live, core_pod_render render, void *context)
 {
-    /* A view without candidates needs no cache. `find_node` only reads its context. */
+    /* This is a query, so it must not refresh the cached candidates, and the view leaves them out.
+     * The cast is safe because `find_node` only reads its context. */
     const struct control_view view = {.now = core->now,
                                       .store = core->store,
                                       .may_heal = swim_may_heal(core),
@@ -263,7 +264,8 @@ static void request_lease(void *context, const struct control_lease_request *req
     strong_lease(context, request);
 }
 
-/* Only queues the request, so that the store does not change under the controller. */
+/* Queues a controller's request, which `submissions_send` carries out later. Executing it here
+ * would change the store while the controller is still reading it. */
 static void queue_submission(void *context, const struct control_request *request)
 {
     struct submissions *submissions = &((struct core *)context)->submissions;

@@ -84,8 +84,9 @@ struct core {
     bool in_controller_write; /* It was written by a controller, which has not returned yet. */
     /* A node that sent a record from a newer generation than membership knows; 0 if none. */
     uint64_t newer_generation;
-    /* The node whose loss the controllers are handling, or 0. Readers have seen its assignments
-     * from this generation on. */
+    /* While the controllers are being told that a node was lost: that node, and the oldest
+     * generation of its assignments that API readers could see until now. Otherwise `losing_node`
+     * is 0. */
     uint64_t losing_node, losing_generation_min;
 
     struct clock clock;
@@ -101,8 +102,10 @@ struct core {
     /* This node started without known members and has not yet synchronized with the cluster that it
      * joins. */
     bool is_joining;
-    bool members_changed;     /* Membership changed, so the controllers must be notified. */
-    bool controllers_lag;     /* They were paused then, and have not been notified yet. */
+    bool members_changed; /* Membership changed, so the controllers must be notified. */
+    /* The controllers have yet to be told of a change of the membership
+     * (`notify_members_changed`). */
+    bool controllers_lag;
     bool candidates_stale;    /* `candidates` must be rebuilt, even at the same revision. */
     bool unknown_nodes_stale; /* The store may have records of nodes that membership does not know.
                                */

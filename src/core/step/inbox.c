@@ -77,7 +77,12 @@ static struct inbox_datagram *pop_datagram(struct inbox_queue *queue)
     return datagram;
 }
 
-/* Starts a time slice if none is running. */
+/* Returns true if the current time slice has time left, and starts a slice if none is running.
+ *
+ * If the last slice left datagrams waiting, the time since then was spent on other work, such as
+ * reconciling a state that those datagrams will change. The datagrams then get precedence for a
+ * multiple of that time, during which only urgent workloads are reconciled. A new period of
+ * precedence starts only after all workloads have had a turn, so that none starves. */
 static bool slice_has_time(struct inbox *inbox, boot_ms_t now_boot_ms)
 {
     if (inbox->slice_end_boot_ms != 0)
@@ -189,7 +194,8 @@ bool inbox_take(struct inbox *inbox, boot_ms_t now_boot_ms, struct event *ret_ev
         inbox->left_boot_ms = inbox_is_empty(inbox) ? 0 : now_boot_ms;
         return false;
     }
-    /* The timer runs the controllers, once for the whole slice. */
+    /* Do not run the controllers for each waiting datagram. The timer event after the slice runs
+     * them once for all. */
     *ret_event = (struct event){.kind = datagram->kind,
                                 .pauses_control = true,
                                 .node = datagram->node,

@@ -25,8 +25,11 @@
  * older assignments stale, so it must not reach peers before the new assignments do. */
 #define ASSIGNMENTS_COMPLETE_DELAY_MS 2000
 
-/* Further finished pods are left to anti-entropy, so that they do not crowd running pods out of the
- * gossip queue. Each delays the announcement that makes peers drop the previous records. */
+/* A restarted node republishes its finished pods, of which it may have thousands. Only this many
+ * are gossiped, so that they do not crowd running pods out of the queue, and anti-entropy delivers
+ * the rest. That takes longer, and peers drop the previous run's records when this node announces
+ * that its assignments are complete. The announcement is then delayed by `FINISHED_DELAY_MS` for
+ * each finished pod, and by at least `FINISHED_DELAY_MS_MIN`. */
 #define FINISHED_GOSSIPED_MAX 64
 #define FINISHED_DELAY_MS     5
 #define FINISHED_DELAY_MS_MIN 30000

@@ -68,8 +68,11 @@ static void send_hinted(struct core *core, uint64_t node, const struct address *
         path_send(core, node, address, MEMBER_VIA_DATAGRAM, bytes_of_buf(&packet));
 }
 
-/* Applies a node's record, unless its generation or seq is implausible. Returns the record's key
- * hash if further copies can be ignored, else 0. */
+/* Applies an assignment, decline or status of the node `subject`. These records are not signed, and
+ * one with a huge generation or sequence number would override all that the node writes later. A
+ * record is therefore dropped if its generation is newer than the node's signed member record, or
+ * its sequence number is implausible. Returns the record's key hash if further copies can be
+ * ignored, and otherwise 0. */
 static uint64_t take_record(struct core *core, uint64_t subject, uint64_t generation, uint64_t seq,
                             const struct wire_message *message, struct buf *response)
 {
@@ -158,8 +161,11 @@ static void take_batch(struct core *core, const struct wire_batch *batch)
     uint64_t implausible = core->stats.records_implausible, learned = core->records_learned;
     relay_forward(core, batch);
     take_batch_records(core, batch->records);
-    /* A batch can overtake the member record of a restarted writer. It then stays missing, so that
-     * the next hint fetches it again. Announcing only what was new ensures that hints stop. */
+    /* If the writer has just restarted, its batch can arrive before its new member record, and the
+     * records were then dropped as implausible. Do not keep such a batch, so that the next
+     * announcement makes this node request it again. A batch that is kept is announced only if it
+     * had a new record. Otherwise a batch that has expired on some nodes could circulate
+     * forever. */
     if (core->stats.records_implausible == implausible)
         batches_add(core->batches, core->now.boot_ms, batch->id, batch->records,
                     core->records_learned != learned);
@@ -261,7 +267,10 @@ static bool take_control(struct core *core, uint64_t node, const struct wire_mes
     }
 }
 
-/* Without a node ID, the transport cannot reuse the connection that the joining node has opened. */
+/* Handles a joining node's request to test whether it can accept connections, from which it learns
+ * whether it is behind NAT (proto/gossip.md 5.3). The test must use a new connection, so the stream
+ * is sent without a node ID. With one, the transport would reuse the connection that the joining
+ * node has opened. */
 static void dial_back(struct core *core, const struct wire_address *wanted, struct buf *response)
 {
     const struct address address = swim_address_of(wanted);
@@ -269,8 +278,11 @@ static void dial_back(struct core *core, const struct wire_address *wanted, stru
         return; /* One stream message opens at most one connection. */
     const struct wire_member *self = &core->config.self;
     struct wire_dial_back reply = {.has_wireguard = self->tunnel_key.size_bytes > 0};
-    if (!self->behind_nat) { /* Otherwise a connection would prove nothing about the other sites. */
-        /* An agent at that address would take a message with an address for a request. */
+    /* A node that is behind NAT itself only responds. If it could connect, that might just mean
+     * that both nodes are at the same site, and not that other sites can. */
+    if (!self->behind_nat) {
+        /* The message on the new connection has no address. If another agent listens there, it
+         * would take a message with an address for a request, and dial back in turn. */
         buf_auto_t call = BUF_INIT;
         wire_put_dial_back(&call, &reply);
         effects_stream(core->effects, 0, &address, bytes_of_buf(&call));
@@ -359,8 +371,9 @@ static void take_payload(struct core *core, const struct event *event)
     while (payload.size_bytes > 0) {
         struct wire_message message;
         wire_arena_reset(&core->arena); /* Nothing decoded outlives its message. */
-        /* Records on a stream bypass the duplicate filter, because the peer has found that this
-         * node's copies differ. */
+        /* Only datagrams are checked against the cache of duplicates. A record on a stream usually
+         * comes from anti-entropy, which has found that the two nodes differ, and it may need a
+         * response even if this node has seen it before. */
         uint64_t key_hash = 0;
         size_t consumed_bytes =
             stream ? 0 : gossip_heard_size(core->heard, core->now, payload, &key_hash);
@@ -402,7 +415,9 @@ static bool admits_sender(struct core *core, const struct event *event)
     return false;
 }
 
-/* Only the last hop counts as heard, because a relay could replay the payloads of a dead member. */
+/* Handles a datagram or stream message. If it is a detour, the sender is a relay and the payload
+ * comes from another node. Only the sender is reported to membership as a sign of life, because a
+ * relay could replay old payloads to keep a dead member alive. */
 void receive_payload(struct core *core, const struct event *event)
 {
     const bool stream = event->kind == EVENT_STREAM;

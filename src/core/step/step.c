@@ -49,7 +49,9 @@
 
 static_assert(CORE_SCHEMA <= STORE_SCHEMA_MAX, "the store counts the objects of each schema");
 
-/* Controllers search earlier versions for pod templates, and nodes keep their images. */
+/* Returns true if the store must keep the body of a version after a newer one has replaced it. That
+ * applies to kinds with pod templates, because controllers look up earlier templates and nodes keep
+ * their images, and to the versions for which a kind asks for it. */
 static bool needs_earlier_body(const struct store_object *version)
 {
     const struct model_kind_info *kind = model_key_kind(version->key);
@@ -291,7 +293,8 @@ static void note_pressure(struct core *core, struct bytes reason)
 
 /* ---- The step */
 
-/* Starts the core. No object body may be read until the quarantined objects are known. */
+/* Starts the core once its disk has been read. A stored object may have crashed the previous agent,
+ * so nothing may read the body of an object before `quarantine_apply` has hidden such objects. */
 static void start(struct core *core)
 {
     ASSERT(!core->started);
@@ -323,7 +326,9 @@ static void report_to_membership(struct core *core, const struct event *event)
     case EVENT_STREAM_FAILED:
         member_stream_failed(core->members, core->now, event->node);
         if (path_relays_streams(core, event->node))
-            return; /* Only a probe has taken the direct path. */
+            /* Streams to this peer already go through a relay that works. The direct stream that
+             * has failed carried only a path probe, so no other message was lost. */
+            return;
         path_doubt(core, event->node);
         transfers_stream_failed(core, event->node);
         return;
@@ -346,7 +351,9 @@ static void report_to_membership(struct core *core, const struct event *event)
         swim_set_metadata(core, event->payload);
         return;
     case EVENT_EXIT:
-        if (!core->leaving) /* Otherwise its pods are stopping, and must be replaced. */
+        /* Announcing a restart makes peers wait longer before they replace this node's pods. A node
+         * that is leaving or shutting down stops its pods, so peers must not wait. */
+        if (!core->leaving)
             member_announce_restart(core->members, core->now, &core->member_output);
         return;
     default:
@@ -482,7 +489,9 @@ static bool may_decide(const struct core *core)
     return core->adoption_done && !core->clock.unverified && !blank;
 }
 
-/* A delayed notification stays due if one reader refreshes the table, because others have not. */
+/* Tells the agent that Services have changed, once the delay for collecting changes has passed. One
+ * reader may refresh the table of Services during that delay. The notification is still sent,
+ * because the other readers have not seen the change. */
 static void notify_services(struct core *core)
 {
     const uint64_t delay_ms = services_delay_ms(core->services);
@@ -496,8 +505,9 @@ static void notify_services(struct core *core)
     effects_services(core->effects);
 }
 
-/* Notifying the controllers is O(workloads), so it waits while they are paused, and for the last
- * of several nodes that were lost together. */
+/* Passes on a change of the membership. Telling the controllers costs O(workloads), so it is put
+ * off while they are paused. It is also put off while evictable nodes are still queued, so that the
+ * loss of a whole rack causes one notification and not one for each node. */
 static void notify_members_changed(struct core *core, const struct event *event)
 {
     const bool may_heal = swim_may_heal(core);
@@ -515,6 +525,8 @@ static void notify_members_changed(struct core *core, const struct event *event)
     core->members_changed = false;
 }
 
+/* Runs the work that is due after an event. Each call returns quickly if its part has nothing to
+ * do. Gossip and batches are flushed last, so that they can include the changes of this step. */
 static void settle(struct core *core, const struct event *event)
 {
     /* Runs first, so that the digest can piggyback on the membership packets sent below. */

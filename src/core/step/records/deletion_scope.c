@@ -32,7 +32,8 @@ void deletion_scope_set(const struct core *core, const struct control_write *con
                           : WIRE_DELETION_MARK_DELETES;
     if (current != NULL)
         return;
-    /* A controller may act for an object of a Namespace that has not arrived yet. */
+    /* A new object records the UID of its Namespace. A controller may create it for an owner whose
+     * Namespace object has not reached this node yet, so take the UID from that owner. */
     const char *creator_key = controller != NULL ? controller->creator_key : NULL;
     if (controller != NULL && creator_key == NULL && model_owners_of(write->body, owners) > 0)
         creator_key = owners[0].key;

@@ -120,7 +120,9 @@ int features_stamp(const struct core *core, bool by_user, struct store_request *
         if (feature->schema <= write->schema || !uses(feature, kind, write->key, write->body))
             continue;
         const bool is_on = core_all_support(core, feature->schema);
-        /* Controllers must not end the chance of a rollback by repeating an old setting. */
+        /* Stamping an object with the feature's schema keeps older agents out, and thus prevents a
+         * rollback. A user's write may do that. A controller that only copies a setting from before
+         * the upgrade must not. */
         if (is_on && (by_user || !is_inherited(core, feature, write)))
             write->schema = feature->schema;
         else if (!is_on && by_user && !is_inherited(core, feature, write))

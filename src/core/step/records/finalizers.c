@@ -8,7 +8,8 @@
 #include "model/pod/mirror.h"
 #include "src/core/step/records/records.h"
 
-/* Returns true for a Namespace that outlives its contents. */
+/* Returns true if the object is a Namespace that is being deleted. It is only marked, and remains
+ * until its contents are gone. */
 static bool is_terminating_namespace(const struct store_object *current,
                                      const struct store_request *write, bool marked)
 {
@@ -49,7 +50,10 @@ int deletion_apply_finalizers(const struct core *core, const struct store_object
     /* An update becomes a deletion if it removes the last finalizer, and may change the policy. */
     write->retains_pvcs = model_retains_pvcs(write->key, current->body) ||
                           model_retains_pvcs(write->key, write->body);
-    /* No client has asked for this deletion, or a mark hides who did (docs/adr/0267). */
+    /* Deleting the Pod object of a workload's pod would also delete the PVCs that it owns, although
+     * a StatefulSet may still want the pod. Keep them unless a client has asked for the deletion.
+     * If the object was already marked for deletion, it is no longer known who asked, so keep them
+     * too (docs/adr/0267). */
     if ((write->by_controller || deletion.marked) && is_workload(current) &&
         model_key_kind(current->key)->standalone && model_pod_is_mirror(current->body))
         write->retains_pvcs = true;
@@ -68,7 +72,9 @@ int deletion_apply_finalizers(const struct core *core, const struct store_object
         return 0;
     if (write->verb == STORE_DELETE) {
         write->verb = STORE_REPLACE;
-        /* Controllers may watch only the generation. Kubernetes keeps that of a definition. */
+        /* Marking an object for deletion raises its generation, because controllers may watch only
+         * that. The exception is a deletion that adds a finalizer, as for a
+         * CustomResourceDefinition, whose generation Kubernetes keeps too. */
         write->spec_changed = !deletion.marked && added == NULL;
         mark(core, current, added, foreground, body);
     } else if (model_deletion_keep(current->body, write->body, body, error) < 0) {

@@ -14,8 +14,9 @@
 #include "src/core/step/records/records.h"
 #include "store/pods.h"
 
-/* One message can replace thousands of large objects. Beyond this size of a step's effects, their
- * last states are left out. It is more than the API can queue, so watches would expire anyway. */
+/* The notification of a changed or deleted object carries its previous state. One message can
+ * replace thousands of large objects, so those states are left out once a step's effects have
+ * reached this size. That is more than the API can queue, so its watches would expire anyway. */
 #define EFFECTS_WITH_STATES_BYTES_MAX ((size_t)32 << 20)
 
 struct bytes node_key(uint64_t node, uint8_t key[static 8])
@@ -39,7 +40,8 @@ void object_encode(const struct store_object *object, struct buf *payload)
     wire_object_encode(&wire, payload);
 }
 
-/* Nothing may read the body of a quarantined version. */
+/* Encodes the previous state of an object for its notification. The body is left out if the version
+ * is quarantined or the node is in safe mode, because reading it could crash the agent. */
 static void encode_last(const struct core *core, struct store_object last, struct buf *payload)
 {
     if (core->config.safe_mode || store_is_quarantined(core->store, &last.version))
@@ -106,7 +108,9 @@ bool core_pod_is_deleted(const struct core *core, const struct wire_assignment *
                             is_standalone ? assignment->slot.workload_uid : assignment->pod_uid);
 }
 
-/* Readers have been told of a stale pod's end, unless it has finished or is waited for. */
+/* Returns true if API readers can currently see the pod. When its assignment becomes stale, they
+ * are told that it is gone, unless the controllers are waiting for it, or it has finished and has
+ * not been deleted. */
 static bool is_shown(const struct core *core, const struct wire_assignment *assignment)
 {
     return (is_finished(assignment) && !core_pod_is_deleted(core, assignment)) ||
@@ -118,7 +122,8 @@ void notify_pod_tombstone(struct core *core, const char *key, const uint8_t uid[
     const struct model_kind_info *kind = model_key_kind(key);
     if (kind == NULL || !kind->standalone)
         return;
-    /* If this is the returning node, nothing else wakes the workload of its finished pod. */
+    /* The pod may be a finished one of this node, which was deleted while this node was away. No
+     * other event would reconcile its workload, so that this node releases the pod. */
     const struct wire_assignment *own = store_assignment(core->store, core->node, uid);
     if (own != NULL && is_finished(own))
         control_assignments_changed(core->control, own->slot.workload_uid, core->now.boot_ms);
@@ -130,7 +135,8 @@ void notify_pod_tombstone(struct core *core, const char *key, const uint8_t uid[
     const struct wire_assignment *of_workload = store_assignment_of_pod(core->store, uid);
     if (of_workload == NULL)
         return;
-    /* If its node fails before it has released the pod, `notify_staleness` must find that. */
+    /* The pod's node may fail before it has released the pod. `notify_staleness` must then report
+     * the pod as gone, but its loop skips passive assignments unless they were woken. */
     store_wake_assignment(core->store, of_workload->node, uid);
     if (core_pod_is_deleted(core, of_workload))
         notify_assignment(core, of_workload, EFFECT_VANISHED);
@@ -161,7 +167,8 @@ void notify_change(struct core *core, const struct store_change *change)
                        node_key(change->node_status->node, key), (struct bytes){.data = NULL});
 }
 
-/* The reason tells readers that they could see the pod until its node was lost just now. */
+/* Reports a pod as gone because its node was lost. The reason tells readers that the pod was
+ * visible until now, although its assignment is already stale. */
 static void notify_lost(struct core *core, struct wire_assignment assignment)
 {
     assignment.reason = bytes_of_string(STORE_REASON_NODE_LOST);
@@ -176,7 +183,9 @@ void notify_await_assignment(void *context, uint64_t node, const uint8_t pod_uid
         return;
     const struct wire_assignment *assignment = store_assignment(core->store, node, pod_uid);
     services_assignments_changed(core->services, assignment->slot.workload_uid);
-    /* A wait can also begin long after the loss. The assignment was hidden until then. */
+    /* If the wait begins while the node's loss is being handled, readers still see the pod, and it
+     * only changes. If it begins later, they were told that the pod is gone, so it appears
+     * again. */
     const bool was_shown =
         node == core->losing_node && assignment->node_generation >= core->losing_generation_min;
     if (awaited)

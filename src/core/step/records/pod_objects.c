@@ -58,7 +58,9 @@ void pods_object_changed(struct core *core, const struct store_change *change)
         !model_pod_mirror_read(object->body, &mirror))
         return;
     services_workload_changed(core->services, mirror.workload_uid);
-    /* Gossip could deliver the client's next write, such as the workload's deletion, first. */
+    /* Send a Pod object that was written here directly to the pod's node. Gossip does not preserve
+     * order, so that node could otherwise see the client's next write first, such as the deletion
+     * of the pod's workload. */
     if (object->version.node == core->node && change->spread && mirror.node != 0) {
         buf_auto_t record = BUF_INIT;
         store_put_record(core->store, change, &record);
@@ -72,7 +74,9 @@ void pods_assignment_arrives(struct core *core, uint64_t node,
 {
     uint8_t before[16];
     control_note_start(core->control, node, assignment);
-    /* Only a released pod has the UID of its workload. */
+    /* A pod that is released from its workload becomes a workload of its own, with the pod's UID
+     * (proto/placement.md 14). Its new assignment no longer names the previous workload, so notify
+     * that one here, before the old assignment is replaced. */
     if (memcmp(assignment->pod_uid, assignment->slot.workload_uid, sizeof(before)) != 0)
         return;
     const struct wire_assignment *stored = store_assignment(core->store, node, assignment->pod_uid);
@@ -86,7 +90,8 @@ void pods_assignment_arrives(struct core *core, uint64_t node,
 enum wire_pod_phase core_pod_phase(const struct core *core, const char *key,
                                    const uint8_t pod_uid[static 16])
 {
-    /* Only a pod that has or had an object can be on two nodes. */
+    /* Other nodes can know a later phase only if they have run a pod with the same UID. That is
+     * possible only for a pod that has or had a Pod object, so skip the search for all others. */
     const bool is_shared = store_object_by_uid(core->store, pod_uid) != NULL ||
                            store_has_tombstone(core->store, key, pod_uid);
     return is_shared ? store_pod_phase(core->store, pod_uid).phase : WIRE_POD_PHASE_PENDING;

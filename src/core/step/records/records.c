@@ -80,10 +80,15 @@ bool core_awaits_objects_on_disk(const struct core *core)
            core->culprits_sequence > core->persisted_sequence;
 }
 
-/* Returns how long a record waits while batches are in use. A peer's record may have overtaken its
- * batch, which will make gossip unnecessary. This node's records are often replaced within
- * milliseconds while a pod starts, but other nodes soon take a slot for which they see no intent.
- */
+/* Returns how long a queued record may wait before it causes a flush, in a cluster that uses
+ * batches.
+ *
+ * - A peer's record may have arrived ahead of its batch. If the batch follows, the record need not
+ *   be gossiped at all.
+ * - This node's status and the assignment of a starting pod are often replaced within milliseconds,
+ *   and only the last version needs to be sent.
+ * - The same holds for an intent, but its wait does not grow with the lag of batches. Other nodes
+ *   soon take a slot for which they see no intent. */
 static uint64_t wait_ms_of(const struct core *core, const struct store_change *change,
                            bool is_written_here)
 {
@@ -141,7 +146,8 @@ static void removals_object_changed(struct core *core, const char *key)
     core->removals_revision = 0;
     if (!removals_lists(core, node) && !core_is_banned(core, node))
         member_readmit(core->members, core->now, node, &core->member_output);
-    /* A member that had already left keeps its status, but is no longer listed. */
+    /* Notify readers in any case. Removing a member that has already left changes no status, so
+     * membership reports nothing, but the node disappears from the list of nodes. */
     effects_notify(core->effects, EFFECT_TABLE_MEMBER, EFFECT_CHANGED, node_key(node, member_key),
                    (struct bytes){.data = NULL});
 }
@@ -417,7 +423,8 @@ static uint64_t apply(struct core *core, const struct wire_message *message, boo
         spread(core, &change, false);
     }
     apply_change(core, &change);
-    /* The tombstone of an object that this node never had changes no object that readers see. */
+    /* This node never had the deleted object, so `apply_change` saw no visible change. If it was a
+     * Pod, readers may still see that pod through its assignment, and must be told. */
     if (message->type == WIRE_MESSAGE_OBJECT && message->as.object.deleted && change.spread &&
         !change.visible)
         notify_pod_tombstone(core, change.key, message->as.object.uid);

@@ -8,11 +8,13 @@
 #include "shoal/evictions.h"
 #include "src/core/step/writes/writes.h"
 
-/* Further deletions do not wait. */
+/* How many replies are held at a time. Further deletions get their reply without this wait. */
 #define POD_DELETIONS_MAX 1024
-/* How long a reply waits for a deletion that can no longer be lost. This covers the drain. */
+/* Once a deletion is recorded and can no longer be lost, its reply waits at most this long for the
+ * pod to show it. That includes the time to drain the pod's connections. */
 #define DELETION_SHOWN_MS 5000
-/* The timeout of a deletion that only the pod's node can record. The API waits 30 s. */
+/* The deletion of a pod without a Pod object is recorded only by the pod's node. It fails if that
+ * node has not confirmed it in this time, which is less than the 30 s that the API waits. */
 #define DELETION_TIMEOUT_MS 20000
 #define DELETION_RESEND_MS  1000
 
@@ -70,8 +72,8 @@ static bool hold_reply(struct core *core, const struct effect *effect)
     return false;
 }
 
-/* Returns NULL if the pod is gone or lost. A node whose agent restarts is dead, but keeps its pods.
- */
+/* Returns the assignment of the pod that is being deleted, or NULL if it is gone or stale. It is
+ * not enough that its node is dead, because a node whose agent is restarting keeps its pods. */
 static const struct wire_assignment *deleted_pod(const struct core *core,
                                                  const struct pod_search *pod)
 {
@@ -107,9 +109,11 @@ static bool pod_deletion_advance(struct core *core, struct pod_deletion *deletio
         request_stop_pod(core, pod, &deletion->request, (struct bytes){.data = NULL});
         return false;
     }
-    /* The pod's node has failed meanwhile, but the pod is still shown. */
+    /* If the pod's node has failed during the wait and the pod is still shown, the deletion has to
+     * be recorded as for any pod of an unreachable node. */
     const bool is_shown = !deletion->has_object && request_pod_is_unreachable(core, pod);
-    /* Otherwise the pod is replaced, but may keep its slot if that node returns. */
+    /* If the pod is no longer shown, it is being replaced. Its node has not confirmed the deletion,
+     * however, and the pod may keep running if that node returns, so do not report success. */
     const bool may_return =
         !member_is_live(core->members, pod->node) &&
         may_be_lost(deletion, store_assignment(core->store, pod->node, pod->pod_uid));

@@ -6,7 +6,9 @@
 #include "src/core/step/controllers.h"
 #include "src/core/step/writes/writes.h"
 
-/* A write is never acknowledged on a broken disk, and a controller must not wait for it forever. */
+/* Returns true if the disk has completed no write for a long time. A request gets its reply only
+ * once it is on disk, so requests are then failed instead of leaving controllers waiting
+ * forever. */
 static bool is_disk_stuck(const struct core *core)
 {
     return core->persisted_sequence != core->persist_sequence &&

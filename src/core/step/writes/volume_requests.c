@@ -12,9 +12,10 @@ void volume_requests_take(struct core *core, const struct core_request *request)
                       "too many volume operations are in progress on this node; try again");
 }
 
-/* A node that has the binding late is harmless: until then it neither sends the volume's data nor
- * starts a pod with it. The wait only lets the client's next request go to any node. The
- * voters have decided it, so it need not be on the peers' disks, one of which may be full. */
+/* Replies to a volume request once the peers show the new binding, so that the client's next
+ * request can go to any node. Safety does not depend on this wait: a node that lacks the binding
+ * neither sends the volume's data nor starts a pod with it. The reply does not wait for the peers'
+ * disks, one of which may be full, because the voters have already decided the binding. */
 static void acknowledge_binding(void *context, uint64_t request, const char *key,
                                 struct bytes payload)
 {
