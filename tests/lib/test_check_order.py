@@ -77,6 +77,21 @@ class CheckOrder(unittest.TestCase):
         self.write("src/core/store/sync/sync.c", define("sync"))
         self.assert_fails('src/core/store/README.md: has no section "## Order"')
 
+    def test_levels_order_the_files_of_topics(self):
+        self.write("src/core/store/README.md", "## Order\n\n| One level | Role |\n|---|---|\n"
+                   "| `store.c`, `jobs/`, `queue/` | |\n| `jobs/{policy,record}.c` | |\n")
+        for path, body in (("jobs/job", "enqueue();"), ("queue/enqueue", "policy(); cron();"), ("jobs/cron", ""),
+                           ("jobs/policy", "record();"), ("jobs/record", "")):
+            self.write(f"src/core/store/{path}.c", define(path.partition("/")[2], body))
+        self.assert_passes()
+        self.write("src/core/store/jobs/record.c", define("record", "cron();"))
+        self.assert_fails("jobs/record.c: uses cron of src/core/store/jobs/cron.c, which is above it")
+        (self.root / "src/core/store/jobs/record.c").unlink()
+        self.assert_fails("jobs/record.c: is in the order of src/core/store, but has no C file")
+        self.write("src/core/store/jobs/record.c", define("record"))
+        self.write("src/core/store/jobs/cron.c", define("cron", "job();"))
+        self.assert_fails("new in a cycle of 3 files")
+
     def test_listed_call_must_exist(self):
         self.write("src/agent/low/low.c", define("low", "top();"))
         self.assert_passes("--reset")
