@@ -15,14 +15,14 @@
 #include "placement/health.h"
 #include "placement/preference_list.h"
 #include "placement/queue.h"
-#include "src/core/controllers/admission/hooks.h"
 #include "src/core/controllers/admission/reviews.h"
+#include "src/core/controllers/admission/webhook_matching.h"
 #include "src/core/controllers/autoscaling/usage_cache.h"
-#include "src/core/controllers/lifecycle/state.h"
-#include "src/core/controllers/scheduling/state.h"
-#include "src/core/controllers/state/attachments.h"
+#include "src/core/controllers/leases/state.h"
+#include "src/core/controllers/scheduling/rebalance.h"
 #include "src/core/controllers/state/pending_index.h"
 #include "src/core/controllers/state/work_queue.h"
+#include "src/core/controllers/volumes/csi/attachment_table.h"
 #include "store/assignments.h"
 #include "store/loops.h"
 #include "store/objects.h"
@@ -79,7 +79,7 @@ struct control {
     uint64_t *changed_nodes; /* Those that may be unreachable, and may have finished pods. */
     size_t changed_nodes_count, changed_nodes_capacity;
     struct control_with_rules
-        with_rules; /* Workloads with required inter-pod rules (candidates/affinity.h). */
+        with_rules; /* Workloads with required inter-pod rules (scheduling/affinity.h). */
     struct control_pods pods, retired_pods; /* Each pod is in one of them. */
     struct pending_index pending;
     bool allocator_changed;
@@ -98,7 +98,7 @@ struct control {
     bool capacity_freed;  /* Resources were freed, so pending slots should be retried. */
     /* When resources were last freed. Earlier declines by this node no longer apply. */
     boot_ms_t capacity_freed_boot_ms;
-    struct replication *replication; /* Replicated volumes (volumes/replication.h). */
+    struct replication *replication; /* Replicated volumes (volumes/replication/replication.h). */
     struct attachments attachments;
     uint64_t tickets_count;
     struct object_tasks tasks;
@@ -112,7 +112,7 @@ struct control {
 
     /* Private from here on: only one part may use each member (scripts/checks/owners). */
 
-    /* ---- lifecycle/ */
+    /* ---- leases/ */
     struct control_leases leases;
     struct lease_stops lease_stops;
     boot_ms_t releases_due_boot_ms; /* When to release the leases that have lost their pods. */
@@ -142,7 +142,7 @@ struct control {
     size_t queries_count;
     uint64_t queries_sent_count;
 
-    /* ---- workload/ */
+    /* ---- workloads/ */
     /* Settled workloads with a cached spec, least recently reconciled first. */
     struct control_idle idle;
     size_t idle_count;

@@ -12,7 +12,7 @@ struct object_controller;
 struct core_hooks {
     /* Objects whose keys start with this have encrypted values, which a key rotation renews. */
     const char *sealed_prefix;
-    /* NULL-terminated. See controllers/objects/object_controller.h. */
+    /* NULL-terminated. See controllers/reconcile/object_controller.h. */
     const struct object_controller *const *object_controllers;
 
     /* A cluster controller (controllers/README.md, "The contract"). `create` returns its state. */

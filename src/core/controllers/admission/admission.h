@@ -8,10 +8,10 @@
 #define SHOAL_CONTROLLERS_ADMISSION_ADMISSION_H
 
 #include "controllers/control.h"
-#include "src/core/controllers/admission/hooks.h"
+#include "src/core/controllers/admission/records.h"
 #include "src/core/controllers/admission/reviews.h"
-#include "src/core/controllers/kinds/controller.h"
-#include "src/core/controllers/templates/records.h"
+#include "src/core/controllers/admission/webhook_matching.h"
+#include "src/core/controllers/workloads/controller.h"
 
 struct version;
 
@@ -42,7 +42,7 @@ struct workload_admission {
     boot_ms_t unavailable_until_boot_ms; /* Replacements do not call a webhook before then. */
     boot_ms_t waiting_boot_ms;           /* Since when slots have waited without any progress. */
 
-    /* The state of sweep.c. */
+    /* The state of record_cleanup.c. */
     boot_ms_t sweep_boot_ms; /* 0 if no sweep is planned. */
     struct buf condemned;    /* The sorted IDs of the records that the last sweep found unused. */
 };
@@ -54,7 +54,7 @@ struct admission_need {
     uint64_t template_hash;
 };
 
-/* ---- slots.c */
+/* ---- admitted_slots.c */
 void admission_key_changed(struct control *control, const char *key, boot_ms_t now_boot_ms);
 /* Matches the workload's decoded version against the hooks, if either has changed. Returns true if
  * its spec must be decoded again. O(1) if there are no hooks. */
@@ -99,7 +99,7 @@ bool admission_is_matched(const struct reconcile_context *ctx,
                           const struct control_workload *workload, const struct version *version);
 struct admission_slot *admission_slot_at(struct workload_admission *state, uint32_t ordinal);
 
-/* ---- writes/admitted_usage.c */
+/* ---- quotas/admitted_usage.c */
 /* Adds what the workload's mutated pods use beyond its template to `used`. */
 void admission_add_usage(const struct control *control, const struct store *store,
                          const uint8_t workload_uid[static 16],
@@ -113,7 +113,7 @@ json_int_t quota_excess_of(const json_t *amounts, const json_t *base, const char
 /* Adds that excess to `used`, for each resource. */
 void quota_add_excess(json_t *amounts, const json_t *base, json_t *used);
 
-/* ---- admitter/admitter.c */
+/* ---- admitter.c */
 void admitter_run(const struct reconcile_context *ctx, struct control_workload *workload,
                   const struct admission_need *needs, size_t needs_count);
 /* Writes `record` with a new ID. */
@@ -123,25 +123,25 @@ bool admitter_write(const struct reconcile_context *ctx, struct control_workload
 uint32_t admitter_rank(const struct reconcile_context *ctx,
                        const struct control_workload *workload);
 
-/* ---- admitter/gates.c */
+/* ---- scheduling_gates.c */
 /* Creates the Pod of a gated record, and writes a new record once the gates are removed or the
  * pod is bound. Deletes a pod that is bound to a missing node. */
 void gates_reconcile(const struct reconcile_context *ctx, struct control_workload *workload,
                      uint32_t ordinal, const struct admission_record *record);
 
-/* ---- admitter/quota.c */
+/* ---- quotas/mutated_pods.c */
 /* Appends a message and returns false if the mutated workload's pod does not fit the quotas. */
 bool admission_fits_quotas(const struct reconcile_context *ctx,
                            const struct control_workload *workload,
                            const struct admission_record *record, struct bytes original,
                            struct buf *message);
 
-/* ---- admitter/restrict.c */
+/* ---- unadmitted_pods.c */
 /* Holds back the actions that need a pod that is not admitted, and has those pods admitted. */
 void admission_restrict(const struct reconcile_context *ctx, struct control_workload *workload,
                         const struct slot_assignments *slots, struct slot_action *actions);
 
-/* ---- admitter/sweep.c */
+/* ---- record_cleanup.c */
 /* Deletes the records that no pod needs. Frees the workload's state if nothing is left. */
 void admission_sweep(const struct reconcile_context *ctx, struct control_workload *workload);
 

@@ -7,8 +7,8 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "src/core/controllers/state/members.h"
-#include "src/core/controllers/state/tracked_volumes.h"
 #include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/volumes/replication/tracked_volumes.h"
 
 /* A request is forgotten after this time, which is longer than several webhooks can take. */
 #define REVIEW_MS      180000

@@ -10,8 +10,8 @@
 #include "model/units/quantity.h"
 #include "src/core/controllers/autoscaling/metrics.h"
 #include "src/core/controllers/autoscaling/usage_cache.h"
+#include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/members.h"
-#include "src/core/controllers/state/pods.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
 

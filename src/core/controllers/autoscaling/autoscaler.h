@@ -3,7 +3,7 @@
 #define SHOAL_CONTROLLERS_AUTOSCALING_AUTOSCALER_H
 
 #include "src/core/controllers/control_internal.h"
-#include "src/core/controllers/objects/object_controller.h"
+#include "src/core/controllers/reconcile/object_controller.h"
 
 /* The contents of a ScaleDecision. */
 struct decision {
@@ -31,24 +31,25 @@ void decision_write(const struct object_writer *writer, const struct store_objec
 void decision_override(const struct reconcile_context *ctx, const struct store_object *autoscaler,
                        const struct store_object *target, struct decision decision);
 
-/* models.c: returns the target if the autoscaler may scale it to zero, and no user has done so; or
- * NULL. */
+/* gpus/models.c: returns the target if the autoscaler may scale it to zero, and no user has done
+ * so; or NULL. */
 const struct store_object *autoscaler_on_demand_target(const struct store *store,
                                                        const struct store_object *autoscaler);
-/* models.c: notes that requests wait at this node. Returns true if the decision has to say so. */
+/* gpus/models.c: notes that requests wait at this node. Returns true if the decision has to say so.
+ */
 bool models_note_request(const struct reconcile_context *ctx, struct control_workload *workload,
                          const struct store_object *target);
-/* models.c: updates `workload->yielding`, and a model's decision if this node knows better. */
+/* gpus/models.c: updates `workload->yielding`, and a model's decision if this node knows better. */
 void models_follow(const struct reconcile_context *ctx, struct control_workload *workload);
-/* models.c: schedules the workloads that the autoscaler at `key` may make models. */
+/* gpus/models.c: schedules the workloads that the autoscaler at `key` may make models. */
 void autoscaler_changed(struct control *control, const char *key, boot_ms_t now_boot_ms);
 
-/* wake.c: gives `target` a replica if the autoscaler has scaled it to zero. `is_early` is that of
- * the report. */
+/* scale_from_zero.c: gives `target` a replica if the autoscaler has scaled it to zero. `is_early`
+ * is that of the report. */
 void autoscaler_wake(const struct reconcile_context *ctx, const struct store_object *autoscaler,
                      const struct store_object *target, bool is_early);
-/* wake.c: deletes a decision of 0 that the autoscaler made for an object that it no longer
- * names, because nothing could wake that object. Returns true if it has written. */
+/* scale_from_zero.c: deletes a decision of 0 that the autoscaler made for an object that it no
+ * longer names, because nothing could wake that object. Returns true if it has written. */
 bool autoscaler_release(const struct object_view *view, const struct object_writer *writer);
 
 #endif

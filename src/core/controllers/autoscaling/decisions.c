@@ -13,9 +13,9 @@
 #include "model/validation/canonical.h"
 #include "src/core/controllers/autoscaling/autoscaler.h"
 #include "src/core/controllers/autoscaling/scale_target.h"
+#include "src/core/controllers/reconcile/object_writer.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/templates/templates.h"
-#include "src/core/controllers/writes/writer.h"
 
 /* Minimum interval between writes that only refresh the displayed metrics. Every write goes to all
  * nodes. */

@@ -8,7 +8,7 @@
 #include "model/decode/workload.h"
 #include "src/core/controllers/autoscaling/algorithm.h"
 #include "src/core/controllers/autoscaling/scale_target.h"
-#include "src/core/controllers/objects/object_controller.h"
+#include "src/core/controllers/reconcile/object_controller.h"
 
 struct metric_context {
     const struct object_view *view;

@@ -2,7 +2,7 @@
 #include "base/memory.h"
 #include "src/core/controllers/autoscaling/autoscaler.h"
 #include "src/core/controllers/autoscaling/metrics.h"
-#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/workloads.h"
 
 /* Any number of autoscalers can name one target, and each pod gets a copy of each identifier. */

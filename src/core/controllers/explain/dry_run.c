@@ -7,13 +7,13 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "model/object/scale_decision.h"
-#include "src/core/controllers/claims/constraints.h"
+#include "src/core/controllers/rollouts/plan_slots.h"
 #include "src/core/controllers/scheduling/scheduling.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
-#include "src/core/controllers/workload/plans.h"
-#include "src/core/controllers/workload/workload.h"
+#include "src/core/controllers/volumes/placement_constraints.h"
+#include "src/core/controllers/workloads/workload.h"
 
 #define PODS_SHOWN_MAX 1000
 

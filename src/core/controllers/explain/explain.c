@@ -8,15 +8,15 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "src/core/controllers/candidates/room.h"
+#include "src/core/controllers/failover/replacement_waits.h"
+#include "src/core/controllers/queue/capacity.h"
+#include "src/core/controllers/queue/vacancies.h"
 #include "src/core/controllers/scheduling/scheduling.h"
 #include "src/core/controllers/state/members.h"
-#include "src/core/controllers/state/vacancies.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/status/pending_reason.h"
 #include "src/core/controllers/templates/templates.h"
-#include "src/core/controllers/workload/waits.h"
-#include "src/core/controllers/workload/workload.h"
+#include "src/core/controllers/workloads/workload.h"
 
 /* Maximum slots listed per workload. Slots without a Ready pod come first. */
 #define SLOTS_SHOWN_MAX 50

@@ -7,8 +7,8 @@
 #include "base/minmax.h"
 #include "base/text.h"
 #include "model/object/failure_record.h"
+#include "src/core/controllers/reconcile/object_writer.h"
 #include "src/core/controllers/state/workloads.h"
-#include "src/core/controllers/writes/writer.h"
 
 /* A container that exits sooner has failed to start, for example because its database is not up
  * yet. That problem ends as soon as the pod is Ready. */

@@ -4,11 +4,11 @@
 
 #include "src/core/controllers/control_internal.h"
 
-/* ---- failed.c: failed pods that give up their slots */
+/* ---- failed_cleanup.c: failed pods that give up their slots */
 /* Removes failed local pods. The last one of each slot stays visible for a while. */
 void failed_pods_clean_up(const struct reconcile_context *ctx, struct control_workload *workload);
 
-/* ---- ranks.c: the local pods of a gang */
+/* ---- jobs/gang_ranks.c: the local pods of a gang */
 /* Stops the ranks of attempts that are over. Returns true if that made `view` outdated. */
 bool ranks_stop_ended(const struct reconcile_context *ctx, struct control_workload *workload,
                       const struct workload_view *view);

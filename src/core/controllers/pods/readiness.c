@@ -4,7 +4,7 @@
 #include "model/object/owner.h"
 #include "model/object/status_register.h"
 #include "src/core/controllers/pods/pods.h"
-#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/workloads.h"
 
 /* Returns the version of the workload that the pod runs; empty if it is not stored. */

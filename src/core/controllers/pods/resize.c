@@ -8,9 +8,9 @@
 #include "base/text.h"
 #include "model/pod/mirror.h"
 #include "model/pod/sizes.h"
-#include "src/core/controllers/candidates/room.h"
-#include "src/core/controllers/pods/quota_wait.h"
-#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/queue/capacity.h"
+#include "src/core/controllers/quotas/quota_wait.h"
+#include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
 

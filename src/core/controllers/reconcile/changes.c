@@ -10,7 +10,7 @@
 #include "src/core/controllers/scheduling/scheduling.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/retention.h"
-#include "src/core/controllers/workload/workload.h"
+#include "src/core/controllers/workloads/workload.h"
 
 struct queued_change {
     char *key;

@@ -4,33 +4,33 @@
  *
  * A rolling update and a failover take the same path. In an update, a step of the plan gives a slot
  * another template (rollouts/planner.c). In a failover, the plan stays the same, but the store
- * hides the assignments of the dead node (pods/unreachable.h). Either way, a slot lacks a pod, and
- * scheduling/placement.c finds a node for it. */
+ * hides the assignments of the dead node (failover/unreachable_nodes.h). Either way, a slot lacks a
+ * pod, and scheduling/placement.c finds a node for it. */
 #include "src/core/controllers/reconcile/reconcile.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "model/object/finalizers.h"
 #include "src/core/controllers/admission/admission.h"
 #include "src/core/controllers/autoscaling/autoscaler.h"
-#include "src/core/controllers/lifecycle/lifecycle.h"
-#include "src/core/controllers/pods/files.h"
-#include "src/core/controllers/pods/mirrors.h"
-#include "src/core/controllers/pods/pending.h"
+#include "src/core/controllers/failover/replacement_waits.h"
+#include "src/core/controllers/failover/unreachable_nodes.h"
+#include "src/core/controllers/gpus/download_first.h"
+#include "src/core/controllers/jobs/job_volumes.h"
+#include "src/core/controllers/pods/lifecycle.h"
+#include "src/core/controllers/pods/mirror_objects.h"
+#include "src/core/controllers/pods/pending_objects.h"
 #include "src/core/controllers/pods/pods.h"
-#include "src/core/controllers/pods/quota_wait.h"
-#include "src/core/controllers/pods/unreachable.h"
+#include "src/core/controllers/quotas/quota_wait.h"
 #include "src/core/controllers/rollouts/planner.h"
+#include "src/core/controllers/rollouts/revision_status.h"
 #include "src/core/controllers/scheduling/scheduling.h"
 #include "src/core/controllers/state/disk_wait.h"
+#include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/members.h"
-#include "src/core/controllers/state/pods.h"
 #include "src/core/controllers/state/workloads.h"
-#include "src/core/controllers/status/revision_status.h"
 #include "src/core/controllers/templates/retention.h"
 #include "src/core/controllers/templates/templates.h"
-#include "src/core/controllers/volumes/job_volumes.h"
-#include "src/core/controllers/workload/waits.h"
-#include "src/core/controllers/workload/workload.h"
+#include "src/core/controllers/workloads/workload.h"
 
 /* Stops local pods whose workload was deleted or scaled down. */
 static void stop_unwanted(const struct reconcile_context *ctx,

@@ -4,7 +4,7 @@
 
 #include "src/core/controllers/control_internal.h"
 
-/* ---- evictions.c */
+/* ---- pods/evictions.c */
 void evictions_reconcile(const struct reconcile_context *ctx, struct control_workload *workload,
                          const struct slot_assignments *slots, const struct slot_action *actions);
 
@@ -14,7 +14,7 @@ void changes_hold(const struct reconcile_context *ctx);
 void changes_release(const struct reconcile_context *ctx);
 void changes_clear(struct control *control);
 
-/* ---- tasks.c */
+/* ---- object_tasks.c */
 /* Runs the object controllers that are due, for at most OBJECTS_PER_RUN objects. */
 void tasks_run(const struct reconcile_context *ctx);
 
@@ -25,11 +25,11 @@ bool workload_awaits_predecessor(const struct reconcile_context *ctx,
                                  const struct control_workload *workload);
 void workload_reconcile(const struct reconcile_context *ctx, struct control_workload *workload);
 
-/* ---- surplus.c */
+/* ---- pods/surplus.c */
 void surplus_stop(const struct reconcile_context *ctx, struct control_workload *workload,
                   const struct slot_assignments *slots, const struct slot_action *actions);
 
-/* ---- flapping.c */
+/* ---- failover/flapping_node.c */
 /* Call this for each active local pod while this node's record says that it flaps. */
 void flapping_reconcile(const struct reconcile_context *ctx, struct control_pod *pod,
                         const struct slot_assignments *slot, const struct pod_info *info);

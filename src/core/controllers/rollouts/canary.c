@@ -23,7 +23,7 @@
 #include "model/object/annotation.h"
 #include "model/object/owner.h"
 #include "model/validation/canonical.h"
-#include "src/core/controllers/objects/object_controller.h"
+#include "src/core/controllers/reconcile/object_controller.h"
 #include "src/core/controllers/state/workloads.h"
 
 /* Interval for polling the canary's pods, because pod changes do not trigger this controller.

@@ -4,18 +4,18 @@
  * no leader: all that it knows is in the record, so its successor (`object_rank`) continues when it
  * dies, and each side of a partition has a coordinator of its own.
  *
- * For a Deployment, kinds/rolling_update.c decides how many slots each template gets. This file
+ * For a Deployment, rollouts/rolling_update.c decides how many slots each template gets. This file
  * decides which ones. The replacement of a lost pod needs no step. */
 #include "src/core/controllers/rollouts/planner.h"
 
 #include "base/assert.h"
 #include "base/json_text.h"
 #include "base/minmax.h"
-#include "src/core/controllers/kinds/rolling_update.h"
+#include "src/core/controllers/reconcile/object_writer.h"
+#include "src/core/controllers/rollouts/rolling_update.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
-#include "src/core/controllers/writes/writer.h"
 #include "store/count.h"
 
 /* A coordinator can be alive but unable to write, for example because its clock is wrong. Each of

@@ -2,7 +2,7 @@
 #ifndef SHOAL_CONTROLLERS_ROLLOUTS_PLANNER_H
 #define SHOAL_CONTROLLERS_ROLLOUTS_PLANNER_H
 
-#include "src/core/controllers/workload/plans.h"
+#include "src/core/controllers/rollouts/plan_slots.h"
 
 /* Records the plan's next step, if one is due and this node has the turn. `view` must show the
  * slots of `effective`. */

@@ -17,10 +17,10 @@
 #include "model/object/owner.h"
 #include "model/object/revision.h"
 #include "model/validation/canonical.h"
-#include "src/core/controllers/objects/object_controller.h"
+#include "src/core/controllers/reconcile/object_controller.h"
+#include "src/core/controllers/rollouts/revision_status.h"
 #include "src/core/controllers/state/owner_index.h"
 #include "src/core/controllers/state/workloads.h"
-#include "src/core/controllers/status/revision_status.h"
 #include "src/core/controllers/templates/templates.h"
 
 /* Caps revisionHistoryLimit, because the store's size is limited. */

@@ -10,12 +10,12 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "src/core/controllers/lifecycle/lifecycle.h"
+#include "src/core/controllers/pods/lifecycle.h"
 #include "src/core/controllers/scheduling/scheduling.h"
+#include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/members.h"
-#include "src/core/controllers/state/pods.h"
 #include "src/core/controllers/state/workloads.h"
-#include "src/core/controllers/workload/workload.h"
+#include "src/core/controllers/workloads/workload.h"
 
 /* Delays before moving a pod, because a violation may resolve itself: surplus pods stop after a
  * partition, and an affinity target may only be restarting. */

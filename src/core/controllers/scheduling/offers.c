@@ -8,10 +8,10 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "src/core/controllers/admission/admission.h"
-#include "src/core/controllers/lifecycle/lifecycle.h"
+#include "src/core/controllers/pods/lifecycle.h"
+#include "src/core/controllers/queue/vacancies.h"
 #include "src/core/controllers/scheduling/scheduling.h"
 #include "src/core/controllers/state/members.h"
-#include "src/core/controllers/state/vacancies.h"
 #include "src/core/controllers/state/workloads.h"
 
 /* The offers of one reconciliation. */

@@ -5,13 +5,13 @@
 #include "base/assert.h"
 #include "base/minmax.h"
 #include "src/core/controllers/admission/admission.h"
-#include "src/core/controllers/lifecycle/lifecycle.h"
+#include "src/core/controllers/pods/lifecycle.h"
 #include "src/core/controllers/scheduling/scheduling.h"
+#include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/members.h"
-#include "src/core/controllers/state/pods.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
-#include "src/core/controllers/workload/workload.h"
+#include "src/core/controllers/workloads/workload.h"
 
 /* How long the node of an old pod offers its replacement, before other nodes take it in turn. */
 #define REPLACEMENT_SPAN_MS 3000

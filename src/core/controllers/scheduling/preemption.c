@@ -17,21 +17,21 @@
 #include "model/pod/identity.h"
 #include "placement/preemption.h"
 #include "src/core/controllers/admission/admission.h"
-#include "src/core/controllers/candidates/room.h"
-#include "src/core/controllers/lifecycle/lifecycle.h"
-#include "src/core/controllers/lifecycle/phase.h"
-#include "src/core/controllers/pods/turns.h"
-#include "src/core/controllers/scheduling/budgets.h"
+#include "src/core/controllers/failover/replacement_waits.h"
+#include "src/core/controllers/gpus/turns.h"
+#include "src/core/controllers/pods/lifecycle.h"
+#include "src/core/controllers/pods/phase.h"
+#include "src/core/controllers/queue/capacity.h"
+#include "src/core/controllers/queue/vacancies.h"
+#include "src/core/controllers/scheduling/disruption_budgets.h"
 #include "src/core/controllers/scheduling/scheduling.h"
 #include "src/core/controllers/state/assignment_order.h"
+#include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/members.h"
-#include "src/core/controllers/state/pods.h"
-#include "src/core/controllers/state/vacancies.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/status/pending_reason.h"
 #include "src/core/controllers/templates/templates.h"
-#include "src/core/controllers/workload/waits.h"
-#include "src/core/controllers/workload/workload.h"
+#include "src/core/controllers/workloads/workload.h"
 #include "store/pods.h"
 
 /* Delay before preempting, so that nodes with free capacity get the first chance. */
@@ -150,7 +150,7 @@ static bool has_unready_sibling(const struct preemptor *preemptor)
     return false;
 }
 
-/* Applies the rules of yielding.c to a running pod, by adjusting the priority that
+/* Applies the rules of gpus/yielding.c to a running pod, by adjusting the priority that
  * `place_choose_victims` sees. INT32_MAX exempts the pod. */
 static void rate_occupant(struct preemptor *preemptor, const struct control_workload *owner,
                           const struct wire_assignment *pod, struct place_occupant *occupant)

@@ -15,10 +15,10 @@
 #include "base/minmax.h"
 #include "src/core/controllers/admission/admission.h"
 #include "src/core/controllers/scheduling/scheduling.h"
+#include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/members.h"
-#include "src/core/controllers/state/pods.h"
 #include "src/core/controllers/state/workloads.h"
-#include "src/core/controllers/workload/workload.h"
+#include "src/core/controllers/workloads/workload.h"
 
 /* Interval between the pod moves that one node starts. */
 #define STEP_MS 300

@@ -4,7 +4,7 @@
  * lowers the sum of the squared replica counts, so the moves come to an end. */
 #include "base/backoff.h"
 #include "src/core/controllers/scheduling/scheduling.h"
-#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/workloads.h"
 
 /* How long a workload must have been complete before one of its pods moves. The delay doubles with

@@ -4,8 +4,8 @@
 
 #include "controllers/priority.h"
 #include "placement/preemption.h"
-#include "src/core/controllers/candidates/candidates.h"
 #include "src/core/controllers/control_internal.h"
+#include "src/core/controllers/scheduling/candidates.h"
 #include "src/core/controllers/templates/templates.h"
 
 /* ---- affinity_violations.c */
@@ -13,7 +13,7 @@
 void pods_check_affinity(const struct reconcile_context *ctx, struct control_workload *workload,
                          const struct workload_view *view, struct candidates *candidates);
 
-/* ---- demand.c */
+/* ---- queue/demand.c */
 /* Rebuilds `workload->vacancies`. O(slots + pods). */
 void demand_update(const struct reconcile_context *ctx, struct control_workload *workload,
                    const struct slot_assignments *slots, const struct slot_action *actions);
@@ -24,7 +24,7 @@ bool workload_may_overlap(const struct control_workload *workload);
 bool workload_wakes_here(const struct control *control, const struct control_workload *workload,
                          uint32_t ordinal);
 
-/* ---- usage.c */
+/* ---- queue/fair_share.c */
 struct quota_meter;
 /* Begins an update of the workload's account, and charges it with what its pods hold. `own` lacks
  * only the facts about those pods. Its `requests` are NULL if the workload has no current template.
@@ -32,7 +32,7 @@ struct quota_meter;
 void usage_record(struct quota_meter *meter, struct control_workload *workload,
                   struct place_workload own);
 
-/* ---- queue.c */
+/* ---- queue/queue.c */
 /* Replaces the workload's entries in the queue, and notes which vacancies have a place. Call this
  * right after `demand_update`. */
 void queue_update(const struct reconcile_context *ctx, struct control_workload *workload,
@@ -84,7 +84,7 @@ bool preemption_would_fit(const struct reconcile_context *ctx,
 bool preempt_victims(const struct reconcile_context *ctx, struct control_workload *workload,
                      struct control_pod *pod);
 
-/* ---- yielding.c */
+/* ---- gpus/yielding.c */
 /* Returns true if idle models of its tenant yield to the workload's next pod. */
 bool yielding_benefits(const struct control *control, const struct control_workload *workload);
 /* Who wants a pod's resources. */

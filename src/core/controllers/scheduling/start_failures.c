@@ -3,9 +3,9 @@
  * likely fail the same way. Occasionally the slot moves to a node that has not rejected it
  * recently, in case that node has the image or the path. */
 #include "base/backoff.h"
-#include "src/core/controllers/lifecycle/lifecycle.h"
+#include "src/core/controllers/pods/lifecycle.h"
 #include "src/core/controllers/scheduling/scheduling.h"
-#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/workloads.h"
 
 /* How long a pod may fail to start before its slot moves. Doubles for each node that recently

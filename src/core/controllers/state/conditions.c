@@ -3,7 +3,7 @@
 #include "model/encoding/json_parser.h"
 #include "model/patch/patch.h"
 #include "src/core/controllers/control_internal.h"
-#include "src/core/controllers/objects/object_controller.h"
+#include "src/core/controllers/reconcile/object_controller.h"
 
 json_t *status_condition(json_t *status, const char *type, bool is_true, const char *reason,
                          const char *message, wall_ms_t since_wall_ms)

@@ -5,7 +5,7 @@
  * stopping a pod needs no disk. */
 #include "src/core/controllers/state/disk_wait.h"
 #include "base/assert.h"
-#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/workloads.h"
 
 void pod_await_disk(struct control *control, struct control_pod *pod, uint64_t sequence)

@@ -3,7 +3,7 @@
 #include "base/text.h"
 #include "model/admission/grants.h"
 #include "model/kind.h"
-#include "src/core/controllers/state/tracked_volumes.h"
+#include "src/core/controllers/volumes/replication/tracked_volumes.h"
 
 /* A quarantine must not make the namespace forget its tenants. */
 bool key_has_tenants(const struct store *store, const char *key)

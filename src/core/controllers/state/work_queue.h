@@ -1,11 +1,11 @@
-/* The objects whose controllers are due (objects/object_controller.h). */
+/* The objects whose controllers are due (reconcile/object_controller.h). */
 #ifndef SHOAL_CONTROLLERS_STATE_WORK_QUEUE_H
 #define SHOAL_CONTROLLERS_STATE_WORK_QUEUE_H
 
 #include <sys/queue.h>
 
 #include "base/tree.h"
-#include "src/core/controllers/objects/object_controller.h"
+#include "src/core/controllers/reconcile/object_controller.h"
 
 struct object_task;
 struct object_owned;

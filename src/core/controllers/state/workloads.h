@@ -4,12 +4,12 @@
 
 #include "base/text.h"
 #include "src/core/controllers/control_internal.h"
-#include "src/core/controllers/pods/run_once.h"
-#include "src/core/controllers/state/plan.h"
-#include "src/core/controllers/state/silence.h"
-#include "src/core/controllers/state/yielding.h"
+#include "src/core/controllers/failover/silence.h"
+#include "src/core/controllers/gpus/yielding.h"
+#include "src/core/controllers/jobs/run_once.h"
+#include "src/core/controllers/rollouts/plan.h"
 #include "src/core/controllers/templates/profiles.h"
-#include "src/core/controllers/workload/adopted.h"
+#include "src/core/controllers/workloads/adopted.h"
 
 /* Delay that batches a workload's assignment changes. Reconciling after each change would be
  * quadratic. */
@@ -66,7 +66,7 @@ struct control_offer {
 
 RB_HEAD(control_workload_pods, control_pod);
 
-/* Nodes that died soon after starting a pod of the workload (workload/node_death_backoff.c). */
+/* Nodes that died soon after starting a pod of the workload (failover/node_death_backoff.c). */
 struct control_deaths {
     uint32_t count;
     uint32_t pause_ms_max;  /* The backoff is shorter for pods with volumes. */
@@ -82,7 +82,7 @@ struct respread {
     uint32_t pods_count, attempts_count;
 };
 
-/* The most advanced plan that this node has read (workload/plans.c). */
+/* The most advanced plan that this node has read (rollouts/plan_slots.c). */
 struct recorded_plan {
     struct replica_plan plan;
     struct wire_version written; /* The version of its record. */
@@ -106,7 +106,7 @@ struct slot_histories {
     uint32_t count, capacity;
 };
 
-/* See workload/adopted.h. */
+/* See workloads/adopted.h. */
 struct adoption {
     bool has_no_children; /* It had adopted no objects when they were last counted. */
     bool has_parent;
@@ -143,7 +143,7 @@ struct control_workload {
     struct slot_histories histories;
     struct control_offer *offers; /* One per slot; NULL if no offer is outstanding. */
 
-    /* ---- Written by workload/: the object's current version, and what follows from it */
+    /* ---- Written by workloads/: the object's current version, and what follows from it */
     const struct controller *controller;
     /* NULL if invalid or evicted from the cache (see `workload_release_spec`). */
     struct model_workload *spec;
@@ -170,17 +170,13 @@ struct control_workload {
     bool preempts;                      /* May preempt pods of lower priority. */
     bool has_devices;
     bool is_gang;
-    bool runs_once;       /* Each slot starts at most once (pods/run_once.h). */
+    bool runs_once;       /* Each slot starts at most once (jobs/run_once.h). */
     bool resumes;         /* It is a Job that counts no failure for a preempted pod. */
     bool has_leased_name; /* A StatefulSet, or a Pod that belongs or belonged to one. */
     bool leased; /* New pods need a lease on their names. False if a volume pins them to a node. */
     bool runs_parallel; /* The Job's pods share `cron_lease`. */
     /* The lease name, if this Job's CronJob forbids concurrent runs; else NULL. */
     char *cron_lease;
-    struct recorded_plan *recorded; /* NULL if the workload has never needed a plan. */
-    uint32_t slots_count;    /* Includes the slots that were given up; see `workload_has_slot`. */
-    struct control_run *run; /* NULL except for run-to-completion workloads. */
-    struct control_deaths deaths;
     struct adoption adoption;
 
     /* ---- Written by templates/ */
@@ -194,23 +190,33 @@ struct control_workload {
     struct workload_admission *admission; /* NULL unless webhooks or policies concern it. */
     uint64_t hooks_epoch; /* One more than that of the hooks that it was matched against, or 0. */
 
-    /* ---- Written by pods/ */
-    struct once_state once; /* Only if `runs_once` is set. */
-    bool awaits_node;       /* A pod keeps its slot on a silent node (pods/unreachable.h). */
-    bool has_ended;         /* The Pod has a final phase, and never runs again. */
+    /* ---- Written by jobs/ */
+    struct control_run *run; /* NULL except for run-to-completion workloads. */
+    struct once_state once;  /* Only if `runs_once` is set. */
 
-    /* ---- Written by scheduling/: the missing pods, and the search for their nodes */
+    /* ---- Written by failover/ */
+    struct control_deaths deaths;
+    bool awaits_node; /* A pod keeps its slot on a silent node (failover/unreachable_nodes.h). */
+
+    /* ---- Written by pods/ */
+    bool has_ended; /* The Pod has a final phase, and never runs again. */
+
+    /* ---- Written by queue/: the missing pods */
     struct vacancy *vacancies; /* As of the last reconciliation, by ordinal. */
     uint32_t vacancies_count;
-    /* The vacancies at which interrupted offering and healing passes resume. */
-    uint16_t next_offered, next_healed;
     bool old_pods_first; /* Its vacancies of old templates precede its others in the queue. */
     bool exceeds_quota;  /* The Job cannot start unless a ResourceQuota is raised. */
     struct pod_size settled_size;  /* Of the last template that filled all slots. */
     struct place_account *account; /* NULL unless it runs pods or has some in the queue. */
+
+    /* ---- Written by scheduling/: the search for nodes */
+    /* The vacancies at which interrupted offering and healing passes resume. */
+    uint16_t next_offered, next_healed;
     struct respread respread;
 
     /* ---- Written by rollouts/ */
+    struct recorded_plan *recorded; /* NULL if the workload has never needed a plan. */
+    uint32_t slots_count; /* Includes the slots that were given up; see `workload_has_slot`. */
     struct overdue_step overdue;
 
     /* ---- Written by reconcile/: what the last reconciliation found */

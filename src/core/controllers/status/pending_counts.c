@@ -3,7 +3,7 @@
 #include "base/memory.h"
 #include "src/core/controllers/admission/admission.h"
 #include "src/core/controllers/state/workloads.h"
-#include "src/core/controllers/workload/workload.h"
+#include "src/core/controllers/workloads/workload.h"
 
 void pending_each(const struct control *control, const struct store *store,
                   const struct control_workload *workload, const struct workload_view *view,

@@ -2,8 +2,8 @@
 #ifndef SHOAL_CONTROLLERS_STATUS_PENDING_REASON_H
 #define SHOAL_CONTROLLERS_STATUS_PENDING_REASON_H
 
-#include "src/core/controllers/candidates/affinity.h"
 #include "src/core/controllers/control_internal.h"
+#include "src/core/controllers/scheduling/affinity.h"
 
 /* Writes why `node` has no Ready pod of a per-node workload. `pod_info` describes the node's pod,
  * if it has one. Returns `text`. */

@@ -7,10 +7,10 @@
 #include "base/minmax.h"
 #include "controllers/changes.h"
 #include "model/object/finalizers.h"
+#include "src/core/controllers/admission/records.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/slot_history.h"
 #include "src/core/controllers/state/workloads.h"
-#include "src/core/controllers/templates/records.h"
 
 /* How much longer each successive node waits before it writes a missing record. */
 #define SAVE_TURN_MS 300

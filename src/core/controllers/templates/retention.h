@@ -1,9 +1,9 @@
 /* Keeps the old templates that are in use (proto/placement.md 19). A node copies a template when it
- * leaves the store, and holds the copy until it is unused or saved (saved.h). */
+ * leaves the store, and holds the copy until it is unused or saved (saved_templates.h). */
 #ifndef SHOAL_CONTROLLERS_TEMPLATES_RETENTION_H
 #define SHOAL_CONTROLLERS_TEMPLATES_RETENTION_H
 
-#include "src/core/controllers/templates/saved.h"
+#include "src/core/controllers/templates/saved_templates.h"
 
 /* Finds a version with an old template and at least this generation. The result is zeroed if there
  * is none. For a template that was in use at the last reconciliation, this decodes nothing. */

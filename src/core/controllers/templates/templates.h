@@ -2,9 +2,9 @@
 #ifndef SHOAL_CONTROLLERS_TEMPLATES_TEMPLATES_H
 #define SHOAL_CONTROLLERS_TEMPLATES_TEMPLATES_H
 
+#include "src/core/controllers/admission/records.h"
 #include "src/core/controllers/control_internal.h"
 #include "src/core/controllers/state/workloads.h"
-#include "src/core/controllers/templates/records.h"
 
 /* A version of a workload, from which pods are created. */
 struct version {
@@ -14,12 +14,12 @@ struct version {
     struct model_workload decoded;     /* Owned. */
 };
 
-/* ---- growth.c */
+/* ---- old_template_growth.c */
 /* Returns true if slots that do not have this old template may get it. Parses both templates. */
 bool template_may_grow(const struct reconcile_context *ctx, const struct control_workload *workload,
                        uint64_t template_hash);
 
-/* ---- owners.c */
+/* ---- pod_builder.c */
 /* Returns true if the workload with `uid` owns the revision. An earlier workload of the same name
  * may have left revisions behind. */
 bool revision_is_of(const uint8_t uid[static 16], const struct store_object *object);

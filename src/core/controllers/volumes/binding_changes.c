@@ -9,8 +9,8 @@
 #include "base/text.h"
 #include "controllers/volume_moves.h"
 #include "model/validation/canonical.h"
-#include "src/core/controllers/claims/constraints.h"
 #include "src/core/controllers/volumes/binding.h"
+#include "src/core/controllers/volumes/placement_constraints.h"
 
 /* Maximum changes in progress. Further requests of clients are rejected. */
 #define CHANGES_MAX 128

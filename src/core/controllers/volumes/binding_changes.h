@@ -5,7 +5,7 @@
 #define SHOAL_CONTROLLERS_VOLUMES_BINDING_CHANGES_H
 
 #include "effect/volume_request.h"
-#include "src/core/controllers/volumes/replication.h"
+#include "src/core/controllers/volumes/replication/replication.h"
 
 enum change_state {
     CHANGE_NEW,

@@ -6,11 +6,11 @@
 #include "base/text.h"
 #include "model/encoding/json_parser.h"
 #include "model/validation/canonical.h"
-#include "src/core/controllers/claims/constraints.h"
-#include "src/core/controllers/claims/matching.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/volumes/binding_changes.h"
-#include "src/core/controllers/volumes/replication.h"
+#include "src/core/controllers/volumes/matching.h"
+#include "src/core/controllers/volumes/placement_constraints.h"
+#include "src/core/controllers/volumes/replication/replication.h"
 
 void binding_name_node(const struct control_view *view, uint64_t node,
                        char ret_name[static MODEL_NAMESPACE_CHARS_MAX + 1])
@@ -56,8 +56,8 @@ void binding_request_send(const struct reconcile_context *ctx, struct binding_re
     if (idle_id != 0)
         json_object_set_new(json, "idle", json_integer(idle_id));
     /* Voters forget a value's age when they restart. After an outage of all nodes, only this
-     * timestamp shows until when the pods ran (failover_loss.c). It is omitted during a move,
-     * because the value would exceed the size of a register. */
+     * timestamp shows until when the pods ran (failover/volume_data_loss.c). It is omitted during a
+     * move, because the value would exceed the size of a register. */
     if (binding->leased && binding->node == ctx->control->config.node && !binding->promoting &&
         binding->moving_to == 0)
         json_object_set_new(json, "renewed", json_integer((json_int_t)ctx->view->now.wall_ms));

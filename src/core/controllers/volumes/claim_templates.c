@@ -3,7 +3,7 @@
  * specifies:
  *
  * - whenDeleted: Delete. The set owns the PVCs, which are deleted after it
- * (objects/garbage_collector.c), if the version that was deleted still said so.
+ * (deletion/garbage_collector.c), if the version that was deleted still said so.
  * - whenScaled: Delete. The set marks the PVCs, and deletes a marked one once its replica has been
  * removed and its pod is gone.
  *
@@ -24,7 +24,7 @@
 #include "model/object/owner.h"
 #include "model/object/storage_class.h"
 #include "model/pod/mirror.h"
-#include "src/core/controllers/objects/object_controller.h"
+#include "src/core/controllers/reconcile/object_controller.h"
 #include "src/core/controllers/state/owner_index.h"
 #include "src/core/controllers/templates/templates.h"
 #include "store/lineage.h"
@@ -338,7 +338,7 @@ static void apply_retention_policy(struct claim_sync *claim_sync)
 /* ---- The controller */
 
 /* Returns true if the namespace was deleted or is terminating. PVCs must not be created there,
- * because they would never be garbage collected (objects/garbage_collector.c). */
+ * because they would never be garbage collected (deletion/garbage_collector.c). */
 static bool is_namespace_deleted(const struct claim_sync *claim_sync)
 {
     struct model_key key;

@@ -3,12 +3,12 @@
 #include "base/text.h"
 #include "controllers/volume_moves.h"
 #include "placement/eligibility.h"
-#include "src/core/controllers/candidates/affinity.h"
-#include "src/core/controllers/claims/constraints.h"
-#include "src/core/controllers/claims/siblings.h"
+#include "src/core/controllers/scheduling/affinity.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
+#include "src/core/controllers/volumes/colocation.h"
+#include "src/core/controllers/volumes/placement_constraints.h"
 
 bool mounter_mounts(const struct control_view *view, const struct mounter *mounter, const char *key)
 {

@@ -3,9 +3,9 @@
  * the data, so a cancellation, another move or a failover in between makes the move fail. */
 #include "base/assert.h"
 #include "base/text.h"
-#include "src/core/controllers/claims/matching.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/volumes/binding_changes.h"
+#include "src/core/controllers/volumes/matching.h"
 
 static enum binding_decision reject_move(struct error *error, const char *message)
 {

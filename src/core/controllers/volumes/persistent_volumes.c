@@ -11,9 +11,9 @@
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
 #include "model/object/volume.h"
-#include "src/core/controllers/claims/matching.h"
-#include "src/core/controllers/objects/object_controller.h"
-#include "src/core/controllers/writes/writer.h"
+#include "src/core/controllers/reconcile/object_controller.h"
+#include "src/core/controllers/reconcile/object_writer.h"
+#include "src/core/controllers/volumes/matching.h"
 
 /* Delay before deleting a PersistentVolume. The volume's node must see its last version, or it
  * keeps the data (volume/state.h). The delay also lets a late change to Retain arrive. */

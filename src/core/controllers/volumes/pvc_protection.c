@@ -1,5 +1,6 @@
 /* Removes the protection finalizer from a deleted PVC once no pod uses it. The deletion adds that
- * finalizer (step/records/finalizers.c), and constraints.c keeps new pods from using the PVC. */
+ * finalizer (step/records/finalizers.c), and placement_constraints.c keeps new pods from using the
+ * PVC. */
 #include "controllers/pvc_protection.h"
 
 #include <string.h>
@@ -8,10 +9,10 @@
 #include "base/text.h"
 #include "model/encoding/json_search.h"
 #include "model/object/finalizers.h"
-#include "src/core/controllers/claims/constraints.h"
-#include "src/core/controllers/objects/object_controller.h"
+#include "src/core/controllers/reconcile/object_controller.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/volumes/placement_constraints.h"
 
 /* A pod that stops does not queue its PVCs, so the controller polls. */
 #define RECHECK_MS 500

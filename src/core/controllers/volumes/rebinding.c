@@ -3,8 +3,8 @@
 #include "base/assert.h"
 #include "base/text.h"
 #include "model/object/owner.h"
-#include "src/core/controllers/claims/constraints.h"
 #include "src/core/controllers/volumes/binding_changes.h"
+#include "src/core/controllers/volumes/placement_constraints.h"
 
 #define NOT_PROVISIONED                                                                            \
     "the PVC gets its data from a PersistentVolume or another PVC; use a new PVC instead"

@@ -3,8 +3,8 @@
  * one at a time, once per reset and once per restart. */
 #include "base/array.h"
 #include "controllers/volume_moves.h"
-#include "src/core/controllers/claims/constraints.h"
 #include "src/core/controllers/volumes/binding_changes.h"
+#include "src/core/controllers/volumes/placement_constraints.h"
 
 /* Frees a change that is done. Returns true unless it must be repeated. */
 static bool end_restore(struct control *control, struct register_restore *restore)

@@ -4,13 +4,13 @@
 
 #include "controllers/storage_classes.h"
 #include "model/object/storage_class.h"
-#include "src/core/controllers/claims/constraints.h"
-#include "src/core/controllers/claims/matching.h"
-#include "src/core/controllers/objects/object_controller.h"
+#include "src/core/controllers/reconcile/object_controller.h"
+#include "src/core/controllers/reconcile/object_writer.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/volumes/binding.h"
-#include "src/core/controllers/volumes/csi.h"
-#include "src/core/controllers/writes/writer.h"
+#include "src/core/controllers/volumes/csi/csi.h"
+#include "src/core/controllers/volumes/matching.h"
+#include "src/core/controllers/volumes/placement_constraints.h"
 
 /* A volume also becomes available when its PVC is deleted or its node returns. Neither queues the
  * PVCs that wait for one. */

@@ -5,8 +5,8 @@
 #include "base/memory.h"
 #include "controllers/volume_moves.h"
 #include "model/object/owner.h"
-#include "src/core/controllers/claims/constraints.h"
 #include "src/core/controllers/state/members.h"
+#include "src/core/controllers/volumes/placement_constraints.h"
 
 /* Limits the work of one check. Further templates and PVCs are not considered. */
 #define TEMPLATES_MAX 256

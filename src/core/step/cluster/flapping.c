@@ -4,7 +4,7 @@
  * for a few seconds every minute would therefore keep its work, and do almost none of it. Only the
  * node itself can end a lease early, so it keeps the history: its peers tell it how long it was
  * absent, and it damps itself as routers damp a flapping route (RFC 2439). The controllers then
- * give up the pods that another node can run (controllers/reconcile/flapping.c). */
+ * give up the pods that another node can run (controllers/failover/flapping_node.c). */
 #include "base/big_endian.h"
 #include "base/bytes.h"
 #include "base/minmax.h"

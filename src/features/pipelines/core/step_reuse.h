@@ -4,7 +4,7 @@
 
 #include <jansson.h>
 
-#include "src/core/controllers/objects/object_controller.h"
+#include "src/core/controllers/reconcile/object_controller.h"
 
 /* Searches the namespace's other runs for a succeeded step with this digest
  * (`model_pipeline_digest`) whose files still exist. Returns the newest one's state without its

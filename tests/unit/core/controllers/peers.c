@@ -6,7 +6,7 @@
 #include "base/memory.h"
 #include "model/load.h"
 #include "model/object/owner.h"
-#include "src/core/controllers/objects/object_controller.h"
+#include "src/core/controllers/reconcile/object_controller.h"
 #include "src/core/step/hooks.h"
 #include "src/features/pipelines/core/pipelines.h"
 

@@ -2,8 +2,8 @@
 #include <stdlib.h>
 
 #include "base/array.h"
-#include "src/core/controllers/candidates/candidates.h"
 #include "src/core/controllers/control_internal.h"
+#include "src/core/controllers/scheduling/candidates.h"
 #include "tests/unit/core/controllers/world.h"
 
 static struct world world;

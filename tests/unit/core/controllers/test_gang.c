@@ -3,8 +3,8 @@
 
 #include "controllers/gangs.h"
 #include "model/encoding/json_field.h"
+#include "src/core/controllers/jobs/gang_attempts.h"
 #include "src/core/controllers/state/workloads.h"
-#include "src/core/controllers/workload/attempts.h"
 #include "store/loops.h"
 #include "tests/unit/core/controllers/world.h"
 

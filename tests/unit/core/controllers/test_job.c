@@ -6,8 +6,8 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
-#include "src/core/controllers/kinds/job.h"
-#include "src/core/controllers/kinds/job_policy.h"
+#include "src/core/controllers/jobs/job.h"
+#include "src/core/controllers/jobs/job_policy.h"
 
 #define SLOTS 4
 #define NOW   UINT64_C(1000000)

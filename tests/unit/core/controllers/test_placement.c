@@ -6,10 +6,10 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
-#include "src/core/controllers/candidates/candidates.h"
+#include "src/core/controllers/scheduling/candidates.h"
 #include "src/core/controllers/scheduling/scheduling.h"
 #include "src/core/controllers/state/workloads.h"
-#include "src/core/controllers/workload/workload.h"
+#include "src/core/controllers/workloads/workload.h"
 #include "tests/unit/core/controllers/world.h"
 
 static struct world world;

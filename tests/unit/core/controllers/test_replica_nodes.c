@@ -9,14 +9,14 @@
 #include "base/text.h"
 #include "controllers/volume_moves.h"
 #include "model/validation/canonical.h"
-#include "src/core/controllers/claims/constraints.h"
-#include "src/core/controllers/lifecycle/lifecycle.h"
-#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/pods/lifecycle.h"
+#include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
 #include "src/core/controllers/volumes/binding_changes.h"
 #include "src/core/controllers/volumes/move_check.h"
-#include "src/core/controllers/volumes/replication.h"
+#include "src/core/controllers/volumes/placement_constraints.h"
+#include "src/core/controllers/volumes/replication/replication.h"
 #include "tests/unit/core/controllers/world.h"
 
 static struct world world;

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "base/text.h"
-#include "src/core/controllers/volumes/replication.h"
+#include "src/core/controllers/volumes/replication/replication.h"
 #include "tests/unit/core/controllers/world.h"
 
 #define INTERVAL_MS 20000

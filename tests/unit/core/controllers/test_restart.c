@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
-#include "src/core/controllers/state/pods.h"
+#include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/slot_history.h"
 #include "src/core/controllers/state/workloads.h"
 #include "tests/unit/core/controllers/world.h"

@@ -259,7 +259,7 @@ void control_capacity_freed(struct control *control, boot_ms_t now_boot_ms);
 /* Marks a workload as changed. This is cheap; the next `control_run` does the work. */
 void control_object_changed(struct control *control, const uint8_t workload_uid[static 16],
                             const char *key, boot_ms_t now_boot_ms);
-/* Queues a changed object for the object controllers (objects/object_controller.h). If `here`, a
+/* Queues a changed object for the object controllers (reconcile/object_controller.h). If `here`, a
  * client wrote it through this node, which then acts immediately. O(dependents), or O(contents) for
  * a deleted namespace. */
 void control_object_written(struct control *control, const struct store *store, const char *key,

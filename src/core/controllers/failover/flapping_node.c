@@ -1,0 +1,88 @@
+/* Gives up the pods of this node while it flaps (docs/adr/0306). A pod leaves once the node's
+ * absences add up to the time that other nodes would have waited for it in one piece, and only if
+ * it can run elsewhere. */
+#include "base/minmax.h"
+#include "src/core/controllers/failover/silence.h"
+#include "src/core/controllers/pods/lifecycle.h"
+#include "src/core/controllers/pods/phase.h"
+#include "src/core/controllers/reconcile/reconcile.h"
+#include "src/core/controllers/scheduling/scheduling.h"
+#include "src/core/controllers/state/local_pods.h"
+#include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/templates/templates.h"
+#include "src/core/controllers/volumes/placement_constraints.h"
+#include "src/core/controllers/volumes/replication/replication.h"
+
+#define REASON "the node keeps leaving and returning"
+
+static bool has_steady_node(const struct control_view *view, const struct model_workload *spec)
+{
+    for (size_t i = 0; i < view->members_count; i++) {
+        const struct wire_member *record = view->members[i].record;
+        struct wire_node_status space;
+        if (record->flapping || place_eligible(spec, record) != PLACE_ELIGIBLE)
+            continue;
+        const struct wire_node_status *status =
+            store_node_status_transient(view->store, record->node, &space);
+        if (status != NULL && status->pressure.size_bytes == 0 &&
+            !place_is_short(&spec->requests, &status->allocated, &record->capacity, NULL))
+            return true;
+    }
+    return false;
+}
+
+/* The absences count for no more than the pod's lifetime, without the time before and after the
+ * last one. A pod that has seen only that one therefore stays. Its wait is that of the first
+ * absence. */
+static bool has_waited(const struct control_view *view, const struct pod_info *info,
+                       struct silence_cost cost)
+{
+    const uint64_t age_ms = view->now.wall_ms - min_u64(info->created_wall_ms, view->now.wall_ms);
+    uint64_t exposed_ms = age_ms - min_u64(age_ms, view->flapping.present_ms);
+    exposed_ms -=
+        min_u64(exposed_ms - min_u64(exposed_ms, view->flapping.last_ms), view->flapping.calm_ms);
+    cost.age_ms = age_ms - min_u64(age_ms, view->flapping.episode_ms);
+    return min_u64(view->flapping.absent_ms, exposed_ms) >= silence_wait_ms(cost);
+}
+
+/* The pod follows its volume, which is handed over as that of an unhealthy node is. */
+static bool may_leave_with_volume(const struct reconcile_context *ctx, const struct pod_info *info,
+                                  const struct volume_constraints *volumes)
+{
+    struct model_binding binding;
+    return volumes->fails_over && volumes_binding(ctx->view, volumes->pvc, &binding) &&
+           has_waited(ctx->view, info,
+                      (struct silence_cost){.action = SILENCE_FAIL_OVER,
+                                            .toleration_s = binding.lease_ms / 1000}) &&
+           failover_has_successor(ctx, volumes->pvc->key);
+}
+
+void flapping_reconcile(const struct reconcile_context *ctx, struct control_pod *pod,
+                        const struct slot_assignments *slot, const struct pod_info *info)
+{
+    const struct control_view *view = ctx->view;
+    const struct control_workload *workload = pod->workload;
+    struct volume_constraints volumes;
+    if (workload->controller->per_node || workload->runs_once || pod->state != POD_STARTED ||
+        info->moves || (view->is_minority && !view->is_returning))
+        return;
+    const struct silence_cost cost = {
+        .action = workload->on_silence,
+        .toleration_s =
+            pod_toleration_s(workload, info->template_hash, pod_assignment(ctx, pod)->mutation)};
+    volume_constraints(view, workload->spec, pod->ordinal, &volumes);
+    if (volumes.node != 0) {
+        if (may_leave_with_volume(ctx, info, &volumes))
+            pod_evict(ctx, pod, CAUSE_TAINT, REASON);
+        return;
+    }
+    const bool is_due = silence_wait_ms(cost) > 0 && has_waited(view, info, cost) &&
+                        has_steady_node(view, workload->spec);
+    /* A pod that may have a spare serves until that is Ready, and loses to it although it is
+     * older. */
+    if (workload->on_silence == SILENCE_START_SPARE && (is_due || slot->running > 1))
+        pod_mark_moves(ctx, pod, true, 0);
+    else if (is_due)
+        pod_evict(ctx, pod, CAUSE_TAINT, REASON);
+}

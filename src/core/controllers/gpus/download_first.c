@@ -1,0 +1,130 @@
+#include "src/core/controllers/gpus/download_first.h"
+
+#include "base/bytes.h"
+#include "base/text.h"
+#include "src/core/controllers/pods/lifecycle.h"
+#include "src/core/controllers/queue/capacity.h"
+#include "src/core/controllers/state/workloads.h"
+#include "src/core/controllers/templates/templates.h"
+
+/* The interval at which a pod's message follows a download. Every change goes to all nodes. */
+#define SHOW_MS 5000
+
+/* ---- Reports */
+
+/* Publishes `assignment` with what the download waits for, unless that is too soon. */
+static void show_download(const struct reconcile_context *ctx, struct control_pod *pod,
+                          struct wire_assignment assignment, const char *prefix,
+                          const struct pod_use *use)
+{
+    const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
+    char message[WIRE_ASSIGNMENT_MESSAGE_BYTES_MAX + 1];
+    if (pod->files.shown_boot_ms != 0 && now_boot_ms < pod->files.shown_boot_ms + SHOW_MS &&
+        bytes_equal(assignment.reason, pod_assignment(ctx, pod)->reason))
+        return;
+    pod->files.shown_boot_ms = now_boot_ms;
+    TEXT_FORMAT(message, "%s%s", prefix, use->missing);
+    for (char *at = message; *at != '\0'; at++) /* It may quote a server. */
+        *at = *at >= ' ' && *at <= '~' ? *at : '?';
+    assignment.message = bytes_of_string(message);
+    if (!wire_assignment_equal(&assignment, pod_assignment(ctx, pod)))
+        (void)pod_publish(ctx, &assignment, NULL, 0);
+}
+
+static void follow_update(const struct reconcile_context *ctx, struct control_pod *pod,
+                          const struct pod_use *use)
+{
+    struct wire_assignment assignment = *pod_assignment(ctx, pod);
+    if (use->missing[0] != '\0') {
+        show_download(ctx, pod, assignment, UPDATE_MESSAGE, use);
+        return;
+    }
+    if (use->update_hash != pod->files.fetched_hash)
+        workload_schedule(ctx->control, pod->workload, ctx->view->now.boot_ms);
+    pod->files.fetched_hash = use->update_hash;
+    pod->files.shown_boot_ms = 0;
+    if (!bytes_have_prefix(assignment.message, UPDATE_MESSAGE))
+        return;
+    assignment.message = (struct bytes){.data = NULL};
+    (void)pod_publish(ctx, &assignment, NULL, 0);
+}
+
+static void follow_own(const struct reconcile_context *ctx, struct control_pod *pod,
+                       const struct pod_use *use)
+{
+    struct wire_assignment assignment = *pod_assignment(ctx, pod);
+    const bool was_missing = assignment.files == WIRE_FILES_MISSING;
+    const boot_ms_t failed_boot_ms = pod->rejected_boot_ms;
+    pod->files.is_fetching = use->missing[0] != '\0';
+    assignment.files = pod->files.is_fetching ? WIRE_FILES_MISSING : WIRE_FILES_PRESENT;
+    assignment.reason = bytes_of_string(use->reason);
+    if (!string_has_prefix(use->missing, POD_USE_FETCH_FAILED))
+        pod->rejected_boot_ms = 0;
+    else if (pod->rejected_boot_ms == 0) /* Another node may have the image. */
+        pod->rejected_boot_ms = ctx->view->now.boot_ms;
+    if (pod->files.is_fetching) {
+        show_download(ctx, pod, assignment, "", use);
+    } else if (was_missing || pod->workload->is_gang) { /* Otherwise its start publishes that. */
+        pod->files.shown_boot_ms = 0;
+        assignment.message = was_missing ? (struct bytes){.data = NULL} : assignment.message;
+        (void)pod_publish(ctx, &assignment, NULL, 0);
+    }
+    if (!was_missing || !pod->files.is_fetching || pod->rejected_boot_ms != failed_boot_ms)
+        workload_schedule(ctx->control, pod->workload, ctx->view->now.boot_ms);
+}
+
+void files_follow(const struct reconcile_context *ctx, struct control_pod *pod,
+                  const struct pod_use *use)
+{
+    if (pod->state == POD_STARTED && !use->needs_files)
+        follow_update(ctx, pod, use);
+    else if (pod->state == POD_ASSIGNED && use->needs_files && pod->files.is_fetching)
+        follow_own(ctx, pod, use);
+}
+
+/* ---- Nomination */
+
+/* Returns what the pod, or any pod of its gang, lacks. */
+static enum wire_files files_of(const struct reconcile_context *ctx, const struct control_pod *pod)
+{
+    enum wire_files files =
+        pod->files.is_fetching ? pod_assignment(ctx, pod)->files : WIRE_FILES_PRESENT;
+    if (pod->workload->is_gang && pod->workload->has_devices)
+        STORE_ASSIGNMENTS_FOREACH (rank, ctx->view->store, .workload_uid = pod->workload->uid)
+            if (rank->state == WIRE_ASSIGNMENT_STATE_INTENT && rank->files > files)
+                files = rank->files;
+    return files;
+}
+
+static void nominate(const struct reconcile_context *ctx, struct control_pod *pod,
+                     const struct model_workload *spec)
+{
+    struct wire_assignment assignment = *pod_assignment(ctx, pod);
+    pod->files.is_nominated = true;
+    place_allocator_nominate(&ctx->control->allocator, pod->uid, spec);
+    ctx->control->allocator_changed = ctx->control->capacity_freed = true;
+    assignment.requests = (struct wire_resources){.pods = 1};
+    if (!pod->files.is_fetching)
+        assignment.message = bytes_of_string(GANG_DOWNLOAD_MESSAGE);
+    (void)pod_publish(ctx, &assignment, NULL, 0);
+}
+
+bool files_allow_start(const struct reconcile_context *ctx, struct control_pod *pod)
+{
+    const enum wire_files files = files_of(ctx, pod);
+    version_auto_t version = {.spec = NULL};
+    if (files == WIRE_FILES_UNCHECKED || pod->files.is_nominated == (files == WIRE_FILES_MISSING))
+        return files == WIRE_FILES_PRESENT;
+    if (!version_of(ctx->view, pod->workload, pod_assignment(ctx, pod), &version)) {
+        pod_stop(ctx, pod, "the pod's template is no longer in the history");
+    } else if (files == WIRE_FILES_MISSING) {
+        nominate(ctx, pod, version.spec);
+    } else if (!room_is_here(ctx, pod->workload, version.spec, pod->ordinal) ||
+               !pod_reserve_again(ctx, pod, version.spec)) {
+        pod_stop(ctx, pod, "the node has the pod's files, but no room for it");
+    } else {
+        pod->files.is_nominated = false;
+        return true;
+    }
+    return false;
+}

@@ -1,0 +1,83 @@
+/* Which nodes have room for a pod once the pods ahead of it in the queue have theirs
+ * (proto/queue.md). Every function first brings the plan up to date. */
+#ifndef SHOAL_CONTROLLERS_QUEUE_CAPACITY_H
+#define SHOAL_CONTROLLERS_QUEUE_CAPACITY_H
+
+#include "src/core/controllers/control_internal.h"
+#include "src/core/controllers/state/workloads.h"
+
+struct preferences;
+
+/* Returns the work that it took; see RUN_BYTES_MAX. */
+size_t room_plan(const struct control *control, const struct control_view *view);
+/* Tells the allocator which GPUs of this node the other workloads in the queue need. Call it before
+ * admitting a pod of `spec`. */
+void room_spare_gpus(const struct reconcile_context *ctx, const struct control_workload *workload,
+                     const struct model_workload *spec);
+/* Returns true for a replica with a nodeName. It skips the queue, and a full node fails it, as a
+ * kubelet does. A Pod or a Job would lose an attempt that way, and waits instead. So does anything
+ * of a tenant. */
+bool room_is_ignored(const struct control_view *view, const struct control_workload *workload,
+                     const struct model_workload *spec);
+/* Remembers which lost pods have been replaced. Their assignments stay for as long as the dead node
+ * is known, so a tenant could otherwise go first again whenever it empties the slot. */
+void room_note_replacements(const struct store *store, struct control_workload *workload);
+/* Returns true if the slot's last pod was lost with its node, and had the requests of `spec`. The
+ * templates can differ, because a rollout also updates vacant slots. */
+bool room_replaces_lost_pod(const struct store *store, const struct control_workload *workload,
+                            const struct model_workload *spec, uint32_t ordinal);
+/* These describe a workload and one missing pod of it to the queue, except for the nodes and the
+ * quotas. */
+struct place_workload room_workload(const struct control_view *view,
+                                    const struct control_workload *workload,
+                                    const struct model_workload *spec);
+struct place_demand room_demand(const struct control_view *view,
+                                const struct control_workload *workload,
+                                const struct model_workload *spec, uint32_t ordinal);
+
+struct pod_size room_size(const struct model_workload *spec);
+
+struct place_room room_on_node(const struct control *control, const struct control_view *view,
+                               const struct control_workload *workload,
+                               const struct model_workload *spec, uint32_t ordinal, uint64_t node);
+/* Returns true if the node has room for a pod beside the whole queue. */
+bool room_is_spare(const struct reconcile_context *ctx, const struct model_workload *spec,
+                   uint64_t node);
+/* Returns true if at least `count` nodes of the list have room for the pod. */
+bool room_is_on_nodes(const struct reconcile_context *ctx, const struct control_workload *workload,
+                      const struct model_workload *spec, uint32_t ordinal,
+                      const struct preferences *list, size_t count);
+/* Removes the nodes without room from an unsorted list, and notes what the others have. */
+void room_filter(const struct reconcile_context *ctx, const struct control_workload *workload,
+                 const struct model_workload *spec, uint32_t ordinal, struct preferences *list);
+/* Returns true if this node has room for the pod, which need not be in the queue yet. */
+bool room_is_here(const struct reconcile_context *ctx, const struct control_workload *workload,
+                  const struct model_workload *spec, uint32_t ordinal);
+/* Returns false if `growth` of a tenant's local pod would take capacity that the plan gives to
+ * earlier pods, or reserves for them. The growth has the position of a new pod of the workload. */
+bool room_allows_growth(const struct reconcile_context *ctx,
+                        const struct control_workload *workload, const struct model_workload *spec,
+                        const struct model_requests *growth);
+/* Returns false if a tenant's pod would take free capacity of the node that the plan gives to, or
+ * reserves for, earlier pods of other namespaces. For `taken`, see `place_taken_from_free`. */
+bool room_allows_preemption(const struct reconcile_context *ctx,
+                            const struct control_workload *workload,
+                            const struct model_workload *spec, uint32_t ordinal, uint64_t node,
+                            const struct model_requests *taken);
+/* Removes a pod that this node has assigned from the queue. */
+void room_take(struct control_workload *workload, uint32_t ordinal, uint64_t template_hash);
+/* Returns the workload for which the node's status reserves it, or NULL. It needs no plan. */
+const struct control_workload *room_holder(const struct control *control,
+                                           const struct control_view *view, uint64_t node);
+/* Returns true, with a reason, if the member has no room for the pod. */
+bool room_explain(const struct control *control, const struct control_view *view,
+                  const struct control_workload *workload, const struct model_workload *spec,
+                  uint32_t ordinal, const struct control_member *member,
+                  char ret_reason[static PLACE_REASON_BYTES]);
+/* Returns true if the workload waits for a particular pod to give up its devices. The second
+ * function appends a clause that says so. */
+bool room_has_obstacle(const struct control *control, const struct control_workload *workload);
+void room_describe_obstacle(const struct control *control, const struct control_workload *workload,
+                            struct buf *text);
+
+#endif

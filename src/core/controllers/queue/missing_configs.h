@@ -1,0 +1,15 @@
+/* A Job with devices stays out of the queue until the ConfigMaps and Secrets of its pods exist.
+ * They would otherwise displace models, and hold devices that they cannot use. */
+#ifndef SHOAL_CONTROLLERS_QUEUE_MISSING_CONFIGS_H
+#define SHOAL_CONTROLLERS_QUEUE_MISSING_CONFIGS_H
+
+#include "src/core/controllers/state/workloads.h"
+
+/* Returns true, with a reason, if the workload's pods wait for such an object. */
+bool configs_are_missing(const struct store *store, const struct control_workload *workload,
+                         const struct model_workload *spec,
+                         char ret_reason[static PLACE_REASON_BYTES]);
+/* Schedules the Jobs that may wait for the object at `key`. O(Jobs of its namespace). */
+void configs_changed(struct control *control, const char *key, boot_ms_t now_boot_ms);
+
+#endif

@@ -1,0 +1,71 @@
+/* Measures what pods use of their namespace's ResourceQuotas (proto/queue.md 2). The queue, the
+ * node that admits a pod, and a resize all use this one measure, and judge it by the rule in
+ * placement/quota.h. quotas/quota_usage.c is different: it measures what objects specify. */
+#ifndef SHOAL_CONTROLLERS_QUOTAS_QUOTA_METER_H
+#define SHOAL_CONTROLLERS_QUOTAS_QUOTA_METER_H
+
+#include "placement/quota.h"
+#include "src/core/controllers/state/workloads.h"
+
+/* The pods of a workload rarely have more versions than this. Others are parsed again. */
+#define QUOTA_METER_TEMPLATES 8
+
+/* It borrows from the store, and is valid until a quota changes or the step ends. */
+struct quota_meter {
+    const struct reconcile_context *ctx;
+    const struct control_workload *workload; /* The one that needs quota. */
+    struct place_quota_limit *limits;        /* Each resource of each quota. */
+    size_t count;                            /* 0 if the namespace has no quota. */
+
+    struct model_key key; /* Of the workload. */
+
+    /* The rest is private. */
+    const struct kube_resource_quota **quotas;
+    size_t quotas_count, parsed_count;
+    struct metered_template {
+        const struct control_workload *workload;
+        uint64_t template_hash, mutation;
+        uint64_t *amounts; /* One for each limit. */
+    } templates[QUOTA_METER_TEMPLATES];
+};
+
+/* Finds the limits of the workload's namespace. They have no usage, and nothing is wanted yet. */
+struct quota_meter quota_meter_of(const struct reconcile_context *ctx,
+                                  const struct control_workload *workload);
+void quota_meter_fini(struct quota_meter *meter);
+/* The type of a local meter that is freed when it goes out of scope. */
+#define quota_meter_auto_t __attribute__((cleanup(quota_meter_fini))) struct quota_meter
+
+/* These set `wanted`. The first takes a new pod for the slot, as webhooks have mutated it. `body`
+ * is the version of the workload that has the template of `spec`. A pod that replaces a lost one
+ * wants nothing, unless it belongs to a Job. Returns false if nothing is wanted. */
+bool quota_meter_want_slot(struct quota_meter *meter, const struct model_workload *spec,
+                           struct bytes body, uint32_t ordinal);
+/* The second takes a pod that has an assignment. Unless `resized` is empty, it takes the sizes of
+ * that Pod instead, but only for the limits whose usage this raises. */
+void quota_meter_want_pod(struct quota_meter *meter, const struct wire_assignment *pod,
+                          struct bytes resized);
+
+/* Returns true if the pod holds resources on its node, as a terminating pod still does. */
+bool pod_holds_resources(const struct store *store, const struct store_assignment_brief *pod);
+/* Returns false if the pod certainly has the sizes of its template. */
+bool pod_may_be_resized(const struct store *store, const struct control_workload *owner,
+                        const struct store_assignment_brief *pod);
+/* Adds the usage of a pod of `owner`, if it holds resources on a live node. */
+void quota_meter_add_pod(struct quota_meter *meter, const struct control_workload *owner,
+                         const struct store_assignment_brief *pod);
+/* Adds the pods of the namespace that `counts` accepts, or all for NULL. The callback may add the
+ * pod itself instead. O(unfinished workloads + their pods). */
+typedef bool (*quota_pod_filter)(void *context, const struct control_workload *owner,
+                                 const struct store_assignment_brief *pod);
+void quota_meter_add_namespace(struct quota_meter *meter, quota_pod_filter counts, void *context);
+
+/* Returns the first limit that has no room for what is wanted, or NULL. */
+const struct place_quota_limit *quota_meter_exceeded(const struct quota_meter *meter);
+/* Returns true if no limit is exceeded. Otherwise writes the reason. */
+bool quota_meter_allows(const struct quota_meter *meter, char *ret_reason, size_t reason_bytes);
+
+/* If `key` is that of a quota, schedules the unfinished workloads of its namespace. */
+void quota_meter_key_changed(struct control *control, const char *key, boot_ms_t now_boot_ms);
+
+#endif

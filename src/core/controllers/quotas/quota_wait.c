@@ -1,0 +1,190 @@
+#include "src/core/controllers/quotas/quota_wait.h"
+
+#include <string.h>
+
+#include "base/array.h"
+#include "base/text.h"
+#include "src/core/controllers/gpus/turns.h"
+#include "src/core/controllers/pods/lifecycle.h"
+#include "src/core/controllers/quotas/quota_meter.h"
+#include "src/core/controllers/state/local_pods.h"
+#include "src/core/controllers/state/members.h"
+
+/* A check is repeated after RETRY_MS, and later if it was expensive. */
+#define RETRY_MS           1000
+#define RETRY_BYTES_PER_MS 256
+/* Time for the assignment of a Job's pod to reach the nodes that start others. */
+#define ROUND_MS 100
+
+/* `run_bytes_before` is `control.run_bytes` from before the check. */
+static void schedule_retry(const struct reconcile_context *ctx, struct control_workload *workload,
+                           size_t run_bytes_before)
+{
+    workload_schedule(ctx->control, workload,
+                      ctx->view->now.boot_ms + RETRY_MS +
+                          (ctx->control->run_bytes - run_bytes_before) / RETRY_BYTES_PER_MS);
+}
+
+/* ---- Starts and resizes */
+
+struct contender {
+    const struct control_pod *pod;
+    wall_ms_t created_wall_ms;
+};
+
+/* Returns false for the pod itself, for the pods of Jobs that were assigned later and have not
+ * started, and for the ranks of its gang's last attempt. */
+static bool precedes_start(void *context, const struct control_workload *owner,
+                           const struct store_assignment_brief *other)
+{
+    const struct contender *own = context;
+    if (owner == own->pod->workload && !state_is_active(other->state))
+        return false;
+    if (!owner->controller->runs_to_completion || other->state != WIRE_ASSIGNMENT_STATE_INTENT)
+        return true;
+    return other->created_wall_ms != own->created_wall_ms
+               ? other->created_wall_ms < own->created_wall_ms
+               : memcmp(other->pod_uid, own->pod->uid, sizeof(own->pod->uid)) < 0;
+}
+
+bool quota_allows_start(const struct reconcile_context *ctx, struct control_pod *pod)
+{
+    const struct wire_assignment *assignment = pod_assignment(ctx, pod);
+    char reason[PLACE_REASON_BYTES];
+    if (!pod->workload->controller->runs_to_completion || assignment == NULL ||
+        bytes_equal_string(assignment->reason, "Restarting")) /* See `control_resume`. */
+        return true;
+    struct contender own = {pod, assignment->created_wall_ms};
+    quota_meter_auto_t meter = quota_meter_of(ctx, pod->workload);
+    if (meter.count == 0)
+        return true;
+    if (!workload_reached_or_schedule(
+            ctx, pod->workload, pod->intent_until_boot_ms + stretched_ms(ctx->view, ROUND_MS)))
+        return false;
+    quota_meter_want_pod(&meter, assignment, (struct bytes){.data = NULL});
+    quota_meter_add_namespace(&meter, precedes_start, &own);
+    if (quota_meter_allows(&meter, reason, sizeof(reason)))
+        return true;
+    pod_stop(ctx, pod, reason);
+    return false;
+}
+
+static bool is_other_pod(void *context, const struct control_workload *owner,
+                         const struct store_assignment_brief *other)
+{
+    const struct contender *own = context;
+    return memcmp(other->pod_uid, own->pod->uid, sizeof(own->pod->uid)) != 0;
+}
+
+bool quota_allows_resize(const struct reconcile_context *ctx, const struct control_pod *pod,
+                         struct bytes resized, char *ret_reason, size_t reason_bytes)
+{
+    const size_t run_bytes = ctx->control->run_bytes;
+    quota_meter_auto_t meter = quota_meter_of(ctx, pod->workload);
+    if (meter.count == 0 || pod_assignment(ctx, pod) == NULL)
+        return true;
+    quota_meter_want_pod(&meter, pod_assignment(ctx, pod), resized);
+    quota_meter_add_namespace(&meter, is_other_pod, &(struct contender){.pod = pod});
+    for (size_t i = 0; i < meter.count; i++) /* A resize is not part of a rollout. */
+        meter.limits[i].own_outdated = 0;
+    if (quota_meter_allows(&meter, ret_reason, reason_bytes))
+        return true;
+    schedule_retry(ctx, pod->workload, run_bytes);
+    return false;
+}
+
+/* ---- Taking quota back from Jobs */
+
+struct victim_search {
+    struct quota_meter meter; /* Has the usage of the candidates. */
+    size_t limit_index;       /* The limit that is exceeded. */
+    bool has_borrowers;       /* Also true if their turns are not over yet. */
+    int32_t priority;
+    char key[MODEL_KEY_TEXT_BYTES_MAX]; /* Of the candidate with the lowest priority, or "". */
+};
+
+static bool note_candidate(void *context, const struct control_workload *owner,
+                           const struct store_assignment_brief *pod)
+{
+    struct victim_search *search = context;
+    const struct control_workload *taker = search->meter.workload;
+    const struct control_view *view = search->meter.ctx->view;
+    const struct place_quota_usage *usage = &search->meter.limits[search->limit_index].usage;
+    if (!owner->controller->runs_to_completion || !owner->has_devices ||
+        owner->priority >= taker->priority || !state_is_active(pod->state))
+        return false;
+    search->has_borrowers = true;
+    const struct wire_assignment *assignment =
+        store_assignment(view->store, pod->node, pod->pod_uid);
+    if (assignment == NULL || pod->state == WIRE_ASSIGNMENT_STATE_INTENT ||
+        (taker->yielding.is_model && turn_is_running(view, assignment)))
+        return false;
+    const place_quota_sum_t before = usage->amount;
+    quota_meter_add_pod(&search->meter, owner, pod);
+    if (usage->amount > before && (search->key[0] == '\0' || owner->priority <= search->priority)) {
+        search->priority = owner->priority;
+        TEXT_FORMAT(search->key, "pods/%s/%.*s", search->meter.key.namespace_name,
+                    BYTES_ARGS(assignment->pod_name));
+    }
+    return false;
+}
+
+static bool is_not_stopping(void *context, const struct control_workload *owner,
+                            const struct store_assignment_brief *pod)
+{
+    return pod->state != WIRE_ASSIGNMENT_STATE_STOPPING;
+}
+
+/* Returns the first vacancy of the current template that is in the queue and has no place. */
+static const struct vacancy *first_waiting(const struct control_workload *workload)
+{
+    for (uint32_t i = 0; i < workload->vacancies_count; i++) {
+        const struct vacancy *vacancy = &workload->vacancies[i];
+        if (vacancy->entry != 0 && vacancy->room_boot_ms == BOOT_MS_NEVER &&
+            vacancy->template_hash == workload->template_hash)
+            return vacancy;
+    }
+    return NULL;
+}
+
+static bool may_reclaim(const struct reconcile_context *ctx,
+                        const struct control_workload *workload)
+{
+    return !workload->controller->runs_to_completion && workload->has_devices &&
+           workload->preempts &&
+           (!workload->yielding.is_model || workload->yielding.requested_wall_ms != 0) &&
+           ctx->view->may_heal &&
+           (workload->controller->per_node || coordinates(ctx, workload->uid));
+}
+
+void quota_reclaim(const struct reconcile_context *ctx, struct control_workload *workload)
+{
+    const size_t run_bytes = ctx->control->run_bytes;
+    const struct vacancy *vacancy = first_waiting(workload);
+    if (vacancy == NULL || !may_reclaim(ctx, workload))
+        return;
+    const struct store_object *object = store_object_by_uid(ctx->view->store, workload->uid);
+    quota_meter_auto_t meter = quota_meter_of(ctx, workload);
+    if (object == NULL ||
+        !quota_meter_want_slot(&meter, workload->spec, object->body, vacancy->ordinal))
+        return;
+    /* Terminating and outdated pods free their part anyway. They include the earlier victims. */
+    quota_meter_add_namespace(&meter, is_not_stopping, NULL);
+    for (size_t i = 0; i < meter.count; i++)
+        meter.limits[i].usage.amount -=
+            meter.limits[i].usage.outdated - meter.limits[i].own_outdated;
+    const struct place_quota_limit *limit = quota_meter_exceeded(&meter);
+    if (limit == NULL)
+        return;
+    struct victim_search search = {quota_meter_of(ctx, workload),
+                                   .limit_index = (size_t)(limit - meter.limits)};
+    quota_meter_add_namespace(&search.meter, note_candidate, &search);
+    const bool suffices = place_quota_used(limit) + limit->wanted <=
+                          limit->hard + search.meter.limits[search.limit_index].usage.amount;
+    quota_meter_fini(&search.meter);
+    if (search.has_borrowers)
+        schedule_retry(ctx, workload, run_bytes);
+    if (suffices && search.key[0] != '\0') /* The pod may be on another node. */
+        ctx->output->submit(ctx->output->context,
+                            &(struct control_request){.verb = CONTROL_DELETE, .key = search.key});
+}

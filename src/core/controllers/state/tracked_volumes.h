@@ -1,9 +1,0 @@
-/* Compares the keys of volumes and their users. */
-#ifndef SHOAL_CONTROLLERS_STATE_TRACKED_VOLUMES_H
-#define SHOAL_CONTROLLERS_STATE_TRACKED_VOLUMES_H
-
-#include "src/core/controllers/control_internal.h"
-
-bool keys_share_namespace(const char *a, const char *b);
-
-#endif
