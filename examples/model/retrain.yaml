@@ -12,3 +12,4 @@ spec:
       - name: train
         image: model:1
         command: [python3, train.py, English, French, Spanish, German]
+        env: [{name: CONFIG_MAP, value: model}]

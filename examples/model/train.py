@@ -1,4 +1,6 @@
-"""Trains a model for the languages on the command line, and stores it in the ConfigMap "model"."""
+"""Trains a model for the languages on the command line, and saves it as model.json.
+
+If the variable CONFIG_MAP names a ConfigMap, the model is stored there instead."""
 
 import http.client
 import json
@@ -32,10 +34,10 @@ def train(sentences):
     return {language: {gram: round(weight, 2) for gram, weight in weights.items()} for language, weights in model.items()}
 
 
-def publish(model):
+def publish(model, name):
     api = http.client.HTTPSConnection(os.environ["KUBERNETES_SERVICE_HOST"], os.environ["KUBERNETES_SERVICE_PORT"],
                                       context=ssl.create_default_context(cafile=ACCOUNT / "ca.crt"))
-    api.request("PATCH", f"/api/v1/namespaces/{(ACCOUNT / 'namespace').read_text()}/configmaps/model",
+    api.request("PATCH", f"/api/v1/namespaces/{(ACCOUNT / 'namespace').read_text()}/configmaps/{name}",
                 json.dumps({"data": {"model.json": json.dumps(model)}}),
                 {"Authorization": f"Bearer {(ACCOUNT / 'token').read_text()}", "Content-Type": "application/merge-patch+json"})
     response = api.getresponse()
@@ -50,7 +52,10 @@ def main():
     model = train([row for row in sentences if row not in held_out])
     correct = sum(predict(model, text)[0] == language for language, text in held_out)
     print(f"{', '.join(model)}: {correct} of {len(held_out)} unseen sentences are identified correctly")
-    publish(model)
+    if config_map := os.environ.get("CONFIG_MAP"):
+        publish(model, config_map)
+    else:
+        pathlib.Path("model.json").write_text(json.dumps(model))
 
 
 if __name__ == "__main__":

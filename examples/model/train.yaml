@@ -37,3 +37,4 @@ spec:
       - name: train
         image: model:1
         command: [python3, train.py, English, French, Spanish]
+        env: [{name: CONFIG_MAP, value: model}]
