@@ -1,9 +1,11 @@
-/* Admission of the pods of workloads (docs/adr/0114, proto/placement.md 15).
+/* Admission of the pods of workloads by webhooks and policies (docs/adr/0114,
+ * proto/placement.md 15). admission/admitter.c explains the mechanism.
  *
- * If a webhook or policy matches a workload's pods, a slot gets a new pod only from a *fresh*
- * record: one that is newer than the record of the slot's last started pod. The workload's
- * coordinator obtains the records from its driver. If a webhook does not respond, and the slot ran
- * the same template before, it copies the previous record instead. */
+ * A workload is *matched* if a webhook or policy (a *hook*) may apply to its pods, or if they have
+ * schedulingGates or another scheduler. The result of admitting one pod is a replicated *record*. A
+ * slot of a matched workload gets a new pod only from a *fresh* record: one that is newer than the
+ * record of the slot's last started pod. The workload's coordinator obtains the records from its
+ * driver, which calls the webhooks. */
 #ifndef SHOAL_CONTROLLERS_ADMISSION_ADMISSION_H
 #define SHOAL_CONTROLLERS_ADMISSION_ADMISSION_H
 
@@ -16,8 +18,9 @@
 struct version;
 
 struct admission_slot {
-    uint64_t used_id;       /* The highest record ID of the slot's started pods. */
-    uint64_t failed_hash;   /* The template that was not admitted since a pod last ran; or 0. */
+    uint64_t used_id; /* The highest record ID of the slot's started pods. */
+    /* The template whose admission has failed since the slot last started a pod, or 0. */
+    uint64_t failed_hash;
     boot_ms_t lost_boot_ms; /* When the slot's last pod was found on a dead node; or 0. */
 };
 
@@ -25,8 +28,10 @@ struct admission_slot {
 struct workload_admission {
     bool is_template_matched; /* A hook matches the current template. */
     bool is_matched;          /* That, or a hook matches the template that a vacant slot keeps. */
-    /* The newest record of the current template stands for all pods in the workload's `spec`. These
-     * are its mutation, and `model_admitted_placement` of that spec. */
+    /* Webhooks usually change all pods of a workload in the same way. The newest record of the
+     * current template is therefore applied to the workload's `spec`, as the *representative* of
+     * all its pods. These are that record's mutation, and `model_admitted_placement` of the
+     * result. */
     uint64_t mutation, placement;
     bool has_changed; /* A record or failure has changed since they were computed. */
     struct admission_slot *slots;
@@ -55,6 +60,7 @@ struct admission_need {
 };
 
 /* ---- admitted_slots.c */
+/* Reports a changed key. Schedules the affected workloads if it is that of a hook or a record. */
 void admission_key_changed(struct control *control, const char *key, boot_ms_t now_boot_ms);
 /* Matches the workload's decoded version against the hooks, if either has changed. Returns true if
  * its spec must be decoded again. O(1) if there are no hooks. */
@@ -63,9 +69,10 @@ bool admission_refresh(const struct reconcile_context *ctx, struct control_workl
 /* Applies the representative record to the spec that was just decoded from `body`. */
 void admission_mutate_spec(const struct reconcile_context *ctx, struct control_workload *workload,
                            struct bytes body);
+/* Returns true if the workload is matched, so that its pods need records. */
 bool admission_is_required(const struct control_workload *workload);
-/* Finds the slot's fresh record for a template. A gated record is not fresh once its pod was
- * deleted or released. */
+/* Finds the slot's newest record for a template, and returns true if it is fresh. A record that
+ * names a Pending pod is no longer fresh once that Pod has been deleted or has got a node. */
 bool admission_find_fresh(const struct control *control, const struct store *store,
                           const struct control_workload *workload, uint32_t ordinal,
                           uint64_t template_hash, struct admission_record *ret_record);
@@ -74,13 +81,15 @@ bool admission_find_fresh(const struct control *control, const struct store *sto
 bool admission_allows_pod(const struct reconcile_context *ctx, struct control_workload *workload,
                           const struct version *version, uint32_t ordinal,
                           struct admission_record *ret_record, struct version *ret_version);
-/* Decodes the slot's next pod if the workload's `spec` does not stand for it. */
+/* Decodes the slot's next pod into `ret_version` if webhooks have changed it differently from the
+ * workload's `spec`. Returns false if that spec describes the pod. */
 bool admission_slot_version(const struct reconcile_context *ctx,
                             const struct control_workload *workload, uint32_t ordinal,
                             uint64_t template_hash, struct version *ret_version);
 /* Returns false if `body` is not the template that the assignment's record has admitted. */
 bool admission_allows_start(const struct store *store, const struct control_workload *workload,
                             const struct wire_assignment *assignment, struct bytes body);
+/* Marks the record of a pod that starts on this node as used. */
 void admission_note_start(struct control_workload *workload,
                           const struct wire_assignment *assignment);
 /* Appends why a vacant slot has no admitted pod. Returns false if that is not the reason. */
@@ -92,7 +101,8 @@ void admission_status(const struct store *store, const struct control_workload *
                       json_t *status);
 /* Allocates `workload->admission` if that is NULL. */
 void admission_ensure(struct control_workload *workload);
-/* Has the next `admission_refresh` match a new version of the workload against the hooks. */
+/* Makes the next `admission_refresh` match the workload against the hooks again. Call it when the
+ * workload has a new version. */
 void admission_forget_match(struct control_workload *workload);
 void admission_free(struct control_workload *workload);
 bool admission_is_matched(const struct reconcile_context *ctx,
@@ -114,9 +124,11 @@ json_int_t quota_excess_of(const json_t *amounts, const json_t *base, const char
 void quota_add_excess(json_t *amounts, const json_t *base, json_t *used);
 
 /* ---- admitter.c */
+/* Obtains records for the slots in `needs`, if it is this node's turn to do so. */
 void admitter_run(const struct reconcile_context *ctx, struct control_workload *workload,
                   const struct admission_need *needs, size_t needs_count);
-/* Writes `record` with a new ID. */
+/* Writes `record` as the slot's newest, and sets its name. Returns false if the store rejects
+ * it. */
 bool admitter_write(const struct reconcile_context *ctx, struct control_workload *workload,
                     uint32_t ordinal, struct admission_record *record);
 /* Returns this node's position among those that admit the workload's pods. */
@@ -137,7 +149,8 @@ bool admission_fits_quotas(const struct reconcile_context *ctx,
                            struct buf *message);
 
 /* ---- unadmitted_pods.c */
-/* Holds back the actions that need a pod that is not admitted, and has those pods admitted. */
+/* Changes `actions` so that no pod is created before it is admitted, and requests the missing
+ * admissions. */
 void admission_restrict(const struct reconcile_context *ctx, struct control_workload *workload,
                         const struct slot_assignments *slots, struct slot_action *actions);
 

@@ -1,4 +1,5 @@
-/* Decides which slots may get a pod, from replicated state alone. */
+/* Decides whether a workload's pods need admission, and which slots have a record from which a pod
+ * may be created. It only reads records. admission/admitter.c obtains them. */
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
@@ -55,6 +56,8 @@ bool admission_is_matched(const struct reconcile_context *ctx,
     struct admission_record draft = {.name.template_hash = version->spec->template_hash,
                                      .workload = version->body};
     ARRAY_COPY(draft.pod_uid, workload->uid);
+    /* Some labels differ from pod to pod, such as a StatefulSet's index. Building the pods of two
+     * slots shows which, so that a selector on such a label counts as a match. */
     json_auto_t *pod = records_pod_request(ctx, workload, &draft, 0);
     json_auto_t *sibling = records_pod_request(ctx, workload, &draft, 1);
     KUBE_LOCAL_TREE(partial_object, first, pod);
@@ -63,8 +66,9 @@ bool admission_is_matched(const struct reconcile_context *ctx,
            hooks_match(hooks, ctx->view->store, &model_kind_pod, first->metadata, second->metadata);
 }
 
-/* Finds the record that stands for all pods. Which nodes get a pod of a DaemonSet depends only on
- * its template, as in Kubernetes. */
+/* Finds the newest record of the current template, whose changes are assumed for all of the
+ * workload's pods. A DaemonSet has none, because only its template decides which nodes get a pod,
+ * as in Kubernetes. */
 static void find_representative(const struct store *store, const struct control_workload *workload,
                                 struct admission_record *ret_record)
 {
@@ -175,7 +179,9 @@ bool admission_find_fresh(const struct control *control, const struct store *sto
     if (!ret_record->has_pod)
         return true;
     const struct store_object *pod = store_object_by_uid(store, ret_record->pod_uid);
-    struct model_mirror mirror; /* If it is bound, the pod has run. A restart forgets `used_id`. */
+    /* A restart forgets `used_id`, so the Pod is checked too. If it has a node, the record has been
+     * used. */
+    struct model_mirror mirror;
     return !mirrors_is_deleted(store, records_pod_key(workload, ret_record, ordinal, key),
                                ret_record->pod_uid) &&
            (pod == NULL || (model_pod_mirror_read(pod->body, &mirror) && mirror.node == 0));
@@ -183,7 +189,10 @@ bool admission_find_fresh(const struct control *control, const struct store *sto
 
 /* ---- New pods */
 
-/* Returns false if a user has replaced the admitted template by another one with the same hash. */
+/* Returns true if `body` has the template that the record admitted. Records are found by the
+ * template's hash, which is not cryptographic, so a user could replace an admitted template by
+ * another one with the same hash. The digest detects that. The record of a mutated pod has no
+ * digest, because it contains the pod itself. */
 static bool is_of_template(const struct admission_record *record, struct bytes body)
 {
     char digest[MODEL_DIGEST_TEXT_BYTES];
@@ -199,6 +208,8 @@ bool admission_allows_pod(const struct reconcile_context *ctx, struct control_wo
 {
     *ret_record = (struct admission_record){.mutation = 0};
     *ret_version = (struct version){.spec = NULL};
+    /* The hooks or the workload have changed since they were matched, so it is not known whether
+     * the pod needs a record. The next reconciliation matches them again. */
     if (workload->hooks_epoch != ctx->control->hooks.epoch + 1) {
         workload_schedule(ctx->control, workload, ctx->view->now.boot_ms);
         return false;

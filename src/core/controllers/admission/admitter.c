@@ -1,6 +1,19 @@
-/* Obtains the records that a workload's slots lack. The workload's coordinator does this. Further
- * nodes step in, one after another, if nothing happens. A node admits its own pod of a DaemonSet.
- */
+/* Has the pods of a workload admitted by webhooks and policies (proto/placement.md 15,
+ * docs/adr/0114). This is Kubernetes' admission control, and is unrelated to a node's admission of
+ * a pod against its resources.
+ *
+ * In Kubernetes, a controller creates each Pod through the API server, which calls the webhooks.
+ * Here a pod comes into being when a node assigns a slot to itself, and several nodes may try. If
+ * each called the webhooks, one pod would cause several calls with different results. One node
+ * therefore calls them in advance, and stores the result as a replicated *record* (a PodAdmission).
+ * A node may fill the slot only from a record that no earlier pod has used.
+ *
+ * The workload's coordinator obtains the records. If it makes no progress, the other nodes step in
+ * one after another. Each node obtains its own records for a DaemonSet.
+ *
+ * A webhook may run on the very node that has died, so that its own replacement would wait for it.
+ * If a webhook does not respond, and the slot's last pod had the same template, the record of that
+ * pod is therefore copied. A template that the slot has never run is never admitted in this way. */
 
 #include "base/array.h"
 #include "base/bytes.h"
@@ -22,12 +35,13 @@
 #define UNAVAILABLE_MS 1000
 /* Each further node waits this much longer for the coordinator to make progress. */
 #define RANK_WAIT_MS 4000
-/* The requests of a workload in progress start at one, so that a denial costs one call. Each
- * success allows one more, up to this limit. */
+/* The most requests that one workload can have in progress. It begins with one, so that a template
+ * that is denied costs one call and not one for each replica. Each success allows one more. */
 #define REQUESTS_MAX 16
 /* The retry interval while all reviews are in use or the store rejects a record. */
 #define BUSY_MS 250
-/* The low bits of a record's ID are random, and the others are a time in milliseconds. */
+/* A record's ID is a time in milliseconds, followed by this many random bits. The time makes later
+ * records of a slot sort higher, and the random bits keep two nodes from choosing the same ID. */
 #define ID_RANDOM_BITS 20
 
 uint32_t admitter_rank(const struct reconcile_context *ctx, const struct control_workload *workload)
@@ -51,6 +65,8 @@ bool admitter_write(const struct reconcile_context *ctx, struct control_workload
 {
     struct admission_record last;
     record->name = name_of(ctx, workload, ordinal, record->name.template_hash);
+    /* A record is usable only if its ID is above those of the slot's earlier ones. That must hold
+     * even if this node's clock is behind that of their writer. */
     uint64_t floor = workload->admission->slots[ordinal].used_id;
     if (records_find(ctx->view->store, workload, record->name, &last) && last.name.id > floor)
         floor = last.name.id;
@@ -61,9 +77,13 @@ bool admitter_write(const struct reconcile_context *ctx, struct control_workload
     return records_write(ctx, workload, record);
 }
 
-/* Finds the digest of the template that a slot ran before any hook matched it. If this node did not
- * see that pod, the stored template counts only if the workload has not been edited since, because
- * an edit could have replaced it by another template with the same hash. */
+/* Finds the digest of the template of a pod that started before any hook matched the workload, and
+ * so has no record. Returns false if it is not known for certain.
+ *
+ * A template's hash is not cryptographic. A user could replace the template by another one with the
+ * same hash, and have that copied as already admitted. The digest is therefore taken from when this
+ * node saw the pod, or from the stored template if the workload has not been edited since the pod
+ * started. */
 static bool find_unrecorded_digest(const struct reconcile_context *ctx,
                                    const struct control_workload *workload,
                                    struct slot_history history,
@@ -82,9 +102,12 @@ static bool find_unrecorded_digest(const struct reconcile_context *ctx,
     return is_unedited;
 }
 
-/* Copies the admission of the slot's previous pod. Returns false if the slot ran no pod of this
- * template. A pod that started before any webhook matched it counts as admitted without changes.
- * A pod whose record this node lacks does not, because an assignment can arrive first. */
+/* Admits the slot's next pod without calling webhooks, by copying the record of its previous pod.
+ * Returns false if that pod had another template, or there is nothing to copy.
+ *
+ * A pod that started before any webhook matched it has no record, and counts as admitted without
+ * changes. That must not be assumed of a pod whose assignment names a record that this node lacks.
+ * The record may just not have arrived yet, and may contain changes. */
 static bool reuse_previous(const struct reconcile_context *ctx, struct control_workload *workload,
                            uint32_t ordinal, uint64_t template_hash)
 {
@@ -101,8 +124,10 @@ static bool reuse_previous(const struct reconcile_context *ctx, struct control_w
         record = used;
     if (is_found ? record.is_gated : used_id != 0 || history.has_record)
         return false;
+    /* Another scheduler bound the previous pod to a node, and must choose again for the next
+     * one. */
     if (model_admitted_binding(record.workload).size_bytes > 0)
-        return false; /* The scheduler must choose a node for each pod. */
+        return false;
     if (!is_found && !find_unrecorded_digest(ctx, workload, history, record.digest))
         return false;
     record.name = name;
@@ -112,7 +137,8 @@ static bool reuse_previous(const struct reconcile_context *ctx, struct control_w
 
 /* ---- Requests */
 
-/* Counts the workload's requests in progress, and finds the one for a slot. */
+/* Returns the number of the workload's requests in progress. Sets `ret_is_requested` if one of them
+ * is for this slot and template. */
 static size_t count_requests(const struct reconcile_context *ctx,
                              const struct control_workload *workload, uint32_t ordinal,
                              uint64_t template_hash, bool *ret_is_requested)
@@ -129,7 +155,9 @@ static size_t count_requests(const struct reconcile_context *ctx,
     return count;
 }
 
-/* Returns false if too many requests are in progress. */
+/* Asks the driver to admit the slot's next pod of the wanted template. Returns true if such a
+ * request is now in progress, and false if it could not be sent, for example because too many
+ * are. */
 static bool request(const struct reconcile_context *ctx, struct control_workload *workload,
                     uint32_t ordinal, struct slot_history wanted)
 {
@@ -167,8 +195,10 @@ static bool request(const struct reconcile_context *ctx, struct control_workload
     return review != NULL;
 }
 
-/* Serves one slot. New pods are requested only if `*may_create`; a replacement gets one attempt in
- * any case. */
+/* Obtains a record for one slot that lacks one. A pod that replaces one of the same template gets
+ * one attempt even while the workload is backing off, because a denial of new pods must not delay
+ * failover. Any other pod is requested only if `*may_create` is true. That is cleared once no more
+ * requests can be sent. */
 static void serve(const struct reconcile_context *ctx, struct control_workload *workload,
                   const struct admission_need *need, bool *may_create)
 {
@@ -179,6 +209,8 @@ static void serve(const struct reconcile_context *ctx, struct control_workload *
     const bool is_late =
         slot->lost_boot_ms != 0 && now_boot_ms >= slot->lost_boot_ms + FAILOVER_WAIT_MS;
     struct admission_record fallback;
+    /* A vacant slot should not stay empty because its new template is not admitted. If that takes
+     * too long or requests are failing, ask for the template that the slot ran before. */
     const bool falls_back = need->is_vacant && !workload->controller->per_node &&
                             history.template_hash != 0 &&
                             (need->template_hash == history.template_hash || is_late ||
@@ -199,7 +231,8 @@ static void serve(const struct reconcile_context *ctx, struct control_workload *
         *may_create = false;
 }
 
-/* Returns true if the nodes before this one have had their time. */
+/* Returns true if the slots have waited RANK_WAIT_MS for each node that precedes this one, without
+ * any change of the workload's records. Otherwise schedules the workload for that time. */
 static bool is_own_turn(const struct reconcile_context *ctx, struct control_workload *workload,
                         uint32_t rank)
 {
@@ -225,7 +258,8 @@ void admitter_run(const struct reconcile_context *ctx, struct control_workload *
         records_set_failure(ctx, workload, self, NULL);
     if (needs_count == 0 || !is_own_turn(ctx, workload, rank))
         return;
-    /* A failure shows that the coordinator was working, so a second node is enough. */
+    /* A recorded failure shows that the coordinator is working, and that the request itself fails.
+     * The second node still tries, but all further ones would only repeat the failure. */
     bool may_create = ctx->view->now.boot_ms >= state->retry_boot_ms && (rank <= 1 || !has_failure);
     if (ctx->view->now.boot_ms < state->retry_boot_ms)
         workload_schedule(ctx->control, workload, state->retry_boot_ms);
@@ -238,6 +272,9 @@ void admitter_run(const struct reconcile_context *ctx, struct control_workload *
 
 /* ---- Responses */
 
+/* Handles a pod that was not admitted: backs off, and reports the reason in a failure record and an
+ * Event. The next attempt begins at the following slot, so one slot that is always denied does not
+ * block the others. */
 static void fail(const struct reconcile_context *ctx, struct control_workload *workload,
                  const struct review *review, const char *message)
 {
@@ -256,7 +293,8 @@ static void fail(const struct reconcile_context *ctx, struct control_workload *w
                          "Error creating: %s", message);
 }
 
-/* Appends the mutated workload, or else why its pod cannot be created. */
+/* Appends to `ret_body` the workload with the mutated `pod` as its template. Returns false, and
+ * appends the reason to `message`, if that pod is not acceptable or exceeds a quota. */
 static bool build_mutated(const struct reconcile_context *ctx,
                           const struct control_workload *workload, const struct review *review,
                           struct bytes pod, struct buf *ret_body, struct buf *message)
@@ -281,6 +319,8 @@ static bool build_mutated(const struct reconcile_context *ctx,
     return message->size_bytes == 0;
 }
 
+/* Stores the record of an admitted pod. `pod` is the mutated pod, or empty if nothing has changed
+ * it. The record then has only the digest of the template that was reviewed. */
 static void accept_pod(const struct reconcile_context *ctx, struct control_workload *workload,
                        const struct review *review, struct bytes pod)
 {
@@ -304,7 +344,8 @@ static void accept_pod(const struct reconcile_context *ctx, struct control_workl
     }
 }
 
-/* Returns false if the slot has been served in the meantime, or is no longer wanted. */
+/* Returns true if the response to a review is still needed. It is not if the slot has got a record
+ * or a pod in the meantime, or no longer wants that template. */
 static bool is_awaited(const struct reconcile_context *ctx, const struct control_workload *workload,
                        const struct review *review)
 {
@@ -347,6 +388,8 @@ static void admitter_take_response(const struct reconcile_context *ctx, const st
 /* An admitted object that could not be written for this long is admitted again. */
 #define RESULT_MS 30000
 
+/* Handles the response for a Job or a PVC. The result stays in the review, where
+ * `reviews_allow_object` finds it when the owner's controller runs again. */
 static void take_object(const struct reconcile_context *ctx, struct review *review,
                         const struct admit_response *response)
 {

@@ -1,6 +1,10 @@
-/* Deletes the records that no pod needs. A record stays while an assignment refers to it, even that
- * of a dead node, and while it is the newest one of a wanted slot and template. After a partition,
- * a record can arrive before its assignment, so it must be unused in two sweeps in a row. */
+/* Deletes the admission records that no pod needs. A record stays while an assignment refers to it,
+ * even one on a dead node, and while it is the newest one of a slot and template that are still
+ * wanted.
+ *
+ * After a partition, a record can arrive before the assignment that refers to it, and would look
+ * unused. A sweep therefore only *condemns* an unused record, and the next sweep deletes it if it
+ * is still unused. */
 #include <stdlib.h>
 
 #include "base/compare.h"
@@ -66,7 +70,8 @@ static struct buf delete_unused(const struct reconcile_context *ctx,
     return unused;
 }
 
-/* Returns true if the workload has failures left. */
+/* Deletes a failure record of a node that is no longer a member, and this node's if the workload no
+ * longer needs admission. Returns true if the workload still has any. */
 static bool delete_failures(const struct reconcile_context *ctx,
                             const struct control_workload *workload)
 {

@@ -1,3 +1,6 @@
+/* Tracks the admission requests that this node has passed to its driver. Slow or failing webhooks
+ * keep requests around for long, so their number is limited for the node, for each namespace and
+ * for each owner. */
 #include "src/core/controllers/admission/reviews.h"
 
 #include "base/array.h"
@@ -14,7 +17,8 @@
 #define REVIEW_MS      180000
 #define BACKOFF_MS_MIN 1000
 #define BACKOFF_MS_MAX 60000
-/* The unanswered requests of one namespace, so that its slow webhooks do not delay others. */
+/* How many unanswered requests one namespace may have. If its webhooks hang, it cannot use up the
+ * reviews that other namespaces need. */
 #define REQUESTS_PER_NAMESPACE_MAX (REVIEWS_MAX / 4)
 
 /* The service account in kube-system as which the controller of a kind acts. */
@@ -102,8 +106,10 @@ static bool is_matched(const struct reconcile_context *ctx, const struct control
                        &kube_object_meta_unset);
 }
 
-/* Lets a namespace with few reviews displace an answered one of another namespace, which can keep
- * its denied reviews forever. Returns false if it may not. */
+/* Frees a review for the object at `key` when all reviews for objects are in use, and returns true
+ * if it has. A denied review stays for its backoff and is then retried, so one namespace could hold
+ * all of them forever. A namespace that has few may therefore evict an answered review of another,
+ * preferably a denied one. */
 static bool displace(struct reviews *reviews, const char *key)
 {
     struct review *idle = NULL;
@@ -146,7 +152,8 @@ static struct review *review_of(const struct reconcile_context *ctx,
             all_count++;
         }
     }
-    /* Pods keep half of the capacity, because these reviews stay during their backoff. */
+    /* Reviews of objects stay during their backoff, and could crowd out those of pods. They may use
+     * only half of the capacity. */
     return own_count < OBJECTS_PER_OWNER_MAX &&
                    (all_count < REVIEWS_MAX / 2 || displace(reviews, key))
                ? reviews_add(ctx, key, owner_uid)
@@ -171,7 +178,9 @@ bool reviews_allow_object(const struct reconcile_context *ctx, struct control_wr
     review->body_hash = hash;
     if (!review->is_allowed && ctx->view->now.boot_ms >= review->retry_boot_ms &&
         may_send(&ctx->control->reviews, write->key)) {
-        /* A user can make the hash collide, so only the body that was reviewed is ever written. */
+        /* Keep the body that is sent for review, and later write that one. The review is found by a
+         * non-cryptographic hash, so a user could otherwise have one body admitted, and another
+         * with the same hash written. */
         buf_append(&review->mutated, write->body.data, write->body.size_bytes);
         reviews_send(ctx, review, owner_kind, write->body);
     }

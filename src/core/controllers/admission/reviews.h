@@ -11,9 +11,12 @@
 
 struct reconcile_context;
 
-/* Further requests wait. A workload whose webhook hangs holds only a few. */
+/* How many reviews a node tracks at once. Further requests wait. A workload whose webhook hangs
+ * holds only a few of them. */
 #define REVIEWS_MAX 256
 
+/* One admission request. That of a pod is removed when the response arrives. That of another object
+ * keeps the result until the object has been created. */
 struct review {
     uint64_t ticket; /* 0 once the driver has responded. */
     boot_ms_t expires_boot_ms;

@@ -1,7 +1,9 @@
-/* A pod with schedulingGates, or for another scheduler, is a Pending pod (pods/pending_objects.h)
- * from the start, so that a controller can remove the gates or bind it. It is then copied into a
- * new record.
- */
+/* Handles pods that have schedulingGates, or that name another scheduler (proto/placement.md 15).
+ *
+ * An outside controller must be able to remove the gates or bind the pod, so it needs a Pod object
+ * before the pod has a node. The coordinator therefore stores a Pending pod
+ * (pods/pending_objects.h) for each gated record. Once that Pod has been released, it is copied
+ * into a new record, from which a node can fill the slot. */
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
@@ -18,7 +20,8 @@
 /* How long after its last write a bound pod waits for a node that is dead or unknown. */
 #define MISSING_NODE_MS 10000
 
-/* Returns true if the Pod no longer waits for what its gated record does. */
+/* Returns true if the Pod has passed the stage at which its record was written: its gates have been
+ * removed, or its scheduler has bound it. */
 static bool has_advanced(struct bytes pod, const struct admission_record *record)
 {
     const enum model_pod_hold hold = model_pod_hold_of(pod);
@@ -26,6 +29,7 @@ static bool has_advanced(struct bytes pod, const struct admission_record *record
            hold != model_pod_hold_of(model_admitted_template(record->workload));
 }
 
+/* Writes a new record for the slot, with the Pod as it is now. */
 static bool release_pod(const struct reconcile_context *ctx, struct control_workload *workload,
                         uint32_t ordinal, struct admission_record record, struct bytes pod)
 {
@@ -35,7 +39,9 @@ static bool release_pod(const struct reconcile_context *ctx, struct control_work
     return admitter_write(ctx, workload, ordinal, &record);
 }
 
-/* Deletes the object of an earlier pod of the same name that was on a dead node, or on none. */
+/* Deletes the Pod of an earlier pod of this workload that has the name that the new one needs. It
+ * does so only if the slot has no pod, and not in a minority, where that pod may be running on the
+ * other side of a partition. */
 static void free_name(const struct reconcile_context *ctx, const struct control_workload *workload,
                       uint32_t ordinal, const char *key, struct bytes earlier)
 {
@@ -46,7 +52,8 @@ static void free_name(const struct reconcile_context *ctx, const struct control_
         (void)ctx->output->write_object(ctx->output->context, &(struct control_write){.key = key});
 }
 
-/* No other node may run a bound pod, so its scheduler needs a new one if that node is gone. */
+/* Deletes a Pod that its scheduler has bound to a node that is dead or unknown. No other node may
+ * run it, so the slot would stay vacant. Its replacement gives the scheduler another choice. */
 static void delete_if_stranded(const struct reconcile_context *ctx,
                                struct control_workload *workload,
                                const struct admission_record *record, const char *key,

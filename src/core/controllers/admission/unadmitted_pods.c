@@ -1,4 +1,6 @@
-/* Holds back the pods that are not admitted, and has them admitted. */
+/* Applies admission to what a controller wants for each slot. A pod that has no record yet is held
+ * back, and the old pod that it would replace keeps running. The slots that lack a record are
+ * passed to admitter.c, which introduces the mechanism. */
 #include "base/memory.h"
 #include "model/pod/admitted.h"
 #include "src/core/controllers/admission/admission.h"
@@ -6,8 +8,10 @@
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
 
-/* A paused rollout refills a slot with its previous template. An edit that takes the current
- * template out of a hook's selectors must not let such a pod evade the hook. */
+/* Requires admission if a hook matches an old template from which a pod is about to be created, as
+ * in a paused rollout. Matching only the current template would let a user evade a hook, by editing
+ * the workload so that it no longer matches while its slots are still refilled from the old
+ * template. */
 static void match_previous_templates(const struct reconcile_context *ctx,
                                      struct control_workload *workload,
                                      const struct slot_assignments *slots,
@@ -36,7 +40,9 @@ static void match_previous_templates(const struct reconcile_context *ctx,
         workload->admission->is_matched = matches;
 }
 
-/* Updates the slots from their pods. Returns the version of the newest pod that has no record. */
+/* Records for each slot the highest record that a started pod has used, and when its pod was found
+ * on a dead node. Returns the version of the newest started pod that has no record, with a
+ * generation of 0 if there is none. */
 static struct slot_history survey_slots(const struct reconcile_context *ctx,
                                         const struct control_workload *workload,
                                         const struct slot_assignments *slots)
@@ -67,7 +73,9 @@ static void note_pods(const struct reconcile_context *ctx, struct control_worklo
                       const struct slot_assignments *slots)
 {
     (void)admission_slot_at(workload->admission, workload->slots_count);
-    /* Once such a pod is gone, the API accepts another template with its hash. */
+    /* Remember the digest of the template of the pods that run without a record. Once they are
+     * gone, the API accepts a different template with the same hash, which must not pass for
+     * theirs; see `find_unrecorded_digest`. */
     const struct slot_history unrecorded = survey_slots(ctx, workload, slots);
     struct workload_admission *state = workload->admission;
     version_auto_t version = {.spec = NULL};
@@ -79,8 +87,11 @@ static void note_pods(const struct reconcile_context *ctx, struct control_worklo
     }
 }
 
+/* Whether a slot has no fresh record, one whose pod still waits for its schedulingGates or another
+ * scheduler, or one from which a pod may be assigned. */
 enum grant { GRANT_NONE, GRANT_GATED, GRANT_FULL };
 
+/* Returns what the slot's fresh record allows. It also advances the Pod of a gated record. */
 static enum grant grant_of(const struct reconcile_context *ctx, struct control_workload *workload,
                            const struct slot_assignments *slot, uint32_t ordinal,
                            uint64_t template_hash)
@@ -94,9 +105,13 @@ static enum grant grant_of(const struct reconcile_context *ctx, struct control_w
     return record.is_gated ? GRANT_GATED : GRANT_FULL;
 }
 
-/* Returns true if the slot needs a record for its new template. An old pod stays until its
- * replacement is admitted. A gated replacement of the same name cannot be created, and so never
- * loses its gates, until the old pod is gone. */
+/* Holds back the slot's pod of its new template until that is admitted, and returns true if a
+ * record must be obtained for it.
+ *
+ * While there is no record, the old pod keeps running, so that a denial does not take down the
+ * workload. A gated record is enough to let the old pod stop. If both pods have the same name, the
+ * new Pod cannot be created until the old one is gone, so its gates would otherwise never be
+ * removed. */
 static bool restrict_new(const struct reconcile_context *ctx, struct control_workload *workload,
                          const struct slot_assignments *slot, struct slot_action *action,
                          struct admission_need *need)
@@ -113,8 +128,9 @@ static bool restrict_new(const struct reconcile_context *ctx, struct control_wor
     if (!need->is_vacant || workload->controller->per_node || last.template_hash == 0 ||
         last.template_hash == action->new_template || !version_is_stored(ctx->view, workload, last))
         return true;
-    /* The slot runs its last template if only that is admitted. That may fit on no node, however.
-     */
+    /* The slot is vacant, and its new template is not admitted. If its previous template is, the
+     * slot runs that for now. The new record is still requested, because the old pod may fit on no
+     * node. */
     const enum grant fallback = grant_of(ctx, workload, slot, need->ordinal, last.template_hash);
     if (fallback != GRANT_NONE) {
         action->new_template = last.template_hash;
@@ -123,7 +139,8 @@ static bool restrict_new(const struct reconcile_context *ctx, struct control_wor
     return true;
 }
 
-/* Returns true if the slot needs a record for its last. */
+/* Holds back the replacement of a lost pod of the slot's old template until that is admitted.
+ * Returns true if a record must be obtained for it. */
 static bool restrict_old(const struct reconcile_context *ctx, struct control_workload *workload,
                          const struct slot_assignments *slot, struct slot_action *action,
                          uint32_t ordinal)
@@ -157,7 +174,9 @@ void admission_restrict(const struct reconcile_context *ctx, struct control_work
         if (restrict_new(ctx, workload, &slots[i], &actions[i], &need))
             needs[needs_count++] = need;
     }
-    /* Recreate starts no pod while an old one remains, so it stops all of them or none. */
+    /* The strategy Recreate starts no new pod while an old one remains. Stopping only the old pods
+     * whose replacements are admitted would lose those replicas for nothing, so all stay until
+     * every slot has its record. */
     for (uint32_t i = 0; i < workload->slots_count && workload->spec->strategy.recreate; i++)
         actions[i].keeps_pods |= needs_count > 0;
     admitter_run(ctx, workload, needs, needs_count);

@@ -1,3 +1,6 @@
+/* Keeps an index of the webhooks and policy bindings that apply to the objects that controllers
+ * create, and matches objects against their selectors. When in doubt, it reports a match. A false
+ * match only costs a request to the driver, while a missed one would bypass admission. */
 #include "src/core/controllers/admission/webhook_matching.h"
 
 #include <stdio.h>
@@ -20,7 +23,9 @@ static const struct model_kind_info *const kinds[HOOK_KINDS_COUNT] = {
 
 /* ---- Loading */
 
-/* All selectors must match. A binding has the second ones, and its policy the first. */
+/* The selectors of one webhook or policy binding, all of which must match. A webhook has only the
+ * first of each pair. For a binding, the first are those of its policy, and the second its own. A
+ * hook without any selectors matches everything. */
 struct hook {
     const struct kube_label_selector *namespaces[2], *objects[2];
     const struct hook *next;
@@ -37,7 +42,8 @@ static void add(struct hooks *hooks, size_t kind_index, struct hook hook)
     hooks->by_kind[kind_index] = copy;
 }
 
-/* Matches a rule for an object of any name. */
+/* Returns true if the rule may apply to the creation of an object of this kind, whatever its
+ * name. */
 static bool rule_covers(struct bytes rule, const struct model_kind_info *kind)
 {
     const struct model_admission_request request = {.operation = "CREATE",
@@ -62,7 +68,8 @@ static bool resources_cover(const struct kube_match_resources *resources,
     return false;
 }
 
-/* A mutating webhook has all fields of a validating one. */
+/* Loads a configuration of either kind. A mutating webhook has all fields of a validating one, so
+ * both are decoded as mutating. */
 static void load_webhooks(struct hooks *hooks, const struct store_object *object)
 {
     KUBE_FOREACH (webhook, KUBE_OF(mutating_webhook_configuration, object)->webhooks)
@@ -108,7 +115,8 @@ static void load(struct hooks *hooks, const struct store *store)
         load_webhooks(hooks, object);
     STORE_OBJECTS_FOREACH (object, store, BINDINGS)
         load_binding(hooks, store, KUBE_OF(validating_admission_policy_binding, object)->spec);
-    /* A quarantined configuration may match anything. */
+    /* The store hides quarantined objects. If it has hidden a configuration from the loops above,
+     * that one could match anything, so add a hook that does. */
     for (size_t k = 0; k < HOOK_KINDS_COUNT && store_hidden_count(store) != hidden_count; k++)
         add(hooks, k, (struct hook){.next = NULL});
 }
@@ -152,6 +160,8 @@ bool hooks_exist(struct hooks *hooks, const struct store *store, const struct mo
     return hooks_of(hooks, store, kind) != NULL;
 }
 
+/* Returns true if a label of the object has another value, or none, in its sibling, which has the
+ * labels `others`. */
 static bool varies(const char *label, const struct model_pairs *labels,
                    const struct model_pairs *others)
 {
@@ -159,6 +169,8 @@ static bool varies(const char *label, const struct model_pairs *labels,
     return value != NULL && others->count > 0 && (other == NULL || !string_equal(value, other));
 }
 
+/* Returns true if the selector matches the labels, or depends on one that varies between
+ * siblings. */
 static bool object_matches(const struct kube_label_selector *selector,
                            const struct model_pairs *labels, const struct model_pairs *others)
 {
@@ -171,8 +183,9 @@ static bool object_matches(const struct kube_label_selector *selector,
     return model_selector_matches(selector, labels);
 }
 
-/* Returns new metadata with the labels that clients see. Returns NULL if the Namespace is
- * quarantined, or if gossip has delivered its contents first. */
+/* Returns new metadata with the Namespace's labels as clients see them. Returns NULL if they are
+ * unknown, because the Namespace is quarantined, or because gossip has delivered its objects before
+ * it. Every namespaceSelector then counts as a match. */
 static json_t *namespace_metadata(const struct store *store, const char *name)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];

@@ -26,8 +26,9 @@ void hooks_key_changed(struct control *control, const char *key, boot_ms_t now_b
 /* Returns true if any rule matches the creation of this kind. O(1) unless the rules changed. */
 bool hooks_exist(struct hooks *hooks, const struct store *store,
                  const struct model_kind_info *kind);
-/* Returns true if the selectors of such a rule match `object`. If `sibling` is set, the labels
- * in which the two differ may have any value. */
+/* Returns true if a hook's rules and selectors match the creation of `object`. `sibling` is another
+ * pod of the same workload, or is unset. A label in which the two differ varies from pod to pod, so
+ * a selector that tests it counts as a match. */
 bool hooks_match(struct hooks *hooks, const struct store *store, const struct model_kind_info *kind,
                  const struct kube_object_meta *object, const struct kube_object_meta *sibling);
 void hooks_fini(struct hooks *hooks);

@@ -1,4 +1,6 @@
-/* Checks that a pod, as webhooks mutated it, fits its namespace's quotas. */
+/* Checks that a pod still fits its namespace's quotas after webhooks have changed it. The workload
+ * was checked with its own template when it was written, but a webhook can add containers or raise
+ * requests. Only the amount by which the pod exceeds that template is checked here. */
 #include "controllers/priority.h"
 #include "controllers/quota_usage.h"
 #include "model/admission/quota.h"
@@ -10,10 +12,13 @@
 struct check {
     const struct reconcile_context *ctx;
     struct bytes original, mutated;
-    struct bytes previous; /* What the slot counts with now. */
+    /* The workload in the slot's previous record, whose usage is already counted. */
+    struct bytes previous;
     struct buf *message;
 };
 
+/* Appends a message if `more` of the resource would exceed the quota. `*used` caches the quota's
+ * usage, which is expensive to compute. */
 static void check_resource(const struct check *check, const struct kube_resource_quota *quota,
                            const char *resource, json_int_t more, json_t **used)
 {
