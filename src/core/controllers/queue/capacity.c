@@ -24,7 +24,8 @@ struct node_reader {
     struct bytes pressure; /* Of the last node. */
 };
 
-/* This node's allocator is more current than its status. */
+/* Describes a member to the queue. Other nodes are described by their gossiped status. For this
+ * node, it reads the allocator instead, which is more current. */
 static struct place_node read_node(void *context, size_t index)
 {
     struct node_reader *reader = context;
@@ -102,8 +103,10 @@ struct pod_size room_size(const struct model_workload *spec)
     return size;
 }
 
-/* Returns true if the pods have become much larger since the workload last ran completely. Lost
- * replicas go ahead in the queue, and an edit must not give that advantage to large new pods. */
+/* Returns true if the pods of `spec` are much larger than those with which the workload last ran
+ * completely: they have more or other devices, or over twice the CPU or memory. Replacements go
+ * ahead in the queue, and an edit must not pass that advantage to pods that need far more than was
+ * lost. */
 static bool has_outgrown(const struct control_workload *workload, const struct model_workload *spec)
 {
     const struct pod_size old = workload->settled_size, size = room_size(spec);
@@ -125,6 +128,7 @@ static bool has_requests_of(const struct wire_resources *held, const struct mode
     return is_same;
 }
 
+/* Counts the slot's pods that have started, either on dead nodes (`is_stale`) or on live ones. */
 static uint8_t count_started(const struct store *store, const struct control_workload *workload,
                              uint32_t ordinal, bool is_stale)
 {
@@ -173,10 +177,11 @@ bool room_replaces_lost_pod(const struct store *store, const struct control_work
     return is_alike;
 }
 
-/* Returns the pod's class in the queue. Replacements, DaemonSet pods and models with waiting
- * requests go first. A tenant can create all of these at will, for example by updating a workload
- * or deleting a pod. Its pods therefore go ahead of other namespaces only if their node was lost.
- */
+/* Returns the pod's class in the queue (proto/queue.md 1). Replacements, the pods of DaemonSets,
+ * and models with waiting requests normally go before new pods. A tenant can create all of these at
+ * will, for example by updating a workload or deleting a pod, and could so always go first. A
+ * tenant's pod therefore goes ahead of other namespaces only if it replaces one that was lost with
+ * its node. */
 static enum place_standing standing_in_queue(const struct control_view *view,
                                              const struct control_workload *workload,
                                              const struct model_workload *spec, uint32_t ordinal)
@@ -251,7 +256,8 @@ struct place_room room_on_node(const struct control *control, const struct contr
     return place_queue_room(control->queue, &seeker, node);
 }
 
-/* Returns this node's entry. Its `node` is 0 if the pod may not run here, or the node is full. */
+/* Returns this node's entry in the list, if the pod fits here or would fit were it not for earlier
+ * pods of the queue. Otherwise the result's `node` is 0. */
 static struct place_candidate find_own_candidate(const struct control *control,
                                                  const struct place_seeker *seeker,
                                                  const struct preferences *list)
@@ -297,7 +303,9 @@ void room_filter(const struct reconcile_context *ctx, const struct control_workl
             min_u64(list->retry_boot_ms, ctx->view->now.boot_ms + DECLINE_HOLD_MS);
 }
 
-/* Returns what this node has for a pod that is in the queue only during this call. */
+/* Returns the room that this node has for a pod that has no entry in the queue. Without an entry,
+ * the pod would count as the last in the queue, whatever its priority. It is therefore added under
+ * a temporary account, for one plan. */
 static struct place_room room_of_guest(const struct reconcile_context *ctx,
                                        struct place_workload own, struct place_demand demand)
 {
@@ -325,9 +333,12 @@ bool room_is_here(const struct reconcile_context *ctx, const struct control_work
         (place_queue_is_empty(control->queue) &&
          place_allocator_fits(&control->allocator, spec, reason)))
         return true;
+    /* This node has just freed capacity, and the pods that it declined earlier are not back in the
+     * queue yet. A later pod must not take the capacity before them. */
     if (ctx->view->now.boot_ms < control->requeued_boot_ms)
         return false;
-    if (seeker.entry == 0) /* An offer has overtaken the reconciliation of its workload. */
+    /* The pod has no entry if its offer arrived before this node reconciled the workload. */
+    if (seeker.entry == 0)
         return room_of_guest(ctx, room_workload(ctx->view, workload, spec),
                              room_demand(ctx->view, workload, spec, ordinal))
                    .places_count > 0;
@@ -393,7 +404,8 @@ const struct control_workload *room_holder(const struct control *control,
                : NULL;
 }
 
-/* Tenants read this, so it names only a workload of their own namespace. */
+/* Writes which workload is ahead in the queue. Tenants can read the reason, so it names that
+ * workload only if it is in the same namespace. */
 static void explain_precedence(const struct control *control,
                                const struct control_workload *workload,
                                const struct place_room *room,
@@ -416,7 +428,9 @@ bool room_explain(const struct control *control, const struct control_view *view
     const struct vacancy *vacancy = vacancy_find(workload, ordinal, spec->template_hash);
     struct node_reader reader = {.control = control, .view = view};
     const struct control_workload *holder = room_holder(control, view, member->node);
-    /* Tickets are not replicated. If the plans differ, the node that has the capacity decides. */
+    /* Each node derives reservations from its own plans, so this node may not know of one that the
+     * member has made. The member decides about its own capacity, so report what its status
+     * says. */
     if (holder != NULL && holder != workload && holder->priority >= workload->priority &&
         member->node != control->config.node && vacancy != NULL && !room.is_reserved &&
         (room.places_count > 0 || room.ahead != NULL))
@@ -441,7 +455,8 @@ bool room_explain(const struct control *control, const struct control_view *view
     return true;
 }
 
-/* A Job that merely waits for other Jobs has no obstacle worth reporting. */
+/* A pod that never yields is reported only to a model. For a Job, waiting for other Jobs to finish
+ * is normal. */
 bool room_has_obstacle(const struct control *control, const struct control_workload *workload)
 {
     const struct yield_obstacle *obstacle = &workload->yielding.obstacle;

@@ -1,5 +1,6 @@
-/* Which nodes have room for a pod once the pods ahead of it in the queue have theirs
- * (proto/queue.md). Every function first brings the plan up to date. */
+/* Answers which nodes have room for a pod (proto/queue.md 2). A node has *room* if the pod fits
+ * beside what the queue's plan sets aside for earlier pods, so a node with free capacity may still
+ * have none. The functions that consult the plan first bring it up to date. */
 #ifndef SHOAL_CONTROLLERS_QUEUE_CAPACITY_H
 #define SHOAL_CONTROLLERS_QUEUE_CAPACITY_H
 
@@ -8,22 +9,25 @@
 
 struct preferences;
 
-/* Returns the work that it took; see RUN_BYTES_MAX. */
+/* Brings the queue's plan up to date, and returns the work that this took; see RUN_BYTES_MAX. */
 size_t room_plan(const struct control *control, const struct control_view *view);
 /* Tells the allocator which GPUs of this node the other workloads in the queue need. Call it before
  * admitting a pod of `spec`. */
 void room_spare_gpus(const struct reconcile_context *ctx, const struct control_workload *workload,
                      const struct model_workload *spec);
-/* Returns true for a replica with a nodeName. It skips the queue, and a full node fails it, as a
- * kubelet does. A Pod or a Job would lose an attempt that way, and waits instead. So does anything
- * of a tenant. */
+/* Returns true if the pod skips the queue, as a replica with a nodeName does. Kubernetes does not
+ * schedule such a pod either, and the kubelet fails it if the node is full. A standalone Pod or a
+ * Job would lose an attempt that way, so those wait in the queue, as do the pods of DaemonSets and
+ * tenants. */
 bool room_is_ignored(const struct control_view *view, const struct control_workload *workload,
                      const struct model_workload *spec);
-/* Remembers which lost pods have been replaced. Their assignments stay for as long as the dead node
- * is known, so a tenant could otherwise go first again whenever it empties the slot. */
+/* Records which pods on dead nodes have been replaced. Their assignments stay for as long as the
+ * dead node is known. Without this record, a tenant could delete the replacement at any time, and
+ * its next pod would again count as lost and go first in the queue. */
 void room_note_replacements(const struct store *store, struct control_workload *workload);
-/* Returns true if the slot's last pod was lost with its node, and had the requests of `spec`. The
- * templates can differ, because a rollout also updates vacant slots. */
+/* Returns true if the slot's last pod was lost with its node, has not been replaced yet, and had
+ * the requests of `spec`. It compares requests instead of templates, because a rollout may have
+ * changed the template of the vacant slot. */
 bool room_replaces_lost_pod(const struct store *store, const struct control_workload *workload,
                             const struct model_workload *spec, uint32_t ordinal);
 /* These describe a workload and one missing pod of it to the queue, except for the nodes and the
@@ -40,21 +44,22 @@ struct pod_size room_size(const struct model_workload *spec);
 struct place_room room_on_node(const struct control *control, const struct control_view *view,
                                const struct control_workload *workload,
                                const struct model_workload *spec, uint32_t ordinal, uint64_t node);
-/* Returns true if the node has room for a pod beside the whole queue. */
+/* Returns true if the node has room for a pod of `spec` that comes after the whole queue. */
 bool room_is_spare(const struct reconcile_context *ctx, const struct model_workload *spec,
                    uint64_t node);
 /* Returns true if at least `count` nodes of the list have room for the pod. */
 bool room_is_on_nodes(const struct reconcile_context *ctx, const struct control_workload *workload,
                       const struct model_workload *spec, uint32_t ordinal,
                       const struct preferences *list, size_t count);
-/* Removes the nodes without room from an unsorted list, and notes what the others have. */
+/* Removes the nodes without room from an unsorted list. For the others, it records what the queue
+ * reports, which the sort then uses. */
 void room_filter(const struct reconcile_context *ctx, const struct control_workload *workload,
                  const struct model_workload *spec, uint32_t ordinal, struct preferences *list);
 /* Returns true if this node has room for the pod, which need not be in the queue yet. */
 bool room_is_here(const struct reconcile_context *ctx, const struct control_workload *workload,
                   const struct model_workload *spec, uint32_t ordinal);
-/* Returns false if `growth` of a tenant's local pod would take capacity that the plan gives to
- * earlier pods, or reserves for them. The growth has the position of a new pod of the workload. */
+/* Returns false if resizing a tenant's local pod by `growth` would take capacity that the plan has
+ * set aside for earlier pods. The growth is queued as if it were a new pod of the workload. */
 bool room_allows_growth(const struct reconcile_context *ctx,
                         const struct control_workload *workload, const struct model_workload *spec,
                         const struct model_requests *growth);
@@ -74,9 +79,9 @@ bool room_explain(const struct control *control, const struct control_view *view
                   const struct control_workload *workload, const struct model_workload *spec,
                   uint32_t ordinal, const struct control_member *member,
                   char ret_reason[static PLACE_REASON_BYTES]);
-/* Returns true if the workload waits for a particular pod to give up its devices. The second
- * function appends a clause that says so. */
+/* Returns true if the workload is waiting for a particular pod to give up its devices. */
 bool room_has_obstacle(const struct control *control, const struct control_workload *workload);
+/* Appends a clause that says what the workload is waiting for, if `room_has_obstacle` is true. */
 void room_describe_obstacle(const struct control *control, const struct control_workload *workload,
                             struct buf *text);
 

@@ -30,7 +30,12 @@ bool workload_wakes_here(const struct control *control, const struct control_wor
            !workload->slots[0].was_assigned;
 }
 
-/* Returns true if `pod` must be gone before its slot gets a pod of this template. */
+/* Returns true if `pod` must be gone before its slot gets a new pod of this template.
+ *
+ * A pod that is stopping, or that is moving and is replaced by this one, is in the way unless the
+ * workload allows two pods of a slot to overlap. Even then, a stopping pod is in the way of its own
+ * template, unless it was moving. Any other pod is in the way unless the rollout surges in this
+ * slot. */
 static bool is_in_the_way(const struct control_workload *workload, const struct slot_action *action,
                           const struct pod_info *pod, uint64_t template_hash)
 {
@@ -42,8 +47,10 @@ static bool is_in_the_way(const struct control_workload *workload, const struct 
     return is_moved ? !workload_may_overlap(workload) : !action->surges;
 }
 
-/* Returns true if a replacement may need what the terminating pod still has: its data, its room on
- * a fixed node, a port that it did not declare, or its device on the node that has the model. */
+/* Returns true if a new pod may need something that its terminating predecessor still holds, and so
+ * must wait for it. That can be its data, its capacity on the node that `nodeName` names, a port on
+ * the host's network that it did not declare, or its device on the node that has already downloaded
+ * its source volumes. */
 static bool inherits_resources(const struct control_workload *workload)
 {
     const struct model_workload *spec = workload->spec;
@@ -52,7 +59,9 @@ static bool inherits_resources(const struct control_workload *workload)
            (workload->has_devices && spec->sources_count > 0);
 }
 
-/* Returns true if the slot's pods terminate so slowly that a new one should start beside them. */
+/* Returns true if the slot has only terminating pods, and they have taken TERMINATION_WAIT_MS, so
+ * that a new pod should start without waiting for them. If they have not yet, it schedules the
+ * workload for that time. */
 static bool terminates_slowly(const struct reconcile_context *ctx,
                               struct control_workload *workload,
                               const struct slot_assignments *slot)
@@ -64,7 +73,8 @@ static bool terminates_slowly(const struct reconcile_context *ctx,
     for (const struct pod_info *pod = slot->pods; pod != NULL; pod = pod->next) {
         const struct wire_assignment *assignment =
             store_assignment(ctx->view->store, pod->node, pod->pod_uid);
-        /* A webhook may have added a volume. */
+        /* `inherits_resources` has checked only the workload's spec. A webhook may have added a
+         * volume to this pod, so a mutated pod is always waited for. */
         if (assignment == NULL || assignment->mutation != 0 ||
             hlc_is_future(assignment->stopping_wall_ms, now.wall_ms))
             return false;
@@ -75,7 +85,8 @@ static bool terminates_slowly(const struct reconcile_context *ctx,
            workload_reached_or_schedule(ctx, workload, now.boot_ms + (due_wall_ms - now.wall_ms));
 }
 
-/* Completes a vacancy that has its slot and template. Returns true if it may be filled now. */
+/* Fills in the rest of a vacancy whose slot and template are set. Returns true if its pod may be
+ * created now. */
 static bool examine_vacancy(const struct reconcile_context *ctx, struct control_workload *workload,
                             const struct slot_assignments *slot, const struct slot_action *action,
                             struct vacancy *vacancy)
@@ -90,13 +101,17 @@ static bool examine_vacancy(const struct reconcile_context *ctx, struct control_
     const struct pod_info *replaced = slot->kept != NULL ? slot->kept : slot->pods;
     if (replaced != NULL && (replaced->template_hash != hash || replaced->moves))
         vacancy->previous_node = replaced->must_leave && slot->running == 0 ? 0 : replaced->node;
-    /* A request that wakes the workload does not wait for its last pod to terminate. */
+    /* A request has arrived for a workload that was just scaled to zero, and whose last pod is
+     * still terminating. A client is waiting, so the new pod starts beside the old one
+     * (proto/placement.md 8.1). */
     if (is_blocked && slot->running == 0 && ctx->view->may_heal && workload_may_overlap(workload) &&
         workload_wakes_here(ctx->control, workload, vacancy->ordinal)) {
         vacancy->previous_node = workload->warm_node;
         is_blocked = false;
     }
-    /* A workload that wakes up waits for the node that has its data. */
+    /* A new pod normally stops waiting for one that terminates slowly. It keeps waiting if that pod
+     * is on the node where the workload is to wake up (`warm_node`), because it might otherwise
+     * start on a node that lacks its data. */
     vacancy->overlaps = is_blocked && hash == workload->template_hash &&
                         (vacancy->ordinal != 0 || slot->best.node != workload->warm_node) &&
                         terminates_slowly(ctx, workload, slot);
@@ -112,6 +127,9 @@ struct vacancy_list {
     bool has_new;
 };
 
+/* Appends the vacancy to the list if the slot lacks a pod of its template, and carries over what
+ * the previous list knew about it. A vacancy that may not be filled yet is kept only to remember
+ * the node of the pod that it replaces, which will be its proposer. */
 static void add_vacancy(const struct reconcile_context *ctx, struct control_workload *workload,
                         const struct slot_assignments *slot, const struct slot_action *action,
                         struct vacancy vacancy, struct vacancy_list *list)
@@ -154,13 +172,17 @@ void demand_update(const struct reconcile_context *ctx, struct control_workload 
                     (struct vacancy){.ordinal = i, .template_hash = action->new_template}, &list);
         workload->slots[i].was_assigned |= slots[i].count > 0;
         workload->slots[i].is_empty_since_edit &= slots[i].count == 0;
-        /* A Job resumes like a new one, because a node that joins meanwhile cannot know better. */
+        /* A node that joins while a Job is suspended never sees its earlier pods, and will treat
+         * its slots as new. All nodes must wait equally long when the Job resumes, so the others
+         * forget those pods too. */
         workload->slots[i].was_assigned &= !workload->spec->run.suspended;
     }
     mem_free(workload->vacancies);
     workload->vacancies = list.items;
     workload->vacancies_count = (uint32_t)list.count;
-    /* An old pod that has worked gets room before one of a template that may be broken. */
+    /* During a rollout, pods of the old and the new template can compete for the same capacity. The
+     * new template may be broken, so the old pods go first in the queue if one of them replaces a
+     * pod that was available, or its slot has a Pending pod that may stay. */
     workload->old_pods_first = false;
     for (size_t i = 0; i < list.count; i++) {
         const struct vacancy *vacancy = &list.items[i];

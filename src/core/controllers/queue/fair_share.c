@@ -1,6 +1,7 @@
-/* Tells the queue what a workload's pods hold. That decides the share of its namespace, and how
- * much of its quotas is left (proto/queue.md 1, 2). It is read from the assignments, because a
- * tenant could otherwise hide pods from it by editing, resizing or deleting something. */
+/* Tells the queue what a workload's pods hold, which determines its namespace's share of the
+ * cluster and how much of its quotas is left (proto/queue.md 1, 2). The amounts come from the
+ * assignments, not from the workload's spec. A tenant could otherwise hide running pods, by
+ * editing, resizing or deleting the objects that they came from. */
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "src/core/controllers/admission/admission.h"
@@ -8,7 +9,8 @@
 #include "src/core/controllers/scheduling/candidates.h"
 #include "src/core/controllers/scheduling/scheduling.h"
 
-/* Returns true if the pod has the requests of the current template, which spares decoding it. */
+/* Returns true if the pod certainly has the requests of the current template, so that its
+ * assignment need not be decoded. */
 static bool is_plain(const struct store *store, const struct control_workload *workload,
                      const struct place_workload *own, const struct store_assignment_brief *pod)
 {
@@ -18,9 +20,10 @@ static bool is_plain(const struct store *store, const struct control_workload *w
            !pod_may_be_resized(store, workload, pod);
 }
 
-/* Counts the slots that a node has declined for a reason that the plan does not know, such as a
- * host port. Each such slot has had a place, and will have another when the decline expires. If it
- * cost nothing, enough of them would keep that place from other namespaces for good. */
+/* Counts the vacant slots that a node has declined for a reason that the plan does not know, such
+ * as a host port in use. They are charged to the namespace's share like running pods. Each such
+ * slot gets a place again when its decline expires, only to be declined again. If that cost
+ * nothing, a tenant with enough of them could keep the place from other namespaces forever. */
 static uint32_t count_turned_down(const struct reconcile_context *ctx,
                                   const struct control_workload *workload)
 {

@@ -1,5 +1,6 @@
-/* A Job with devices stays out of the queue until the ConfigMaps and Secrets of its pods exist.
- * They would otherwise displace models, and hold devices that they cannot use. */
+/* Keeps a Job with devices out of the queue until the ConfigMaps and Secrets that its pods require
+ * exist. Its pods would otherwise displace models, and then hold devices while they cannot
+ * start. */
 #ifndef SHOAL_CONTROLLERS_QUEUE_MISSING_CONFIGS_H
 #define SHOAL_CONTROLLERS_QUEUE_MISSING_CONFIGS_H
 

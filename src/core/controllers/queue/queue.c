@@ -1,5 +1,9 @@
-/* Puts a workload's vacancies in the queue, and wakes the workloads whose turn has come
- * (proto/queue.md). A workload that waits has no timer. */
+/* Puts a workload's vacancies in the queue, and wakes the workloads that have gained or lost a
+ * place (proto/queue.md). core/placement/queue/plan.c explains the queue itself.
+ *
+ * Each reconciliation replaces all of the workload's entries. Consecutive vacancies that are alike
+ * form a group, for which the allowed nodes are looked up once. A workload whose pods have no place
+ * needs no timer and sends no messages, because `queue_run` wakes it when the plan changes. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -21,14 +25,18 @@
 #include "src/core/controllers/templates/templates.h"
 #include "src/core/controllers/workloads/workload.h"
 
-/* How often the nodes of one workload's vacancies are looked up in a reconciliation. Consecutive
- * vacancies that are alike count once. Further ones take only what the queue leaves. */
+/* How many groups of one workload's vacancies are put in the queue, each of which costs a pass over
+ * all nodes. Further vacancies get no entry, and can use only the capacity that the whole queue
+ * leaves. */
 #define LOOKUPS_MAX 64
-/* Delay that batches the searches for victims that follow a change of the nodes. */
+/* Any change of a node may give a waiting pod new victims. The search for them is delayed by this
+ * much, so that many changes cause only one search. */
 #define PREEMPT_COALESCE_MS 1000
-/* Replicas skip the queue if this many nodes would still have room after each has taken one. */
+/* A workload's replicas stay out of the queue if this many nodes have room for them, in addition to
+ * one node for each vacancy; see `has_ample_room`. */
 #define SPARE_NODES 64
 
+/* The state of one call of `queue_update`. */
 struct queue_pass {
     const struct reconcile_context *ctx;
     struct control_workload *workload;
@@ -36,7 +44,11 @@ struct queue_pass {
     struct candidates *candidates;
     struct quota_meter *meter;
     size_t lookups_count, run_bytes;
+    /* Whether the workload has assignments on dead nodes, whether all of its vacancies count as
+     * lost because of that, and whether its last search for victims found that it must wait for a
+     * model to become idle. */
     bool has_stale_pods, has_lost_pods, awaits_model;
+    /* The workload is a gang that gets either all of its places or none. */
     bool is_atomic;
     /* The vacancies in the order in which they get places. The last `group_count` of them are
      * alike, and have not been added yet. */
@@ -45,9 +57,11 @@ struct queue_pass {
     bool group_is_lost; /* See `room_replaces_lost_pod`. */
 };
 
-/* Applies a podAntiAffinity among the pods of a gang by allowing one pod per node, unless a node
- * lacks the rule's label. If there are fewer domains than pods, it also shortens the list of nodes,
- * so that the gang neither starts nor reserves capacity. */
+/* Translates a required podAntiAffinity between the pods of a gang into terms that the queue
+ * understands, since it knows nothing of topology domains. The rule implies at most one pod per
+ * node, unless a node lacks the rule's label. If there are fewer domains than pods, the gang can
+ * never be placed. Its list of nodes is then cut to the number of domains, so that it neither
+ * starts nor reserves capacity. */
 static void separate_siblings(const struct queue_pass *pass, const struct affinity_rule *rule,
                               struct place_demand *demand)
 {
@@ -67,8 +81,9 @@ static void separate_siblings(const struct queue_pass *pass, const struct affini
         demand->nodes_count = domains_count;
 }
 
-/* Returns true if preemption could place the whole gang. `demand` describes its first pod. If each
- * pod has its own volume, that lists only the first pod's nodes, so the others' are added. */
+/* Returns true if preemption could make room for the whole gang. `demand` lists the nodes that may
+ * run its first pod. If each pod has its own volume, the others may be tied to other nodes, so the
+ * nodes of all of them are combined. */
 static bool gang_can_make_room(const struct queue_pass *pass, struct place_demand demand)
 {
     const struct control_view *view = pass->ctx->view;
@@ -95,8 +110,11 @@ static bool gang_can_make_room(const struct queue_pass *pass, struct place_deman
     return preemption_would_fit(pass->ctx, workload, &demand);
 }
 
-/* A gang waits until all of its pods have room, unless it can make room, or its first pods change
- * which nodes the others may use. */
+/* Sets the traits of a gang's entry. A gang that started only some of its pods would hold resources
+ * without doing any work, so it is normally atomic: no pod gets a place until all do. There are two
+ * exceptions. A gang that can make room by preemption must begin to do so. With a required spread
+ * constraint, each pod changes which nodes the next may use, so the queue cannot tell in advance
+ * whether all will fit. */
 static void describe_gang(struct queue_pass *pass, const struct affinity *affinity,
                           struct place_demand *demand)
 {
@@ -125,7 +143,9 @@ static bool has_ample_room(const struct queue_pass *pass, const struct model_wor
 {
     const struct control_workload *workload = pass->workload;
     const size_t count = SPARE_NODES + workload->vacancies_count;
-    /* The plan below lacks the workload. One that has waited could lose its ticket in it. */
+    /* `room_is_on_nodes` computes a plan, and this workload's entries are out of the queue while
+     * they are being updated. A workload that has waited may hold a ticket, which it could lose in
+     * such a plan. */
     if (place_is_batch(spec) || spec->requests.extended_count > 0 || list->count < count ||
         place_account_has_waited(workload->account))
         return false;
@@ -138,12 +158,15 @@ static void describe_rights(const struct reconcile_context *ctx, struct control_
 {
     struct place_traits *traits = &demand->traits;
     const bool is_unused = yielding_is_unused(&workload->yielding);
-    /* Only this node knows of its own slot of a DaemonSet. */
+    /* A DaemonSet's pod is only in the queue of its own node, so other nodes would not know of its
+     * reservation. A model that has neither a pod nor a waiting request needs no capacity yet. */
     traits->may_reserve = !workload->controller->per_node && !is_unused;
     traits->takes_turns = yielding_benefits(ctx->control, workload);
     traits->may_preempt &= demand->priority > ctx->control->lowest_priority && !is_unused;
     traits->may_preempt |= traits->takes_turns;
-    /* While silence keeps the pod from preempting, its reservation would block other spares. */
+    /* A pod whose node has gone silent may not preempt for a while, because that node may return
+     * (proto/placement.md 13). It must not reserve in that time either. That would keep the free
+     * capacity from the replacements of other lost pods, which could use it at once. */
     if (traits->may_preempt &&
         !workload_reached_or_schedule(ctx, workload,
                                       wait_end_of_preemption(ctx->view, workload, demand->ordinal)))
@@ -160,7 +183,9 @@ static struct bytes body_of(const struct queue_pass *pass, const struct candidat
     return object != NULL ? object->body : (struct bytes){.data = NULL};
 }
 
-/* Returns the entry of the current group, or 0 if its pods need none or no node may run them. */
+/* Adds the current group of vacancies to the workload's account, and returns the number of their
+ * entry. Returns 0 if they stay out of the queue, because no node may run them or they need not
+ * wait in it. */
 static uint32_t add_demand(struct queue_pass *pass, struct candidates *candidates,
                            struct vacancy **group)
 {
@@ -199,6 +224,8 @@ static uint32_t add_demand(struct queue_pass *pass, struct candidates *candidate
     return place_account_add(workload->account, &demand);
 }
 
+/* Ends the current group, adds it to the queue if the work budget allows, and records its entry in
+ * its vacancies. */
 static void add_group(struct queue_pass *pass)
 {
     if (pass->group_count == 0)
@@ -216,7 +243,10 @@ static void add_group(struct queue_pass *pass)
         group[--pass->group_count]->entry = (uint8_t)entry;
 }
 
-/* A pod that no node would admit now must not keep others waiting. */
+/* Returns false if something other than capacity keeps the pod from being created: a pause after it
+ * has crashed nodes, a missing admission by webhooks, or an existing Pod that blocks its slot. Such
+ * a pod stays out of the queue, or it would get a place that it cannot use and keep other pods
+ * waiting. */
 static bool could_start(const struct queue_pass *pass, const struct vacancy *vacancy)
 {
     const struct reconcile_context *ctx = pass->ctx;
@@ -247,6 +277,8 @@ static bool is_distinct(const struct queue_pass *pass, const struct candidates *
            slot_has_declines(pass->ctx, pass->workload, vacancy->ordinal, vacancy->template_hash);
 }
 
+/* Puts the vacancies of old templates, or else the others, in the queue, in groups of consecutive
+ * ones that are alike. */
 static void add_vacancies(struct queue_pass *pass, bool are_old)
 {
     struct control_workload *workload = pass->workload;
@@ -278,6 +310,7 @@ static void add_vacancies(struct queue_pass *pass, bool are_old)
     add_group(pass);
 }
 
+/* Records whether the vacancy has a place and, if it had been waiting, when it got one. */
 static void note_room(const struct reconcile_context *ctx, struct vacancy *vacancy, bool has_room)
 {
     if (!has_room)
@@ -307,17 +340,22 @@ static void take_outcomes(const struct queue_pass *pass)
         ASSERT(vacancy->entry <= LOOKUPS_MAX);
         const bool has_room = counts[vacancy->entry]++ < outcome.placed_count;
         vacancy->may_preempt = outcome.is_next && !pass->is_atomic;
-        /* The workload that freed the place may not have lowered its namespace's share yet. */
+        /* The pod has just got a place. The workload that freed the capacity may not have been
+         * reconciled yet, so the plan may still use its namespace's old share. Let it catch up
+         * before this pod is placed (`awaits_queue_order`). */
         if (has_room && vacancy->room_boot_ms == BOOT_MS_NEVER)
             workload_set_contended(workload, true);
         note_room(ctx, vacancy, has_room);
-        workload->awaits_capacity |= has_room; /* The node that has it may never take the pod. */
+        /* The place may be on a node that never takes the pod, so try again when this node frees
+         * resources. */
+        workload->awaits_capacity |= has_room;
     }
 }
 
-/* An incomplete gang stops keeping its places once a higher priority has reserved one of their
- * nodes, because each would wait for the other. It also does so while it waits for a model that is
- * in use, which may take any time. */
+/* Handles a gang that keeps the nodes of its earlier pods while it waits for room for the rest. If
+ * a workload of higher priority has reserved one of those nodes, each would wait for the other, so
+ * the gang stops keeping them. It also stops if it is waiting for a model to become idle, which may
+ * take any length of time. */
 static void yield_kept_places(const struct queue_pass *pass)
 {
     const struct reconcile_context *ctx = pass->ctx;
@@ -380,13 +418,15 @@ void queue_update(const struct reconcile_context *ctx, struct control_workload *
             pass.has_stale_pods = true;
             break;
         }
-    /* A node that started after the loss has never seen the slots assigned. */
+    /* A node that started after the workload's node died has never seen its slots filled, and would
+     * queue the replacements as new pods. It takes an assignment on a dead node as evidence that
+     * they are lost. Tenants do not get that benefit. */
     pass.has_lost_pods = pass.has_stale_pods && !workload->settled_size.is_known &&
                          !key_has_tenants(ctx->view->store, workload->key);
     pass.awaits_model = workload->yielding.obstacle.time == YIELD_WHEN_IDLE;
     workload->yielding.obstacle.time = YIELD_NOW;
     usage_record(&meter, workload, room_workload(ctx->view, workload, workload->spec));
-    /* Lost old pods go first, unless the workload was edited since; see `open_time`. */
+    /* `demand_update` decides whether the pods of old templates precede the others. */
     add_vacancies(&pass, workload->old_pods_first);
     add_vacancies(&pass, !workload->old_pods_first);
     place_account_commit(&workload->account);
@@ -413,6 +453,8 @@ void queue_leave(const struct reconcile_context *ctx, struct control_workload *w
         queue_schedule(ctx->control, ctx->view->now.boot_ms);
 }
 
+/* Schedules a workload whose outcome has changed. A model with waiting requests is always
+ * urgent. */
 static void wake_workload(void *context, const uint8_t *uid, bool is_urgent)
 {
     const struct reconcile_context *ctx = context;

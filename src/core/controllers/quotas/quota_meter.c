@@ -103,8 +103,9 @@ static const uint64_t *find_amounts(const struct quota_meter *meter, struct mete
     return NULL;
 }
 
-/* Parses a template, and keeps the result in place of the oldest one. It is valid until the next
- * call. A resized pod has its own amounts, which no other pod must find. */
+/* Computes the amounts of a template, and caches them in place of the oldest entry. The result is
+ * valid until the next call. The amounts of a resized pod apply only to that pod, so they are
+ * stored without a key, where no lookup finds them. */
 static const uint64_t *add_amounts(struct quota_meter *meter, struct metered_template template,
                                    struct bytes body, const struct wire_assignment *resized)
 {
@@ -187,7 +188,9 @@ bool pod_holds_resources(const struct store *store, const struct store_assignmen
 bool pod_may_be_resized(const struct store *store, const struct control_workload *owner,
                         const struct store_assignment_brief *pod)
 {
-    /* A resize stores the pod's object, which is gone only once the pod has been deleted. */
+    /* A workload's pod normally has no Pod object of its own, but a resize stores one. That object
+     * stays until the pod is deleted, so a stopping pod may have been resized even if it has
+     * none. */
     return owner->controller->standalone || pod->state == WIRE_ASSIGNMENT_STATE_STOPPING ||
            store_object_by_uid(store, pod->pod_uid) != NULL;
 }
@@ -207,8 +210,9 @@ static uint64_t request_of(const struct wire_resources *requests, const char *na
     return STRING_IS_ONE_OF(name, "pods", "count/pods") ? 1000 : 0;
 }
 
-/* Adds a pod whose template is gone. Its assignment records only its requests, so it is taken to be
- * in the scope of every quota. */
+/* Adds the usage of a pod whose template is no longer stored. Its assignment records only its
+ * requests. Its limits are therefore estimated, and it is assumed to match the scopes of every
+ * quota. */
 static void add_estimate(struct place_quota_limit *limit, const struct wire_resources *requests)
 {
     const char *resource = limit->resource;
@@ -220,7 +224,8 @@ static void add_estimate(struct place_quota_limit *limit, const struct wire_reso
         const bool has_prefix = string_has_prefix(resource, "requests.");
         usage.amount = request_of(requests, resource + (has_prefix ? strlen("requests.") : 0));
     }
-    /* The estimate may be 0, although the pod has a limit. */
+    /* A pod can have a limit without a request, which makes the estimate 0. Adding the count keeps
+     * `uncharged` above 0, so that `place_quota_places` does not skip its check. */
     usage.uncharged = usage.amount + usage.estimated + usage.estimated_count;
     place_quota_usage_add(&limit->usage, &usage);
 }

@@ -7,10 +7,12 @@
 #include "placement/quota.h"
 #include "src/core/controllers/state/workloads.h"
 
-/* The pods of a workload rarely have more versions than this. Others are parsed again. */
+/* How many templates a meter keeps the amounts of. The pods of a workload rarely have more versions
+ * than this, and further ones are only parsed more often. */
 #define QUOTA_METER_TEMPLATES 8
 
-/* It borrows from the store, and is valid until a quota changes or the step ends. */
+/* The limits of a namespace's quotas, with the usage that has been added so far. It borrows from
+ * the store, and is valid until a quota changes or the step ends. */
 struct quota_meter {
     const struct reconcile_context *ctx;
     const struct control_workload *workload; /* The one that needs quota. */
@@ -36,13 +38,15 @@ void quota_meter_fini(struct quota_meter *meter);
 /* The type of a local meter that is freed when it goes out of scope. */
 #define quota_meter_auto_t __attribute__((cleanup(quota_meter_fini))) struct quota_meter
 
-/* These set `wanted`. The first takes a new pod for the slot, as webhooks have mutated it. `body`
- * is the version of the workload that has the template of `spec`. A pod that replaces a lost one
- * wants nothing, unless it belongs to a Job. Returns false if nothing is wanted. */
+/* Sets `wanted` in each limit to what a new pod of the slot would use, after the changes of
+ * webhooks. `body` is the version of the workload that has the template of `spec`. A pod that
+ * replaces one that was lost with its node needs no quota, unless it belongs to a Job. Returns
+ * false if the pod needs none. */
 bool quota_meter_want_slot(struct quota_meter *meter, const struct model_workload *spec,
                            struct bytes body, uint32_t ordinal);
-/* The second takes a pod that has an assignment. Unless `resized` is empty, it takes the sizes of
- * that Pod instead, but only for the limits whose usage this raises. */
+/* Sets `wanted` to what a pod that already has an assignment uses. If `resized` is not empty, it is
+ * a Pod with new sizes. `wanted` is then the new amount for each limit whose usage would grow, and
+ * 0 for the others. */
 void quota_meter_want_pod(struct quota_meter *meter, const struct wire_assignment *pod,
                           struct bytes resized);
 
@@ -62,7 +66,7 @@ void quota_meter_add_namespace(struct quota_meter *meter, quota_pod_filter count
 
 /* Returns the first limit that has no room for what is wanted, or NULL. */
 const struct place_quota_limit *quota_meter_exceeded(const struct quota_meter *meter);
-/* Returns true if no limit is exceeded. Otherwise writes the reason. */
+/* Returns true if every limit allows what is wanted. Otherwise writes the reason. */
 bool quota_meter_allows(const struct quota_meter *meter, char *ret_reason, size_t reason_bytes);
 
 /* If `key` is that of a quota, schedules the unfinished workloads of its namespace. */

@@ -10,13 +10,16 @@
 #include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/members.h"
 
-/* A check is repeated after RETRY_MS, and later if it was expensive. */
+/* A check that has failed is repeated after RETRY_MS, plus 1 ms for every RETRY_BYTES_PER_MS of the
+ * work budget that it used. That limits the CPU time that waiting takes in a large namespace. */
 #define RETRY_MS           1000
 #define RETRY_BYTES_PER_MS 256
-/* Time for the assignment of a Job's pod to reach the nodes that start others. */
+/* How long a Job's pod waits before its final check, so that assignments that other nodes made at
+ * the same time can arrive. */
 #define ROUND_MS 100
 
-/* `run_bytes_before` is `control.run_bytes` from before the check. */
+/* Schedules the next check. `run_bytes_before` is the value of `control.run_bytes` before this
+ * one. */
 static void schedule_retry(const struct reconcile_context *ctx, struct control_workload *workload,
                            size_t run_bytes_before)
 {
@@ -32,8 +35,11 @@ struct contender {
     wall_ms_t created_wall_ms;
 };
 
-/* Returns false for the pod itself, for the pods of Jobs that were assigned later and have not
- * started, and for the ranks of its gang's last attempt. */
+/* Returns true if `other` counts against the quota before the contending pod does. Of the pods of
+ * Jobs that have not started, only those that were assigned earlier count. All nodes order them
+ * alike, so if two pods compete for the last of a quota, only the later one gives way. The pod
+ * itself does not count, and neither do the stopping or finished pods of its own workload, such as
+ * those of a gang's previous attempt. */
 static bool precedes_start(void *context, const struct control_workload *owner,
                            const struct store_assignment_brief *other)
 {
@@ -95,14 +101,18 @@ bool quota_allows_resize(const struct reconcile_context *ctx, const struct contr
 
 /* ---- Taking quota back from Jobs */
 
+/* A search for a Job's pod to delete. The candidates are the started pods of Jobs that have devices
+ * and a lower priority than the waiting workload. */
 struct victim_search {
-    struct quota_meter meter; /* Has the usage of the candidates. */
+    struct quota_meter meter; /* Adds up what the candidates use. */
     size_t limit_index;       /* The limit that is exceeded. */
-    bool has_borrowers;       /* Also true if their turns are not over yet. */
+    bool has_borrowers;       /* Such Jobs have pods, even if none may be deleted yet. */
     int32_t priority;
     char key[MODEL_KEY_TEXT_BYTES_MAX]; /* Of the candidate with the lowest priority, or "". */
 };
 
+/* Considers one pod as a victim. It is a `quota_pod_filter` that adds the candidates to the meter
+ * itself, to see whether each uses the exceeded limit, and so always returns false. */
 static bool note_candidate(void *context, const struct control_workload *owner,
                            const struct store_assignment_brief *pod)
 {
@@ -168,7 +178,9 @@ void quota_reclaim(const struct reconcile_context *ctx, struct control_workload 
     if (object == NULL ||
         !quota_meter_want_slot(&meter, workload->spec, object->body, vacancy->ordinal))
         return;
-    /* Terminating and outdated pods free their part anyway. They include the earlier victims. */
+    /* Leave out the usage that will end anyway: terminating pods, and the excess of other
+     * workloads' old pods during their rollouts. The terminating pods include earlier victims, so
+     * no more pods are deleted than necessary. */
     quota_meter_add_namespace(&meter, is_not_stopping, NULL);
     for (size_t i = 0; i < meter.count; i++)
         meter.limits[i].usage.amount -=
@@ -184,7 +196,9 @@ void quota_reclaim(const struct reconcile_context *ctx, struct control_workload 
     quota_meter_fini(&search.meter);
     if (search.has_borrowers)
         schedule_retry(ctx, workload, run_bytes);
-    if (suffices && search.key[0] != '\0') /* The pod may be on another node. */
+    /* Delete a pod only if deleting all candidates would free enough. It may be on another node, so
+     * it is deleted like a client would, instead of being stopped directly. */
+    if (suffices && search.key[0] != '\0')
         ctx->output->submit(ctx->output->context,
                             &(struct control_request){.verb = CONTROL_DELETE, .key = search.key});
 }
