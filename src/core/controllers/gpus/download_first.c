@@ -7,12 +7,14 @@
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
 
-/* The interval at which a pod's message follows a download. Every change goes to all nodes. */
+/* The shortest interval between updates of a download's progress in the pod's message. Each update
+ * is gossiped to all nodes. */
 #define SHOW_MS 5000
 
 /* ---- Reports */
 
-/* Publishes `assignment` with what the download waits for, unless that is too soon. */
+/* Publishes `assignment` with a message that says what is still missing. It does so at most every
+ * SHOW_MS, unless the assignment's reason has changed. */
 static void show_download(const struct reconcile_context *ctx, struct control_pod *pod,
                           struct wire_assignment assignment, const char *prefix,
                           const struct pod_use *use)
@@ -24,13 +26,16 @@ static void show_download(const struct reconcile_context *ctx, struct control_po
         return;
     pod->files.shown_boot_ms = now_boot_ms;
     TEXT_FORMAT(message, "%s%s", prefix, use->missing);
-    for (char *at = message; *at != '\0'; at++) /* It may quote a server. */
+    /* The text may quote a remote server, so replace everything but printable ASCII. */
+    for (char *at = message; *at != '\0'; at++)
         *at = *at >= ' ' && *at <= '~' ? *at : '?';
     assignment.message = bytes_of_string(message);
     if (!wire_assignment_equal(&assignment, pod_assignment(ctx, pod)))
         (void)pod_publish(ctx, &assignment, NULL, 0);
 }
 
+/* Handles a report about the files of the template that will replace this running pod. Shows their
+ * progress, and wakes the workload once they are complete. */
 static void follow_update(const struct reconcile_context *ctx, struct control_pod *pod,
                           const struct pod_use *use)
 {
@@ -49,6 +54,7 @@ static void follow_update(const struct reconcile_context *ctx, struct control_po
     (void)pod_publish(ctx, &assignment, NULL, 0);
 }
 
+/* Handles a report about the files of a pod that has not started. */
 static void follow_own(const struct reconcile_context *ctx, struct control_pod *pod,
                        const struct pod_use *use)
 {
@@ -58,13 +64,17 @@ static void follow_own(const struct reconcile_context *ctx, struct control_pod *
     pod->files.is_fetching = use->missing[0] != '\0';
     assignment.files = pod->files.is_fetching ? WIRE_FILES_MISSING : WIRE_FILES_PRESENT;
     assignment.reason = bytes_of_string(use->reason);
+    /* A failed download counts as a failure to start, so that the slot eventually moves to another
+     * node, which may have the image. */
     if (!string_has_prefix(use->missing, POD_USE_FETCH_FAILED))
         pod->rejected_boot_ms = 0;
-    else if (pod->rejected_boot_ms == 0) /* Another node may have the image. */
+    else if (pod->rejected_boot_ms == 0)
         pod->rejected_boot_ms = ctx->view->now.boot_ms;
     if (pod->files.is_fetching) {
         show_download(ctx, pod, assignment, "", use);
-    } else if (was_missing || pod->workload->is_gang) { /* Otherwise its start publishes that. */
+    } else if (was_missing || pod->workload->is_gang) {
+        /* Other nodes must learn that a download has ended, or that a gang's pod has its files. Any
+         * other pod saves this update, because its start publishes the same. */
         pod->files.shown_boot_ms = 0;
         assignment.message = was_missing ? (struct bytes){.data = NULL} : assignment.message;
         (void)pod_publish(ctx, &assignment, NULL, 0);
@@ -84,7 +94,8 @@ void files_follow(const struct reconcile_context *ctx, struct control_pod *pod,
 
 /* ---- Nomination */
 
-/* Returns what the pod, or any pod of its gang, lacks. */
+/* Returns the state of the pod's files. The pods of a gang start together, so for a gang with
+ * devices, it returns the worst state among those that have not started. */
 static enum wire_files files_of(const struct reconcile_context *ctx, const struct control_pod *pod)
 {
     enum wire_files files =
@@ -96,6 +107,7 @@ static enum wire_files files_of(const struct reconcile_context *ctx, const struc
     return files;
 }
 
+/* Releases the pod's resources for the duration of the download, and publishes that. */
 static void nominate(const struct reconcile_context *ctx, struct control_pod *pod,
                      const struct model_workload *spec)
 {
@@ -113,6 +125,8 @@ bool files_allow_start(const struct reconcile_context *ctx, struct control_pod *
 {
     const enum wire_files files = files_of(ctx, pod);
     version_auto_t version = {.spec = NULL};
+    /* There is nothing to change while the files are being checked, while a nominated pod still
+     * lacks them, or if they are present and the pod has its resources. */
     if (files == WIRE_FILES_UNCHECKED || pod->files.is_nominated == (files == WIRE_FILES_MISSING))
         return files == WIRE_FILES_PRESENT;
     if (!version_of(ctx->view, pod->workload, pod_assignment(ctx, pod), &version)) {

@@ -1,6 +1,8 @@
-/* Devices are assigned last (proto/queue.md 4). A new pod with devices neither starts nor displaces
- * another one until the node has its images and sources. If any are missing, the pod is only
- * *nominated*: it stays on the node for the download, but holds no resources. */
+/* Keeps devices from being idle during downloads (proto/queue.md 4). A pod's images and source
+ * volumes, its *files*, can take many minutes to arrive. A new pod with devices therefore neither
+ * starts nor displaces another pod until its node has them. If any are missing, the pod is only
+ * *nominated*: it keeps its slot on the node for the download, but releases its resources, and must
+ * get them again afterward. */
 #ifndef SHOAL_CONTROLLERS_GPUS_DOWNLOAD_FIRST_H
 #define SHOAL_CONTROLLERS_GPUS_DOWNLOAD_FIRST_H
 
@@ -10,11 +12,13 @@
 /* Part of the protocol, because the nodes of a gang compare it. */
 #define GANG_DOWNLOAD_MESSAGE "waiting until all pods of the Job have their images and volumes"
 
-/* Takes a report about the files of a pod that has not started, or about those of its update. */
+/* Handles the driver's report about a download: that of a pod that has not started, or that of the
+ * new template that is to replace a running pod. */
 void files_follow(const struct reconcile_context *ctx, struct control_pod *pod,
                   const struct pod_use *use);
-/* Returns true if the pod has its files and its resources. Otherwise it may free the pod, which
- * returns to the queue if the resources are no longer free. */
+/* Returns true if the pod has its files and its resources. If files are missing, it nominates the
+ * pod. Once they have arrived, it reserves the resources again. If those are no longer available,
+ * it stops the pod, which may free `pod`, and the slot returns to the queue. */
 bool files_allow_start(const struct reconcile_context *ctx, struct control_pod *pod);
 
 #endif

@@ -7,22 +7,29 @@
 #include "src/core/controllers/state/workloads.h"
 
 #define TURN_MS_MAX (MODEL_TURN_S_MAX * 1000U)
-/* The first turn of a pod that is not a model's. A Job's doubles whenever the Job is displaced
- * within SHORT_TURN_MS of its end, until the Job has time to start and to save its work. */
+/* The turn of a pod that is not a model's. A Job that is always displaced before it has saved any
+ * work would never finish. Its turn therefore doubles, up to SHORT_TURNS_MAX times, whenever a
+ * model displaces it within SHORT_TURN_MS after the turn's end. */
 #define FIRST_TURN_MS   20000U
 #define SHORT_TURN_MS   120000
 #define SHORT_TURNS_MAX 4
-/* A model's times are percentages of its load time, but at least these. Its turn keeps the swaps
- * of busy models from taking more than a third of the time. An idle model waits only for the next
- * request of a client that sends one after another, which adds little to the swap. A Job has no
- * client that waits, and loses more if it is displaced again. */
+/* The times of a model, each as a percentage of its load time and a minimum:
+ *
+ * - TURN is how long it may serve before another model can displace it. At twice the load time,
+ *   busy models that alternate spend at most a third of the time loading.
+ * - IDLE is how long it must be unused before another model can displace it, even during its turn.
+ *   It only has to bridge the gap between one client's consecutive requests, and adds little to the
+ *   time of the swap.
+ * - SPARE is how long it must be unused before a Job can displace it. That is longer, because no
+ *   client is waiting for the Job, and the Job loses work if the model comes back. */
 #define TURN_PERCENT  200
 #define TURN_MS_MIN   10000
 #define IDLE_PERCENT  10
 #define IDLE_MS_MIN   2000
 #define SPARE_PERCENT 300
 #define SPARE_MS_MIN  10000
-/* One crash may be the predecessor's fault, whose memory the driver has yet to free. */
+/* A model's pod has failed after this many crashes. One is not enough, because the GPU's driver may
+ * not yet have freed the memory of the previous pod. */
 #define CRASHES_MAX    2
 #define LOAD_S_DEFAULT 600
 
@@ -34,7 +41,8 @@ void turn_begin(const struct reconcile_context *ctx, struct control_pod *pod,
     const struct yielding *yielding = &pod->workload->yielding;
     if (assignment->requests.devices_count == 0)
         return;
-    /* A model's turn is shortened once its load time is known. */
+    /* A model's load time is not known yet, so it gets the longest turn. `note_loaded` shortens
+     * it. */
     const uint64_t turn_ms = yielding->settings.turn_ms != 0 ? yielding->settings.turn_ms
                              : yielding->is_model ? TURN_MS_MAX
                                                   : FIRST_TURN_MS << yielding->short_turns;
@@ -54,7 +62,9 @@ void turn_begin_early(const struct reconcile_context *ctx, struct control_pod *p
     (void)pod_publish(ctx, &assignment, NULL, 0);
 }
 
-/* A time in the past wraps around. One far in the future comes from a wrong clock. */
+/* The end of the turn comes from another node's clock. If it is implausibly far in the future, that
+ * clock is wrong, and the turn must not protect the pod indefinitely. One unsigned comparison
+ * checks both bounds, because an end in the past wraps around to a large number. */
 bool turn_is_running(const struct control_view *view, const struct wire_assignment *assignment)
 {
     return assignment->turn_end_wall_ms - view->now.wall_ms - 1 < 2 * TURN_MS_MAX;
@@ -104,6 +114,8 @@ bool turn_cannot_start(const struct wire_assignment *assignment)
            bytes_have_prefix(assignment->reason, "CreateContainer");
 }
 
+/* Returns true if a model's pod should give up its devices because it does not work: it has crashed
+ * repeatedly since it last served, or has not begun to serve in time. */
 static bool has_failed(const struct control_pod *pod, const struct wire_assignment *assignment,
                        boot_ms_t now_boot_ms)
 {
@@ -134,6 +146,8 @@ void turn_describe_failure(const struct wire_assignment *assignment, struct buf 
 
 /* ---- A model that serves */
 
+/* Returns one of a model's times: the user's setting if there is one, and otherwise a percentage of
+ * the load time, between `ms_min` and TURN_MS_MAX. */
 static uint64_t length_ms(const struct pod_turn *turn, uint32_t setting_ms, uint64_t percent,
                           uint64_t ms_min)
 {
@@ -147,7 +161,9 @@ static uint64_t turn_ms_of(const struct control_pod *pod)
                      TURN_MS_MIN);
 }
 
-/* An adopted pod has the assignment that it started with, and the time when it became Ready. */
+/* Records that a model's pod began to serve at `began_boot_ms`, and computes its load time and the
+ * end of its turn. If the pod was adopted after a restart of the agent, this agent has not seen it
+ * load, so the load time comes from the times in its assignment. */
 static void note_loaded(const struct reconcile_context *ctx, struct control_pod *pod,
                         struct wire_assignment *assignment, boot_ms_t began_boot_ms)
 {
@@ -156,7 +172,8 @@ static void note_loaded(const struct reconcile_context *ctx, struct control_pod 
     pod->turn.load_ms = now.boot_ms - pod->turn.started_boot_ms;
     if (assignment->adopted && assignment->ready_wall_ms > assignment->turn_wall_ms)
         pod->turn.load_ms = assignment->ready_wall_ms - assignment->turn_wall_ms;
-    /* Against a higher priority, the load counts toward the limit. */
+    /* `turn_end_wall_ms` is when a model of higher priority may displace the pod. That model has
+     * also been waiting while this one loaded, so the load time counts toward the limit. */
     const uint32_t setting_ms = pod->workload->yielding.settings.turn_ms;
     const uint64_t limit_ms = setting_ms != 0 ? setting_ms : TURN_MS_MAX;
     assignment->turn_end_wall_ms =
@@ -165,14 +182,16 @@ static void note_loaded(const struct reconcile_context *ctx, struct control_pod 
     workload_schedule(ctx->control, pod->workload, now.boot_ms); /* Its backoff ends. */
 }
 
-/* Also returns since when the pod has been idle, or else since when it has served. */
+/* Returns the state of the turn of a model that has begun to serve. Sets `ret_since_boot_ms` to
+ * when it was last used if it is idle, and otherwise to when it began to serve. */
 static enum wire_turn turn_of(const struct control_pod *pod, boot_ms_t now_boot_ms,
                               boot_ms_t *ret_since_boot_ms)
 {
     const struct pod_turn *turn = &pod->turn;
     const uint32_t setting_ms = pod->workload->yielding.settings.idle_ms;
     const boot_ms_t quiet_boot_ms = max_u64(turn->began_boot_ms, turn->used_boot_ms);
-    /* The requests that woke the pod get time to arrive. */
+    /* A pod that has never been used is not idle before TURN_MS_MIN, so that the requests that woke
+     * it have time to arrive. */
     const uint64_t idle_ms = max_u64(length_ms(turn, setting_ms, IDLE_PERCENT, IDLE_MS_MIN),
                                      turn->used_boot_ms == 0 ? TURN_MS_MIN : 0);
     if (now_boot_ms < quiet_boot_ms + idle_ms) {
@@ -186,15 +205,17 @@ static enum wire_turn turn_of(const struct control_pod *pod, boot_ms_t now_boot_
                : WIRE_TURN_SPARE;
 }
 
-/* Returns 1 for a time before the boot, because 0 means that the event has not happened. */
+/* Converts a past wall-clock time to the boot clock. A time before the boot becomes 1, because 0
+ * means that the event has not happened. */
 static boot_ms_t past_boot_ms(struct instant now, wall_ms_t wall_ms)
 {
     const uint64_t age_ms = wall_ms != 0 ? now.wall_ms - min_u64(wall_ms, now.wall_ms) : 0;
     return now.boot_ms - min_u64(age_ms, now.boot_ms - 1);
 }
 
-/* Requests reach a pod while no agent runs, so one that serves counts as just used. A pod that is
- * Ready but does not listen may have served, and so gets the full time to load. */
+/* The new agent does not know what happened while none was running. A pod that serves may have had
+ * requests in that time, so it counts as just used. A pod that is Ready but not listening may have
+ * served before, so its time to load begins again, instead of having it fail at once. */
 struct pod_turn turn_of_adopted(const struct wire_assignment *assignment, bool listens,
                                 struct instant now)
 {

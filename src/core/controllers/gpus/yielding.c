@@ -1,7 +1,11 @@
-/* Decides whether a waiting pod may displace a running one, and when (proto/queue.md 6). Beyond
- * priorities, a model that can scale to zero yields its GPUs when it is idle or its turn is over.
+/* Decides whether a waiting pod may displace a running one, and when. It implements the table in
+ * proto/queue.md 6.
+ *
+ * As in Kubernetes, a pod can displace those of lower priority. In addition, a *model*, which is a
+ * workload with devices that can scale to zero, yields its devices to the other models and Jobs of
+ * its tenant when it is idle. It also yields to other models once its turn is over (gpus/turns.h).
  * The queue decides which waiting pod goes first, and scheduling/preemption.c chooses among the
- * victims. */
+ * possible victims. */
 #include "src/core/controllers/gpus/turns.h"
 #include "src/core/controllers/scheduling/scheduling.h"
 #include "src/core/controllers/state/tenants.h"
@@ -13,15 +17,19 @@ bool yielding_benefits(const struct control *control, const struct control_workl
            (control->has_models && workload->has_devices && place_is_batch(workload->spec));
 }
 
+/* Returns true if the taker is a pod to which models yield, and `owner` belongs to the same
+ * tenant. */
 static bool shares_tenant(const struct control_view *view, const struct yield_taker *taker,
                           const struct control_workload *owner)
 {
     return taker->benefits && keys_share_tenant(view->store, owner->key, taker->workload->key);
 }
 
-/* Returns true if the model `owner` may lend its devices to `taker`. A taker of lower priority must
- * tolerate being displaced again, as every model does, unless the pod has failed and cannot use
- * the devices. */
+/* Returns true if the model `owner` may lend its devices to a taker that cannot simply preempt it.
+ * If the model has the higher priority, it will take the devices back at its next request. It
+ * therefore lends them only to a taker that tolerates that: another model, or a Job for which a
+ * disruption is no failure. A pod that has failed cannot use its devices, and lends them to any
+ * taker of its tenant. */
 static bool lends(const struct control_view *view, const struct yield_taker *taker,
                   const struct control_workload *owner, const struct wire_assignment *pod,
                   int32_t priority)
@@ -31,7 +39,8 @@ static bool lends(const struct control_view *view, const struct yield_taker *tak
             taker->workload->resumes || pod->turn == WIRE_TURN_FAILED);
 }
 
-/* A Job that has run no container, such as for lack of a Secret, has no work to lose. */
+/* Returns true for a Job's pod that cannot create its containers, for example because a Secret is
+ * missing. It has done no work, so displacing it loses nothing. */
 static bool is_stuck(const struct control_workload *owner, const struct wire_assignment *pod)
 {
     return pod->containers_count == 0 && turn_cannot_start(pod) &&
@@ -44,7 +53,9 @@ struct yield_terms yielding_terms(const struct control_view *view, const struct 
 {
     const int32_t own = taker->priority.value;
     const bool outranks = taker->priority.preempts && priority < own;
-    /* Any client can start a model, so only a model has to respect turns. */
+    /* Any client can wake a model by sending it a request, and could so displace other pods over
+     * and over. A model must therefore wait for the end of its victim's turn, even if it has the
+     * higher priority. Other pods need not. */
     const bool takes_turns = taker->workload->yielding.is_model;
     const bool is_due = outranks && !(takes_turns && turn_is_running(view, pod));
     if (takes_turns && priority <= own && is_stuck(owner, pod) && shares_tenant(view, taker, owner))
@@ -62,7 +73,8 @@ struct yield_terms yielding_terms(const struct control_view *view, const struct 
         return (struct yield_terms){YIELD_NOW, priority};
     if (!takes_turns || !taker->priority.preempts || priority > own || own == INT32_MIN)
         return (struct yield_terms){YIELD_WHEN_IDLE, YIELD_PRICE_IDLE};
-    /* A model that is in use is the most expensive victim. */
+    /* Both are models, and the victim is loading or in use. It gets the highest price that is still
+     * below the taker's priority, so that any other victim is preferred. */
     return (struct yield_terms){
         is_due || pod->turn == WIRE_TURN_OVER ? YIELD_NOW : YIELD_AFTER_TURN, own - 1};
 }

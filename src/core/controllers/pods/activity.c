@@ -7,8 +7,9 @@
 #include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/workloads.h"
 
-/* A model may think for this long in the middle of a response, unless it has a setting. Without a
- * proxy, such a connection cannot be told from one that a client's pool keeps open. */
+/* While a pod is drained, a connection that is silent for this long counts as finished, unless the
+ * workload has its own setting. A model can pause for long in the middle of a response, and from
+ * the packets alone, that looks like an idle connection in a client's pool. */
 #define SILENCE_MS_DEFAULT 120000
 
 void control_each_watched_pod(const struct control *control, pod_watch_visit visit, void *context)
@@ -44,7 +45,8 @@ void control_report_pod_use(struct control *control, const struct control_view *
     if (pod->state == POD_STARTED && pod->workload->yielding.is_model && !use->needs_files) {
         turn_follow(&ctx, pod, use);
     } else if (use->is_draining && view->now.boot_ms >= pod->drained_boot_ms) {
-        /* A request could still arrive after an earlier report. */
+        /* Only a report from after `drained_boot_ms`, when no new requests reach the pod, shows
+         * that it is drained. After an earlier one, another request could still have arrived. */
         pod->turn.is_drained = !use->is_busy;
         if (pod->turn.is_drained)
             workload_schedule(control, pod->workload, view->now.boot_ms);

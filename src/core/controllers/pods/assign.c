@@ -58,8 +58,9 @@ static struct wire_resources requests_of(const struct model_workload *spec,
     return requests;
 }
 
-/* A pod whose data is on this node can run nowhere else, and is how users delete files from it.
- * A node that was only selected for a PVC has no data yet. */
+/* Returns true if the pod is admitted even though this node is under pressure. A pod whose data is
+ * on this node can run nowhere else, and users may need it to delete files from a full disk. That
+ * does not apply if the node has only been selected for a PVC, which has no data yet. */
 static bool is_exempt_from_pressure(const struct reconcile_context *ctx,
                                     const struct model_workload *spec, uint32_t ordinal)
 {
@@ -99,7 +100,8 @@ static bool reserve(const struct reconcile_context *ctx, const struct model_work
     return true;
 }
 
-/* The plan has applied the same rule, but an offer can be ahead of it, and some pods skip it. */
+/* Returns true if the namespace's quotas allow the pod. The queue applies the same rule, but an
+ * offer can arrive before this node's queue has the pod, and some pods never enter the queue. */
 static bool fits_quotas(const struct reconcile_context *ctx,
                         const struct control_workload *workload, const struct version *version,
                         uint32_t ordinal, char ret_reason[static PLACE_REASON_BYTES])
@@ -111,9 +113,11 @@ static bool fits_quotas(const struct reconcile_context *ctx,
     return quota_meter_allows(&meter, ret_reason, PLACE_REASON_BYTES);
 }
 
-/* Returns 0 if the pod may run here, as far as replicated state shows. Otherwise returns how long
- * to decline it, with a reason. The other inter-pod rules are left to the preference list, because
- * a proposer knows of its own offers. */
+/* Checks the pod against replicated state, before `reserve` checks this node's health and
+ * allocator. Returns 0 if the pod may run here. Otherwise it writes the reason, and returns for how
+ * long to decline the slot. Of the inter-pod rules, it checks only required podAntiAffinity. The
+ * others depend on where the pod's siblings are going, which the proposer knows better because of
+ * its own offers. */
 static uint32_t objection_ms(const struct reconcile_context *ctx, struct control_workload *workload,
                              const struct version *version, uint32_t ordinal,
                              const struct assign_options *options,
@@ -127,7 +131,9 @@ static uint32_t objection_ms(const struct reconcile_context *ctx, struct control
         return 0;
     if (place_explain(spec, self->record, ret_reason) != PLACE_ELIGIBLE)
         return SHORT_HOLD_MS;
-    /* Finished pods keep their records, and must leave the store's reserve to replacements. */
+    /* The assignment of a Job's pod stays after it has finished, so Jobs can fill the store. They
+     * get no new slots once it is full, which leaves its reserve to the replacements of lost
+     * pods. */
     if (workload->controller->runs_to_completion && store_is_full(ctx->view->store) &&
         !workload->slots[ordinal].was_assigned) {
         snprintf(ret_reason, PLACE_REASON_BYTES,
@@ -144,7 +150,8 @@ static uint32_t objection_ms(const struct reconcile_context *ctx, struct control
         snprintf(ret_reason, PLACE_REASON_BYTES, "the node has no room");
         return REFUSAL_HOLD_MS;
     }
-    /* A rank that keeps its place between attempts also keeps its quota. */
+    /* A gang's pod that keeps its node between two attempts is neither queued nor preempting. It
+     * keeps its quota too, and is not checked again. */
     if ((options->is_queued || options->preempts) &&
         !fits_quotas(ctx, workload, version, ordinal, ret_reason))
         return SHORT_HOLD_MS;
@@ -173,8 +180,10 @@ static void choose_uid(const struct reconcile_context *ctx, const struct control
         ARRAY_COPY(assignment->pod_uid, uid);
 }
 
-/* Returns false if the slot must stay Pending instead. A StatefulSet's failed pod is released at
- * once, so only the store still counts it. */
+/* Returns true if a pod that skips the queue and does not fit may be published as failed, as a
+ * kubelet would do. Its workload replaces each failed pod, so their number is limited, and beyond
+ * that the slot stays Pending. A StatefulSet's failed pod is released at once and is not counted
+ * among the local pods, so the store's usage is checked too. */
 static bool may_fail(const struct reconcile_context *ctx, const struct model_workload *spec,
                      uint32_t ordinal)
 {
@@ -213,7 +222,9 @@ static void reject(const struct reconcile_context *ctx, struct control_pod *pod,
     (void)pod_publish(ctx, assignment, NULL, 0);
 }
 
-/* `record` is zeroed if the pod needs no admission. */
+/* Admits one pod, and publishes its assignment. Returns false if the pod was not admitted, in which
+ * case it may have published a decline or a failed pod. `record` is the pod's admission by
+ * webhooks, and is zeroed if it needs none. */
 static bool assign(const struct reconcile_context *ctx, struct control_workload *workload,
                    const struct version *version, const struct admission_record *record,
                    uint32_t ordinal, const struct assign_options *options)
@@ -260,6 +271,9 @@ static bool assign(const struct reconcile_context *ctx, struct control_workload 
         room_spare_gpus(ctx, workload, spec);
     const bool fits =
         may_run && reserve(ctx, spec, ordinal, assignment.pod_uid, options->preempts, reason);
+    /* Other nodes know from the queue that this one has no room, so that needs a decline only as
+     * the answer to an offer. They cannot see the other reasons, and would keep expecting this node
+     * to take a queued pod. */
     if (!fits && (hold_ms == REFUSAL_HOLD_MS ? options->is_offered : options->is_queued))
         decline_slot(ctx, workload, ordinal, spec->template_hash, reason,
                      may_run ? DECLINE_HOLD_MS : hold_ms);

@@ -9,12 +9,14 @@
 #include "src/core/controllers/templates/templates.h"
 #include "src/core/controllers/workloads/workload.h"
 
-/* How long a slot must be vacant, so that a volume or a node that is about to arrive causes no
- * write. The pod must still reach all nodes before one of them preempts for it, after 1 s. */
+/* How long a slot must be vacant before it gets a Pending pod. The delay saves the write if a
+ * volume or a node is just about to arrive. It is short enough for the Pod to reach all nodes
+ * before one of them preempts for the slot, after 1 s, and needs its UID. */
 #define VACANT_MS 500
 /* The retry interval while the store rejects a write. */
 #define RETRY_MS 5000
-/* Further slots appear only in the workload's status. */
+/* Limits on the number and size of Pending pods, which every node stores. Vacant slots beyond them
+ * appear only in the workload's status. */
 #define PER_WORKLOAD_MAX       256
 #define PER_WORKLOAD_BYTES_MAX ((size_t)1 << 20)
 #define TOTAL_BYTES_MAX        ((size_t)16 << 20)
@@ -29,7 +31,9 @@ static bool write_pending(const struct reconcile_context *ctx,
         ctx->output->context, &(struct control_write){.key = key,
                                                       .body = bytes_of_buf(body),
                                                       .creator_key = workload->key});
-    /* This reconciliation may still fill the slot, before the change is delivered. */
+    /* Controllers are normally told of a write only after the writer has returned. This same
+     * reconciliation may still fill the slot, and must then find the Pending pod, so index it
+     * now. */
     const struct store_object *object = store_object(ctx->view->store, key);
     if (object != NULL)
         (void)workload_ensure(ctx->control, object->uid, key);
@@ -70,7 +74,9 @@ static void find_record(const struct pending_pass *pass, uint32_t ordinal, uint6
         *ret_record = (struct admission_record){.name.template_hash = template_hash};
 }
 
-/* A pod outlasts a pause, such as that of a gang or of a StatefulSet's order. */
+/* Returns true if the slot should have a pod, now or after a pause. A Pending pod is kept while its
+ * slot merely has to wait, for example for a gang's next attempt or for the earlier pods of a
+ * StatefulSet. */
 static bool slot_needs_pod(const struct pending_pass *pass, uint32_t ordinal)
 {
     const struct controller *controller = pass->workload->controller;
@@ -80,6 +86,7 @@ static bool slot_needs_pod(const struct pending_pass *pass, uint32_t ordinal)
            pass->slots[ordinal].exit == SLOT_EXIT_NONE;
 }
 
+/* Returns true if the Pending pod still stands for a pod that its slot lacks. */
 static bool is_needed(const struct pending_pass *pass, const struct model_mirror *mirror)
 {
     const struct control_workload *workload = pass->workload;
@@ -111,8 +118,9 @@ static const struct pending_pod *first_pending(const struct pending_pass *pass, 
     return NULL;
 }
 
-/* Returns true if this node should delete the pod. Both
- * sides of a partition may have created one for the slot. */
+/* Returns true if this node should delete the Pending pod. Both sides of a partition may have
+ * created one for the same slot and template, so only the first that is still needed stays. A pod
+ * that has an assignment is left to its node. */
 static bool is_surplus(const struct pending_pass *pass, const struct pending_pod *pod)
 {
     const uint64_t self = pass->ctx->control->config.node;
@@ -146,6 +154,7 @@ static void delete_surplus(struct pending_pass *pass)
 
 /* ---- New pods */
 
+/* Returns true if the vacancy is old enough for a Pending pod, and has none. */
 static bool lacks_pod(const struct pending_pass *pass, const struct vacancy *vacancy)
 {
     const uint64_t self = pass->ctx->control->config.node;
@@ -186,7 +195,9 @@ static void create_for_slot(struct pending_pass *pass, uint32_t ordinal, uint64_
         workload_schedule(ctx->control, pass->workload, ctx->view->now.boot_ms + RETRY_MS);
 }
 
-/* Other workloads, which may be another tenant's, cannot take the room for the first pod. */
+/* Returns true if the limits allow another Pending pod. The limit on the total size does not apply
+ * to a workload's first one, so that other workloads, possibly of another tenant, cannot keep it
+ * from having any. */
 static bool has_room(const struct pending_pass *pass)
 {
     return pass->kept_count < PER_WORKLOAD_MAX && pass->kept_bytes < PER_WORKLOAD_BYTES_MAX &&
@@ -211,7 +222,8 @@ void pending_reconcile(const struct reconcile_context *ctx, struct control_workl
         const struct vacancy *vacancy = &workload->vacancies[i];
         if (!lacks_pod(&pass, vacancy))
             continue;
-        /* While one slot fits, placement is in progress, and the workload is reconciled again. */
+        /* If this pod fits somewhere, placement is still in progress. The workload will be
+         * reconciled again, so the later slots can wait until then. */
         if (workload_must_pause(ctx, workload, run_bytes) ||
             !fits_nowhere(&pass, candidates, vacancy))
             break;
@@ -234,7 +246,9 @@ void pending_release(const struct reconcile_context *ctx, struct control_workloa
             continue; /* Its node releases it. */
         if (workload_must_pause(ctx, workload, run_bytes))
             return;
-        /* The holder of a run-once slot's permit may have started it, so that pod is deleted. */
+        /* A pod that runs only once may already have been started by the node that holds its
+         * permit. As a standalone Pod it would run again, so it is deleted instead, which an empty
+         * body does. */
         if (pod->started_node == 0 && !workload->runs_once)
             model_pod_mirror_release(object->body, workload->uid, &body);
         if (!write_pending(ctx, workload, pod->key, &body))

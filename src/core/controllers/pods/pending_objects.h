@@ -1,9 +1,13 @@
-/* The Pending pods of workloads (docs/adr/0181).
+/* Stores the Pending pods of workloads (docs/adr/0181, proto/placement.md 14.1).
  *
- * A pod that waits for a node, or for the removal of its schedulingGates, is stored as a mirror
- * without a node. The workload's coordinator creates and deletes these; for a DaemonSet, each node
- * does so for its own slot. The node that takes the slot gives its pod the mirror's name and UID.
- * It never waits for a mirror to be written. */
+ * A workload's pod normally exists only as an assignment, so a pod without a node would be
+ * invisible to clients, which expect a Pending Pod. A pod that waits for a node, or for the removal
+ * of its schedulingGates, is therefore stored as a *mirror*, a Pod object that stands for it. The
+ * workload's coordinator creates and deletes these. For a DaemonSet, each node does so for its own
+ * slot.
+ *
+ * The node that takes the slot gives its pod the mirror's name and UID, so that clients see the
+ * same pod start. It never waits for a mirror to be written. */
 #ifndef SHOAL_CONTROLLERS_PODS_PENDING_OBJECTS_H
 #define SHOAL_CONTROLLERS_PODS_PENDING_OBJECTS_H
 

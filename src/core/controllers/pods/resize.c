@@ -14,7 +14,8 @@
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
 
-/* Nothing wakes a resize when the pods that it waits behind leave the queue. */
+/* A resize has no entry in the queue, so nothing wakes it when the pods ahead of it leave. It polls
+ * at this interval. */
 #define QUEUE_RETRY_MS 1000
 
 /* The next assignment of a pod, with the memory that it points to. */
@@ -55,7 +56,9 @@ struct bytes resize_apply(const struct wire_assignment *assignment, struct bytes
     return bytes_of_buf(resized);
 }
 
-/* Otherwise a tenant could start small pods, and grow them into whatever becomes free. */
+/* Returns true if the pod's growth must wait for pods that are ahead in the queue. A tenant could
+ * otherwise skip the queue by starting small pods, and growing them into whatever capacity becomes
+ * free. */
 static bool waits_for_queue(struct resize_draft *draft, const struct model_workload *spec)
 {
     const struct reconcile_context *ctx = draft->ctx;

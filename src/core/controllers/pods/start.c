@@ -62,7 +62,9 @@ void pod_start(const struct reconcile_context *ctx, struct control_workload *wor
     assignment.state = WIRE_ASSIGNMENT_STATE_STARTING;
     assignment.lease_stops = lease_stops_inherit(ctx->control, &assignment);
     assignment.files = WIRE_FILES_PRESENT;
-    /* A pod that has preempted gets its GPU only now. The next agent learns it from the tag. */
+    /* A pod that has preempted had no GPU when it was assigned, so record its GPUs now. The
+     * assignment is also stored with the containers as their tag, from which a restarted agent
+     * learns them. */
     place_allocator_save_card(&ctx->control->allocator, &assignment);
     turn_begin(ctx, pod, &assignment);
     if (workload->controller->standalone)
