@@ -1,5 +1,6 @@
-/* Predicts which pods this node would take over. It builds the preference list that each slot would
- * have after the failure of the pod's node, without side effects. */
+/* Predicts which pods this node would take over if their nodes failed, so that it can prepare for
+ * them. It builds the preference list that each slot would have after that failure, without side
+ * effects. */
 #include "controllers/successors.h"
 
 #include "base/array.h"
@@ -11,10 +12,12 @@
 #include "src/core/controllers/templates/templates.h"
 #include "src/core/controllers/volumes/placement_constraints.h"
 
-/* The first successor normally takes the slot. Nodes learn of a failure at different times, so one
- * of the next two can be faster (docs/adr/0031). */
+/* How many nodes of a slot's list count as its successors. The first normally takes the slot, but
+ * nodes learn of a failure at different times, so one of the next two can be faster
+ * (docs/adr/0031). */
 #define SUCCESSORS_MAX 3
-/* Younger pods are skipped, because most steps of Jobs and pipelines end sooner. */
+/* Pods younger than this are skipped. Most steps of Jobs and pipelines end sooner, so preparing for
+ * them would be wasted. */
 #define POD_AGE_MS_MIN 10000
 /* The work budget of one call, and what visiting a slot or ranking a node uses of it; see
  * RUN_BYTES_MAX. */
@@ -34,7 +37,8 @@ struct search {
     const struct control_workload *workload;
     struct holder *holders; /* One per slot. */
     size_t holders_count;
-    /* The template that was visited last or that runs here, and this node's best rank for it. */
+    /* The template that was last reported or that already runs here, and this node's best rank for
+     * it. Another slot of that template is reported only if this node ranks better for it. */
     uint64_t template_hash;
     uint32_t rank;
 };
@@ -92,7 +96,8 @@ static uint32_t own_rank(const struct search *search, const struct model_workloa
     const uint64_t holder = search->holders[ordinal].node;
     ASSERT(holder != 0 && holder != ctx->control->config.node);
     ctx->control->run_bytes += NODE_BYTES * candidates->count;
-    /* The holder may be among the nodes ahead, but is no successor. */
+    /* The sample may count the holder among the nodes ahead of this one, although it cannot succeed
+     * itself. One more node must therefore be ahead. */
     candidates_count_in_zone(candidates, holder, false);
     const bool is_far_behind =
         slot_is_far_behind(ctx, search->workload, candidates, ordinal, SUCCESSORS_MAX + 1);
@@ -116,7 +121,8 @@ static void examine_slot(struct search *search, const struct model_workload *spe
     uint32_t best = holder->template_hash == search->template_hash ? search->rank : SUCCESSORS_MAX;
     if (holder->node == 0 || best == 0)
         return;
-    /* A volume pins its pod, but a failover can promote any of its replicas. */
+    /* A volume ties the pod to its node, so the preference list has no successor. But a failover
+     * can promote any replica of the volume, and the pod then follows it. */
     uint32_t rank = has_replica(ctx, spec, takeovers->ordinal)
                         ? 0
                         : own_rank(search, spec, candidates, takeovers->ordinal);

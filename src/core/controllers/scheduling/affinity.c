@@ -38,7 +38,8 @@ static struct affinity_rule *add_rule(const struct control_view *view,
     return added;
 }
 
-/* A visit of the pods of `workload`. */
+/* The state of a visit to the pods of `workload`, which counts them toward the rules in
+ * `affinity`. */
 struct census {
     const struct control_view *view;
     struct affinity *affinity;
@@ -62,14 +63,17 @@ static bool census_take(struct census *census, const struct store_assignment_bri
     return true;
 }
 
-/* A pod that only waits for its replacement must not make room for more pods in other domains. */
+/* Returns true if a NoExecute taint is evicting the visited pod, which then runs only until its
+ * replacement is ready. Spread constraints ignore such a pod. Counting it would make its domain
+ * look fuller than it is about to be, and allow too many pods in the other domains. */
 static bool census_is_evicted(const struct census *census)
 {
     return census->view->has_no_execute_taints && census->pod.spec != NULL &&
            place_evicts(census->pod.spec, census->view->members[census->match.member].record);
 }
 
-/* Terminating pods count only for anti-affinity. */
+/* Returns true if the census's rule counts the pod. A terminating pod counts only for
+ * anti-affinity. */
 static bool census_selects(struct census *census, const struct store_assignment_brief *assignment)
 {
     const struct model_pod_rule *rule = census->rule->rule;
@@ -80,7 +84,9 @@ static bool census_selects(struct census *census, const struct store_assignment_
            model_rule_selects(rule, &census->affinity->pod.admitted, &census->pod.labels);
 }
 
-/* Counts the visited pod in `counts`, because the `rule` of `owner` selects `selected`. */
+/* Counts the visited pod in `counts`, because `rule`, which belongs to the pod `owner`, selects the
+ * pod `selected`. The visited pod is one of those two. For a required podAffinity or
+ * podAntiAffinity, it is also listed as a match. */
 static void census_add(struct census *census, struct affinity_rule *counts,
                        const struct model_pod_rule *rule, const struct pod_traits *owner,
                        const struct pod_traits *selected)
@@ -108,6 +114,7 @@ static void match_own_pods(const struct control_view *view, const struct pod_tra
     rule->counts_siblings = is_in_scope && model_rule_selects(rule->rule, &pod->admitted, &sibling);
 }
 
+/* Adds one of the pod's own rules, and counts the pods that it selects in each domain. */
 static void add_own_rule(const struct control_view *view, const struct model_pod_rule *rule,
                          struct affinity *affinity)
 {
@@ -130,6 +137,8 @@ static void add_own_rule(const struct control_view *view, const struct model_pod
         place_topology_add_pod(&census.rule->topology, affinity->planned[i]);
 }
 
+/* Returns the entry that collects other pods' anti-affinity rules with this rule's topologyKey, and
+ * adds it if necessary. */
 static struct affinity_rule *foreign_rule_for(const struct control_view *view,
                                               const struct model_pod_rule *rule,
                                               struct affinity *affinity)
@@ -162,11 +171,15 @@ static void count_anti_affinity(struct census *census,
     }
 }
 
+/* A required podAntiAffinity works in both directions. This finds the running pods whose rules
+ * select the new pod, and so exclude it from their domains. */
 static void add_foreign_rules(const struct control_view *view, struct affinity *affinity)
 {
     const struct pod_traits *pod = &affinity->pod;
     struct census census = {view, affinity, .rule = NULL};
-    /* `affinity_may_select` knows only the labels of profiles and of the current template. */
+    /* `affinity_may_select` can rule out a whole workload, but only from the labels of existing
+     * pods and of the current template. If this pod may have other labels, every workload with
+     * rules must be visited. */
     const bool is_known =
         pod->profile != NULL || (pod->spec == pod->workload->spec && affinity->mutated == NULL);
     TAILQ_FOREACH (census.workload, &affinity->control->with_rules, with_rules) {

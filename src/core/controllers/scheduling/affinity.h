@@ -21,7 +21,8 @@ struct affinity_match {
 
 struct affinity_rule {
     const struct model_pod_rule *rule;
-    /* Stands for all rules with this topologyKey by which other pods exclude the pod. */
+    /* The rule is not the pod's own. It stands for all required podAntiAffinity rules of other pods
+     * that have this topologyKey and select the pod. */
     bool is_foreign;
     bool counts_itself;             /* The rule also selects the pod being placed. */
     bool counts_siblings;           /* It selects the new pods of other slots. */
@@ -35,8 +36,10 @@ struct affinity {
     const struct control *control;
     struct pod_traits pod;
     const struct kube_partial_object
-        *mutated;                /* Owns the labels of `pod`, if they come from a PodAdmission. */
-    bool reads_slot;             /* A rule tells the pod from the others of its template. */
+        *mutated; /* Owns the labels of `pod`, if they come from a PodAdmission. */
+    /* A rule depends on a label that differs between the pods of one template, so the counts must
+     * be computed for each slot. */
+    bool reads_slot;
     struct affinity_rule *rules; /* The pod's own come first. */
     size_t count, capacity;
     struct affinity_pod {
@@ -73,9 +76,10 @@ int64_t affinity_points(const struct affinity *affinity, size_t member);
 /* Counts another running or planned pod of the workload on `member`. */
 void affinity_add(struct affinity *affinity, size_t member);
 
-/* Makes the rules those of the slot's next pod. Also removes the slot's current pods from the
- * affinity and spread counts until `affinity_restore`, because they are about to be replaced. They
- * still count for podAntiAffinity. Returns its work, which is not part of `cost_bytes`. */
+/* Narrows the rules to the slot's next pod. The slot's current pods are about to be replaced, so it
+ * also removes them from the counts for podAffinity and spread constraints, until
+ * `affinity_restore`. They still count for podAntiAffinity. Returns the work that it took, which is
+ * not added to `cost_bytes`. */
 size_t affinity_exclude_slot(const struct control_view *view,
                              const struct control_workload *workload, uint32_t ordinal,
                              struct affinity *affinity);
@@ -108,11 +112,12 @@ static inline bool rule_is_hard_anti_affinity(const struct model_pod_rule *rule)
     return rule->required && rule->kind == MODEL_RULE_ANTI_AFFINITY;
 }
 
-/* Returns false if no pod of `workload` has a required rule, or with `is_apart_only` a required
- * podAntiAffinity, that selects a pod of `other`. */
+/* Returns true if a pod of `workload` may have a required rule that selects a pod of `other`. With
+ * `is_apart_only`, only podAntiAffinity counts. It does not visit the pods, so true may be a false
+ * positive. */
 bool affinity_may_select(const struct control_view *view, const struct control_workload *workload,
                          const struct control_workload *other, bool is_apart_only);
-/* Returns false if no required rule affects the workload's pods. O(rules of all workloads). */
+/* Returns true if a required rule may affect the workload's pods. O(rules of all workloads). */
 bool affinity_applies(const struct control *control, const struct control_view *view,
                       const struct control_workload *workload);
 /* Schedules the workloads whose placement depends on this workload's pods, after those have

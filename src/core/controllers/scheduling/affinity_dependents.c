@@ -107,7 +107,9 @@ void affinity_notify_dependents(const struct reconcile_context *ctx,
     struct control *control = ctx->control;
     boot_ms_t at_boot_ms = ctx->view->now.boot_ms + NOTIFY_DELAY_MS;
     struct control_workload *other = NULL;
-    /* Webhooks may have given a waiting pod rules that no profile has. */
+    /* Wake the workloads whose rules may select this one's pods. A webhook may have added rules to
+     * a pod that has no node yet, which `affinity_may_select` cannot see, so unsettled workloads
+     * with admission records are woken too. */
     TAILQ_FOREACH (other, &control->with_rules, with_rules)
         if (other != workload && ((other->admission != NULL && !other->settled) ||
                                   affinity_may_select(ctx->view, other, workload, false)))

@@ -64,7 +64,9 @@ static bool is_same_replica(const struct check *check, const struct wire_assignm
                            memcmp(own->slot.workload_uid, assignment->slot.workload_uid, 16) == 0);
 }
 
-/* Returns true if the local pod must leave because of this pod, or should join it. */
+/* Returns true if the matching pod is a reason for the local pod to move. For podAntiAffinity, it
+ * must be an older pod in the same domain. For podAffinity, it must be in another domain, and
+ * either be older or have other matching pods with it. Of two pods, only one thus moves. */
 static bool takes_precedence(const struct check *check, const struct affinity_match *match)
 {
     const struct control_view *view = check->ctx->view;
@@ -93,6 +95,7 @@ static bool takes_precedence(const struct check *check, const struct affinity_ma
     return clashes || (workload != NULL && other->template_hash == workload->template_hash);
 }
 
+/* Returns true if any pod that the rule counts takes precedence over the local pod. */
 static bool has_older(const struct check *check)
 {
     for (size_t i = 0; i < check->rule->matches_count; i++)
@@ -118,6 +121,8 @@ static bool is_youngest(const struct check *check, const struct workload_view *v
     return true;
 }
 
+/* Checks one rule for the local pod. podAffinity and spread constraints are checked only if the
+ * workload `is_stable`, because its counts are misleading while pods start and stop. */
 static enum violation check_rule(struct check *check, const struct workload_view *view,
                                  bool is_stable)
 {
@@ -174,7 +179,8 @@ static enum violation check_pod(const struct reconcile_context *ctx,
         assignment->labels_hash != node_labels_hash(self->record) ||
         !find_rules_of(ctx, workload, assignment, affinity))
         return VIOLATION_NONE;
-    /* Another scheduler may have chosen the node, and could choose it again. */
+    /* A pod with a nodeName may have been bound by another scheduler, which could send its
+     * replacement to the same node. It therefore moves only for podAntiAffinity. */
     const bool is_bound = affinity->pod.spec != NULL && affinity->pod.spec->node_name[0] != '\0';
     struct check check = {.ctx = ctx, .own = own, .member = (size_t)(self - ctx->view->members)};
     for (size_t i = 0; i < affinity->count && worst != VIOLATION_ANTI_AFFINITY; i++) {
@@ -234,6 +240,8 @@ static void resolve_violation(const struct reconcile_context *ctx,
     }
 }
 
+/* Returns true if every slot that the workload wants has exactly one pod, and that pod is
+ * available. */
 static bool is_stable(const struct workload_view *view)
 {
     for (uint32_t i = 0; i < view->slots_count; i++)

@@ -12,8 +12,10 @@
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
 
-/* Score weights for bin packing. Node preferences rank first, then the number of the workload's
- * replicas on the node, then the node's load. Higher is better for each. */
+/* A workload that is bin-packed folds three criteria into a candidate's points: the pod's
+ * preferences, then the number of its replicas on the node, then the node's load in parts per
+ * million. More is better for each. The factors are large enough that an earlier criterion
+ * outweighs the later ones. */
 #define PACK_REPLICA    (INT64_C(1) << 21)
 #define PACK_PREFERENCE (INT64_C(1) << 38)
 
@@ -52,13 +54,16 @@ uint64_t member_load_ppm(const struct control_member *member, const struct model
     return worst_ppm;
 }
 
-/* The records of a large cluster are scattered, and rarely in the CPU's cache. */
+/* Prefetches a member's record. In a large cluster, the records are scattered in memory and rarely
+ * in the CPU's cache, so a loop over all members would wait for each one. */
 static void prefetch_record(const struct control_view *view, size_t index)
 {
     for (size_t at = 0; index < view->members_count && at < sizeof(struct wire_member); at += 64)
         __builtin_prefetch((const char *)view->members[index].record + at);
 }
 
+/* Appends the eligible nodes that the pod avoids (`place_avoided`), or else those that it does not,
+ * in the order of their IDs. */
 static void add_members(const struct control_view *view, const struct model_workload *spec,
                         bool avoided, struct candidates *candidates)
 {
@@ -82,6 +87,7 @@ static void add_members(const struct control_view *view, const struct model_work
     }
 }
 
+/* The state of a count of a workload's replicas, which visits its assignments in order. */
 struct replicas {
     struct candidates *candidates;
     bool is_per_node;     /* Every node has its own slot 0. */
@@ -96,9 +102,10 @@ static void count_held_replica(const struct replicas *replicas)
         candidates_add_replica(replicas->candidates, replicas->held.node);
 }
 
-/* Counts a replica. An old and a new pod of the same slot on the same node count once. If two nodes
- * took a slot at once, only the pod that stays counts: the other node is about to have a replica
- * fewer, and must get the next vacant slot. A slot's pods are visited consecutively, by node. */
+/* Counts one assignment as a replica on its node, unless it is stopping. An old and a new pod of
+ * one slot on the same node count once. If two nodes took a slot at once, only the pod that will
+ * stay counts. The other node is about to lose its pod, and would otherwise be passed over for the
+ * next vacant slot. The pods of a slot must be visited consecutively, sorted by node. */
 static void count_replica(struct replicas *replicas,
                           const struct store_assignment_brief *assignment)
 {
@@ -133,10 +140,12 @@ static size_t index_of(const struct candidates *candidates, uint64_t node)
                : find_node(candidates, candidates->preferred_count, candidates->count, node);
 }
 
+/* Credits a node for its copy of a source: 2 if it is complete, and 1 if the node has the list of
+ * files, which means that it has begun to store them. */
 static void count_copy(struct candidates *candidates, const struct store_object *copy)
 {
     const size_t index = index_of(candidates, model_source_copy_node(copy->key));
-    if (index != SIZE_MAX) /* A node that has the listing has begun to store the files. */
+    if (index != SIZE_MAX)
         candidates->nodes[index].sources_count +=
             model_source_copy_is_complete(copy->body)
                 ? 2U

@@ -21,7 +21,7 @@ struct candidates {
     uint32_t *members; /* For each candidate, its index in `view->members`. */
     uint8_t *zones;    /* Per node: its index in the zone arrays below. */
     size_t count;
-    size_t preferred_count; /* Number of nodes without an untolerated PreferNoSchedule taint. */
+    size_t preferred_count; /* The nodes after these are avoided; see `place_avoided`. */
     uint64_t zone_hashes[ZONES_MAX];
     uint32_t zone_replicas[ZONES_MAX + 1];
     size_t zones_count;
@@ -30,8 +30,8 @@ struct candidates {
     struct affinity affinity;
     size_t visits_count; /* Nodes examined so far, here and in preference lists. */
 };
-/* `member_load_ppm` returns the utilization of a node's most used resource, in parts per million,
- * after adding `extra` pods. */
+/* Returns the utilization of a node's CPU, memory or pods, whichever is highest, in parts per
+ * million. It counts `extra` more pods with these requests. */
 uint64_t member_load_ppm(const struct control_member *member, const struct model_requests *requests,
                          uint64_t extra);
 /* Computes the candidates, unless that was already done. */
@@ -51,15 +51,20 @@ void candidates_count_in_zone(struct candidates *candidates, uint64_t node, bool
 struct candidates *candidates_of_template(const struct reconcile_context *ctx,
                                           const struct control_workload *workload,
                                           struct candidates *current, uint64_t template_hash);
-/* Returns true if the pod's own preferences rank `a` at least as high as `b`. */
+/* Returns true if the pod's own preferences rate `a` at least as high as `b`. It ignores the points
+ * that bin packing adds for replicas and load. */
 bool candidate_is_as_liked(const struct candidates *candidates, const struct place_candidate *a,
                            const struct place_candidate *b);
+/* Returns a candidate as it enters a preference list, with the current number of replicas in its
+ * zone and the points from inter-pod rules. */
 struct place_candidate candidate_at(const struct candidates *candidates, size_t index);
 
 /* ---- declines.c */
 /* Publishes why this node does not accept the slot for the next `hold_ms`. */
 void decline_slot(const struct reconcile_context *ctx, struct control_workload *workload,
                   uint32_t ordinal, uint64_t template_hash, const char *reason, uint32_t hold_ms);
+/* Returns true if the node had the pod, and could not start it or evicted it. Such a decline lasts
+ * longer than any other, and is recognized by that. */
 bool decline_is_rejection(const struct wire_decline *decline);
 /* Declines the replacement of a local pod. Truncates `message` at a character boundary. */
 void decline_pod(const struct reconcile_context *ctx, const struct control_pod *pod,
@@ -71,18 +76,22 @@ void decline_pod(const struct reconcile_context *ctx, const struct control_pod *
 struct preferences {
     struct place_candidate *nodes;
     size_t count;
-    size_t preferred_count;    /* As in `struct candidates`. */
-    size_t allowed_count;      /* Includes the nodes that lack only room. */
-    boot_ms_t retry_boot_ms;   /* When the list may grow unannounced, or BOOT_MS_NEVER. */
+    size_t preferred_count; /* As in `struct candidates`. */
+    size_t allowed_count;   /* Includes the nodes that lack only room. */
+    /* When the list may gain a node without an event that wakes the workload, such as when a
+     * decline expires; or BOOT_MS_NEVER. */
+    boot_ms_t retry_boot_ms;
     uint32_t rejections_count; /* Nodes that recently failed to start the pod. */
-    /* This node, or one that would spread the replicas better, lacks room only because of the
-     * places of earlier pods. Those may start elsewhere. */
+    /* This node, or one that would spread the replicas better, lacks room only because the plan has
+     * put earlier pods there. Those may start elsewhere, so the list may soon change. */
     bool is_provisional;
 };
+/* Returns the slot's sorted preference list. Free it with `preference_list_fini`. */
 struct preferences slot_preference_list(const struct reconcile_context *ctx,
                                         const struct control_workload *workload,
                                         struct candidates *candidates, uint32_t ordinal);
-/* The two halves of `slot_preference_list`. Sorting costs far more than finding the nodes. */
+/* Returns the same nodes unsorted. Sorting costs far more than finding the nodes, and many callers
+ * can do without it. `preference_list_sort` completes the list. */
 struct preferences slot_unsorted_list(const struct reconcile_context *ctx,
                                       const struct control_workload *workload,
                                       struct candidates *candidates, uint32_t ordinal);
@@ -94,17 +103,19 @@ struct preferences slot_allowed_nodes(const struct reconcile_context *ctx,
                                       struct version *ret_version);
 void preference_list_sort(struct preferences *preferences, const struct control_workload *workload,
                           uint32_t ordinal);
-/* Returns true only if `node` is in the unsorted list, and sorting would put at least `count` nodes
- * before it. */
+/* Returns true if `node` is in the unsorted list, and sorting would put at least `count` nodes
+ * before it. It is cheaper than sorting, but may return false even though the node is that far
+ * behind. */
 bool preference_list_is_behind(const struct preferences *preferences,
                                const struct control_workload *workload, uint32_t ordinal,
                                uint64_t node, size_t count);
-/* The same for this node, judged from a sample of a long list, which spares building all of it. */
+/* Like `preference_list_is_behind` for this node, but without building the whole list. It examines
+ * a sample of the candidates, and returns false if that is inconclusive or the list is short. */
 bool slot_is_far_behind(const struct reconcile_context *ctx,
                         const struct control_workload *workload, struct candidates *candidates,
                         uint32_t ordinal, size_t count);
-/* Returns the slot's preference list, including nodes that declined or that inter-pod rules
- * exclude. `candidates` must already be computed. */
+/* Returns the slot's preference list, including the nodes that have no room, have declined, or are
+ * excluded by inter-pod rules. `candidates` must already be computed. */
 struct preferences slot_full_preference_list(const struct reconcile_context *ctx,
                                              const struct control_workload *workload,
                                              const struct model_workload *spec,
@@ -120,7 +131,8 @@ void preference_list_fini(struct preferences *preferences);
 #define preferences_auto_t __attribute__((cleanup(preference_list_fini))) struct preferences
 bool slot_has_declines(const struct reconcile_context *ctx, const struct control_workload *workload,
                        uint32_t ordinal, uint64_t template_hash);
-/* Returns true if a node has declined the slot without having had its pod. */
+/* Returns true if a node has declined to admit the slot's pod. Refusals for lack of room do not
+ * count, and neither do the declines of nodes that had the pod (`decline_is_rejection`). */
 bool slot_was_turned_down(const struct reconcile_context *ctx,
                           const struct control_workload *workload, uint32_t ordinal,
                           uint64_t template_hash);
@@ -138,7 +150,8 @@ bool slot_declined(const struct reconcile_context *ctx, const struct control_wor
 /* How long a decline is valid after the node evicted the pod. A pod that filled a disk would soon
  * fill it again. */
 #define FAILED_HOLD_MS 60000
-/* The hold of a *refusal*: a decline that only answers an offer for which the node has no room. */
+/* How long a *refusal* is valid: the decline with which a node answers an offer for which it has no
+ * room. Only the proposer heeds it. All other nodes learn from the queue which nodes have room. */
 #define REFUSAL_HOLD_MS 100
 
 #endif

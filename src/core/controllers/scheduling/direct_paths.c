@@ -1,17 +1,21 @@
+/* Keeps a gang on nodes that reach each other directly. Its pods exchange much data, and traffic
+ * between nodes without a direct path takes a detour through a relay. */
 #include "src/core/controllers/scheduling/direct_paths.h"
 
 #include "base/minmax.h"
 #include "src/core/controllers/state/members.h"
 
-/* Outweighs all preferences of a pod, but not the size of a domain that it requires. */
+/* The penalty for a node outside the chosen site. It outweighs all preferences of a pod, but not
+ * the penalty for a topology domain that is too small for the gang (SMALL_DOMAIN_POINTS). */
 #define OTHER_SITE_POINTS (INT64_C(1) << 54)
 #define SITES_MAX         16
 
-/* A site is a node that has detours, and all nodes that it reaches directly. */
+/* A candidate that reaches some peers only through a relay, together with all nodes that it reaches
+ * directly. */
 struct site {
     uint64_t node;
     uint64_t strays_count; /* The gang's pods that are elsewhere. */
-    uint64_t places_count; /* At most as many as the gang needs. */
+    uint64_t places_count; /* Its room for the gang's missing pods, up to their number. */
 };
 
 static bool lists_detour(const struct wire_node_status *status, uint64_t peer)

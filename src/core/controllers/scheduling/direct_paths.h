@@ -6,7 +6,9 @@
 
 /* Returns true if the status of `node` says that it has no direct path to `peer`. */
 bool relays_separate(const struct control_view *view, uint64_t node, uint64_t peer);
-/* Moves the nodes of one site to the front of a gang's list, which needs `pods_count` places. */
+/* Makes a gang's unsorted list prefer one site, a group of nodes with direct paths, by lowering the
+ * points of all other nodes. It chooses the site that leaves out the fewest of the gang's pods, and
+ * then the one with room for the most of the `pods_count` missing ones. */
 void relays_prefer_site(const struct control_view *view, const struct candidates *candidates,
                         uint32_t pods_count, struct preferences *list);
 

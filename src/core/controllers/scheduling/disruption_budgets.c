@@ -19,7 +19,8 @@ struct known_budget {
     uint32_t allowed_count, taken_count;
 };
 
-/* O(workloads + matching assignments). */
+/* Returns how many of the pods that the budget selects may be disrupted now, counted from the
+ * assignments. O(workloads + matching assignments). */
 static uint32_t disruptions_allowed(const struct reconcile_context *ctx,
                                     const struct known_budget *budget)
 {

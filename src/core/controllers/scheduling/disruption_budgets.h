@@ -16,7 +16,8 @@ struct budgets {
  * not allow that many. */
 bool budgets_take(const struct reconcile_context *ctx, struct budgets *budgets,
                   const struct pod_traits *pod);
-/* Forgets those disruptions. */
+/* Forgets the disruptions that `budgets_take` has counted, before the victims of another node are
+ * considered. */
 void budgets_reset(struct budgets *budgets);
 void budgets_fini(struct budgets *budgets);
 

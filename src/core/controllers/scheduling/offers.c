@@ -1,9 +1,14 @@
-/* Offers vacancies to other nodes. Offers let one node, the *proposer* (placement.c), spread many
- * new pods at once, which nodes that each decide alone could not do evenly.
+/* Offers vacancies to other nodes (proto/placement.md 3).
  *
- * The proposer offers a vacancy to the least loaded of the top four candidates, skipping those with
- * more replicas than the first. Outstanding offers count as load. After a decline or timeout, it
- * continues down the preference list. */
+ * When many pods are created at once, nodes that each decided alone would not know of each other's
+ * choices, and could not spread the pods evenly. One node, the *proposer* (placement.c), therefore
+ * chooses for all of them. It counts each unanswered offer as a replica and as load on its node, so
+ * every choice takes the earlier ones into account.
+ *
+ * The proposer offers a vacancy to the least loaded of the first TOP_CANDIDATES nodes of its
+ * preference list, among those that differ only in their hash score. The receiver admits the pod or
+ * declines it. After a decline or repeated timeouts, the proposer chooses another node. Offers are
+ * not stored: if the proposer fails, the nodes of the list take the vacancy in turn. */
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
@@ -27,6 +32,7 @@ static size_t index_of(const struct control_view *view, uint64_t node)
     return (size_t)(member_of(view, node) - view->members);
 }
 
+/* Returns true if only the hash score and the node ID order these two candidates. */
 static bool equally_suited(const struct place_candidate *a, const struct place_candidate *b)
 {
     return a->points == b->points && a->replicas == b->replicas &&
@@ -34,15 +40,15 @@ static bool equally_suited(const struct place_candidate *a, const struct place_c
            a->free_devices == b->free_devices && a->planned_count == b->planned_count;
 }
 
-/* A node to avoid. Unless `always` is set, it is skipped only if an alternative has equally few
- * replicas. */
+/* A node that an offer should not go to, unless it is the only candidate. If `always` is false, it
+ * is passed over only for a node that is equally suited. */
 struct avoided {
     uint64_t node; /* 0 if none. */
     bool always;
 };
 
-/* A replacement stays on this node, which has the image and the data, unless the pod prefers
- * another one or does not fit. */
+/* Returns true if the replacement of a local pod should run on this node, which already has the
+ * image and the data. It does unless the pod prefers another node, or cannot run here now. */
 static bool stays_here(const struct reconcile_context *ctx, const struct control_workload *workload,
                        struct candidates *candidates, uint32_t ordinal)
 {
@@ -58,7 +64,9 @@ static bool stays_here(const struct reconcile_context *ctx, const struct control
            place_allocator_fits(&ctx->control->allocator, workload->spec, reason);
 }
 
-/* Returns the node for an offer, or 0. A bin-packing workload takes the first one with room. */
+/* Returns the node that should get the slot's offer, or 0 if there is none. It skips the nodes that
+ * have declined, and those whose room is taken by the other offers of the batch. A workload that is
+ * bin-packed takes the first of the others instead of the least loaded. */
 static uint64_t choose(const struct reconcile_context *ctx, const struct control_workload *workload,
                        uint32_t ordinal, struct offer_batch *batch, struct avoided avoided)
 {
@@ -86,6 +94,8 @@ static uint64_t choose(const struct reconcile_context *ctx, const struct control
             best_ppm = ppm;
         }
     }
+    /* If nodes have room but were all skipped, the reason is short-lived, such as a refusal or an
+     * unanswered offer. Otherwise the list knows when it may grow. */
     batch->retry_boot_ms = preferences.count > 1 || (preferences.count == 1 && !avoided.always)
                                ? ctx->view->now.boot_ms + REFUSAL_HOLD_MS
                                : preferences.retry_boot_ms;
@@ -102,6 +112,7 @@ static boot_ms_t offer_end(const struct reconcile_context *ctx, struct control_o
     return offer.offered_boot_ms + stretched_ms(ctx->view, OFFER_RETRY_MS);
 }
 
+/* Counts an offer as a replica and as load on its node, for the choices that follow. */
 static void count_offer(const struct reconcile_context *ctx, struct offer_batch *batch,
                         uint64_t node)
 {
@@ -123,7 +134,8 @@ static void count_outstanding(const struct reconcile_context *ctx,
     }
 }
 
-/* Also schedules the workload for the offer's expiry. */
+/* Returns true if the slot has an offer that has not timed out, and then schedules the workload for
+ * the timeout. */
 static bool offer_is_outstanding(const struct reconcile_context *ctx,
                                  struct control_workload *workload, uint32_t ordinal)
 {
@@ -131,6 +143,8 @@ static bool offer_is_outstanding(const struct reconcile_context *ctx,
     return offer.node != 0 && !workload_reached_or_schedule(ctx, workload, offer_end(ctx, offer));
 }
 
+/* Sends all of the batch's offers for one node together, and records them. If one of them repeats
+ * an offer to the same node, they are sent over a stream, because the first may have been lost. */
 static void send_to(const struct reconcile_context *ctx, struct control_workload *workload,
                     const struct offer_batch *batch, uint64_t node)
 {
@@ -161,7 +175,8 @@ static void send_to(const struct reconcile_context *ctx, struct control_workload
     }
 }
 
-/* Forgets the offers that were accepted or declined, and the expired ones of pods that wait. */
+/* Forgets the offers that were accepted or declined. It also forgets one that has timed out if its
+ * pod is waiting in the queue again. */
 static void forget_answered(const struct reconcile_context *ctx, struct control_workload *workload)
 {
     bool has_offers = false;
@@ -178,6 +193,7 @@ static void forget_answered(const struct reconcile_context *ctx, struct control_
         offers_forget(workload);
 }
 
+/* Chooses the node for one vacancy, and records it in the batch. */
 static void prepare_offer(const struct reconcile_context *ctx, struct control_workload *workload,
                           const struct vacancy *vacancy, struct offer_batch *batch)
 {
@@ -191,13 +207,16 @@ static void prepare_offer(const struct reconcile_context *ctx, struct control_wo
         batch->chosen = MEM_NEW_ARRAY(uint64_t, workload->slots_count);
         count_outstanding(ctx, workload, batch);
     }
-    /* Skip a node that has ignored two offers. A single offer may just have been lost. */
+    /* An optional vacancy moves a pod away from this node, so this node is excluded. For other
+     * vacancies, a node that has ignored two offers is excluded. One that has ignored a single
+     * offer is only avoided, because that offer may have been lost. */
     const struct control_offer offer = offer_of(workload, ordinal);
     const struct avoided avoided = vacancy->is_optional ? (struct avoided){self, true}
                                                         : (struct avoided){offer.node, offer.again};
     const bool stays = vacancy->previous_node == self && !vacancy->is_optional &&
                        stays_here(ctx, workload, batch->candidates, ordinal);
-    /* A Job's node may only be slow to respond, and a second pod would repeat its work. */
+    /* A node that has not answered may have started the pod anyway. Offering a batch pod to another
+     * node could run its work twice, so the offer is first repeated to the same node. */
     const bool repeats =
         place_is_batch(workload->spec) && !offer.again && member_of(ctx->view, offer.node) != NULL;
     const uint64_t node = stays     ? self
@@ -207,7 +226,8 @@ static void prepare_offer(const struct reconcile_context *ctx, struct control_wo
         workload_schedule(ctx->control, workload, batch->retry_boot_ms);
         return;
     }
-    if (!stays) /* Otherwise the node has as many replicas as before. */
+    /* A replacement on the node of its old pod does not change that node's number of replicas. */
+    if (!stays)
         count_offer(ctx, batch, node);
     batch->chosen[ordinal] = node;
 }

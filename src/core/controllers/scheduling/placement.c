@@ -1,7 +1,22 @@
-/* Finds a node for each missing pod, whatever the reason that it is missing (proto/placement.md 3).
- * At first, a vacancy may have a *proposer*, which offers it to the best node. Afterward, the nodes
- * of its preference list take it in turn. If none of them has room, it waits in the queue,
- * and may preempt. When it gets a place there, it has a proposer again. */
+/* Finds a node for each missing pod, or *vacancy*, whether it is new, lost, updated or moving
+ * (proto/placement.md 3, 4). core/placement/preference_list.c introduces the algorithm.
+ *
+ * Every node runs this code for every vacancy, and all of them could start the pod. Two mechanisms
+ * make it likely that only one does:
+ *
+ * 1. If one node is the first to know of the vacancy, such as the node that accepted the write, it
+ *    is the *proposer*. It chooses a node and offers the pod to it (offers.c), while the others
+ *    wait.
+ * 2. If there is no proposer, or its offers fill nothing, the nodes take the vacancy in the order
+ *    of its preference list. Each waits SUCCESSOR_STEP_MS longer than the one before it, and does
+ *    nothing if an assignment arrives first. This needs no coordinator, so it is also how the pods
+ *    of a dead node are replaced.
+ *
+ * Neither is mutual exclusion. Nodes whose views differ can both take the slot, and the one with
+ * the worse assignment then stops its pod (proto/placement.md 6).
+ *
+ * If no node has room, the vacancy waits in the queue (queue/queue.c), and may preempt
+ * (preemption.c). Once the queue has a place for it, it gets a proposer again. */
 #include "base/assert.h"
 #include "base/minmax.h"
 #include "src/core/controllers/admission/admission.h"
@@ -16,12 +31,16 @@
 /* How long the node of an old pod offers its replacement, before other nodes take it in turn. */
 #define REPLACEMENT_SPAN_MS 3000
 
-/* A node whose turn to fill a slot is more than this many turns away does not compute its exact
- * rank yet. By then (5 s), another node has nearly always filled the slot. */
+/* Sorting a long preference list on every node is expensive, and most nodes never get their turn. A
+ * node that is at least this many turns away from its own only sets a timer to check again. By
+ * then, about 5 s later, another node has nearly always filled the slot. */
 #define TURNS_AHEAD 16
-/* How many unlike pods of a workload look for victims in one reconciliation. */
+/* How many vacancies of a workload may search for victims in one call of `preempt_first`. Each
+ * search compares many nodes. */
 #define PREEMPTORS_MAX 16
 
+/* Returns true if the vacancy is of the current template, and this node has never seen a pod in its
+ * slot. */
 static bool is_first_pod(const struct control_workload *workload, const struct vacancy *vacancy)
 {
     return vacancy->template_hash == workload->template_hash &&
@@ -84,9 +103,10 @@ static boot_ms_t first_turn_time(const struct control_view *view,
                    boot_ms != 0 ? boot_ms + stretched_ms(view, FIRST_PLACEMENT_WAIT_MS) : 0);
 }
 
-/* Returns true if this node offers the workload's pods when they leave the queue. That is the node
- * that wrote the workload, or the coordinator if that node is gone. The writer also makes the first
- * offers, so no two nodes offer one pod. */
+/* Returns true if this node offers the workload's pods when they get a place after waiting in the
+ * queue. That is the node that accepted the last write of the workload or, if that node is not
+ * live, the coordinator. The writer is preferred because it may still be making the first offers
+ * for the same pods, and two proposers could send one pod to two nodes. */
 static bool proposes_for_queue(const struct reconcile_context *ctx,
                                const struct control_workload *workload)
 {
@@ -95,7 +115,8 @@ static bool proposes_for_queue(const struct reconcile_context *ctx,
                                        : coordinates(ctx, workload->uid));
 }
 
-/* Returns true during the REPLACEMENT_SPAN_MS after `begin_boot_ms`. */
+/* Returns true during the REPLACEMENT_SPAN_MS after `begin_boot_ms`. Also schedules the workload
+ * for the beginning or the end of that time, whichever is next. */
 static bool is_in_span(const struct reconcile_context *ctx, struct control_workload *workload,
                        boot_ms_t begin_boot_ms)
 {
@@ -104,7 +125,9 @@ static bool is_in_span(const struct reconcile_context *ctx, struct control_workl
                ctx, workload, begin_boot_ms + stretched_ms(ctx->view, REPLACEMENT_SPAN_MS));
 }
 
-/* Returns true if this node wants to move the slot's pod, and has not chosen the node itself. */
+/* Returns true if the slot's local pod wants to move to any other node, as when it violates an
+ * inter-pod rule. A pod that is being rebalanced does not, because it has already been offered to
+ * one particular node. */
 static bool moves_anywhere(const struct reconcile_context *ctx, const struct slot_assignments *slot)
 {
     const struct control_pod *pod =
@@ -112,8 +135,10 @@ static bool moves_anywhere(const struct reconcile_context *ctx, const struct slo
     return pod != NULL && pod->offered_boot_ms == 0;
 }
 
-/* The proposer of a pod that has left the queue, or of a slot's first pod, is the node that
- * accepted the write. That of a replacement is the node of the old pod. A lost pod has none. */
+/* Returns true if this node should offer the vacancy now (proto/placement.md 3). A slot's first
+ * pod, and a pod that has waited in the queue, are offered by the node that accepted the write. A
+ * planned replacement is offered by the node of the old pod. A pod that was lost with its node has
+ * no proposer unless it has to wait in the queue, and a DaemonSet's pod never has one. */
 static bool is_proposer(const struct reconcile_context *ctx, struct control_workload *workload,
                         const struct slot_assignments *slot, const struct vacancy *vacancy)
 {
@@ -132,23 +157,30 @@ static bool is_proposer(const struct reconcile_context *ctx, struct control_work
                : is_in_span(ctx, workload, open_time(ctx->view, workload, vacancy));
 }
 
-/* Takes the vacancy if this node's turn has come, and otherwise waits for that. */
+/* Assigns the vacancy to this node if its turn in the sorted list has come, and otherwise schedules
+ * the workload for that time. Returns true if it has assigned the pod. */
 static bool take_in_turn(const struct reconcile_context *ctx, struct control_workload *workload,
                          const struct vacancy *vacancy, const struct preferences *preferences)
 {
-    /* proto/placement.md 4: only a node that may heal takes over, and only a vacancy that it does
-     * not propose itself. A voluntary move is left to its proposer (3). */
+    /* A node takes a vacancy in turn only once it has caught up with the cluster (`may_heal`), and
+     * not while it is offering that vacancy itself (proto/placement.md 4). A voluntary move is left
+     * to its proposer (3). */
     ASSERT(ctx->view->may_heal && !ctx->view->leaving);
     ASSERT(!vacancy->is_proposed_here && !vacancy->is_optional);
     struct control *control = ctx->control;
     uint32_t rank = 0;
     while (rank < preferences->count && preferences->nodes[rank].node != control->config.node)
         rank++;
+    /* Assignments are sticky, so taking the pod too early can leave the replicas badly spread for
+     * good. This node waits longer if the first node has fewer replicas, because that one may just
+     * not have detected the failure yet. It also does so if the list may be about to change. */
     const bool crowded = preferences->is_provisional ||
                          (rank < preferences->count &&
                           preferences->nodes[rank].replicas > preferences->nodes[0].replicas);
-    /* The queue wakes a pod when it gets a place, but not when other nodes gain or lose room for
-     * it. A node that slept until its late turn would then find that all turns have passed. */
+    /* This node's rank can improve during the wait, as other nodes gain or lose room, and the queue
+     * does not wake the workload for that. If the node slept until its late turn, it could find
+     * that the turns of several nodes had passed, and they would all take the pod. It therefore
+     * computes the list again at every step. */
     if (crowded && preferences->count > 0)
         workload_schedule(control, workload,
                           ctx->view->now.boot_ms + stretched_ms(ctx->view, SUCCESSOR_STEP_MS));
@@ -161,6 +193,9 @@ static bool take_in_turn(const struct reconcile_context *ctx, struct control_wor
                                                              (crowded ? SUCCESSOR_CROWDED_MS : 0));
     if (!workload_reached_or_schedule(ctx, workload, at_boot_ms))
         return false;
+    /* The first nodes of the list are the most likely to take the slot too, so they are sent the
+     * assignment before any others. If another node could compete, the pod waits for a short
+     * *assignment round* before it starts, in which a better assignment can still arrive. */
     uint64_t competitors[TOP_CANDIDATES];
     struct assign_options options = {.rank = rank, .is_queued = true, .notify_first = competitors};
     for (size_t i = 0; i < preferences->count && options.notify_first_count < TOP_CANDIDATES; i++)
@@ -202,8 +237,11 @@ static void await_turn(const struct reconcile_context *ctx, struct control_workl
         candidates_add_replica(candidates, control->config.node);
 }
 
-/* Preempts for one pod of a template at a time, because that changes which node is cheapest. If it
- * finds no victims, a pod with other volumes, another mutation or another template still may. */
+/* Lets the vacancies of the current template, or else those of old templates, search for victims.
+ * It stops at the first one that finds any or has to wait, because a preemption changes which node
+ * is cheapest for the next pod. If a pod finds no victims, an identical one would not either.
+ * Further pods try only if they may differ in their template, their volumes, or the changes that
+ * webhooks made. */
 static void preempt_first(const struct reconcile_context *ctx, struct control_workload *workload,
                           struct candidates *candidates, bool is_current)
 {
@@ -228,9 +266,10 @@ static void preempt_first(const struct reconcile_context *ctx, struct control_wo
     }
 }
 
-/* Returns true if placement must wait until the workloads that were woken together with this one
- * have entered the queue. The queue then decides their order, instead of the order of
- * reconciliation. */
+/* Returns true if the workload must not place its pods yet. One event, such as freed capacity, can
+ * wake several workloads, and each enters the queue only when it is reconciled. The first one to be
+ * reconciled would see no competitors, and take the capacity regardless of priority and shares. It
+ * therefore waits until the others have entered the queue too. */
 static bool awaits_queue_order(const struct reconcile_context *ctx,
                                struct control_workload *workload)
 {
@@ -263,6 +302,8 @@ void placement_run(const struct reconcile_context *ctx, struct control_workload 
     if (!ctx->view->may_heal)
         return;
     const size_t run_bytes = ctx->control->run_bytes;
+    /* If the work budget runs out, the next reconciliation continues at the same vacancy, so that
+     * the last ones of a large workload are reached too. */
     const uint32_t first = workload->next_healed;
     workload->next_healed = 0;
     for (uint32_t n = 0; n < workload->vacancies_count; n++) {

@@ -1,9 +1,21 @@
-/* Preemption: a high-priority pod that fits nowhere replaces pods of lower priority
- * (PriorityClass). Every node computes from all assignments which node would lose the least, and
- * only that node acts. It assigns the slot, so that no other node does, and after the intent round
- * stops as few pods as possible. The new pod's resources are reserved from the start, so nothing
- * else takes the freed capacity, and it starts once the victims are gone. The victims are
- * rescheduled like any lost pod. */
+/* Lets a pod that fits on no node displace pods of lower priority, and models that yield
+ * (proto/placement.md 10, proto/queue.md 6).
+ *
+ * There is no scheduler that could pick a node and evict pods from it, and if every node preempted
+ * for the same pod, far too many would be stopped. Preemption therefore takes these steps:
+ *
+ * 1. Every node computes, from the replicated assignments, on which node preemption costs the least
+ *    (`cheapest_node`). core/placement/preemption.c chooses the victims on each.
+ * 2. Only the node that finds itself cheapest acts. It assigns the slot to itself, and reserves the
+ *    pod's resources even though they do not fit yet, so that no other pod can take what the
+ *    victims free (`preempt_for`).
+ * 3. It waits for the assignment round, in which it learns whether another node has taken the slot
+ *    too. It then chooses the victims again, from its current pods, and stops them
+ *    (`preempt_victims`).
+ * 4. The pod starts once they have terminated. Their workloads replace them like any lost pod.
+ *
+ * `place_choose_victims` knows only priorities. All other rules reach it as changes to the priority
+ * of a possible victim: INT32_MAX exempts a pod, and INT32_MIN makes it the first to go. */
 #include <string.h>
 
 #include "base/array.h"
@@ -36,7 +48,7 @@
 
 /* Delay before preempting, so that nodes with free capacity get the first chance. */
 #define PREEMPT_DELAY_MS 1000
-/* Interval between searches for the node where preemption costs the least. */
+/* The interval between searches for victims, when no event would trigger the next one. */
 #define RETRY_MS 2000
 /* Only this many nodes of the preference list are compared, at about 30 microseconds each. */
 #define NODES_MAX 64
@@ -66,16 +78,24 @@ struct preemptor {
     struct budgets budgets;
     struct place_occupant *occupants; /* Those of the node that was examined last. */
     size_t count, capacity;
-    uint64_t unused[PLACE_AMOUNTS_MAX]; /* What they leave. */
-    /* The result may change without an event: a profile is missing, a decline will expire, or the
-     * room of a terminating pod may pass straight to another of its size. */
+    uint64_t unused[PLACE_AMOUNTS_MAX]; /* The node's capacity that they do not use. */
+    /* The result of the search may change without any event that wakes the workload, so it must be
+     * repeated. For example, a pod's template is not known yet, a decline will expire, or a
+     * terminating pod may be replaced by one of the same size, which leaves its node's status
+     * unchanged. */
     bool is_provisional;
     struct yield_taker taker;
-    bool takes_only_idle;     /* A silent node may yet return with the pod that it replaces. */
-    enum yield_time patience; /* The pods that yield by then count as victims. */
-    struct yield_obstacle obstacle; /* The pod with devices that yields first, but not yet. */
+    /* The pod replaces one on a silent node, which may still return. Until that wait is over, it
+     * may displace only pods that lose nothing by it, such as idle models. */
+    bool takes_only_idle;
+    /* Pods that yield no later than this count as victims. It is YIELD_NOW, except when asking what
+     * a pod could do once the current turns are over. */
+    enum yield_time patience;
+    /* Of the pods that hold devices and do not yield now, the one that will yield first. */
+    struct yield_obstacle obstacle;
 };
 
+/* Prepares a search for victims. `pod_uid` is NULL if the pod has no assignment yet. */
 static struct preemptor preemptor_of(const struct reconcile_context *ctx,
                                      const struct control_workload *workload,
                                      const struct model_workload *spec, uint32_t ordinal,
@@ -131,9 +151,10 @@ static void note_obstacle(struct preemptor *preemptor, const struct control_work
     memcpy(obstacle->workload_uid, owner->uid, sizeof(owner->uid));
 }
 
-/* Returns true if another pod of the preemptor's template has a place, but is not Ready yet. Once
- * it is, the rollout may stop an old pod within maxUnavailable, and preemption ignores that limit.
- */
+/* Returns true if another pod of the preemptor's template has a place or a node, but is not Ready
+ * yet. The preemptor must then not take a Ready pod of its own workload as a victim, because
+ * preemption ignores maxUnavailable. Once that other pod is Ready, the rollout can stop an old pod
+ * within the limit. */
 static bool has_unready_sibling(const struct preemptor *preemptor)
 {
     const struct control_workload *workload = preemptor->workload;
@@ -179,10 +200,11 @@ static bool is_in_gpu_group(const struct model_workload *spec,
            string_equal(key.namespace_name, spec->namespace_name);
 }
 
-/* Collects a possible victim. Terminating pods are skipped, because they free their resources
- * anyway. Only a gang counts them, as its cheapest victims, because it needs all of its places at
- * once. A gang's pod that has succeeded but still holds its resources is the cheapest victim for
- * any preemptor. */
+/* Adds one of a node's pods to the occupants, the pods that hold resources there. Terminating pods
+ * are left out, because they free their resources anyway. Only a gang counts them, as its cheapest
+ * victims, because it needs all of its places at once. A gang's pod that has succeeded, but keeps
+ * its resources for another attempt, is likewise among the cheapest victims of any higher priority.
+ * A pod whose template this node lacks has an unknown priority, and is exempt. */
 static void add_occupant(struct preemptor *preemptor, const struct control_member *member,
                          const struct wire_assignment *assignment)
 {
@@ -222,8 +244,11 @@ static void add_occupant(struct preemptor *preemptor, const struct control_membe
 
 enum obstacle { OBSTACLE_NONE, OBSTACLE_ON_NODE, OBSTACLE_ELSEWHERE };
 
-/* Finds what inter-pod rules have against a node, and marks the occupants that are in the way. As
- * in Kubernetes, no pod is preempted to make room on another node. */
+/* Checks the inter-pod rules for a node. If only pods on that node violate a required
+ * podAntiAffinity, it marks them as conflicting, so that they must become victims, and returns
+ * OBSTACLE_ON_NODE. It returns OBSTACLE_ELSEWHERE if another rule excludes the node, or a
+ * conflicting pod is on another node of the same domain. As in Kubernetes, no pod is preempted to
+ * make room on a different node. */
 static enum obstacle mark_obstacles(struct preemptor *preemptor, const struct control_member *node)
 {
     const size_t member = (size_t)(node - preemptor->ctx->view->members);
@@ -251,8 +276,10 @@ static enum obstacle mark_obstacles(struct preemptor *preemptor, const struct co
     return obstacle;
 }
 
-/* Exempts the most important pod that satisfies the preemptor's required podAffinity on this node,
- * unless the rule would hold without any such pod. */
+/* Keeps preemption from removing the very pod that the preemptor's required podAffinity depends on.
+ * It exempts the matching pod on this node that has the highest priority, preferring one that does
+ * not conflict. That is unnecessary if another node of the domain has a matching pod, or if the
+ * preemptor could run as the first pod of its group. */
 static void protect_affinity_target(struct preemptor *preemptor, const struct affinity_rule *rule,
                                     size_t member)
 {
@@ -319,6 +346,7 @@ static bool choose_victims(struct preemptor *preemptor, const struct control_mem
                                 ret_cost);
 }
 
+/* Asks `place_choose_victims`, with the old pod as the only possible victim. */
 bool preemption_is_only_obstacle(const struct reconcile_context *ctx,
                                  const struct control_workload *workload, uint32_t ordinal,
                                  const uint8_t old_uid[static 16])
@@ -390,8 +418,10 @@ static bool is_resolvable(struct bytes reason)
            bytes_have_prefix(reason, PLACE_ANTI_AFFINITY_PREFIX);
 }
 
-/* Returns true if the pod would take free capacity that is a neighbor's. A tenant could otherwise
- * take it by displacing a small pod of its own. */
+/* Returns true if the pod would take free capacity that the queue has set aside for another
+ * namespace. A preempting pod uses the node's free capacity as well as that of its victims. Without
+ * this check, a tenant could skip the queue with a large pod, by having it displace a small pod of
+ * its own. */
 static bool takes_out_of_turn(struct preemptor *preemptor, uint32_t ordinal, uint64_t node,
                               const struct place_cost *price)
 {
@@ -408,7 +438,7 @@ static bool takes_out_of_turn(struct preemptor *preemptor, uint32_t ordinal, uin
     }
     const bool is_allowed = room_allows_preemption(preemptor->ctx, preemptor->workload,
                                                    preemptor->spec, ordinal, node, &taken);
-    preemptor->is_provisional |= !is_allowed; /* The neighbor may stop waiting. */
+    preemptor->is_provisional |= !is_allowed; /* The other pod may leave the queue. */
     return !is_allowed;
 }
 
@@ -441,6 +471,8 @@ static uint64_t cheapest_node(struct preemptor *preemptor, struct candidates *ca
             continue;
         price.downloads_count =
             (uint32_t)preemptor->spec->sources_count - preferences.nodes[i].sources_count;
+        /* The pod fits on this node without victims, at the latest once its terminating pods are
+         * gone. No node should preempt for it. */
         preemptor->is_provisional |= price.count == 0;
         if (price.count == 0)
             return 0;
@@ -469,7 +501,8 @@ static bool is_assigned(const struct reconcile_context *ctx,
     return false;
 }
 
-/* Returns true if other pods are all that keeps the preemptor off this node. */
+/* Returns true if the pod cannot run on this node now, and stopping other pods can change that. It
+ * asks the allocator, which knows of obstacles that other nodes cannot see. */
 static bool victims_help_here(struct preemptor *preemptor)
 {
     struct control *control = preemptor->ctx->control;
@@ -480,8 +513,8 @@ static bool victims_help_here(struct preemptor *preemptor)
                : is_resolvable(bytes_of_string(reason));
 }
 
-/* Returns true if this pod, which is earlier in the queue, could preempt its way onto this node
- * once the running models' turns are over. */
+/* Returns true if the given pod, which is earlier in the queue, needs devices and could get onto
+ * this node by preemption once the current turns are over. */
 static bool is_earlier_preemptor(void *context, const uint8_t *uid, uint32_t ordinal)
 {
     const struct reconcile_context *ctx = context;
@@ -526,9 +559,11 @@ static void decline_if_unresolvable(const struct preemptor *preemptor,
                      DECLINE_HOLD_MS);
 }
 
-/* Preemption waits for nodes with free capacity, and for a silent node that may return with the
- * pod. A model with waiting requests skips both waits, but takes only idle devices during the
- * second (`takes_only_idle`). */
+/* Returns true once the pod has waited long enough to preempt, and otherwise schedules the
+ * workload. It first waits PREEMPT_DELAY_MS for a node with free capacity to take it. If it
+ * replaces a pod on a silent node, it also waits for that node to return (proto/placement.md 13). A
+ * model with waiting requests skips the first wait. Unless this node is in a minority, it skips the
+ * second too, but takes only idle devices during it (`takes_only_idle`). */
 static bool is_time_to_preempt(const struct reconcile_context *ctx,
                                struct control_workload *workload, uint32_t ordinal,
                                boot_ms_t since_boot_ms)
@@ -601,6 +636,8 @@ bool preempt_for(const struct reconcile_context *ctx, struct control_workload *w
 
 /* ---- Preempting local pods */
 
+/* Stops a victim. A model's pod is marked as having yielded, so that the model is scaled down
+ * instead of replacing it. A Job that a model displaces may earn a longer turn. */
 static void displace(const struct preemptor *preemptor, struct control_pod *pod, const char *reason)
 {
     ASSERT(!pod_is_stopping(pod) && !pod_is_finished(pod));
@@ -615,7 +652,8 @@ static void displace(const struct preemptor *preemptor, struct control_pod *pod,
     pod_expel(ctx, pod, CAUSE_PREEMPTION, reason);
 }
 
-/* Returns false if preemption would not help now. */
+/* Chooses the victims among this node's current pods, and stops them. Returns false, and stops
+ * nothing, if no choice of victims makes room now. */
 static bool stop_victims(struct preemptor *preemptor, const struct control_member *self)
 {
     const struct reconcile_context *ctx = preemptor->ctx;
@@ -658,7 +696,9 @@ static bool clear_node(const struct reconcile_context *ctx, struct control_pod *
         turn_begin_early(ctx, pod);
     } else if (!pod->has_victims &&
                (pod->workload->yielding.is_model || preemptor.obstacle.time == YIELD_WHEN_IDLE)) {
-        /* The victim is in use again, or nobody waits any longer. */
+        /* The assignment counted on pods that no longer yield: the model is in use again, or no
+         * request waits for the preemptor any longer. Expire the wait, so that the caller gives up
+         * the slot. */
         pod->preempts_until_boot_ms = ctx->view->now.boot_ms;
     }
     return false;
@@ -672,8 +712,11 @@ bool preempt_victims(const struct reconcile_context *ctx, struct control_workloa
         pod->preempts = false;
         return true;
     }
-    workload->awaits_capacity |= workload->yielding.is_model; /* Requests wait for it. */
-    /* The pod also depends on pods that were already stopping, such as a sibling's victims. */
+    /* Requests are waiting for a model, so wake it as soon as a victim frees its resources. */
+    workload->awaits_capacity |= workload->yielding.is_model;
+    /* The deadline allows for the longest grace period of all stopping pods, not only of this pod's
+     * victims. It may also need the resources of pods that were stopping before, such as the
+     * victims of another pod of its workload. */
     if (pod->preempts_until_boot_ms == 0)
         pod->preempts_until_boot_ms = now_boot_ms + pods_stopping_grace_ms(ctx) + OVERTIME_MS;
     if (now_boot_ms < pod->preempts_until_boot_ms)

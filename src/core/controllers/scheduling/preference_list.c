@@ -1,5 +1,10 @@
-/* Builds a slot's preference list: the nodes that may run it, in the order they are tried
- * (proto/placement.md). */
+/* Builds a slot's preference list: the nodes that may run its pod, in the order in which they are
+ * tried (proto/placement.md 1).
+ *
+ * candidates.c finds the nodes that suit the pod's template. This file removes those that are
+ * excluded for one slot, by its volumes, inter-pod rules or declines, and those for which the queue
+ * reports no room. core/placement/preference_list.c sorts the rest, and explains the algorithm.
+ * Nodes that the pod avoids are sorted separately, and come last. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -21,7 +26,7 @@
 struct decliners {
     const struct reconcile_context *ctx;
     uint64_t generation;
-    bool has_refusals; /* Refusals count too. */
+    bool has_refusals; /* Include refusals; see REFUSAL_HOLD_MS. */
     uint64_t *nodes;
     size_t count;
     size_t capacity;
@@ -29,7 +34,9 @@ struct decliners {
     boot_ms_t first_until_boot_ms;
 };
 
-/* Returns true if this node issued the decline before it last freed resources. */
+/* Returns true for a decline that this node issued before it last freed resources. The reason may
+ * be gone, so the node considers the pod again. That does not apply if it had the pod and failed to
+ * run it. */
 static bool is_outdated(const struct control *control, const struct wire_decline *decline,
                         boot_ms_t until_boot_ms)
 {
@@ -122,6 +129,8 @@ void preference_list_sort(struct preferences *preferences, const struct control_
     place_sort_preference_list(workload->uid, ordinal, preferences->nodes, preferred_count);
     place_sort_preference_list(workload->uid, ordinal, preferences->nodes + preferred_count,
                                preferences->count - preferred_count);
+    /* A workload that wakes from zero returns to the node of its last pod, which still has its
+     * image and data (proto/placement.md 8.1). */
     if (ordinal == 0 && workload->warm_node != 0)
         move_to_front(preferences, workload->warm_node);
 }
@@ -144,7 +153,8 @@ bool preference_list_is_behind(const struct preferences *preferences,
 /* The work budget that applying one affinity rule to one slot uses; see RUN_BYTES_MAX. */
 #define RULE_BYTES 16
 
-/* With 1,000 nodes, a sample of this size shows to seven in eight that 16 others are ahead. */
+/* How many candidates `slot_is_far_behind` examines. For seven of eight nodes, a sample of this
+ * size already has 16 better ones, so they need not build the whole list. */
 #define SAMPLE_NODES 128
 
 enum list_scope {
@@ -204,7 +214,8 @@ struct preferences slot_allowed_nodes(const struct reconcile_context *ctx,
                                                candidates->spec->template_hash, ret_version);
     const struct model_workload *spec = is_own ? ret_version->spec : candidates->spec;
     ret_version->spec = spec;
-    /* Webhooks may have sent this pod to other nodes than its siblings. */
+    /* Webhooks may have changed where this pod may run, for example by adding a nodeSelector. It
+     * then needs candidates of its own, instead of those of its template. */
     if (is_own && (candidates->old_version != NULL ||
                    model_admitted_placement(ret_version->body) != workload->admission->placement)) {
         candidates = &others;
@@ -216,11 +227,13 @@ struct preferences slot_allowed_nodes(const struct reconcile_context *ctx,
     return preferences;
 }
 
-/* Outweighs all preferences of a pod. */
+/* The penalty of `demote_small_domains`. It outweighs all preferences of a pod. */
 #define SMALL_DOMAIN_POINTS (INT64_C(1) << 56)
 
-/* Ranks last the topology domains that cannot hold a whole gang with podAffinity. The first pod
- * determines the domain of the others, and bin packing would choose the fullest one. */
+/* Moves to the end of a gang's list the nodes whose topology domain lacks room for all `pods_count`
+ * missing pods, if a required podAffinity keeps the gang in one domain. The first pod decides the
+ * domain for the others. Packing would send it to the fullest one, where the rest might never
+ * fit. */
 static void demote_small_domains(const struct control_view *view, const struct affinity_rule *rule,
                                  uint32_t pods_count, struct preferences *list)
 {

@@ -44,7 +44,8 @@ static void note_newcomer(const struct reconcile_context *ctx, uint64_t node,
                           .after_wall_ms = after_wall_ms};
 }
 
-/* Returns true if a node that is no longer live is only silent, and so stays known. */
+/* Handles a known node that is no longer live. Returns true if it is only unreachable, and notes
+ * since when, so that its return can be told from a join. Any other node is forgotten. */
 static bool note_absence(const struct reconcile_context *ctx, struct member_state *state)
 {
     const struct control_node node = node_find(ctx->view, state->node);
@@ -56,8 +57,10 @@ static bool note_absence(const struct reconcile_context *ctx, struct member_stat
     return node.presence == CONTROL_NODE_UNREACHABLE;
 }
 
-/* Finds the nodes that may need pods: those that joined since startup, were uncordoned or
- * returned. A silence moves no pod that ran before it. Both lists are sorted by ID. */
+/* Compares the members with those of the last call, to find the nodes that may need pods: those
+ * that have joined since this node's startup, were uncordoned, or have returned. A node that
+ * returns gets only pods that were created since it went silent, so a short outage does not move
+ * pods that ran all along. Both lists are sorted by ID. */
 static void note_members(const struct reconcile_context *ctx)
 {
     struct balance *balance = &ctx->control->balance;
@@ -211,7 +214,9 @@ static bool is_same_zone(const struct control_view *view, uint64_t a, uint64_t b
     return bytes_equal(member_of(view, a)->record->zone, member_of(view, b)->record->zone);
 }
 
-/* Returns true if a node with more replicas would fill the gap that a pod leaves (respread.c). */
+/* Returns true if another node has more replicas than this one, and is not preferred to it. If a
+ * pod left this node, respread.c could move one here from that node, so that node should give up a
+ * pod instead. */
 static bool would_be_refilled(const struct preferences *all, const struct place_candidate *here)
 {
     for (size_t i = 0; i < all->count; i++)
@@ -232,8 +237,9 @@ uint64_t balance_find_target(const struct reconcile_context *ctx, struct control
         here = all.nodes[i].node == ctx->control->config.node ? &all.nodes[i] : here;
     if (here == NULL || (newcomer != 0 && would_be_refilled(&all, here)))
         return 0;
-    /* Only to balance the load may a pod move without separating two replicas. Devices stay packed.
-     */
+    /* A move normally needs a target with at least two replicas fewer, so that it improves the
+     * spread. To balance the load onto a new node, one fewer is enough, which leaves the spread as
+     * it is. That does not apply to pods with devices, which should stay packed. */
     const bool balances = newcomer != 0 && !place_requests_devices(&workload->spec->requests);
     for (size_t i = 0; i < allowed.preferred_count; i++) {
         const struct place_candidate *there = &allowed.nodes[i];
@@ -269,6 +275,8 @@ void balance_offer(const struct reconcile_context *ctx, struct control_pod *pod,
     workload_schedule(ctx->control, pod->workload, pod->offered_boot_ms + RESPONSE_MS);
 }
 
+/* Offers the pod to the least loaded new node if it may move, and returns true if so. After the
+ * move, that node must be no more loaded than the mean, or than this node. */
 static bool offer_pod(const struct reconcile_context *ctx, struct control_pod *pod,
                       const struct loads *loads)
 {
@@ -325,7 +333,8 @@ void balance_run(const struct reconcile_context *ctx)
 
 /* ---- Accepting pods */
 
-/* Several nodes may offer at once, so the replicas are counted again here. */
+/* Several nodes may offer pods to this one at once, each without knowing of the others. The
+ * receiver therefore counts the replicas and its load again. */
 bool balance_accepts(const struct reconcile_context *ctx, const struct control_workload *workload,
                      const struct wire_slot *slot)
 {

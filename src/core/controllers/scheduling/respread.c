@@ -62,7 +62,8 @@ void respread_check(const struct reconcile_context *ctx, struct control_workload
             now_boot_ms + backoff_ms(state->attempts_count + 1, DELAY_MS, UINT64_MAX);
     if (now_boot_ms >= state->due_boot_ms) {
         struct control_pod *pod = youngest_pod(ctx, workload);
-        /* After a disturbance, capacity may look free only because waits are paused. */
+        /* A node in a minority postpones replacing the pods of unreachable nodes, so the capacity
+         * that those need may look free. */
         const uint64_t target =
             ctx->view->is_minority ? 0 : balance_find_target(ctx, workload, pod->ordinal, 0);
         if (target != 0) {

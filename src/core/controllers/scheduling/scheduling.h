@@ -19,16 +19,18 @@ void demand_update(const struct reconcile_context *ctx, struct control_workload 
                    const struct slot_assignments *slots, const struct slot_action *actions);
 /* Returns true if a pod's replacement may start on another node before the pod is gone. */
 bool workload_may_overlap(const struct control_workload *workload);
-/* Returns true if a request is waiting for the slot's pod, and the decision that created the slot
- * names this node. No other node then competes for it. */
+/* Returns true if the workload is being scaled up from zero for a waiting request, and the
+ * autoscaler's decision names this node for the slot (proto/placement.md 8.1). No other node then
+ * competes for it. */
 bool workload_wakes_here(const struct control *control, const struct control_workload *workload,
                          uint32_t ordinal);
 
 /* ---- queue/fair_share.c */
 struct quota_meter;
-/* Begins an update of the workload's account, and charges it with what its pods hold. `own` lacks
- * only the facts about those pods. Its `requests` are NULL if the workload has no current template.
- * `meter` must be new, and receives the workload's usage. */
+/* Begins an update of the workload's account in the queue, and charges it with what the workload's
+ * pods hold. `own` describes the workload, and this function fills in the members that concern its
+ * pods. Its `requests` are NULL if the workload has no current template. `meter` must be new, and
+ * receives the workload's usage of quotas. */
 void usage_record(struct quota_meter *meter, struct control_workload *workload,
                   struct place_workload own);
 
@@ -65,7 +67,8 @@ void priorities_changed(struct control *control, boot_ms_t boot_ms);
 /* Assigns the slot's pod of `version` to this node if it fits nowhere without preemption, and
  * preemption is cheapest here. Does nothing if the slot has a pod of that template that is neither
  * terminating nor moving. `candidates` are those of `version`, and the pod has been missing since
- * `since_boot_ms`. Returns true if it has compared the nodes, and found no victims. */
+ * `since_boot_ms`. Returns true only if it has compared the nodes and chosen none, so that the
+ * caller may try another pod. */
 bool preempt_for(const struct reconcile_context *ctx, struct control_workload *workload,
                  const struct version *version, struct candidates *candidates, uint32_t ordinal,
                  boot_ms_t since_boot_ms);
@@ -85,19 +88,24 @@ bool preempt_victims(const struct reconcile_context *ctx, struct control_workloa
                      struct control_pod *pod);
 
 /* ---- gpus/yielding.c */
-/* Returns true if idle models of its tenant yield to the workload's next pod. */
+/* Returns true if the workload's pods can take devices from the models of their tenant without
+ * having a higher priority. That holds for a model with waiting requests, and for batch pods with
+ * devices. */
 bool yielding_benefits(const struct control *control, const struct control_workload *workload);
-/* Who wants a pod's resources. */
+/* A waiting pod that wants the resources of a running one. `benefits` is from
+ * `yielding_benefits`. */
 struct yield_taker {
     const struct control_workload *workload;
     struct model_priority priority;
     bool benefits;
 };
-/* INT32_MIN is for pods that are gone anyway. */
+/* The price of a victim that loses nothing, such as an idle model. Only INT32_MIN is lower, which
+ * is for pods that are terminating or have finished. */
 #define YIELD_PRICE_IDLE (INT32_MIN + 1)
 struct yield_terms {
     enum yield_time time;
-    int32_t price; /* It takes the place of the pod's priority. The lowest is the first victim. */
+    /* Replaces the pod's priority when victims are chosen. The lowest price goes first. */
+    int32_t price;
 };
 /* Returns when, and at what price, the taker may displace a pod that has this priority. */
 struct yield_terms yielding_terms(const struct control_view *view, const struct yield_taker *taker,
@@ -113,8 +121,9 @@ void pod_mark_moves(const struct reconcile_context *ctx, const struct control_po
 void balance_run(const struct reconcile_context *ctx);
 /* Returns true if the workload's pods can move without harm. Its spec must be decoded. */
 bool balance_may_move(const struct control_workload *workload);
-/* Returns a node that has room for a local pod and spreads the replicas better, or 0. Like a new
- * pod, it goes only to a node that it likes best. A `newcomer` other than 0 is the only choice. */
+/* Returns a node to which a local pod should move, or 0. That node has room and fewer replicas of
+ * the workload, and the pod's preferences rate it at least as high as this node and every other
+ * candidate. If `newcomer` is not 0, only that node is considered. */
 uint64_t balance_find_target(const struct reconcile_context *ctx, struct control_workload *workload,
                              uint32_t ordinal, uint64_t newcomer);
 /* Starts moving a local pod to `node`. */

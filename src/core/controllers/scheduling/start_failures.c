@@ -24,11 +24,14 @@ void rejection_note(const struct reconcile_context *ctx, struct control_pod *pod
     } else if (!rejected && status->state == WIRE_ASSIGNMENT_STATE_RUNNING) {
         pod->rejected_boot_ms = 0;
     }
-    /* The port may belong to a namespace whose pod is about to return (docs/adr/0273). */
+    /* The runtime may have rejected the pod because its host port belongs to another namespace.
+     * That namespace's pod must be able to return, so a rejected pod does not keep its ports from
+     * other namespaces (docs/adr/0273). */
     ctx->control->capacity_freed |=
         place_allocator_yield_ports(&ctx->control->allocator, pod->uid, pod->rejected_boot_ms != 0);
 }
 
+/* Gives up the slot. The decline keeps this node from taking it again at once. */
 static void move(const struct reconcile_context *ctx, struct control_pod *pod)
 {
     const struct wire_assignment *assignment = pod_assignment(ctx, pod);
