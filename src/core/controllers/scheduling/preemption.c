@@ -470,7 +470,7 @@ static uint64_t cheapest_node(struct preemptor *preemptor, struct candidates *ca
             room.is_fetching || !choose_victims(preemptor, member_of(ctx->view, node), &price))
             continue;
         price.downloads_count =
-            (uint32_t)preemptor->spec->sources_count - preferences.nodes[i].sources_count;
+            2 * (uint32_t)preemptor->spec->sources_count - preferences.nodes[i].sources_count;
         /* The pod fits on this node without victims, at the latest once its terminating pods are
          * gone. No node should preempt for it. */
         preemptor->is_provisional |= price.count == 0;

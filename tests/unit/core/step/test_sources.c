@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/json/dump.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "shoal/autoscaling.h"
@@ -51,7 +52,9 @@ static struct model_source_copy publish(size_t peer, enum model_copy_state state
     return copy;
 }
 
-static void deploy_image(int number, int replicas, const char *image)
+/* `pod` and `container` are further members of those objects, each followed by a comma. */
+static void deploy_with(int number, int replicas, const char *image, const char *pod,
+                        const char *container)
 {
     char key[64], body[1024];
     TEXT_FORMAT(key, "deployments.apps/shop/w%d", number);
@@ -60,11 +63,18 @@ static void deploy_image(int number, int replicas, const char *image)
         "{\"apiVersion\":\"apps/v1\",\"kind\":\"Deployment\",\"metadata\":{\"name\":\"w%d\","
         "\"namespace\":\"shop\"},\"spec\":{\"replicas\":%d,\"selector\":{\"matchLabels\":{\"app\":"
         "\"w\"}},\"strategy\":{\"type\":\"Recreate\"},"
-        "\"template\":{\"metadata\":{\"labels\":{\"app\":\"w\"}},\"spec\":{\"containers\":"
-        "[{\"image\":\"%s\",\"name\":\"main\"}],\"volumes\":[{\"csi\":{\"driver\":"
+        "\"template\":{\"metadata\":{\"labels\":{\"app\":\"w\"}},\"spec\":{%s\"containers\":"
+        "[{%s\"image\":\"%s\",\"name\":\"main\"}],\"volumes\":[{\"csi\":{\"driver\":"
         "\"" MODEL_SOURCE_DRIVER "\",\"volumeAttributes\":" DESCRIPTION "},\"name\":\"data\"}]}}}}",
-        number, replicas, image);
-    write_object(0, CORE_APPLY, key, body);
+        number, replicas, pod, container, image);
+    json_auto_t *parsed = json_loads(body, 0, nullptr);
+    MEM_AUTO char *sorted = json_dump_text(parsed, JSON_COMPACT | JSON_SORT_KEYS);
+    write_object(0, CORE_APPLY, key, sorted);
+}
+
+static void deploy_image(int number, int replicas, const char *image)
+{
+    deploy_with(number, replicas, image, "", "");
 }
 
 static void deploy(int number, int replicas)
@@ -91,6 +101,18 @@ START_TEST(a_partial_copy_attracts_pods)
     for (int i = 0; i < 8; i++)
         deploy(i, 1);
     ck_assert_uint_eq(c.peers[1].pods_started, 8);
+}
+END_TEST
+
+START_TEST(a_pod_preempts_on_the_node_with_a_complete_copy)
+{
+    const char *whole_node = "\"ports\":[{\"containerPort\":80,\"hostPort\":80}],";
+    deploy_with(0, PEERS, "w", "", whole_node);
+    (void)publish((size_t)_i, MODEL_COPY_COMPLETE);
+    deploy_with(1, 1, "w", "\"priorityClassName\":\"system-cluster-critical\",", whole_node);
+    cluster_run(&c, 10000);
+    for (size_t i = 0; i < PEERS; i++)
+        ck_assert_uint_eq(c.peers[i].pods_started, i == (size_t)_i ? 2 : 1);
 }
 END_TEST
 
@@ -237,6 +259,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, a_complete_copy_attracts_pods_but_replicas_still_spread);
     tcase_add_loop_test(tcase, a_partial_copy_attracts_pods, 0, 2);
+    tcase_add_loop_test(tcase, a_pod_preempts_on_the_node_with_a_complete_copy, 0, PEERS);
     tcase_add_loop_test(tcase, recreate_stops_no_pod_while_a_live_node_lacks_the_data, 0, 2);
     tcase_add_test(tcase, dead_nodes_leave_the_queue);
     tcase_add_test(tcase, a_dead_node_keeps_its_complete_copy);

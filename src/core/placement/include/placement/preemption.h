@@ -62,8 +62,10 @@ void place_occupant_limit_gpus(const struct place_need *need, const struct wire_
 struct place_cost {
     uint32_t protected_count;
     int32_t highest_priority; /* Highest priority of any preempted pod. */
-    uint32_t downloads_count; /* The sources that the node lacks. The caller sets it. */
-    uint64_t turn_wall_ms;    /* That of the most important victim with that priority. */
+    /* The sources of which the node has a part, plus twice those that it lacks entirely. The caller
+     * sets it. */
+    uint32_t downloads_count;
+    uint64_t turn_wall_ms; /* That of the most important victim with that priority. */
     uint32_t count;
     /* The new pod will share a GPU that is in use. This field is not compared. */
     bool joins_card;
