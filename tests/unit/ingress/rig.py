@@ -155,6 +155,15 @@ def start_api_proxy(exe, pair):
         return process, control, listener.getsockname()[1]
 
 
+def _file_on_own_disk(directory):
+    """Returns an unlinked file on a new file system, whose free space no other program can change."""
+    script = 'mount -t tmpfs -o size=1g spool "$0" && echo && read -r _'
+    command = ["unshare", *(["--map-root-user"] if os.geteuid() else []), "--mount", "sh", "-c", script, directory]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
+        assert holder.stdout.readline(), "cannot mount a tmpfs"
+        return open(os.open(f"/proc/{holder.pid}/root{directory}", os.O_TMPFILE | os.O_RDWR), "r+b")
+
+
 class Edge:
     def __init__(self, exe, files_max=None):
         self.exe, self.files_max = exe, files_max
@@ -193,7 +202,7 @@ class Edge:
 
     def give_spool(self, room=None):
         """Passes a file for bodies, which it returns. `room` is the free space above the disk's reserve."""
-        file = tempfile.TemporaryFile(dir=self.directory.name)
+        file = tempfile.TemporaryFile(dir=self.directory.name) if room is None else _file_on_own_disk(self.directory.name)
         disk = os.fstatvfs(file.fileno())
         data = frame(SPOOL, b"", struct.pack(">Q", 0 if room is None else disk.f_bavail * disk.f_frsize - room))
         socket.send_fds(self.agent, [data[:1]], [file.fileno()])

@@ -209,7 +209,7 @@ class Models(unittest.TestCase):
             self.assertEqual(client.getresponse().read().decode(), f"other {len(chat('asleep', 400_000 + i))} None")
 
     def test_the_namespace_with_the_most_bodies_yields_its_disk_space(self):
-        """The bodies may take 200 MiB. Other programs that use the disk can change that a little."""
+        """The bodies may take 200 MiB."""
         used = self.spool(room=400 * MIB)
         self.edge.feed(routes("them/a", ("them", "/", False, "asleep"), model="asleep", owner="them"))
         other = self.send(chat("asleep", 30 * MIB), headers={"Host": "them"})
