@@ -535,6 +535,8 @@ const struct model_own_name model_own_names[] = {
     {"compose.shoal.dev/local-paths", NULL, "The local paths that a Compose service mounts.", TEXT},
     {"compose.shoal.dev/stopped", NULL, "Marks a stopped workload, and has its replica count.",
      NUMBER},
+    {"compose.shoal.dev/image-digest", NULL,
+     "On a pod template, the image that was last built or loaded again under the same name.", TEXT},
     {"compose.shoal.dev/image-volume", NULL, "The service and path of a PVC for an image's VOLUME.",
      TEXT},
     {"compose.shoal.dev/volume-name", NULL, "The `name` of the Compose volume of a PVC.", TEXT},
