@@ -106,8 +106,8 @@ uint32_t gossip_transmissions(enum gossip_class class, size_t members_count)
 
 /* ---- Storms */
 
-/* Starts a new counting window if the current one has ended, and counts `entry` new state
- * updates. */
+/* Adds `entry`, a number of new state updates, to the count that detects a storm. First starts a
+ * new counting window if the current one has ended. */
 static void watch_for_storms(struct gossip *gossip, boot_ms_t now_boot_ms, uint32_t entry)
 {
     struct storm *storm = &gossip->storm;

@@ -24,7 +24,8 @@
 #define TURNS_MAX 16u
 /* With up to this many peers, `probe_silent_members` scans all of them for silence. */
 #define SCAN_ALL_MAX 128u
-/* One round in this many may be skipped, with more than `FEW_COUNT` peers and with fewer. */
+/* A healthy node may skip one probe round in this many (`may_skip_next_round`). The first value
+ * applies with more than `FEW_COUNT` peers, and the second otherwise. */
 #define SKIP_EVERY_MANY 4u
 #define SKIP_EVERY_FEW  8u
 /* A *flap* is a suspicion from which the member recovered. Each recent flap gives the member one

@@ -105,7 +105,8 @@ void send_ping(struct member_table *table, struct inquiry *inquiry, enum member_
 void send_ping_requests(struct member_table *table, struct inquiry *inquiry,
                         struct member_output *output)
 {
-    /* `take_relayed` accepts an indirect ack only for these. */
+    /* `take_relayed` ignores a relayed ack for any other kind of inquiry, so requesting one would
+     * be useless. */
     ASSERT(inquiry->kind == INQUIRY_PROBE || inquiry->kind == INQUIRY_CONTACT);
     struct member_view relays[MEMBER_PICK_MAX];
     const struct entry *entry = roster_at(&table->roster, inquiry->slot);
