@@ -8,7 +8,10 @@
 #include "base/minmax.h"
 #include "src/core/register/register_internal.h"
 
-/* The floor is stored as the promised ballot of this pseudo-key. */
+/* The *floor* is the highest ballot counter that any freed record had promised. An acceptor rejects
+ * ballots up to the floor for keys without a record, so that a delayed message cannot bring back a
+ * deleted value. The floor must therefore survive a restart. It is stored like a record, as the
+ * promised ballot of this reserved key. */
 static const char floor_key[] = "roster#floor";
 #define FLOOR_KEY ((struct bytes){(const uint8_t *)floor_key, sizeof(floor_key) - 1})
 

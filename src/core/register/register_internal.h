@@ -87,8 +87,10 @@ struct record {
     boot_ms_t promised_boot_ms; /* When it last promised a ballot, or was restored. */
     uint64_t sequence;          /* Disk sequence number of the record's last write. */
 
-    /* Extensions (proto/registers.md 5.5). Only `contended` is on disk. */
-    struct ballot contended; /* No higher ballot that may end a lease has been promised. */
+    /* Extensions (proto/registers.md 5.5). Only `contended` is on disk. It is the highest promised
+     * ballot whose proposer may be taking over the lease. Extensions of lower ballots are refused.
+     */
+    struct ballot contended;
     boot_ms_t extended_boot_ms, extended_until_boot_ms;
     uint64_t copied_epoch; /* `extended_boot_ms` covers all voters of the epochs before this one. */
 };
@@ -162,10 +164,12 @@ struct operation {
     /* The value accepted at ballot `best`; later, the value to propose. */
     uint8_t value[VALUE_BYTES_MAX];
     size_t value_bytes;
-    uint8_t users[REGISTER_BODY_BYTES_MAX];        /* Space for the next body of a joined lease. */
-    uint64_t written_age_ms;                       /* Of the best value, without extensions. */
-    uint64_t extended_ages_ms[ROSTER_TARGETS_MAX]; /* Of each target that has responded. */
-    uint64_t age_ms;                               /* The result of `attempt_age_ms`. */
+    uint8_t users[REGISTER_BODY_BYTES_MAX]; /* Space for the next body of a joined lease. */
+    /* The time since the value at ballot `best` was written, ignoring extensions. */
+    uint64_t written_age_ms;
+    /* For each target that has responded, the time since it last confirmed an extension. */
+    uint64_t extended_ages_ms[ROSTER_TARGETS_MAX];
+    uint64_t age_ms;               /* The result of `attempt_age_ms`. */
     enum register_outcome outcome; /* The outcome to report once the proposal is accepted. */
     struct listing *listing;
 };
@@ -191,7 +195,7 @@ struct driver {
 struct collector {
     boot_ms_t due_boot_ms;
     struct bytes cursor;     /* The last key examined in this pass; owned. Empty between passes. */
-    size_t operations_count; /* Copies in progress. */
+    size_t operations_count; /* Expirations and collections in progress. */
 };
 
 struct registers {
@@ -214,12 +218,17 @@ struct registers {
 
     struct records records;
     size_t records_count, pool_counts[REGISTER_POOLS_COUNT];
-    uint64_t floor; /* For keys without a record, ballots up to this counter are rejected. */
+    /* For keys without a record, ballots up to this counter are rejected. Such a key may have had a
+     * record that was freed, and the floor takes the place of that record's promise. */
+    uint64_t floor;
     struct waiting *waiting;
     size_t waiting_count, waiting_capacity;
     bool has_faulty_disk, abstains;
     bool has_lost_votes, is_loss_accepted;
-    uint64_t fresh_epoch; /* A joint epoch in which no lost vote was cast; 0 if none is known. */
+    /* After this node's disk has lost votes: the epoch of a roster change that this process
+     * proposed, and that therefore began after the loss. The node may vote again once all registers
+     * have been copied in that epoch or a later one. 0 if there is none. */
+    uint64_t fresh_epoch;
     boot_ms_t pending_due_boot_ms; /* When `waiting` is next reported, unless it is empty. */
     uint64_t persisted_sequence;
 
@@ -267,7 +276,8 @@ bool records_within_share(struct registers *registers, struct bytes key);
 struct wire_register_record record_to_wire(const struct record *record, struct wire_arena *arena);
 void record_set_value(struct record *record, const struct wire_register_value *value);
 void record_persist(struct registers *registers, struct record *record);
-/* Deletes the record, after raising `floor` to its promised ballot. */
+/* Deletes the record. Its promise must outlive it, so the floor, below which all ballots for keys
+ * without a record are rejected, is first raised to the promised ballot. */
 void record_forget(struct registers *registers, struct record *record);
 /* Returns how long this acceptor has extended no lease on the key. `record` may be NULL. */
 uint64_t record_extended_age_ms(const struct registers *registers, const struct record *record);
@@ -294,7 +304,8 @@ enum change {
     CHANGE_CONFLICT, /* The precondition failed. */
     CHANGE_BALLOT,   /* Retry with a higher ballot, so that the lease token increases. */
 };
-/* Returns true if the operation `joins`, and its holder has the lease in `seen`. */
+/* Returns true if the operation joins a shared lease, and the current value `seen` shows that lease
+ * as held by the operation's own holder. */
 bool change_joins_holder(const struct operation *operation, const struct wire_register_value *seen);
 /* Computes the change. `seen` is the current value, which may be a tombstone or NULL. */
 enum change change_decide(struct operation *operation, const struct wire_register_value *seen,
@@ -323,9 +334,11 @@ void attempt_note_value(struct operation *operation, uint32_t bit,
                         const struct wire_register_promise *promise);
 /* Returns the highest age of the best value that any quorum among the responses proves (5.5). */
 uint64_t attempt_age_ms(const struct operation *operation);
-/* Returns true if further responses may prove that a lease has expired, which these do not. */
+/* Returns true if the responses so far do not prove that a lease has expired, but the missing ones
+ * still could. */
 bool attempt_may_prove_expiry(struct registers *registers, const struct operation *operation);
-/* Returns true if further responses may spare a holder the disk writes that repair a register. */
+/* Returns true if no quorum has reported the newest value yet, but the missing responses could
+ * still complete one. The value would then not have to be written back. */
 bool attempt_may_become_uniform(const struct operation *operation);
 
 /* ---- proposer.c */

@@ -26,7 +26,8 @@
 #define UIDS_MAX 4
 /* The maximum total size of one UID's earlier versions. */
 #define HISTORY_BYTES_MAX ((size_t)256 << 10)
-/* Above this total size, T2 records are stored as deltas (encoding/delta.h). */
+/* Once the records that nodes publish exceed this total size, assignments are stored as deltas
+ * (encoding/delta.h). */
 #define PACK_ABOVE_BYTES ((size_t)1 << 20)
 /* The size of `store.recent`. A hash collision overwrites the entry. */
 #define RECENT_COUNT 4096u
@@ -85,15 +86,15 @@ struct entry {
     bool settled; /* An old tombstone, which is not in the digest. */
 };
 
-/* ---- T2 records */
+/* ---- Assignments, declines and node statuses */
 
 /* A node's newest status is stored in `struct node`, not as a record. */
 enum record_kind { RECORD_STATUS, RECORD_COMPLETE, RECORD_ASSIGNMENT, RECORD_DECLINE };
 
 #define REFERENCE_NONE UINT8_MAX
 
-/* One T2 record, in 64 bytes. The key hash is not stored, because each extra byte costs 100 kB at
- * 100,000 assignments. */
+/* One record that a node has published, such as an assignment, in 64 bytes. The key hash is not
+ * stored, because each extra byte costs 100 kB at 100,000 assignments. */
 struct record {
     uint64_t generation, seq;
     uint8_t pod_uid[16]; /* Assignments only. */
@@ -210,9 +211,9 @@ struct store {
     struct kept_port *kept_ports;
     size_t kept_ports_count, kept_ports_capacity;
     struct hlc hlc;
-    uint64_t precedence_max; /* Of all versions that were merged since the start. */
+    uint64_t precedence_max; /* The highest precedence of any version merged since the start. */
     struct store_clock clock;
-    uint64_t seq; /* The seq of this node's last T2 record. */
+    uint64_t seq; /* The seq of the last assignment, decline or status that this node wrote. */
 
     struct slab entries;
     /* Sorted by key, then live before deleted, then newest first, then UID. */
@@ -244,7 +245,8 @@ struct store {
     struct index declines_by_slot;
     struct index nodes_by_hash; /* By the key hash of the node's status, then ID. */
     struct index workloads_by_uid, timers_by_due;
-    struct index workloads_by[WORKLOAD_ORDERS_COUNT]; /* By that hash, then UID. */
+    /* By the hash of the namespace or of the name (`hashes` in `struct workload`), then UID. */
+    struct index workloads_by[WORKLOAD_ORDERS_COUNT];
     uint32_t statuses_count;
     uint32_t assignments_count, assignments_released_count,
         declines_count; /* `assignments_count` includes released ones. */
@@ -267,8 +269,9 @@ struct store {
     /* Replaced data, freed only by the next change, because callers may write a record that they
      * just read. */
     struct version *retired_versions;
-    /* Those of `entry_drop_body`. A controller may read the version that it has replaced until its
-     * step ends, so only `store_trim_memos` frees them. */
+    /* The full versions that `entry_drop_body` has replaced with copies that have no body. A
+     * controller may read the version that it has replaced until its step ends, so only
+     * `store_trim_memos` frees them. */
     struct version *dropped_bodies;
     struct bytes *old_blobs;
     size_t old_blobs_count, old_blobs_capacity;

@@ -75,7 +75,8 @@ static struct store_assignment_brief read_brief(const struct store *store, uint3
     return brief;
 }
 
-/* Returns the entry that the record shares with others. Its `pod_uid` is NULL if it is empty. */
+/* Returns the cache entry to which the record's ID maps. It may hold the brief of another record,
+ * and its `pod_uid` is NULL if it is empty. */
 static struct store_assignment_brief *brief_entry(const struct reader *reader, uint32_t record)
 {
     return &reader->briefs[record & (reader->briefs_count - 1)];

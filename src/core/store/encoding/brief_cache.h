@@ -9,7 +9,7 @@
 /* Returns the brief as the record has it, whether or not it is awaited. The result is valid until
  * the next call. */
 const struct store_assignment_brief *brief_cache_get(const struct store *store, uint32_t record);
-/* Call it before a record changes or is freed. */
+/* Drops the record's cached brief, if any. Call this before the record changes or is freed. */
 void brief_cache_forget(struct reader *reader, uint32_t record);
 void brief_cache_validate(const struct store *store);
 

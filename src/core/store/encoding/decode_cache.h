@@ -1,6 +1,6 @@
-/* A cache of decoded T2 records. Records are stored encoded, and decoded into an arena on first
- * read. An entry lasts until its record changes or the arena exceeds its limit, which is checked
- * only when the store changes. */
+/* A cache of decoded assignments, declines and node statuses. These records are stored encoded, and
+ * decoded into an arena on first read. An entry lasts until its record changes or the arena exceeds
+ * its limit, which is checked only when the store changes. */
 #ifndef SHOAL_STORE_ENCODING_DECODE_CACHE_H
 #define SHOAL_STORE_ENCODING_DECODE_CACHE_H
 

@@ -1,7 +1,8 @@
-/* Compresses T2 records. They are stored verbatim until they total `PACK_ABOVE_BYTES`. After that,
- * an assignment is stored without its head (node, version, pod and slot, which `struct record`
- * already has), as a delta against another assignment of its workload. The encoding is canonical
- * (proto/README.md), so unpacking restores the exact bytes, including unknown fields. */
+/* Compresses assignments. They are stored verbatim until the records that nodes publish total
+ * `PACK_ABOVE_BYTES`. After that, an assignment is stored without its head (node, version, pod and
+ * slot, which `struct record` already has), as a delta against another assignment of its workload.
+ * The encoding is canonical (proto/README.md), so unpacking restores the exact bytes, including
+ * unknown fields. */
 #include "src/core/store/records/records.h"
 
 #include <string.h>

@@ -64,8 +64,10 @@ uint32_t entry_find(const struct store *store, const char *key, const uint8_t ui
  * return `INDEX_NONE` if there is no such entry. */
 uint32_t entry_first(const struct store *store, const char *key);
 uint32_t entry_newest_tombstone(const struct store *store, const char *key);
-/* Returns the key's newest tombstone with the scope `name` if it is at least `version`, which it
- * then supersedes. Otherwise returns `INDEX_NONE`. O(log n + newer tombstones of the key). */
+/* Most tombstones delete only their own UID. One with WIRE_TOMBSTONE_SCOPE_NAME also deletes all
+ * older versions of its key, whatever their UID (proto/state.md 3.9). Returns the key's newest such
+ * tombstone if it is at least as new as `version`, and otherwise `INDEX_NONE`. O(log n + newer
+ * tombstones of the key). */
 uint32_t entry_superseding(const struct store *store, const char *key,
                            const struct wire_version *version);
 /* Returns the tombstone of `uid` under `key`, or NULL. */
@@ -157,16 +159,19 @@ void persist_discard(struct store *store, struct version *version);
 void persist_end(struct store *store, const char *key, struct version *before,
                  struct version *added);
 
-/* Returns the version's field `ports`. */
+/* Returns the encoded list of recently released Service ports that the version carries
+ * (store/kept_ports.h). */
 struct bytes object_version_ports(const struct version *version);
 
 /* ---- kept_ports.c */
-/* Sets the `ports` of the record that replaces `current`, which has `earlier`. They are in `data`.
- */
+/* Sets the list of released ports in `record`, which replaces `current`. It has the ports that this
+ * write releases, and those from `earlier`, the list of `current`, that are still kept. The list is
+ * encoded in `data`. */
 void kept_ports_stamp(const struct store *store, const struct version *current,
                       struct bytes earlier, struct wire_object *record,
                       uint8_t data[static WIRE_OBJECT_PORTS_BYTES_MAX]);
-/* Remembers the `ports` of a version that has just been stored. */
+/* Adds the released ports that a newly stored version lists to the table that `store_kept_port`
+ * searches. */
 void kept_ports_note(struct store *store, const struct version *version, struct bytes ports);
 
 #endif

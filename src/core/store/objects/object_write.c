@@ -191,7 +191,9 @@ int store_propose(struct store *store, struct instant now, const struct store_re
     if (check_request(request, error) != 0 || check_clock(store, error) != 0 ||
         check_preconditions(request, current, error) != 0)
         return -1;
-    if (current != NULL) /* Do not spread damage: the request may be based on this body. */
+    /* The request may have been built from the current body, which may be backed by the disk. Check
+     * that the disk has not corrupted it, or the damage would be replicated as a new version. */
+    if (current != NULL)
         store_verify_body(store, current->view.body);
     bool keeps_uid = current != NULL && request->reinstated_wall_ms == 0;
     if (!keeps_uid && store_has_tombstone(store, request->key, request->new_uid))
@@ -255,7 +257,9 @@ int store_write(struct store *store, struct instant now, const struct store_requ
         return 0;
     }
     if (store_accept(store, now, &proposal.record, ret_change, error) != 0) {
-        store->next_serial.number = serial_number; /* No other node has seen the serial. */
+        /* The write has failed, so no other node has seen its serial, and the next creation can use
+         * it. */
+        store->next_serial.number = serial_number;
         return -1;
     }
     /* A local write is newer than all stored versions. */

@@ -1,4 +1,5 @@
-/* The merge state of an incoming T2 record, shared by record_merge.c and status_merge.c. */
+/* The state of the merge of one assignment, decline or node status, shared by record_merge.c and
+ * status_merge.c. */
 #ifndef SHOAL_STORE_RECORDS_INCOMING_H
 #define SHOAL_STORE_RECORDS_INCOMING_H
 

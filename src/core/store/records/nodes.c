@@ -1,5 +1,5 @@
-/* The table of nodes that publish T2 records, and the timers for expiring records and forgotten
- * nodes. */
+/* The table of the nodes that have published assignments, declines or a status, and the timers for
+ * expiring records and forgotten nodes. */
 #include "src/core/store/records/records.h"
 
 #include "base/assert.h"

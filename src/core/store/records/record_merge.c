@@ -1,5 +1,6 @@
-/* Merges assignments and declines, and holds the logic common to all T2 records (proto/state.md 5).
- * The newest (generation, seq) wins. Node statuses are in status_merge.c. */
+/* Merges assignments and declines, and holds the logic that they share with node statuses
+ * (proto/state.md 5). Each such record has a single writer, the node that it describes, so the
+ * newest (generation, seq) wins. The rest of the merge of a status is in status_merge.c. */
 #include "src/core/store/records/incoming.h"
 
 #include "base/bytes.h"

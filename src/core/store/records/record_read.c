@@ -196,7 +196,8 @@ const struct store_assignment_brief *store_next_brief(struct store_assignments_w
     return &walk->brief;
 }
 
-/* The indexes know only the hashes of namespaces, which two names can have in common. */
+/* Returns true if the assignment's workload is in the namespace. The index selects workloads by the
+ * hash of their namespace, which two names can share, so the name itself must be compared. */
 static bool is_in_namespace(const struct wire_assignment *assignment, const char *namespace_name)
 {
     struct bytes parts[WORKLOAD_ORDERS_COUNT];

@@ -1,5 +1,5 @@
-/* Writes this node's T2 records. Each gets the next (generation, seq) and is merged like any other
- * record. */
+/* Writes the records that this node publishes about itself: its assignments, its declines and its
+ * status. Each gets the next (generation, seq), and is then merged like a record from a peer. */
 #include "src/core/store/records/records.h"
 
 #include "base/assert.h"

@@ -1,4 +1,5 @@
-/* The tables of T2 records, the nodes that publish them, and their workloads. */
+/* The tables of the records that nodes publish about themselves (assignments, declines and
+ * statuses), of those nodes, and of the workloads that the records refer to. */
 #ifndef SHOAL_STORE_RECORDS_H
 #define SHOAL_STORE_RECORDS_H
 
@@ -60,11 +61,14 @@ void record_drop(struct store *store, uint32_t id);
 #define PREFIX_BYTES_MAX 32
 
 void workload_names_init(struct store *store);
-/* Finds the namespace and that prefix in "plural/namespace/name". */
+/* Splits a key of the form "plural/namespace/name" into the namespace and the first
+ * PREFIX_BYTES_MAX bytes of the name. Returns false if the key is malformed. */
 bool workload_key_split(struct bytes key, struct bytes ret_parts[static WORKLOAD_ORDERS_COUNT]);
-/* Never returns 0. `namespace_hash` is 0 for the name of a namespace. */
+/* Hashes a workload's name within the namespace that has `namespace_hash`. To hash the name of a
+ * namespace itself, pass 0. Never returns 0. */
 uint64_t workload_name_hash(struct bytes name, uint64_t namespace_hash);
-/* Writes nothing if the key is malformed. */
+/* Computes the hashes under which a workload is indexed by namespace and by name. Writes nothing if
+ * the key is malformed. */
 void workload_key_hash(struct bytes key, uint64_t ret_hashes[static WORKLOAD_ORDERS_COUNT]);
 /* Adds the workload to the indexes unless it is there, or removes it if `hashes` is NULL. */
 void workload_set_hashes(struct store *store, uint32_t id, const uint64_t *hashes);
@@ -83,7 +87,8 @@ static inline uint64_t node_key_hash(const struct node *node)
 {
     return node->status != NULL ? node->status->key_hash : node->more->key_hash;
 }
-/* Returns the newest generation that is known to be complete, or 0. */
+/* Returns the newest generation in which the node has announced all of its assignments, or 0. Its
+ * assignments and declines of earlier generations are obsolete. */
 uint64_t node_floor(const struct store *store, const struct node *node);
 static inline uint64_t node_stale_generation(const struct node *node)
 {

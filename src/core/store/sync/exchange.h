@@ -48,7 +48,8 @@ struct store_transfer {
     size_t items_max;
 };
 
-/* Does nothing if a fruitless transfer has only just ended. */
+/* Starts a transfer of `scope`. Does nothing during the pause that follows a transfer which changed
+ * no record. */
 void sync_transfer_begin(struct store *store, struct instant now, const struct sync_scope *scope,
                          uint64_t coarse_buckets);
 void sync_transfer_take_digest(struct store *store, struct instant now,

@@ -1,4 +1,4 @@
-/* The records that a node publishes about itself (T2): assignments, declines and node status. Only
+/* The records that a node publishes about itself: assignments, declines and node status. Only
  * that node writes them, so the newest (generation, seq) wins (proto/state.md 5).
  *
  * A record is stale if its node is dead, has left, or has completed a later generation. A released
@@ -73,7 +73,8 @@ enum store_presumption {
     STORE_PRESUMED_GONE,
 };
 struct store_assignment_brief;
-/* The setting is not replicated. */
+/* Records what the network should assume about a pod whose node is stale. This is the opinion of
+ * this node, and is not replicated. */
 void store_presume(struct store *store, const struct store_assignment_brief *pod,
                    enum store_presumption presumption);
 /* Drops all records of another node, and returns their newest generation, or 0 if it had none. */
@@ -121,8 +122,9 @@ struct store_assignment_brief {
     uint64_t admission, mutation;
     wall_ms_t created_wall_ms, ready_wall_ms, running_wall_ms;
 };
-/* Returns what STORE_ASSIGNMENTS_FOREACH would give in place of `brief`. The store must not have
- * changed. The result may be in `space`, and is valid until the next read. */
+/* Returns the whole assignment that `brief` summarizes, as STORE_ASSIGNMENTS_FOREACH would give it.
+ * The store must not have changed. The result may be in `space`, and is valid until the next
+ * read. */
 const struct wire_assignment *store_assignment_of_brief(const struct store *store,
                                                         const struct store_assignment_brief *brief,
                                                         struct wire_assignment *space);

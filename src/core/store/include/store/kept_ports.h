@@ -18,7 +18,8 @@ struct kept_port {
 /* Lists the ports that an object releases if its body becomes `next`, and returns their count. */
 typedef size_t store_list_ports(const struct store_object *object, struct bytes next,
                                 struct kept_port ports[static STORE_RELEASED_PORTS_MAX]);
-/* Without this call, the versions that this node writes release no ports. */
+/* Sets the function that finds the ports that a write releases. Without this call, the versions
+ * that this node writes list no newly released ports. */
 void store_keep_ports(struct store *store, store_list_ports *list_ports);
 /* Returns the release by the port's last owner, or NULL if there is none in the last 15 minutes.
  * O(kept ports). */

@@ -19,7 +19,7 @@ struct store_memory {
     void (*verify)(const uint8_t *data);
 };
 
-/* Call it at most once. */
+/* Makes the store use the host's memory for large objects from now on. Call it at most once. */
 void store_use_memory(struct store *store, struct store_memory memory);
 /* The store verifies every version that it encodes, replaces or returns. Call this before using a
  * body from a walk that `is_unverified`, or from an earlier step. */

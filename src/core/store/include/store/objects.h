@@ -1,5 +1,5 @@
-/* API objects (T1). A key holds versions of one or more UIDs. The current version is the largest
- * one that no tombstone deletes (proto/state.md 3). */
+/* API objects. A key holds versions of one or more UIDs. The current version is the largest one
+ * that no tombstone deletes (proto/state.md 3). */
 #ifndef SHOAL_STORE_OBJECTS_H
 #define SHOAL_STORE_OBJECTS_H
 
@@ -43,7 +43,9 @@ struct store_request {
     bool is_reissue; /* The body is the current content in another encoding. */
     /* Allows the write while the clock is unverified. For objects that clients never write. */
     bool no_client;
-    bool uses_reserve;  /* Healing may depend on the write (store/limits.h). */
+    /* The write may exceed the store's limits by their reserve (store/limits.h), because recovery
+     * from a failure may depend on it. */
+    bool uses_reserve;
     bool by_controller; /* No user made the write, so its loss is not reported. */
     /* The schema that a reader of `body` needs (proto/state.md 3.13). */
     uint16_t schema;
@@ -100,7 +102,8 @@ uint64_t store_revision(const struct store *store, const struct store_object *ob
 /* Visits the earlier and losing versions of `key`, newest first. */
 void store_each_version(const struct store *store, const char *key, store_object_visit visit,
                         void *context);
-/* Returns the `mark` of the newest version of the current UID that has one. */
+/* Returns the most recent deletion mark in the history of the current object. Deleting an object
+ * that has finalizers only marks it, and a concurrent edit may have replaced the marked version. */
 enum wire_deletion_mark store_last_mark(const struct store *store, const char *key);
 /* Returns the UID of the Namespace in which the current object was created, or NULL if that is
  * unknown. */
@@ -145,9 +148,11 @@ bool store_has_tombstone(const struct store *store, const char *key, const uint8
 /* Like `store_has_tombstone`, but false for a discarded duplicate, which nobody asked to delete.
  * Only this justifies the deletion of an object's dependents or data. */
 bool store_is_deleted(const struct store *store, const char *key, const uint8_t uid[static 16]);
-/* Returns true if that deletion has left the object's dependents behind. */
+/* Returns true if the tombstone of `uid` records a deletion that leaves the object's dependents
+ * behind. */
 bool store_is_orphaning(const struct store *store, const char *key, const uint8_t uid[static 16]);
-/* Returns true if that deletion has left only the PVCs of a StatefulSet behind. */
+/* Returns true if the tombstone of `uid` records a deletion that leaves only the PVCs of a
+ * StatefulSet behind. */
 bool store_retains_pvcs(const struct store *store, const char *key, const uint8_t uid[static 16]);
 
 #endif

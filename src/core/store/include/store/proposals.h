@@ -39,7 +39,8 @@ enum store_outcome {
     STORE_OUTCOME_LOST,    /* The newest version does not descend from it. */
     STORE_OUTCOME_UNKNOWN, /* The history does not reach back to it. */
 };
-/* O(log n + history) for each version that is newer than `version`. */
+/* Returns what has become of a proposed version, as far as the stored versions of `key` show. O(log
+ * n + history) for each version that is newer than `version`. */
 enum store_outcome store_outcome_of(const struct store *store, const char *key,
                                     struct wire_version version);
 /* Returns true if the precedence of the newer versions shows that they do not descend from the
@@ -49,8 +50,9 @@ bool store_has_bypassed(const struct store *store, const char *key,
 /* Returns true if a controller has deleted the object without having seen the version. */
 bool store_lost_to_collection(const struct store *store, const char *key,
                               const uint8_t uid[static 16], struct wire_version version);
-/* For a version that a coordinator has accepted. Returns true if it has lost, or if the history
- * does not show that it has survived a change of the term. */
+/* Returns true if a version that a coordinator has accepted has lost to a concurrent write after
+ * all, or may have. The latter is the case if the key has since been written in another term
+ * (store/precedence.h), and the history is too short to show that those writes descend from it. */
 bool store_may_have_lost(const struct store *store, const char *key, const uint8_t uid[static 16],
                          struct wire_version version, uint64_t precedence);
 

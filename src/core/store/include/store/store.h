@@ -42,8 +42,8 @@ struct store_config {
     /* Above this many records, anti-entropy compares leaves before listing records. Default: 2,048,
      * at which the list and the leaves are equally large. */
     size_t listed_whole_max;
-    /* Pool of encoded T2 records shared by the stores in this process. Must outlive them; may be
-     * NULL. */
+    /* A pool of encoded assignments, declines and node statuses, shared by the stores in this
+     * process. Must outlive them; may be NULL. */
     struct intern *shared;
 };
 
@@ -103,7 +103,7 @@ struct store_change {
     const struct store_object *before;
     const struct store_object *loser;
 
-    /* For T2 records: the caller's record, borrowed. */
+    /* For an assignment, a decline or a node status: the caller's record, borrowed. */
     bool was_hidden; /* Readers did not see the record that it replaces. */
     const struct wire_assignment *assignment;
     const struct wire_decline *decline;
