@@ -32,9 +32,11 @@ static bool has_steady_node(const struct control_view *view, const struct model_
     return false;
 }
 
-/* The absences count for no more than the pod's lifetime, without the time before and after the
- * last one. A pod that has seen only that one therefore stays. Its wait is that of the first
- * absence. */
+/* Returns true if this node's recent absences add up to the time that other nodes would wait for
+ * the pod in a single outage. Only absences during the pod's lifetime should count. The total is
+ * therefore capped at the pod's age, minus the time that the node was present before and after its
+ * last absence. A pod that has seen only that absence thus stays. The length of the wait depends on
+ * the pod's age, which is taken as of the first absence. */
 static bool has_waited(const struct control_view *view, const struct pod_info *info,
                        struct silence_cost cost)
 {
@@ -46,7 +48,9 @@ static bool has_waited(const struct control_view *view, const struct pod_info *i
     return min_u64(view->flapping.absent_ms, exposed_ms) >= silence_wait_ms(cost);
 }
 
-/* The pod follows its volume, which is handed over as that of an unhealthy node is. */
+/* Returns true if a pod that a volume ties to this flapping node may be evicted. The volume must be
+ * able to fail over to another node, and the absences must add up to its failover delay. The volume
+ * is then handed over like that of an unhealthy node, and the pod follows it. */
 static bool may_leave_with_volume(const struct reconcile_context *ctx, const struct pod_info *info,
                                   const struct volume_constraints *volumes)
 {
@@ -79,8 +83,10 @@ void flapping_reconcile(const struct reconcile_context *ctx, struct control_pod 
     }
     const bool is_due = silence_wait_ms(cost) > 0 && has_waited(view, info, cost) &&
                         has_steady_node(view, workload->spec);
-    /* A pod that may have a spare serves until that is Ready, and loses to it although it is
-     * older. */
+    /* If the workload tolerates a spare replica, the pod is not evicted but marked as moving, so
+     * that it serves until its replacement is Ready. It is also marked if the slot already has a
+     * second pod. Of the two, the older would normally stay, but that is the one on the flapping
+     * node. */
     if (workload->on_silence == SILENCE_START_SPARE && (is_due || slot->running > 1))
         pod_mark_moves(ctx, pod, true, 0);
     else if (is_due)

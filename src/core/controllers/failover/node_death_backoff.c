@@ -20,8 +20,10 @@
 /* Maximum backoff for a pod that a volume pins to its node. It is short because such a pod cannot
  * crash other nodes, and no replacement can run elsewhere. */
 #define PINNED_PAUSE_MS_MAX 20000
-/* Maximum backoff for a pod whose volume fails over automatically. The volume's lease already
- * delays each failover by more than this, and failover ends once most voters are down. */
+/* Maximum backoff for a pod whose volume fails over automatically. It is short because two other
+ * mechanisms already keep such a pod from crashing one node after another. Each failover must wait
+ * for the volume's lease to expire, which takes longer than this backoff. And a failover needs a
+ * majority of the voters, so none is possible once most of them are down. */
 #define LEASED_PAUSE_MS_MAX 10000
 
 static uint64_t pause_ms(uint32_t deaths_count)
@@ -90,7 +92,9 @@ bool deaths_note_own(const struct reconcile_context *ctx, struct control_workloa
                      const struct wire_assignment *assignment)
 {
     const struct instant now = ctx->view->now;
-    /* A long window, since booting can be slow. */
+    /* This node has restarted, and asks whether its own pod may have crashed it. The pod's age now
+     * includes the time of the reboot, which can be long, so the limit is FORGET_MS instead of
+     * SOON_MS. */
     bool soon = now.wall_ms < assignment->created_wall_ms + FORGET_MS;
     if (soon && assignment->template_hash == workload->template_hash)
         raise(ctx->view, workload, assignment->node_deaths + 1);

@@ -27,8 +27,11 @@ boot_ms_t wait_end_of_pod(const struct control_view *view, const struct control_
     return silence_deadline(view, &node, cost);
 }
 
-/* Treats the nodes that this node does not hear from as one silent node, with a pod as old as the
- * workload. They cannot have a pod of a version that was written since. */
+/* Returns when the action may be taken although unreachable nodes may run pods whose assignments
+ * this node has never seen. That is possible while it is in a minority, or has heard from no peer
+ * since its start. Otherwise the result is 0. All those nodes are treated as one silent node, with
+ * a pod as old as the workload's last write. If that write came after they fell silent, they cannot
+ * have a pod of this version, and there is no wait. */
 static boot_ms_t wait_end_of_other_side(const struct control_view *view,
                                         const struct control_workload *workload,
                                         enum silence_action action)
@@ -46,7 +49,8 @@ static boot_ms_t wait_end_of_other_side(const struct control_view *view,
 boot_ms_t wait_end_of_unseen(const struct control_view *view,
                              const struct control_workload *workload)
 {
-    /* Leases and permits already keep the other kinds of work from running twice. */
+    /* Only work that would be restarted needs this wait. A spare replica may safely run twice, and
+     * a lease on the pod's name or a run-once permit already prevents a second pod. */
     return workload->on_silence == SILENCE_RESTART && !workload->has_leased_name
                ? wait_end_of_other_side(view, workload, SILENCE_RESTART)
                : 0;
@@ -61,7 +65,9 @@ boot_ms_t wait_end_of_preemption(const struct control_view *view,
         return 0;
     const struct wire_slot slot = workload_slot(workload, ordinal);
     boot_ms_t end_boot_ms = wait_end_of_other_side(view, workload, SILENCE_PREEMPT);
-    /* Any other pod has kept its slot until its own wait was over. */
+    /* By default, a spare replica may start as soon as the old pod's node is silent, so preempting
+     * for it needs a wait of its own. In every other case, the old pod has kept its slot until its
+     * wait was over, and the slot would not be vacant yet otherwise. */
     if (workload->on_silence == SILENCE_START_SPARE && workload->toleration_s == TOLERATION_UNSET)
         STORE_BRIEFS_FOREACH (pod, view->store, .slot = &slot, .is_stale = true)
             end_boot_ms =

@@ -67,7 +67,9 @@ uint64_t silence_wait_ms(struct silence_cost cost)
     case SILENCE_PREEMPT:
     case SILENCE_FAIL_OVER:
         return SILENCE_SHORT_MS;
-    case SILENCE_RESTART: /* Waiting then costs at most as much as the work that it may save. */
+    /* A restart discards the work that the pod has done. Waiting for as long as the pod had run
+     * costs at most as much time as it may save. */
+    case SILENCE_RESTART:
         return min_u64(max_u64(cost.age_ms, SILENCE_SHORT_MS), SILENCE_LONG_MS);
     case SILENCE_FAIL:
         return SILENCE_LONG_MS;

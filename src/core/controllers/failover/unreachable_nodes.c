@@ -85,7 +85,8 @@ static void stop_deleted(const struct reconcile_context *ctx,
 
 /* ---- Pods that wait for their node */
 
-/* Only pods of `template_hash` count, unless that is 0. */
+/* Returns true if the slot has another pod, on a reachable node, that has been started and is
+ * neither stopping nor failed. Only pods of `template_hash` count, unless that is 0. */
 static bool is_replaced(const struct store *store, const struct wire_slot slot,
                         uint64_t template_hash)
 {
@@ -153,7 +154,8 @@ static bool is_awaited(const struct reconcile_context *ctx, struct control_workl
     if (!workload->runs_once)
         return pod->state != WIRE_ASSIGNMENT_STATE_FAILED &&
                !workload_reached_or_schedule(ctx, workload, end_boot_ms);
-    /* A replicated verdict ends this wait, so that all nodes agree that the pod has failed. */
+    /* For a pod that runs at most once, all nodes must agree that it has failed. The wait therefore
+     * does not end by this node's timer, but when some node writes a verdict (jobs/permits.h). */
     return workload->toleration_s != 0 &&
            (workload->controller->standalone || pod->state != WIRE_ASSIGNMENT_STATE_FAILED) &&
            once_awaits(ctx->view, workload, pod->ordinal, pod->node);
@@ -177,7 +179,9 @@ struct scope {
 static void update_awaited(const struct reconcile_context *ctx, struct control_workload *workload,
                            struct scope scope)
 {
-    if (workload->controller->per_node) /* No other node could replace the pod. */
+    /* A DaemonSet's pod belongs to its node and is not replaced elsewhere, so there is nothing to
+     * wait for. */
+    if (workload->controller->per_node)
         return;
     if (scope.slot == NULL)
         workload->awaits_node = false;

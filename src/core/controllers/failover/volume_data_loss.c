@@ -232,7 +232,8 @@ void failover_announce(const struct reconcile_context *ctx, struct tracked_volum
     struct buf message = BUF_INIT;
     if (volume->replica.failover.epoch == binding->epoch)
         return;
-    /* There is no attempt if the agent has restarted since it took the volume. */
+    /* The data loss was measured when this node took the volume, and is kept in `attempt`, which is
+     * only in memory. If the agent has restarted since, measure it again. */
     volume->replica.failover = volume->attempt.epoch == binding->epoch
                                    ? volume->attempt
                                    : failover_measure(ctx, volume, binding->epoch);

@@ -59,7 +59,9 @@
 
 /* ---- Choosing the node */
 
-/* Describes the node's replicas of the group as one copy. Returns false if it lacks any. */
+/* Summarizes the node's replicas of the group's volumes as if they were one copy, so that nodes can
+ * be compared. The copy is as old as the oldest replica, and complete only if all are. Returns
+ * false if the node lacks a replica of any volume that is not already bound to it. */
 static bool describe_replicas(const struct control_view *view, const struct volume_group *group,
                               uint64_t node, struct model_copy *ret_copy)
 {
@@ -86,7 +88,9 @@ static bool describe_replicas(const struct control_view *view, const struct volu
     return ret_copy->position != UINT64_MAX;
 }
 
-/* Considers the nodes that are up, and then the listed ones, which may be down. */
+/* Chooses the node to which the group should fail over. Only a node that is up can be chosen. The
+ * nodes that the replication plan lists are examined too, even if they are down, so that the result
+ * can report a newer replica that the failover would pass over. */
 static void choose_replicas(const struct control *control, const struct control_view *view,
                             const struct volume_group *group, uint64_t wanted, bool must_fit,
                             struct failover_choice *ret_choice)
@@ -345,7 +349,10 @@ static enum failover_phase advance_failover(const struct reconcile_context *ctx,
     const struct model_binding *binding = &volume->claim.binding;
     bool is_here = binding->node == ctx->control->config.node;
     bool is_wanted = is_requested(view, volume) || is_committed(view, volume);
-    if (!is_wanted) { /* What the administrator confirmed expires with the request. */
+    /* A manual failover stores what the administrator has confirmed: that the old node is off, and
+     * the time of the replica's data. A later failover must not rely on either, so both are
+     * forgotten when the request lapses. */
+    if (!is_wanted) {
         volume->off_node = 0;
         volume->promised_wall_ms = 0;
     }

@@ -206,7 +206,9 @@ static uint32_t wanted_length_ms(const struct reconcile_context *ctx,
     return volume->plan.node != 0 ? volume->plan.failover_ms : volume->claim.binding.lease_ms;
 }
 
-/* Returns the length to rely on once the current binding has been written. */
+/* Returns the lease length that this node may rely on once the current binding has been written.
+ * Other nodes wait only for the length in the register, so this node must not rely on a longer one
+ * before it is recorded there. It may rely on a shorter one at once. */
 static uint32_t next_relied_ms(const struct reconcile_context *ctx,
                                const struct tracked_volume *volume)
 {
@@ -375,8 +377,10 @@ static void renew(const struct reconcile_context *ctx, struct tracked_volume *vo
                                                                   : RETRY_MS);
     if (last->number != 0 || (volume->tenure == TENURE_HELD && !wants && !volume->may_store_idle))
         return;
-    /* A voter that returns after a reset would confirm its old binding by its own vote. It
-     * therefore first synchronizes with its peers, if it can reach any (docs/adr/0190). */
+    /* A voter may have been off while an administrator reset the voters without it. When it
+     * returns, it still has the old roster, and could confirm an outdated binding by its own vote.
+     * A node therefore synchronizes with its peers, if it can reach any, before it first confirms a
+     * binding (docs/adr/0190). */
     if (is_yielding(ctx, volume) || (volume->tenure == TENURE_UNCONFIRMED && !ctx->view->is_synced))
         return;
     if (is_renewed && !is_outdated && binding.leased && volume->extension.ballot.counter != 0)

@@ -13,8 +13,10 @@ void handover_begin(struct control *control)
         tracked_schedule(control, volume, 0);
 }
 
-/* Judges a volume that this agent has not reconciled yet. Its VolumeReplication was on disk before
- * any earlier agent took the lease. */
+/* Returns true if an earlier run of the agent may have taken a lease on a volume that this run has
+ * not reconciled yet. The stored binding may not show that lease. But a lease is taken only after
+ * the VolumeReplication is on disk, so it is enough to check whether that object enables automatic
+ * failover. */
 static bool may_be_leased_here(const struct control *control, const struct store *store,
                                const struct group_volume *claim)
 {
@@ -41,7 +43,9 @@ bool control_volumes_are_released(const struct control *control, const struct st
     return true;
 }
 
-/* A replica whose refresh fails is waited for only while no other one is complete. */
+/* Returns true if the agent should delay its exit until a replica on a live node has the volume's
+ * last writes. A replica whose refresh is failing may never catch up, so it is waited for only
+ * while no other replica is complete. */
 static bool awaits_replica(const struct control_view *view, const struct tracked_volume *volume)
 {
     bool has_complete = false, has_failing = false;

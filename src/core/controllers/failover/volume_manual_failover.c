@@ -190,7 +190,9 @@ uint64_t failover_confirmed_node(const struct control *control, const struct con
 void failover_take_request(struct control *control, const struct control_view *view,
                            const struct volume_event *request)
 {
-    struct error ignored = ERROR_INIT; /* `control_failover_progress` reports it. */
+    /* An invalid request is ignored here. The client gets the error from
+     * `control_failover_progress`. */
+    struct error ignored = ERROR_INIT;
     struct volume_group *group = find_requested(control, view, request, &ignored);
     KUBE_LOCAL_TREE(failover_plan, plan, request->plan);
     for (size_t i = 0; group != NULL && i < group->count; i++) {

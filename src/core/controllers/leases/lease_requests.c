@@ -244,8 +244,9 @@ static void send_next(const struct reconcile_context *ctx, struct control_lease 
     const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
     enum control_lease_verb verb = next_verb(lease, now_boot_ms);
     struct control_lease_response own = {.outcome = CONTROL_LEASE_UNDECIDED};
-    /* A CronJob waits for a majority, so that this node first learns whether others completed the
-     * run during the partition. */
+    /* The pod of a CronJob does not request its lease while this node lacks a majority. The other
+     * side of the partition may have completed the same run, and this node must have a chance to
+     * learn that before it starts the pod. */
     const bool awaits_majority = lease->pod->state == POD_ASSIGNED &&
                                  lease->pod->workload->cron_lease != NULL &&
                                  ctx->view->lacks_majority;
@@ -335,7 +336,9 @@ void leases_release_orphaned(const struct reconcile_context *ctx)
 {
     struct control_lease *lease = NULL, *next = NULL;
     size_t pending_count = 0;
-    ctx->control->releases_due_boot_ms = BOOT_MS_NEVER; /* Each response makes them due again. */
+    /* No timer is needed for the releases in progress, because each response causes another
+     * call. */
+    ctx->control->releases_due_boot_ms = BOOT_MS_NEVER;
     TAILQ_FOREACH (lease, &ctx->control->leases, link)
         pending_count += lease->pod == NULL && lease->ticket != 0;
     for (lease = TAILQ_FIRST(&ctx->control->leases); lease != NULL; lease = next) {

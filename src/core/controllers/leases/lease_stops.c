@@ -1,5 +1,7 @@
-/* A pod that is stopped for its lease is replaced by a new one, whose containers have never
- * restarted. Its assignment therefore carries a count, which the API adds to their restarts. */
+/* Counts how often a slot's pod was stopped because its lease ran out. Such a pod is replaced by a
+ * new one, whose containers have never restarted, so users would see no trace of the interruption.
+ * The new assignment therefore carries the count, and the API adds it to the containers'
+ * restarts. */
 #include "src/core/controllers/leases/lease_stops.h"
 
 #include <stdio.h>
@@ -28,7 +30,10 @@ static size_t find_stopped_slot(const struct lease_stops *stops,
 void lease_stops_observe(struct control *control, const struct wire_assignment *assignment)
 {
     struct lease_stops *stops = &control->lease_stops;
-    /* A pod that the shim has killed waits to start again, and may lose its slot to another. */
+    /* There are two signs that a pod was stopped for its lease. The agent records that cause when
+     * it stops the pod. If the shim has killed the pod instead, the pod is waiting to start again,
+     * with a count above 0. It may yet lose its slot to another pod, which must then continue the
+     * count. */
     const bool is_stopped =
         bytes_equal_string(assignment->disruption, CAUSE_LEASE) ||
         (assignment->state == WIRE_ASSIGNMENT_STATE_INTENT && assignment->lease_stops > 0);

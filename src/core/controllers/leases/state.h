@@ -10,7 +10,8 @@ struct lease_stops {
     struct stopped_slot {
         uint8_t workload_uid[16];
         uint32_t ordinal, count;
-    } slots[LEASE_STOPS_MAX]; /* Those whose last pod was stopped for its lease, on any node. */
+        /* The slots whose last pod, on any node, was stopped because its lease ran out. */
+    } slots[LEASE_STOPS_MAX];
     size_t noted_count;
     uint32_t reported_count; /* The pods of this node. */
     boot_ms_t reported_until_boot_ms;
