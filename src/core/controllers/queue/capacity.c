@@ -21,7 +21,7 @@ struct node_reader {
     const struct control *control;
     const struct control_view *view;
     struct place_report own;
-    struct bytes pressure; /* Of the last node. */
+    struct bytes pressure; /* The pressure message of the node that was read last. */
 };
 
 /* Describes a member to the queue. Other nodes are described by their gossiped status. For this
@@ -146,7 +146,9 @@ void room_note_replacements(const struct store *store, struct control_workload *
         return;
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         uint8_t *count = &workload->slots[i].replaced_count;
-        if (*count > 0) /* A node may have returned, or been forgotten. */
+        /* The count covers the slot's pods on dead nodes. Lower it if there are fewer of those now,
+         * because a node has returned or has been forgotten. */
+        if (*count > 0)
             *count = (uint8_t)min_u64(*count, count_started(store, workload, i, true));
     }
     STORE_BRIEFS_FOREACH (pod, store, .workload_uid = workload->uid, .is_stale = true)
@@ -358,7 +360,10 @@ bool room_allows_growth(const struct reconcile_context *ctx,
                                         .count = 1,
                                         .priority = workload->priority,
                                         .standing = PLACE_NEW,
-                                        .traits = {.has_volumes = true}}; /* Despite pressure. */
+                                        /* The pod already runs here, so pressure on the node must
+                                         * not exclude it. The queue makes that exception for pods
+                                         * with volumes. */
+                                        .traits = {.has_volumes = true}};
     return room_of_guest(ctx, room_workload(ctx->view, workload, spec), demand).ahead == NULL;
 }
 

@@ -149,7 +149,8 @@ static void add_vacancy(const struct reconcile_context *ctx, struct control_work
     } else if (vacancy.previous_node == 0) {
         return;
     }
-    /* `vacancy_find` needs the order. */
+    /* `vacancy_find` uses a binary search, so vacancies must be appended in the order of their
+     * slots. */
     ASSERT(workload_has_slot(workload, vacancy.ordinal) && vacancy.template_hash != 0);
     ASSERT(list->count == 0 || list->items[list->count - 1].ordinal <= vacancy.ordinal);
     ASSERT(!action->waits || vacancy.since_boot_ms == BOOT_MS_NEVER);

@@ -18,7 +18,9 @@ struct queue_report {
     const struct control_queue_query *query;
     json_t *permissions; /* The result of `may_see`, by namespace. */
     json_t *items, *reservations;
-    json_t *later_reservations; /* Those that no selected entry has followed yet. */
+    /* The reservations seen since the last entry that the query selects. They are reported only if
+     * another selected entry follows, because only then are they ahead of one. */
+    json_t *later_reservations;
     json_int_t position, count;
     struct {
         const uint8_t *uid;
@@ -98,7 +100,9 @@ json_t *control_queue_report(const struct control *control, const struct control
                                   .later_reservations = later_reservations};
     (void)room_plan(control, view);
     place_queue_list(control->queue, report_entry, &report);
-    for (size_t i = 0; i < json_array_size(report.items); i++) { /* This uses the queue. */
+    /* The reasons are added in a second pass, because `control_why` uses the queue, which a visitor
+     * of `place_queue_list` must not do. */
+    for (size_t i = 0; i < json_array_size(report.items); i++) {
         char why[512];
         (void)control_why(control, view, report.slots[i].uid, report.slots[i].ordinal, why,
                           sizeof(why));
@@ -127,7 +131,8 @@ bool control_awaits_turn(const struct control *control, const struct control_vie
     uint32_t entry = 0;
     if (workload == NULL || workload->vacancies_count == 0)
         return workload != NULL && is_swapping_in(view->store, workload);
-    /* Requests do not wait for as long as a Job or another tenant may keep the devices. */
+    /* A Job or another tenant's pod may keep the devices indefinitely. Waiting for such a pod does
+     * not count as waiting for a turn, so that requests are not held for that long. */
     if (room_has_obstacle(control, workload) && workload->yielding.obstacle.time == YIELD_NEVER)
         return false;
     (void)room_plan(control, view);
@@ -135,7 +140,8 @@ bool control_awaits_turn(const struct control *control, const struct control_vie
         const struct vacancy *vacancy = &workload->vacancies[i];
         if (!vacancy_is_due(vacancy))
             continue;
-        /* If a pod that has a place stays missing, that is not the queue's doing. */
+        /* Each missing pod must be in the queue, and still lack a place. A pod that has a place and
+         * stays missing has some other problem. */
         if (vacancy->entry == 0 || vacancy->room_boot_ms != BOOT_MS_NEVER ||
             (vacancy->entry != entry &&
              !(yielding_is_unused(&workload->yielding)

@@ -44,13 +44,16 @@ struct census {
     const struct control_view *view;
     struct affinity *affinity;
     const struct control_workload *workload;
-    struct affinity_rule *rule; /* NULL while the rules are those of the visited pods. */
+    /* The new pod's rule that is being counted. NULL while the visit instead applies the visited
+     * pods' own rules to the new pod. */
+    struct affinity_rule *rule;
     struct rule_scope scope;
     struct pod_traits pod; /* The visited pod. */
     struct affinity_match match;
 };
 
-/* Sets `pod` and `match`. Returns false if no rule counts the pod. */
+/* Makes the assignment the visited pod, by setting `pod` and `match` in the census. Returns false
+ * if the pod has finished or its node is not live, in which case no rule counts it. */
 static bool census_take(struct census *census, const struct store_assignment_brief *assignment)
 {
     const struct control_member *member = member_of(census->view, assignment->node);
@@ -376,7 +379,9 @@ bool affinity_forbids(struct control *control, const struct control_view *view,
     uint64_t relabeled = 0;
     if (self == NULL || (TAILQ_EMPTY(&control->with_rules) && !spec_has_required_rule(spec)))
         return false;
-    /* This node may just have taken another slot, whose pod is unlike the current template. */
+    /* Inter-pod rules see existing pods through their profiles (templates/profiles.h). This node
+     * may just have taken another slot with an old template or a webhook's changes, whose pod has
+     * no profile yet, so update the profiles first. */
     if (spec != workload->spec || spec->is_mutated)
         (void)profiles_update(control, view, workload, &relabeled);
     affinity_find_pod(control, view, &pod, true, &affinity);

@@ -80,16 +80,19 @@ static bool takes_precedence(const struct check *check, const struct affinity_ma
         topology->domains[match->member] == PLACE_NO_DOMAIN ||
         (!is_older(other, check->own) && (clashes || !has_peers)))
         return false;
+    /* The local pod is preempting pods on this node. It does not move because of one of them, but
+     * waits until that pod is gone. */
     if (other->node == check->own->node &&
         pod_find(check->ctx->control, check->own->pod_uid)->preempts)
-        return false; /* The local pod waits until this one has been preempted. */
+        return false;
     const struct wire_assignment *assignment =
         store_assignment(view->store, other->node, other->pod_uid);
     if (assignment == NULL || assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING ||
         is_same_replica(check, assignment) ||
         assignment->labels_hash != node_labels_hash(view->members[match->member].record))
         return false;
-    /* A pod that a rollout is about to replace is not worth joining. */
+    /* For podAffinity, the local pod would move in order to join the other pod. That is pointless
+     * if the other pod has an old template, because a rollout is about to replace it. */
     const struct control_workload *workload =
         workload_find(check->ctx->control, assignment->slot.workload_uid);
     return clashes || (workload != NULL && other->template_hash == workload->template_hash);

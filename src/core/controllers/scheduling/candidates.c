@@ -90,10 +90,12 @@ static void add_members(const struct control_view *view, const struct model_work
 /* The state of a count of a workload's replicas, which visits its assignments in order. */
 struct replicas {
     struct candidates *candidates;
-    bool is_per_node;     /* Every node has its own slot 0. */
-    uint64_t node;        /* The node of the last visited assignment. */
-    struct pod_info held; /* Not counted yet, because a duplicate may follow. */
-    uint32_t ordinal;     /* The slot of `held`. */
+    bool is_per_node; /* Every node has its own slot 0. */
+    uint64_t node;    /* The node of the last visited assignment. */
+    /* The last visited pod. It is not counted yet, because the next assignment may be a duplicate
+     * in the same slot, and only one of the two counts. */
+    struct pod_info held;
+    uint32_t ordinal; /* The slot of `held`. */
 };
 
 static void count_held_replica(const struct replicas *replicas)

@@ -16,7 +16,7 @@ struct candidates {
     bool found;
     const struct model_workload *spec;
     struct version *old_version; /* Owns `spec` if that is an old template; else NULL. */
-    struct candidates *next;     /* Those of another template. Owned. */
+    struct candidates *next;     /* The candidates for another template. Owned. */
     struct place_candidate *nodes;
     uint32_t *members; /* For each candidate, its index in `view->members`. */
     uint8_t *zones;    /* Per node: its index in the zone arrays below. */

@@ -14,8 +14,8 @@
  * directly. */
 struct site {
     uint64_t node;
-    uint64_t strays_count; /* The gang's pods that are elsewhere. */
-    uint64_t places_count; /* Its room for the gang's missing pods, up to their number. */
+    uint64_t strays_count; /* How many of the gang's pods are outside the site. */
+    uint64_t places_count; /* How many of the gang's missing pods the site has room for. */
 };
 
 static bool lists_detour(const struct wire_node_status *status, uint64_t peer)

@@ -148,7 +148,8 @@ static bool offer_is_outstanding(const struct reconcile_context *ctx,
 static void send_to(const struct reconcile_context *ctx, struct control_workload *workload,
                     const struct offer_batch *batch, uint64_t node)
 {
-    ASSERT(node != ctx->control->config.node); /* It assigns its own pods directly. */
+    /* A node sends no offer to itself. It assigns the pod directly. */
+    ASSERT(node != ctx->control->config.node);
     MEM_AUTO struct wire_offer *offers = MEM_NEW_ARRAY(struct wire_offer, workload->slots_count);
     size_t offers_count = 0;
     bool again = false;

@@ -76,9 +76,10 @@ struct preemptor {
     struct place_need need;
     struct affinity affinity;
     struct budgets budgets;
-    struct place_occupant *occupants; /* Those of the node that was examined last. */
+    struct place_occupant *occupants; /* The pods on the node that was examined last. */
     size_t count, capacity;
-    uint64_t unused[PLACE_AMOUNTS_MAX]; /* The node's capacity that they do not use. */
+    /* The part of that node's capacity that the occupants do not use. */
+    uint64_t unused[PLACE_AMOUNTS_MAX];
     /* The result of the search may change without any event that wakes the workload, so it must be
      * repeated. For example, a pod's template is not known yet, a decline will expire, or a
      * terminating pod may be replaced by one of the same size, which leaves its node's status
@@ -438,7 +439,9 @@ static bool takes_out_of_turn(struct preemptor *preemptor, uint32_t ordinal, uin
     }
     const bool is_allowed = room_allows_preemption(preemptor->ctx, preemptor->workload,
                                                    preemptor->spec, ordinal, node, &taken);
-    preemptor->is_provisional |= !is_allowed; /* The other pod may leave the queue. */
+    /* The pod for which the capacity is set aside may leave the queue without waking this workload,
+     * so the search must be repeated. */
+    preemptor->is_provisional |= !is_allowed;
     return !is_allowed;
 }
 

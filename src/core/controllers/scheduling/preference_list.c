@@ -188,8 +188,9 @@ static struct preferences find_nodes(const struct reconcile_context *ctx,
             candidates->nodes[i].node != ctx->control->config.node)
             continue;
         const struct control_member *member = &ctx->view->members[candidates->members[i]];
+        /* A DaemonSet has a separate slot on each node, so only this node can fill this one. */
         if (!whole && workload->controller->per_node && member->node != ctx->control->config.node)
-            continue; /* That node has a slot of its own. */
+            continue;
         if (!volumes_allow(&place, member->record, reason) ||
             (!whole && (has_declined(&decliners, member->node) ||
                         !affinity_allows(&candidates->affinity, candidates->members[i]))))

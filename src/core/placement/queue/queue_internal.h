@@ -52,11 +52,14 @@ struct entry {
         /* One more than the number of allotments that existed when the plan last visited the entry.
          * It is 0 if the plan has not reached the entry, so that all allotments precede it. */
         uint32_t horizon;
-        uint32_t position;   /* In the order of the visits, from 1. */
+        /* The entry's position in the order in which the plan visited the entries, from 1. */
+        uint32_t position;
         uint64_t nodes_hash; /* A hash of the nodes of its places, to notice when they move. */
         uint64_t shortfall;  /* What its reservation lacks; see `struct option`. */
         bool keeps_idle;     /* Its reservation denies a later pod a place. */
-        bool yields;         /* With a ticket, it could take an earlier pod's place. */
+        /* A ticket would move the entry ahead of an earlier pod, and let it take that pod's place.
+         * It therefore gets none yet. */
+        bool yields;
         /* A competitor precedes it, so its ticket must not go ahead; see `follows_competitor`. */
         bool is_behind;
         /* Its reservation denies a place to a pod that is not a batch pod. */
@@ -97,7 +100,10 @@ struct needs {
 
 /* What a pod needs of GPUs, apart from their number. */
 struct gpu_demand {
-    uint64_t group; /* As nodes publish it; see `published_hash`. */
+    /* The GPU group within which the pod may share a GPU, or 0. It is hashed together with the
+     * namespace (`published_hash`), so that it can be compared with the groups in a node's
+     * status. */
+    uint64_t group;
     struct place_gpu_need need;
 };
 
@@ -106,8 +112,11 @@ struct gpu_demand {
 struct shape {
     RB_ENTRY(shape) link;
     struct amounts requests;
-    struct needs needs;     /* Owned. */
-    uint64_t files_hash;    /* As nodes publish it; see `published_hash`. */
+    struct needs needs; /* Owned. */
+    /* Identifies the images and sources that the pods need, or is 0. It is hashed together with the
+     * namespace (`published_hash`), so that it can be compared with the downloads that a node's
+     * status lists. */
+    uint64_t files_hash;
     struct gpu_demand gpus; /* `need.ids` is stored right after the struct. */
     struct node_set *set;
     struct place_traits traits;
@@ -124,7 +133,7 @@ struct reservation {
     const struct place_account *account; /* The holder of the ticket, or NULL. */
     uint32_t ordinal;
     uint64_t ticket;
-    uint64_t shortfall; /* The lowest that the reservation has had. */
+    uint64_t shortfall; /* The lowest shortfall that the reservation has had so far. */
     /* When the ticket lapses. If `account` is NULL, when the namespace may reserve again. */
     boot_ms_t until_boot_ms;
     uint32_t lapses_count;
@@ -132,7 +141,8 @@ struct reservation {
     /* The ticket puts the namespace ahead of the fair-share order. While this is false, the ticket
      * only sets a deadline for the reservation. */
     bool is_ahead;
-    uint32_t kinds; /* The extended resources for which it is ahead, as in `struct shape`. */
+    /* The extended resources for which the ticket is ahead, with one bit for each column. */
+    uint32_t kinds;
 };
 
 /* Resources that pods hold, by column. Absurdly large requests can make a sum wrap around. That is
@@ -227,7 +237,7 @@ struct queue_node {
 
 struct place_queue {
     RB_HEAD(tenants, tenant) tenants;
-    LIST_HEAD(, tenant) waiting; /* Those that have entries. */
+    LIST_HEAD(, tenant) waiting; /* The namespaces that have entries in the queue. */
     RB_HEAD(node_sets, node_set) sets;
     char *names[COLUMNS_MAX];
     bool is_device[COLUMNS_MAX];
@@ -323,7 +333,9 @@ void allotment_add_gpus(const struct place_queue *queue, struct allotment *allot
 void account_clear_charges(struct place_account *account);
 /* Charges the account for one more pod of the shape. */
 void account_charge_pod(struct place_account *account, const struct shape *shape);
-/* The results of these two hold references to their counters, which `needs_free` drops. */
+/* These two return the quota needs of a pod: the first builds them from the demand's limits, and
+ * the second copies them. Each need holds a reference to its quota counter, which `needs_free`
+ * drops. */
 struct needs needs_of_demand(struct tenant *tenant, const struct place_demand *demand);
 struct needs needs_copy(struct needs needs);
 void needs_free(struct tenant *tenant, struct needs needs);

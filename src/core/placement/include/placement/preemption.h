@@ -62,10 +62,11 @@ void place_occupant_limit_gpus(const struct place_need *need, const struct wire_
 struct place_cost {
     uint32_t protected_count;
     int32_t highest_priority; /* Highest priority of any preempted pod. */
-    /* The sources of which the node has a part, plus twice those that it lacks entirely. The caller
-     * sets it. */
+    /* How much the node would have to download for the new pod: 1 for each source volume of which
+     * it has a part, and 2 for each that it lacks entirely. The caller sets this. */
     uint32_t downloads_count;
-    uint64_t turn_wall_ms; /* That of the most important victim with that priority. */
+    /* The `turn_wall_ms` of the most important victim that has `highest_priority`. */
+    uint64_t turn_wall_ms;
     uint32_t count;
     /* The new pod will share a GPU that is in use. This field is not compared. */
     bool joins_card;

@@ -84,7 +84,9 @@ struct place_workload {
     const uint8_t *uid; /* 16 bytes. */
     const char *namespace_name;
     wall_ms_t created_wall_ms;
-    uint64_t hlc; /* Of its last write. Orders the workloads that were created together. */
+    /* The version clock of the workload's last write. It orders workloads that were created at the
+     * same time. */
+    uint64_t hlc;
     wall_ms_t written_wall_ms;  /* The time of that write. */
     wall_ms_t assigned_wall_ms; /* When its newest pod was assigned; 0 if it has none. */
     int32_t priority;
@@ -92,7 +94,7 @@ struct place_workload {
     /* It is a gang whose pods have all been placed, and have begun an attempt to run. */
     bool has_started;
     const struct model_requests
-        *requests; /* Of each of the `running_count` pods, if there are any. */
+        *requests; /* The requests of each of the `running_count` pods, if there are any. */
     uint32_t running_count;
     /* All of its missing pods, including those that have no entry. A gang needs quota for this
      * many. */
