@@ -84,7 +84,8 @@ static void note_run(struct scheduled *scheduled, const char *text)
         return;
     ARRAY_COPY(run.uid, object->uid);
     scheduled->kind->read_end(scheduled->store, &key, run.uid, &run.end);
-    /* A run that a user started counts for the problem of the schedule, and for nothing else. */
+    /* A run that a user started by hand has no scheduled minute in its name. Its result counts
+     * toward whether the schedule is reported as failing, but it is otherwise ignored. */
     if (run.end.state != SCHEDULE_ACTIVE)
         run_outcomes_note(&scheduled->outcomes, object, run.end.state == SCHEDULE_SUCCEEDED,
                           run.end.ended_wall_ms);
@@ -204,7 +205,8 @@ static uint64_t due_minute(const struct object_view *view, const struct schedule
                            const struct kube_cron_job_spec *spec)
 {
     uint64_t after = view->object->created_wall_ms / MINUTE_MS;
-    /* A clock was wrong, so past runs are unknown. Skip any missed runs. */
+    /* The object or one of its runs is dated in the future, so some clock was wrong, and it is
+     * unknown which past times have had a run. Consider only the current minute. */
     if (hlc_is_future(view->object->created_wall_ms, view->now.wall_ms) || scheduled->was_ahead)
         after = view->now.wall_ms / MINUTE_MS - 1;
     if (scheduled->last_minute > after)
@@ -248,8 +250,9 @@ static void delete_old(const struct scheduled *scheduled, const struct object_wr
 
 /* ---- Reconciliation */
 
-/* Returns true if the other side of a partition is likely to start the runs. Of two equal sides,
- * the one with most voters does, and the other only after a wait. */
+/* Returns true if the cluster is partitioned, and the other side is likely to start the runs. A
+ * minority never starts them. If the two sides are equally large, the one with most of the voters
+ * does. The other side does so only after a wait, in case the first is down. */
 static bool leaves_runs_to_others(const struct control_view *view)
 {
     const struct control_node others = silence_of_others(view, view->halved_boot_ms);

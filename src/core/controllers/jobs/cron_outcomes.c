@@ -16,12 +16,15 @@
 #define PERIOD_MINUTES_MAX (400 * 24 * 60)
 /* The time that a run gets to start, in addition to its expected duration. */
 #define OVERDUE_GRACE_MS 60000
-/* A Job waits at most this long for its CronJob, whose coordinator may be unreachable. */
+/* The deletion of a finished Job waits at most this long for its CronJob to record the result. The
+ * limit is needed because the CronJob's coordinator may be unreachable. */
 #define OUTCOME_WAIT_MS_MAX 10000
-/* Covers the hold time of JobFailed, and a change of the node that sends alerts. */
+/* A failed Job without a CronJob is kept at least this long, so that its alert can be sent. This
+ * covers the hold time of the JobFailed alert, and a change of the node that sends alerts. */
 #define ALERT_WAIT_MS 60000
 
-/* Ignores a time that a wrong clock has left, because no run could ever follow it. */
+/* Returns `wall_ms`, or 0 if it is so far in the future that a wrong clock wrote it. No later run
+ * could replace such a time, because each would seem to be older. */
 static wall_ms_t past_time(wall_ms_t wall_ms, wall_ms_t now_wall_ms)
 {
     return hlc_is_future(wall_ms, now_wall_ms) ? 0 : wall_ms;
@@ -58,9 +61,10 @@ void run_outcomes_note(struct run_outcomes *outcomes, const struct store_object 
         TEXT_COPY(outcomes->failed_run, model_key_name(run->key));
 }
 
-/* Returns the first scheduled time that no success has followed, or 0. The times before an edit do
- * not count, because the schedule may have been suspended or different. One that is already
- * recorded stays, so that frequent deployments cannot hide it. */
+/* Returns the scheduled time since which a successful run has been due, or 0. Times before the last
+ * edit do not count, because the schedule may have been suspended or different then. But a due time
+ * that is already recorded stays until a run succeeds, so that frequent edits cannot hide a
+ * schedule that never succeeds. */
 static wall_ms_t find_due(const struct run_outcomes *outcomes,
                           const struct model_schedule *schedule)
 {
@@ -72,8 +76,9 @@ static wall_ms_t find_due(const struct run_outcomes *outcomes,
            OUTCOME_MINUTE_MS;
 }
 
-/* A run gets until the next scheduled time. It gets longer if the last success or its deadline show
- * that it needs to. */
+/* Returns when the run for `due_wall_ms` becomes overdue. A run has until the next scheduled time
+ * to succeed. If twice the duration of the last successful run, or its activeDeadlineSeconds, is
+ * longer, it gets that instead. A grace period is added in each case. */
 static wall_ms_t find_overdue(const struct run_outcomes *outcomes, wall_ms_t due_wall_ms,
                               const struct model_schedule *schedule,
                               const struct kube_cron_job_spec *spec)
@@ -105,7 +110,9 @@ void run_outcomes_write(const struct run_outcomes *outcomes, const struct object
     object_write(writer, model_failure_document(outcomes->key, fields), false);
 }
 
-/* Without a schedule, only the Job itself shows that it has failed. */
+/* Returns true if a failed Job must be kept a little longer, so that an alert about it can be sent.
+ * A Job without a CronJob has no failure record, so only the Job itself shows that it has
+ * failed. */
 static bool awaits_alert(const struct object_view *view, wall_ms_t ended_wall_ms)
 {
     return view->now.wall_ms < ended_wall_ms + ALERT_WAIT_MS &&

@@ -20,12 +20,14 @@ void run_outcomes_read(const struct object_view *view, struct run_outcomes *ret_
 /* Notes a run that has ended. Noting it again changes nothing. */
 void run_outcomes_note(struct run_outcomes *outcomes, const struct store_object *run,
                        bool has_succeeded, wall_ms_t ended_wall_ms);
-/* `spec` is that of the CronJob or Pipeline. */
+/* Writes the record, with the times at which a success is due and overdue. `spec` is that of the
+ * CronJob or Pipeline. */
 void run_outcomes_write(const struct run_outcomes *outcomes, const struct object_writer *writer,
                         const struct model_schedule *schedule,
                         const struct kube_cron_job_spec *spec);
-/* Returns true if the Job that is being reconciled must not be deleted yet, because its CronJob has
- * not recorded that it ended, or because it has none and its failure is about to cause an alert. */
+/* Returns true if the finished Job that is being reconciled must not be deleted yet. A CronJob must
+ * first record how it ended. A failed Job without a CronJob is kept until an alert can have been
+ * sent. */
 bool run_outcomes_await(const struct object_view *view, wall_ms_t ended_wall_ms);
 
 #endif

@@ -29,7 +29,9 @@ void gang_note_round(struct gang_attempts *gang, const struct model_workload *sp
     }
 }
 
-/* Applies the round's current phase to `actions`. Returns when the next phase begins. */
+/* Restricts `actions` for a gang that is placed only in part. A round has three phases: slots may
+ * be assigned, then the assigned pods only keep their nodes, and then they are released for a
+ * pause. Returns when the next phase begins. */
 static boot_ms_t apply_round(const struct workload_view *workload, struct slot_action *actions)
 {
     const boot_ms_t end_boot_ms = workload->progress.gang.round_end_boot_ms;
@@ -60,8 +62,9 @@ boot_ms_t gang_decide(const struct workload_view *workload, boot_ms_t retry_boot
     const struct gang_attempts *gang = &workload->progress.gang;
     const boot_ms_t now_boot_ms = workload->now.boot_ms;
     if (gang_is_running(gang, now_boot_ms)) {
+        /* All ranks of an attempt start together, so no pod may be added to one that is running. */
         for (uint32_t i = 0; i < workload->slots_count; i++)
-            actions[i].waits = true; /* A running attempt takes no new rank. */
+            actions[i].waits = true;
         return gang->over_boot_ms;
     }
     const boot_ms_t next_boot_ms = now_boot_ms < gang->keep_until_boot_ms

@@ -8,11 +8,12 @@
 #include "src/core/controllers/jobs/job_policy.h"
 #include "src/core/controllers/state/workloads.h"
 
-/* An attempt lasts this long after a rank has failed or was lost. A rank may only have noticed that
- * a peer was gone, and that peer's node must be able to report why, for example that it succeeded.
- */
+/* When a *rank*, one pod of the gang, fails or is lost, the attempt ends only after this delay. The
+ * rank may have failed merely because one of its peers had exited. That peer's node needs time to
+ * report why, for example that the peer has succeeded. */
 #define EXIT_SETTLE_MS 2000
-/* How long a gang that was placed keeps its reservations while it lacks a node for some rank. */
+/* When a gang that was completely placed lacks a node for some rank, the other ranks keep their
+ * nodes and resources for this long. */
 #define KEEP_MS 120000
 
 static void advance_attempts(struct control_run *run, uint32_t begun, uint32_t ended)
@@ -41,7 +42,8 @@ bool attempts_merge(struct control_run *run, const struct kube_job_progress_gang
         gang->outcome.failures = recorded->failures;
         gang->outcome.failed_boot_ms = now_boot_ms;
     }
-    /* The record of a finished Job never changes, so no other node could learn a higher count. */
+    /* Once the Job has finished, its progress object never changes again, so other nodes could not
+     * learn of a higher local count. Use the recorded one, so that all nodes report the same. */
     if (run->progress.result[0] != '\0')
         gang->outcome.failures = recorded->failures;
     return !recorded->is_set || recorded->begun == gang->begun;
@@ -58,11 +60,13 @@ json_t *attempts_record(const struct gang_attempts *gang)
 
 /* ---- The assignments */
 
-/* What a slot has in the attempt that began last. */
+/* The state of one slot in the gang's latest attempt. */
 struct rank {
-    uint32_t members_count;       /* Pods that run in it, or are about to. */
-    bool is_explained;            /* Its pod failed, or was stopped because another had. */
-    bool is_reserved, has_joined; /* It has a pod for the next attempt. */
+    uint32_t members_count; /* The slot's pods that run in that attempt, or are about to. */
+    bool is_explained;      /* Its pod failed, or was stopped because another had. */
+    /* The slot has a pod that is assigned and waiting to start; and that pod has joined the next
+     * attempt. */
+    bool is_reserved, has_joined;
 };
 
 struct roll_call {
@@ -170,7 +174,9 @@ static void watch_ranks(const struct roll_call *call, struct gang_attempts *gang
         gang->over_boot_ms = BOOT_MS_NEVER;
     else if (call->view->may_heal && is_certain)
         gang->over_boot_ms = min_u64(gang->over_boot_ms, now_boot_ms + left_ms);
-    else /* This node may only lack assignments, so the time begins later. */
+    /* A rank may only seem to be missing because this node has not received its assignment. Keep
+     * postponing the end of the attempt until this node can be sure. */
+    else
         gang->over_boot_ms = now_boot_ms + left_ms;
 }
 
@@ -180,8 +186,11 @@ static bool rank_has_succeeded(const void *context, uint32_t ordinal)
     return run->slots[ordinal].succeeded;
 }
 
-/* Counts the end of an attempt once. The first cause is a failure only if every rank is explained.
- * Any other rank was lost before its node knew of a failure, and the failed ranks lost a peer. */
+/* Counts the end of an attempt, once, and applies the podFailurePolicy to it. When one rank
+ * disappears, the others usually fail too, so a failed rank need not be the cause. The first
+ * failure is taken as the cause only if every rank has succeeded, has failed, or was stopped
+ * because of a failure. Otherwise some rank was lost before its node knew of any failure, and the
+ * attempt counts as disrupted. */
 static void count_end(const struct roll_call *call, struct control_run *run)
 {
     const struct model_job *spec = &call->workload->spec->run;
@@ -199,8 +208,10 @@ static void count_end(const struct roll_call *call, struct control_run *run)
     if (is_explained && call->failed_node != 0)
         action = job_failure_action(
             spec, store_assignment(call->view->store, call->failed_node, call->failed_uid));
+    /* Do not count a disruption yet. The remaining ranks may still report that a failure was the
+     * cause. */
     else if (action == KUBE_FAILURE_ACTION_IGNORE || call->has_running || !call->view->may_heal)
-        return; /* The explanations may yet arrive. */
+        return;
     gang->counted = gang->begun;
     gang->outcome.failures += action != KUBE_FAILURE_ACTION_IGNORE;
     gang->outcome.ignored += action == KUBE_FAILURE_ACTION_IGNORE;

@@ -15,11 +15,12 @@ struct control_run {
     bool has_succeeded; /* The success was recorded once, so no later attempt can undo it. */
 };
 
-/* Merges the "gang" member of a progress object, which may be NULL. Returns false if the object's
+/* Merges the "gang" member of a progress object, which may be unset. Returns false if the object's
  * completed indexes are those of an earlier attempt. */
 bool attempts_merge(struct control_run *run, const struct kube_job_progress_gang *recorded,
                     boot_ms_t now_boot_ms);
-/* Returns that member as a new reference, or NULL if no attempt has begun. */
+/* Builds the "gang" member of a progress object. Returns a new reference, or NULL if no attempt has
+ * begun. */
 json_t *attempts_record(const struct gang_attempts *gang);
 /* Updates the workload's `run`. The spec must be decoded. O(assignments of the workload). */
 void attempts_refresh(const struct control_view *view, const struct control_workload *workload);

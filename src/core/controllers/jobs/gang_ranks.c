@@ -27,8 +27,9 @@ static void leave_attempt(const struct reconcile_context *ctx, struct control_po
         pod_stop(ctx, pod, "the Job has lost a rank, so all of its ranks stop");
 }
 
-/* Passes the resources of the ranks that succeeded in an attempt up to `last_over` to the next one.
- * Frees them all if there is none. */
+/* A rank that has succeeded keeps its resources, because all ranks run again if the attempt fails.
+ * If the Job `continues`, this function passes those of the attempts up to `last_over` on to the
+ * slots' next pods. Otherwise it frees them all. Returns true if anything has changed. */
 static bool pass_on_resources(const struct reconcile_context *ctx,
                               struct control_workload *workload, uint32_t last_over, bool continues)
 {
@@ -62,7 +63,8 @@ bool ranks_stop_ended(const struct reconcile_context *ctx, struct control_worklo
         return has_changed;
     WORKLOAD_PODS_FOREACH (pod, workload) {
         const struct wire_assignment *assignment = pod_assignment(ctx, pod);
-        /* A finished pod stays for its logs. One that is stopping keeps its own cause. */
+        /* Skip a finished pod, which stays so that its logs can be read, and one that is already
+         * stopping, whose recorded cause must not be overwritten. */
         if (assignment == NULL || pod_is_finished(pod) ||
             assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING)
             continue;
@@ -75,8 +77,8 @@ bool ranks_stop_ended(const struct reconcile_context *ctx, struct control_worklo
     return has_changed;
 }
 
-/* Returns false if the pod waits for its PVCs, or was stopped for them. `pod_start` deals with a
- * version that is missing. */
+/* Returns false if the pod is waiting for its PVCs, or has just been stopped because of them. If
+ * the pod's version is no longer stored, it returns true and leaves that case to `pod_start`. */
 static bool rank_has_volumes(const struct reconcile_context *ctx, struct control_pod *pod)
 {
     version_auto_t version = {.spec = NULL};
@@ -105,7 +107,9 @@ bool ranks_allow_start(const struct reconcile_context *ctx, const struct workloa
     struct wire_assignment assignment = *now;
     assignment.attempt = gang->begun + 1;
     assignment.message = bytes_of_string("waiting until all pods of the Job can start");
-    if (assignment.attempt != now->attempt) /* A peer may have sent the highest number. */
+    /* The number is unchanged only if a faulty peer has sent the highest possible one, so that it
+     * wraps around. Publishing then would never end. */
+    if (assignment.attempt != now->attempt)
         (void)pod_publish(ctx, &assignment, NULL, 0);
     return false;
 }

@@ -104,7 +104,8 @@ static const char *failure_of(const struct workload_view *workload, const struct
     return run->deadline_boot_ms <= workload->now.boot_ms ? "DeadlineExceeded" : NULL;
 }
 
-/* As in Kubernetes, a failure takes precedence over the successPolicy, unless it comes later. */
+/* Sets the Job's result in `run`, if it has one. As in Kubernetes, if the Job has both failed and
+ * met its successPolicy, the failure wins, unless the success was recorded first. */
 static void decide_result(const struct workload_view *workload, struct job_run *run)
 {
     const struct model_job *spec = &workload->spec->run;
@@ -169,7 +170,8 @@ static const char *why_stop(const struct workload_view *workload,
         return "the Job is suspended";
     if (slot_is_done(workload, slot))
         return "another pod has completed this index";
-    /* This node's view may be incomplete, and a pod that runs only once could not be replaced. */
+    /* Never stop a started run-once pod for exceeding the parallelism. This node may not know yet
+     * that other pods have finished, and the pod could not be run again. */
     if (runs_once(workload->spec) && slot->own.state != WIRE_ASSIGNMENT_STATE_INTENT)
         return NULL;
     return too_many && settled ? "the Job exceeds its parallelism" : NULL;
@@ -198,7 +200,8 @@ static bool is_finished(const struct workload_view *workload)
     return job_run_of(workload).is_decided;
 }
 
-/* A gang backs off only if its last attempt failed. */
+/* Returns when the gang may begin its next attempt. It backs off only once the end of its last
+ * attempt has been counted. */
 static boot_ms_t gang_retry_at(const struct gang_attempts *gang)
 {
     return gang->counted == gang->begun ? retry_at(&gang->outcome) : 0;

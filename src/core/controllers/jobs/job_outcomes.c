@@ -1,7 +1,7 @@
 /* Tracks the slot results of run-to-completion workloads (Jobs). A finished pod's assignment
  * disappears with its node, but finished work must not be repeated. Every node therefore remembers
- * the results, and the controller writes them to a replicated object (jobs/job.c) for
- * restarted and new nodes. */
+ * the results, and jobs/job_progress.c writes them to a replicated object for restarted and new
+ * nodes. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -185,7 +185,8 @@ void run_refresh(const struct control_view *view, struct control_workload *workl
     }
     STORE_BRIEFS_FOREACH (brief, view->store, .workload_uid = workload->uid)
         note_assignment(&merging, brief);
-    /* A pod that runs only once waits for its node instead (jobs/run_once.h). */
+    /* A started pod on a dead node normally counts as disrupted. A pod that runs at most once does
+     * not, because its node may return, and only a verdict ends that wait (jobs/run_once.h). */
     merging.node_is_dead = view->may_heal && !workload->runs_once;
     STORE_BRIEFS_FOREACH (brief, view->store, .workload_uid = workload->uid, .is_stale = true)
         note_assignment(&merging, brief);

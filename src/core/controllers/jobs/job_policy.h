@@ -17,10 +17,11 @@ enum kube_failure_action job_failure_action(const struct model_job *spec,
 /* Returns what a disrupted pod means for the Job. Without a podFailurePolicy rule, it counts as a
  * failure only if the Job has no retries (docs/adr/0049). */
 enum kube_failure_action job_disruption_action(const struct model_job *spec);
-/* Likewise for the attempt of a gang, for which only a rule makes it count (docs/adr/0208). */
+/* Returns what a disrupted attempt of a gang means for the Job. It is ignored unless a
+ * podFailurePolicy rule says otherwise, even if the Job has no retries (docs/adr/0208). */
 enum kube_failure_action job_attempt_disruption_action(const struct model_job *spec);
-/* Returns true if each slot is started at most once (jobs/run_once.h). The attempts of a gang take
- * precedence, once all nodes support them. */
+/* Returns true if each slot is started at most once (jobs/run_once.h). The result does not apply to
+ * a gang, whose pods run in attempts instead. */
 bool job_runs_once(const struct model_job *spec);
 
 /* Returns the index of the first rule of the successPolicy that is met. O(rules * slots). */

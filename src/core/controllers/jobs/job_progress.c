@@ -81,14 +81,16 @@ static const char *external_result(const struct object_view *view)
     return model_job_result(KUBE_OF(job, stored)->status);
 }
 
-/* Returns true if the Job has finished. */
+/* Writes the Job's progress object, and the Service of a gang. Returns true if the Job has
+ * finished. */
 static bool record_progress(const struct object_view *view, const struct object_writer *writer)
 {
     const struct workload_view *workload = view->workload;
     const struct model_job *spec = &workload->spec->run;
     struct job_run run = job_run_of(workload);
     struct model_key key;
-    /* The time to live and a CronJob need the result of an external Job, and nothing else. */
+    /* Another controller runs an external Job, so its progress is not recorded. Only its result is,
+     * because the time to live and a CronJob depend on that. */
     if (spec->is_external)
         run.result = external_result(view);
     if ((spec->is_external && run.result == NULL) || !model_key_parse(view->object->key, &key))

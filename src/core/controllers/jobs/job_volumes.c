@@ -11,12 +11,15 @@
 
 /* A PVC belongs to the Job that this label names. `shoal run` sets it. */
 #define OWNER_LABEL "job-name"
-/* Longer than a pod takes to preempt on its own node, or to take the room that it has moved to.
- * Each further node with room waits this much longer. */
+/* How long a pod must have been missing before its volume is moved. That is longer than the pod
+ * needs to preempt on the volume's node, or to start on a node to which the volume has just moved.
+ * Each further node with room waits this much longer, so that nodes do not compete for the
+ * volume. */
 #define ATTRACT_MS 3000
-/* A failed copy may have kept the pod from starting for as long as it took. */
+/* The pause after a move has failed. A failed copy may have kept the pod from starting for as long
+ * as it took, so it is not repeated at once. */
 #define FAILED_PAUSE_MS 60000
-/* The ranks of a larger gang keep their nodes. */
+/* The volumes of a Job with more slots than this are never moved. */
 #define RANKS_MAX 64
 
 /* Returns the slot's only PVC with data on a node, if it belongs to the Job and can leave that node
@@ -41,7 +44,9 @@ static const struct store_object *own_volume(const struct reconcile_context *ctx
     return found;
 }
 
-/* The rules of a gang see only pods that exist, and not where its volumes will send them. */
+/* Returns true if a volume already ties one of the workload's slots to `node`. Inter-pod rules
+ * count only the pods that exist, so they would not prevent moving the volumes of two ranks to one
+ * node. */
 static bool has_other_rank(const struct reconcile_context *ctx,
                            const struct control_workload *workload, uint64_t node)
 {
@@ -51,8 +56,10 @@ static bool has_other_rank(const struct reconcile_context *ctx,
     return place.node == node;
 }
 
-/* Returns how many earlier nodes have room that nothing in the queue wants; SIZE_MAX if this node
- * has none. A place that another pod could take during the copy would not be worth the move. */
+/* Returns this node's turn for moving the slot's volume here: the number of earlier candidates, up
+ * to 2, that also have spare room. Returns SIZE_MAX if this node cannot take the pod. Only room
+ * that nothing in the queue wants counts, because another pod could otherwise take it during the
+ * copy. */
 static size_t rank_by_room(const struct reconcile_context *ctx,
                            const struct control_workload *workload, struct candidates *candidates,
                            uint32_t ordinal)
@@ -119,7 +126,8 @@ bool job_volumes_attract(const struct reconcile_context *ctx, struct control_wor
     return could_follow;
 }
 
-/* A move that fails here expires, like one whose client has gone (volumes/move_expiry.c). */
+/* A move whose step fails is not canceled here. It expires, like a move whose client has gone
+ * (volumes/move_expiry.c). */
 void job_volumes_run(const struct reconcile_context *ctx)
 {
     struct job_volume_move *move = &ctx->control->replication->job_move;

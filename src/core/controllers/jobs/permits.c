@@ -51,8 +51,9 @@ static bool is_superseded(const struct versions *versions, const struct permit_v
     return false;
 }
 
-/* Returns the version with the highest `step` that names this creator, or any if that is 0. The
- * newest version can be wrong, because a restarted node may repeat an old handover. */
+/* Returns the version with the highest `step` among those that name `creator`, or among all if that
+ * is 0. The store's newest version is not necessarily the latest step, because a node that has
+ * restarted may write an old handover again. */
 static const struct permit_version *last_step(const struct versions *versions, uint64_t creator)
 {
     const struct permit_version *last = NULL;
@@ -66,8 +67,10 @@ static const struct permit_version *last_step(const struct versions *versions, u
     return last;
 }
 
-/* Both sides of a new partition can create a CronJob's Job, and each then counts its own steps. A
- * permit that either has used stays used for the round. */
+/* Returns the version that describes the permit's state, which is normally the one with the highest
+ * step. But both sides of a new partition can create the same Job of a CronJob, and each then
+ * counts its own steps. If either side has used the permit in the same round, that version is
+ * chosen, so that no further pod starts. */
 static const struct permit_version *choose_version(const struct versions *versions)
 {
     const struct permit_version *chosen = last_step(versions, 0);
@@ -83,8 +86,10 @@ static const struct permit_version *choose_version(const struct versions *versio
     return chosen;
 }
 
-/* Nodes that have only the newest version wait for the holder that it names. Returns the last
- * handover that the holder has made between that version and `step`, or zeros if there is none. */
+/* Handles a permit whose newest version is a delayed write of an old step. Nodes that have only
+ * that version wait for the holder that it names, although that node may have passed the permit on.
+ * Returns the last such handover before `step`, so that its writer can repeat it, or zeros if there
+ * is none. */
 static struct permit_handover find_hidden_handover(const struct versions *versions, uint64_t step)
 {
     const struct kube_permit *newest = versions->items[0].record;
@@ -126,7 +131,8 @@ static struct permit permit_of(const struct versions *versions)
     return permit;
 }
 
-/* Returns 0 if the workload no longer exists, even if another one has its name. */
+/* Returns the node that holds a permit before any is recorded, which is the node that created the
+ * workload. Returns 0 if the workload no longer exists, even if another one has its name. */
 static uint64_t first_holder(const struct store *store, const struct control_workload *workload)
 {
     if (workload->once.creator != 0)

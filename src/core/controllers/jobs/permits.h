@@ -30,10 +30,12 @@ struct permit {
     uint64_t creator; /* The first holder of all permits of the workload. */
     bool is_recorded; /* A permit object exists. If not, the Pod's creator holds the permit. */
     bool is_stale;    /* A delayed older write has overwritten the newest permit. */
-    bool is_forked;   /* That write names another creator. */
-    bool is_deleted;  /* The Pod was deleted, but its tombstone has not arrived. */
-    uint64_t step;    /* Increases with each write. */
-    uint64_t writer;  /* The node that wrote this step: the holder, or the one before it. */
+    /* That older write names another creator, because two nodes created the workload
+     * concurrently. */
+    bool is_forked;
+    bool is_deleted; /* The Pod was deleted, but its tombstone has not arrived. */
+    uint64_t step;   /* Increases with each write. */
+    uint64_t writer; /* The node that wrote this step: the holder, or the one before it. */
     uint64_t holder;
     /* If `is_stale`, the handover by the node that the older write names as the holder, or zero. */
     struct permit_handover hidden;
@@ -50,7 +52,8 @@ struct permit permit_read(const struct store *store, const struct control_worklo
  * store rejects the write. */
 bool permit_write(const struct reconcile_context *ctx, const struct control_workload *workload,
                   struct permit *permit);
-/* A Pod has one permit, which is named like the progress record of a Job. */
+/* Returns the name of the slot's permit object. A standalone Pod has only one permit, which is
+ * named like the progress object of a Job. */
 struct progress_name permit_name(const struct control_workload *workload, uint32_t ordinal);
 void permit_fini(struct permit *permit);
 /* The type of a local permit that is freed when it goes out of scope. */

@@ -18,7 +18,8 @@
 #define DISK_POLL_MS 5
 /* How long to wait for the final writes of a node that has left. */
 #define LEFT_MS 5000
-/* How long each node leaves a verdict to the one before it. */
+/* The nodes write the verdict on a lost pod in turn. Each waits this much longer than the one
+ * before it. */
 #define VERDICT_TURN_MS 30000
 /* A Pod is not failed once its node has been absent longer than this. After a day, a partitioned
  * node forgets its peers, and could mistake itself for the majority. */
@@ -132,7 +133,8 @@ static void complete_handover(const struct reconcile_context *ctx,
                               struct control_workload *workload, struct permit *permit)
 {
     struct once_slot *once = &workload->once.slots[permit->ordinal];
-    /* After the reconciliation that made the promise, `disk_requested` includes its write. */
+    /* `disk_requested` lacks the writes of the current reconciliation. The disk sequence number
+     * that covers the promise can therefore be read only in a later one. */
     bool is_counted = ctx->view->now.boot_ms > once->promised_boot_ms;
     if (is_counted && once->promise_sequence == 0)
         once->promise_sequence = ctx->view->disk_requested;
@@ -196,7 +198,9 @@ static void reconcile_as_holder(const struct reconcile_context *ctx,
                                 struct control_workload *workload,
                                 const struct contenders *contenders, struct permit *permit)
 {
-    /* A node that lost its disk must first recover the permit from its peers. */
+    /* A missing permit object normally means that the creator still holds the permit. But this node
+     * may have lost its disk after handing it over, so it first catches up with its peers. That is
+     * unnecessary if a client has just written the workload through this node. */
     bool is_informed = permit->is_recorded || ctx->view->may_heal ||
                        workload->submitted_until_boot_ms > ctx->view->now.boot_ms;
     if (permit->next != 0) {
@@ -264,15 +268,17 @@ static json_t *status_of_lost(const struct control_view *view, const struct pod_
                                          : "the node did not return in time");
 }
 
-/* Fails the slot if the node that holds its permit is gone. The coordinator records this, if it can
- * reach at least half of the nodes. Its successors follow in turn, because it may have joined too
- * late to know the holder. */
+/* Fails the slot, by writing a verdict, if the node that holds its permit was removed or stays
+ * unreachable. Only a node that can reach at least half of the nodes does so. The workload's
+ * coordinator goes first. Its successors follow in turn, because the coordinator may have joined
+ * too late to know the holder. */
 static void watch_holder(const struct reconcile_context *ctx, struct control_workload *workload,
                          const struct pod_info *started, const struct permit *permit)
 {
     const struct control_view *view = ctx->view;
-    /* If the permit does not show a started pod, treat that pod's node as the holder. A handover
-     * that was overwritten still depends on its writer. */
+    /* Find the node on which the slot depends. If a pod has started although the permit does not
+     * show it, that is the pod's node. If a delayed write has overwritten the latest step, it is
+     * the writer of that step, which has to repeat it. */
     uint64_t holder = started->present && !permit->is_used ? started->node
                       : permit->is_stale                   ? permit->writer
                                                            : permit->holder;
@@ -378,7 +384,8 @@ static bool reconcile_slot(const struct reconcile_context *ctx, struct control_w
     if (once->is_closed)
         stop_others(ctx, workload, ordinal,
                     !is_revoked && is_live(ctx, &permit) ? permit.pod_uid : NULL);
-    /* An assignment that still exists shows how its pod ended. */
+    /* Count the pod as lost if it has a verdict, or if it has ended and its assignment is gone.
+     * While the assignment exists, `run_refresh` takes the pod's result from there. */
     if (is_judged || (permit.status != NULL && ctx->view->may_heal &&
                       store_assignment(store, permit.holder, permit.pod_uid) == NULL))
         run_note_lost(workload, ordinal, ctx->view->now);
@@ -408,7 +415,8 @@ static struct contenders contenders_of(const struct reconcile_context *ctx,
 
 /* ---- The slots of a Job */
 
-/* Returns true if peers may not see that the local pod has used its permit. */
+/* Returns true if the permit's newest version, which is the one that peers receive, does not show
+ * that the local pod has used it. */
 static bool is_overwritten(const struct reconcile_context *ctx,
                            const struct control_workload *workload, uint32_t ordinal)
 {
@@ -417,7 +425,9 @@ static bool is_overwritten(const struct reconcile_context *ctx,
     return !permit.is_used || (permit.is_stale && permit.holder == ctx->control->config.node);
 }
 
-/* Reading a permit is expensive, so only the pod's own node does that while it simply runs. */
+/* Reconciles the permit of one slot of a Job. Reading a permit is expensive, so this is skipped
+ * while the slot's pod is simply running. Only the pod's own node then keeps checking that the
+ * permit has not been overwritten. */
 static void examine_job_slot(const struct reconcile_context *ctx, struct control_workload *workload,
                              uint32_t ordinal)
 {
@@ -486,8 +496,10 @@ void once_reconcile(const struct reconcile_context *ctx, struct control_workload
         once->has_ended = reconcile_slot(ctx, workload, &contenders, 0);
         return;
     }
+    /* The Job has just finished. Reconcile once more, so that its slots stop waiting for
+     * unreachable nodes. */
     if (!once->has_ended && run_is_finished(workload))
-        requeue_after(ctx, workload, RETRY_MS); /* Ends the waits for unreachable nodes. */
+        requeue_after(ctx, workload, RETRY_MS);
     once->has_ended = run_is_finished(workload);
     if (once->has_ended)
         return;

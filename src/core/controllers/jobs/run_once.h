@@ -30,8 +30,11 @@ struct once_slot {
 
 struct once_state {
     bool has_ended;
-    uint64_t creator; /* As the permit of slot 0 records it; 0 if unknown. */
-    uint64_t holder;  /* Of a Pod's permit, as this node has known since `holder_boot_ms`. */
+    /* The first holder of the permits, as recorded in that of slot 0; 0 if unknown. */
+    uint64_t creator;
+    /* For a standalone Pod, the holder of its permit, which this node has known since
+     * `holder_boot_ms`. */
+    uint64_t holder;
     boot_ms_t holder_boot_ms;
     struct once_slot *slots;
     uint32_t slots_count;

@@ -6,7 +6,8 @@
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/status/pod_record.h"
 
-/* A permit can arrive this much earlier than the record of its holder, as when that node has joined
+/* A Pod is shown as failed if the holder of its permit is not a known member, but only after this
+ * long. The permit can arrive before that node's member record, for example if the node has joined
  * on the other side of a partition. */
 #define UNKNOWN_HOLDER_MS 60000
 
