@@ -9,7 +9,8 @@
 #include "effect/pod_use.h"
 #include "src/core/controllers/state/local_pods.h"
 
-/* Part of the protocol, because the nodes of a gang compare it. */
+/* The message of a gang's pod that waits for the downloads of the other pods. Other nodes compare
+ * assignments with this text, so it is part of the protocol and must not be reworded. */
 #define GANG_DOWNLOAD_MESSAGE "waiting until all pods of the Job have their images and volumes"
 
 /* Handles the driver's report about a download: that of a pod that has not started, or that of the

@@ -1,5 +1,7 @@
-/* Finds the workloads that are models, and keeps in their ScaleDecisions what has to outlive a pod:
- * whether somebody waits, whether the model has yielded, and its backoff (proto/queue.md 5). */
+/* Finds the workloads that are *models*: those that request devices, and that an autoscaler scales
+ * to zero and back when requests arrive. Some of a model's state must outlive its pods, and is
+ * therefore kept in its ScaleDecision: whether requests are waiting, whether it has yielded its
+ * devices, and its backoff after a failure (proto/queue.md 5). */
 #include <inttypes.h>
 #include <string.h>
 
@@ -17,11 +19,13 @@
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
 
-/* Requests that wait are reported every second. They are gone after this long without a report. */
+/* While requests are waiting for a model, that is reported every second. After this long without a
+ * report, they are assumed to have gone. */
 #define UNREPORTED_MS 2500
 /* The first backoff of a model that fails. It doubles, up to MODEL_TURN_S_MAX. */
 #define MODEL_BACKOFF_MS 60000
-/* A download that has failed for this long fails its model. That covers one retry. */
+/* A model counts as failed once the download of its files has been failing for this long, which
+ * leaves time for one retry. */
 #define DOWNLOAD_FAILURE_MS 20000
 
 /* ---- Which workloads are models */
@@ -49,8 +53,9 @@ static bool wakes_workload(const struct store *store, const struct store_object 
     return false;
 }
 
-/* Returns the autoscaler that makes the workload a model, or NULL. One that is older than its
- * target may have made no decision yet. */
+/* Returns the autoscaler that makes the workload a model, or NULL. It is normally found as the
+ * owner of the workload's ScaleDecision. An autoscaler that was created before its target may have
+ * written no decision yet, so without one, the namespace's autoscalers are searched. */
 static const struct store_object *autoscaler_of_model(const struct store *store,
                                                       const struct control_workload *workload)
 {
@@ -109,7 +114,8 @@ static struct model_pods count_model_pods(const struct store *store, const uint8
 
 /* ---- Backoff */
 
-/* Returns the backoff if it is about the current template, whether or not it has ended. */
+/* Returns the backoff in the workload's ScaleDecision, whether or not it has ended. The result is
+ * unset if the backoff was for another template, so that an edit lets the model try again. */
 static const struct kube_scale_decision_backoff *backoff_of(const struct store *store,
                                                             const char *key, uint64_t template_hash)
 {
@@ -120,7 +126,8 @@ static const struct kube_scale_decision_backoff *backoff_of(const struct store *
     return string_equal(backoff->template, template) ? backoff : &kube_scale_decision_backoff_unset;
 }
 
-/* Returns 0 if it has ended. A time far in the future comes from a wrong clock. */
+/* Returns the remaining time of the model's backoff, or 0 if it has ended. An end that is
+ * implausibly far in the future comes from a wrong clock, and also gives 0. */
 static uint64_t backoff_left_ms(const struct control_view *view,
                                 const struct control_workload *workload)
 {
@@ -166,7 +173,9 @@ static bool cannot_download(const struct reconcile_context *ctx, const struct co
                                         pod->rejected_boot_ms + DOWNLOAD_FAILURE_MS);
 }
 
-/* A local pod that fails starts or renews the backoff, and one that serves ends it. */
+/* Decides whether the ScaleDecision's backoff must change. If a local pod of the current template
+ * has failed and no pod is Ready, a new backoff begins, unless one is still running. If a local pod
+ * has begun to serve, the backoff is removed. */
 static void decide_backoff(const struct reconcile_context *ctx, struct control_workload *workload,
                            const struct model_pods *pods, struct decision *decision)
 {
@@ -209,8 +218,9 @@ bool models_note_request(const struct reconcile_context *ctx, struct control_wor
     return decision->spec->requested_wall_ms == 0 || model_is_idle(decision, target->body);
 }
 
-/* Returns true once, when the requests at this node have stopped waiting. If others still wait,
- * their node renews the request within a second, and with its own age. */
+/* Returns true, once, when no more requests are waiting at this node. The caller then withdraws the
+ * request in the ScaleDecision. Requests may still be waiting at another node, but that node
+ * records them again within a second, with their own waiting time. */
 static bool requests_have_left(const struct reconcile_context *ctx,
                                struct control_workload *workload)
 {
@@ -235,7 +245,8 @@ static void correct_decision(const struct reconcile_context *ctx, struct control
                               before->spec->requested_wall_ms != 0 && ctx->view->may_heal;
     decide_backoff(ctx, workload, pods, &decision);
     if (workload->yielding.has_yielded && pods->active_count < decision.replicas) {
-        decision.replicas = pods->active_count; /* Otherwise it would be replaced as a lost pod. */
+        /* Lower the count, or the pod that has yielded would be replaced like a lost one. */
+        decision.replicas = pods->active_count;
         decision.node = ctx->control->config.node;
         decision.reason = "a pod has yielded its devices";
     } else if (decision.sets_backoff) {
@@ -259,8 +270,10 @@ void models_follow(const struct reconcile_context *ctx, struct control_workload 
     const struct model_pods pods = autoscaler != NULL
                                        ? count_model_pods(ctx->view->store, workload->uid)
                                        : (struct model_pods){.active_count = 0};
+    /* This is the first model that this node has seen. Waiting Jobs can displace idle models, so
+     * let them search for victims again. */
     if (autoscaler != NULL && !control->has_models)
-        workloads_schedule_unsettled(control, 0); /* Jobs may now have victims. */
+        workloads_schedule_unsettled(control, 0);
     if (autoscaler != NULL || yielding->is_model)
         WORKLOAD_PODS_FOREACH (pod, workload)
             control->allocator_changed |=

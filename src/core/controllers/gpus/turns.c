@@ -179,7 +179,8 @@ static void note_loaded(const struct reconcile_context *ctx, struct control_pod 
     assignment->turn_end_wall_ms =
         now.wall_ms - (now.boot_ms - began_boot_ms) +
         min_u64(turn_ms_of(pod), limit_ms - min_u64(limit_ms, pod->turn.load_ms));
-    workload_schedule(ctx->control, pod->workload, now.boot_ms); /* Its backoff ends. */
+    /* The model works again, so let `models_follow` remove any backoff. */
+    workload_schedule(ctx->control, pod->workload, now.boot_ms);
 }
 
 /* Returns the state of the turn of a model that has begun to serve. Sets `ret_since_boot_ms` to

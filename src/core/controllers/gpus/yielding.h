@@ -19,12 +19,15 @@ struct yield_obstacle {
 
 /* A *model* requests devices, and an autoscaler scales it to zero and back on requests. */
 struct yielding {
-    struct model_turns settings; /* Of the current template. */
+    struct model_turns settings; /* The settings of the current template. */
     bool is_model;
-    bool hands_over;             /* It is a model, or has devices and the strategy Recreate. */
-    bool has_yielded;            /* A local pod has, and the count is not lowered yet. */
-    bool has_pod;                /* A pod has a node, but may not have started. */
-    uint32_t short_turns;        /* The highest value in any of its assignments so far. */
+    bool hands_over; /* It is a model, or has devices and the strategy Recreate. */
+    /* A local pod has yielded its devices, and the replica count has not been lowered yet. */
+    bool has_yielded;
+    bool has_pod; /* A pod has a node, but may not have started. */
+    /* The highest `short_turns` in any of its assignments so far. Each doubles the turn of a Job's
+     * pod. */
+    uint32_t short_turns;
     uint64_t turns_hash;         /* Changes with the `turn` of its pods. */
     wall_ms_t requested_wall_ms; /* Since when requests have waited for its first pod; or 0. */
     /* The same for the requests at this node, and when they were last reported. */

@@ -32,7 +32,8 @@
 
 /* Retry interval while a pod of another workload has the name or the node of a slot. */
 #define NAME_RETRY_MS 1000
-/* Pods that fail on a full node hold no resources, so only these limits bound their assignments. */
+/* A pod with a nodeName that does not fit on its node is published as failed (`may_fail`). Such
+ * pods hold no resources, so only these limits bound the number of their assignments. */
 #define FAILING_SLOTS_MAX         16  /* Per workload. */
 #define FAILED_PODS_MAX           128 /* Per node. */
 #define FAILING_STORE_PERCENT_MAX 25
@@ -209,7 +210,7 @@ static void reject(const struct reconcile_context *ctx, struct control_pod *pod,
         const char *resource = message + strlen(POD_TEXT_SHORTAGE);
         TEXT_FORMAT(reason, "OutOf%.*s", (int)strcspn(resource, ":"), resource);
         if (strchr(reason, ' ') != NULL)
-            *strchr(reason, ' ') = '-'; /* "ephemeral storage" */
+            *strchr(reason, ' ') = '-'; /* A reason has no spaces, but "ephemeral storage" does. */
     } else if (string_has_prefix(message, PLACE_HOST_PORT_PREFIX)) {
         TEXT_FORMAT(reason, "NodePorts");
     }

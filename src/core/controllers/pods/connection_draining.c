@@ -12,11 +12,12 @@
 /* How long a pod keeps serving after the last node confirms its removal from the endpoints. This
  * lets that node's proxy catch up and in-flight connections arrive, even under load. */
 #define DRAIN_MS 1000
-/* The same for an idle model that yields. A proxy that is later than this holds its request again.
- */
+/* Replaces DRAIN_MS for an idle model that is yielding its devices. It can be short, because a
+ * proxy that is too late to reach the pod holds the request until the model has started again. */
 #define IDLE_DRAIN_MS 50
-/* No priority can take the devices of a terminating pod, so a tenant must not keep them for long.
- */
+/* Limits how long a tenant's pod with devices may take to terminate. Preemption cannot free the
+ * devices of a pod that is already terminating, so a tenant could otherwise keep them from all
+ * other pods by choosing a long grace period. */
 #define TENANT_STOP_MS_MAX 600000
 
 uint64_t pod_stop_ms_max(const struct reconcile_context *ctx, const struct control_pod *pod,
@@ -85,8 +86,11 @@ void control_withdrawn(struct control *control, const uint8_t pod_uid[static 16]
     workload_schedule(control, pod->workload, pod->drained_boot_ms);
 }
 
-/* A model finishes its requests, unless its pod was deleted or evicted. An agent that has restarted
- * no longer knows which pods have yielded. */
+/* Returns true if a drained pod should keep running because it is still serving requests. This
+ * applies to models, and to other pods that hand their devices over to a replacement. A pod that
+ * was deleted or evicted does not wait, but one that has yielded does. After a restart, the agent
+ * cannot tell these apart, so an adopted pod waits too. The wait is limited, and also ends with the
+ * pod's lease. */
 static bool awaits_requests(const struct reconcile_context *ctx, struct control_pod *pod,
                             const struct wire_assignment *assignment)
 {

@@ -10,12 +10,15 @@
 #include "src/core/controllers/reconcile/object_writer.h"
 #include "src/core/controllers/state/workloads.h"
 
-/* A container that exits sooner has failed to start, for example because its database is not up
- * yet. That problem ends as soon as the pod is Ready. */
+/* A container that exits sooner than this has failed to start, for example because its database is
+ * not up yet. Unless it was OOM-killed, that is not recorded as a crash. It is reported as a pod
+ * that is not Ready, a problem that ends as soon as the pod is. */
 #define STARTED_RUN_MS 10000
-/* After a run of this length, the problem PodsNotReady has forgotten the previous crash. */
+/* A run of at least this length counts as long. The problem PodsNotReady ends during such a run, so
+ * it does not reveal a container that keeps crashing at longer intervals. */
 #define LONG_RUN_MS 60000
-/* A series becomes a problem with this many crashes, or this many OOM kills. */
+/* A series of crashes is reported as a problem once it has this many crashes, or this many OOM
+ * kills. */
 #define CRASHES_REPEATED   3
 #define OOM_KILLS_REPEATED 2
 /* The problem ends after twice the time between its crashes, and at least this long. */
@@ -83,8 +86,9 @@ static json_t *extend_series(const struct kube_failure_record *series, const str
     const uint64_t second_ms =
         max_u64(min_u64(gap_ms, series->longest_gap_ms), series->second_gap_ms);
     const bool repeats_oom = is_oom && oom_count >= OOM_KILLS_REPEATED;
-    /* Three crashes need two long gaps to be a slow series. Otherwise one crash yesterday would
-     * prolong a brief problem today for days. */
+    /* The problem lasts until the workload has gone without a crash for twice the usual gap between
+     * its crashes. That gap is taken to be the second longest, unless OOM kills are repeating. With
+     * the longest, a single crash yesterday would make a brief series today last for days. */
     const uint64_t quiet_ms =
         min_u64(max_u64(2 * (repeats_oom ? longest_ms : second_ms), CRASH_QUIET_MS_MIN),
                 MODEL_CRASH_MEMORY_MS);
@@ -109,7 +113,7 @@ void crashes_record(const struct reconcile_context *ctx, const struct control_wo
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     const wall_ms_t now_wall_ms = ctx->view->now.wall_ms;
     const struct store_object *owner = store_object_by_uid(ctx->view->store, workload->uid);
-    /* A Job counts its own failures. */
+    /* Jobs are skipped, because they count and report their own failures. */
     if (crash->reason == NULL || owner == NULL || workload->controller->runs_to_completion)
         return;
     const struct store_object *stored =

@@ -12,7 +12,8 @@ struct crash {
     bool is_long;
 };
 
-/* Describes a crash between two assignments of one pod. `before` may be NULL. */
+/* Compares two successive assignments of one pod, and describes a container's crash in between. The
+ * result's `reason` is NULL if there was none that counts. `before` may be NULL. */
 struct crash crashes_find(const struct wire_assignment *before,
                           const struct wire_assignment *after);
 /* Adds that crash to the workload's record. */

@@ -15,8 +15,9 @@
 #include "src/core/controllers/volumes/placement_constraints.h"
 #include "src/core/controllers/volumes/replication/replication.h"
 
-/* How long a pod stays despite a NoExecute taint while its replacement has no node, or is not
- * Ready. */
+/* A Ready pod on a node with a NoExecute taint keeps serving while it is being replaced. It does so
+ * for the first of these times if its replacement has no node, and for the second if the
+ * replacement has one but is not Ready. */
 #define UNPLACED_MS 5000
 #define UNREADY_MS  30000
 /* How often a pod that stays on an unhealthy node is considered again. */
@@ -26,8 +27,9 @@
 /* Ten years, which keeps the deadline from overflowing. */
 #define TOLERATION_S_MAX (INT64_C(10) * 365 * 86400)
 
-/* As in Kubernetes, the time starts when the pod first meets a taint, and starts again after a
- * restart of the agent. */
+/* Returns true once the pod has been subject to a taint for `limit_ms`, and otherwise schedules the
+ * workload for that time. As in Kubernetes, the time counts from when the pod was first seen with
+ * the taint. It is kept only in memory, and so starts again after a restart of the agent. */
 static bool has_been_tainted_for(const struct reconcile_context *ctx, struct control_pod *pod,
                                  boot_ms_t *since_boot_ms, uint64_t limit_ms)
 {
@@ -85,13 +87,15 @@ static int64_t move_budget(const struct control_workload *workload,
 struct departure {
     const struct pod_info *info;
     bool has_replacement;
-    bool has_turn; /* The workload can spare the pod. */
+    bool has_turn; /* The workload's budget for moves allows this pod to stop now. */
 };
 
 static void depart(const struct reconcile_context *ctx, struct control_pod *pod,
                    const struct wire_member *self, struct departure departure)
 {
-    /* No other node can attach an exclusive volume while this pod uses it. */
+    /* The pod normally keeps running until its replacement is Ready. It cannot if the two must not
+     * overlap, or if it uses an exclusive volume, which no other node can attach until it has
+     * stopped. */
     const bool waits = workload_may_overlap(pod->workload) &&
                        attachments_until(ctx->control, pod) == BOOT_MS_NEVER;
     const bool is_ready = departure.info->ready;
@@ -129,8 +133,9 @@ static bool has_healthy_candidate(const struct control_view *view,
     return false;
 }
 
-/* Returns true if the pod could start on another node. A pod on an unhealthy node may still work,
- * and could not restart here, so it is stopped only in that case. */
+/* Returns true if a pod on this unhealthy node may be stopped now. The pod may still be working,
+ * and could not start here again, so it is stopped only if it could start on another node. A pod
+ * whose replacement can run beside it stays until that is Ready. */
 static bool may_evacuate(const struct reconcile_context *ctx, const struct control_pod *pod,
                          const struct volume_constraints *volumes, const struct pod_info *info)
 {

@@ -31,8 +31,9 @@ static bool is_superseded(const struct reconcile_context *ctx, const struct cont
     return false;
 }
 
-/* Returns true if the pod has ended its slot, and then makes sure that the slot's verdict says so.
- */
+/* Returns true if the pod has exited and, by its restart policy, is not to be replaced. In that
+ * case it also records the exit in the slot's verdict (jobs/permits.h), unless that has been done,
+ * so that no other node fills the slot. */
 static bool record_exit(const struct reconcile_context *ctx, const struct control_pod *pod)
 {
     const struct control_workload *workload = pod->workload;

@@ -5,7 +5,8 @@
 #include "model/object/volume_policy.h"
 #include "src/core/controllers/control_internal.h"
 
-/* A lease lasts as long as the wait that it protects, within these limits (docs/adr/0307). */
+/* The limits on the length of a pod's lease. Within them, the lease is as long as other nodes would
+ * wait for the pod if its node fell silent (docs/adr/0307). */
 #define LEASE_MS_MIN (MODEL_LEASE_S_MIN * 1000)
 #define LEASE_MS_MAX (MODEL_LEASE_S_MAX * 1000)
 /* The clocks of the holder and of the voters may each drift by 1% (proto/registers.md 5.2). The
@@ -18,7 +19,8 @@
 /* A pod is asked to stop this long before its lease expires. */
 #define LEASE_STOP_MS 6000
 
-/* The `ended_attempt` and `ended_by_failure` of an assignment. */
+/* The attempt of a gang that the slot's pod has left, and whether a failure ended it. They are
+ * published as `ended_attempt` and `ended_by_failure`. */
 struct rank_end {
     uint32_t attempt;
     bool is_failure;
@@ -31,7 +33,7 @@ struct assign_options {
     bool round;
     /* The pod must have room in the queue's plan, and is declined if anything else prevents it. */
     bool is_queued;
-    bool is_offered; /* A peer waits for the response. */
+    bool is_offered; /* The pod was offered by a peer, which is waiting for a response. */
     bool preempts;   /* The pod does not fit until pods of lower priority have stopped. */
     struct rank_end ended;
     const uint64_t *notify_first; /* Nodes that are notified before all others. */
@@ -48,8 +50,9 @@ const char *assign_obstacle(const struct reconcile_context *ctx, const struct mo
  * check fails or the disk is stuck. */
 bool pod_assign(const struct reconcile_context *ctx, struct control_workload *workload,
                 uint32_t ordinal, uint64_t template_hash, const struct assign_options *options);
-/* Gives a nominated pod the resources of `spec`. Returns false if they are not free. The caller
- * must then stop the pod, which has no reservation. */
+/* A nominated pod has released its resources while its files were downloaded
+ * (gpus/download_first.h). This reserves those of `spec` again. Returns false if they are not free.
+ * The caller must then stop the pod, which has no reservation. */
 bool pod_reserve_again(const struct reconcile_context *ctx, const struct control_pod *pod,
                        const struct model_workload *spec);
 /* Reserves the slot for the next attempt of its gang, if this node may still run it. Call this in

@@ -28,9 +28,12 @@
 #define SPREAD_MS     500
 #define RETRY_MS      1000
 #define BIND_RETRY_MS 2000
-/* A new mirror may arrive this much earlier than the record of its node. */
+/* A mirror can arrive before the member record of the node that it names. That node is therefore
+ * not taken for gone until the mirror is this old. */
 #define UNKNOWN_NODE_MS 600000
-/* No lease expires sooner. A longer one still keeps the replacement from starting. */
+/* How long a node must have been unreachable before a mirror is deleted to free its pod's name. No
+ * lease on that name can expire sooner. If the lease is longer, it still keeps the replacement from
+ * starting. */
 #define FENCED_MS 15000
 
 /* Writes a Pod object, or deletes it if `body` is empty. Retries `workload` later on failure. */
@@ -74,8 +77,10 @@ void control_recall_phase(struct control *control, const struct control_view *vi
 
 /* ---- A local pod follows its object */
 
-/* Stops a pod that still waits for its slot's permit. As a standalone Pod it would get a new one,
- * although the slot may be running on the holder. Returns false for any other pod. */
+/* Call this before moving a Job's pod to a standalone Pod. If the pod runs at most once and is
+ * still waiting for its slot's permit, it is stopped, and the result is true. As a standalone Pod
+ * it would get a permit of its own and start, although the slot may already be running on the node
+ * that holds the old permit. */
 static bool stop_unpermitted(const struct reconcile_context *ctx, struct control_pod *pod)
 {
     if (!pod->workload->runs_once || pod->state != POD_ASSIGNED || pod->once.is_permitted)
@@ -104,7 +109,8 @@ static void stop_for_images(const struct reconcile_context *ctx, struct control_
     effects_pod_stop(ctx->output->effects, pod->uid, pod->grace_ms, reason);
 }
 
-/* Moves the pod to its released object, `object`. */
+/* Moves a local pod from its workload's slot to `object`, the standalone Pod that its mirror has
+ * become. The containers keep running. */
 static void move(const struct reconcile_context *ctx, struct control_pod *pod,
                  const struct store_object *object)
 {
@@ -121,7 +127,9 @@ static void move(const struct reconcile_context *ctx, struct control_pod *pod,
     struct control_workload *standalone = workload_ensure(ctx->control, pod->uid, object->key);
     workload_refresh(ctx, standalone);
     if (standalone->spec_valid) {
-        struct model_mirror mark; /* A released Pod keeps `images_hash`. */
+        /* The object is no longer a mirror, but still has the `images_hash` that shows whether its
+         * images were edited. */
+        struct model_mirror mark;
         (void)model_pod_mirror_read(object->body, &mark);
         stop_for_images(ctx, pod, &mark);
         pod_rebind(ctx, pod, standalone);
@@ -184,9 +192,10 @@ static void store_admitted(const struct reconcile_context *ctx, struct control_p
         pod->needs_object = false;
 }
 
-/* Names this node in the mirror of a started pod. The write is conditional, so that it cannot undo
- * a client's. It waits for the assignment to spread, without which other nodes would hide the pod.
- */
+/* Writes this node's name into the mirror of a pod that has started here. The write is conditional,
+ * so that it cannot undo a client's concurrent edit. It is delayed until the assignment has reached
+ * the other nodes, because a node that has the bound mirror without the assignment would hide the
+ * pod. */
 static void bind_mirror(const struct reconcile_context *ctx, struct control_pod *pod,
                         const struct store_object *object)
 {
@@ -213,7 +222,7 @@ void mirrors_restart(const struct reconcile_context *ctx, struct control_pod *po
     struct wire_assignment assignment = *pod_assignment(ctx, pod);
     pod->changes_images = false;
     pod_set_state(pod, POD_ASSIGNED);
-    /* The runtime keeps the pod's ID reserved until this step is over. */
+    /* The runtime cannot reuse the pod's ID until this step is over, so delay the start by 1 ms. */
     pod->intent_until_boot_ms = ctx->view->now.boot_ms + 1;
     assignment.state = WIRE_ASSIGNMENT_STATE_INTENT;
     assignment.ip = (struct bytes){.data = NULL};
@@ -258,8 +267,10 @@ static void follow(const struct reconcile_context *ctx, struct control_pod *pod)
         follow_object(ctx, pod, key, object);
     else if (store_is_deleted(store, key, pod->uid))
         pod_disrupt(ctx, pod, "the pod was deleted");
+    /* Without its lease, this pod cannot become a standalone Pod. Another pod of the same name may
+     * be running. */
     else if (pod->workload->orphans && pod->state == POD_ASSIGNED && pod->workload->leased)
-        pod_stop(ctx, pod, "the workload was deleted"); /* Another pod may have the name. */
+        pod_stop(ctx, pod, "the workload was deleted");
     else if (pod->workload->orphans)
         orphan_unstored(ctx, pod, key);
     else if (object == NULL && pod->needs_object)
@@ -268,7 +279,8 @@ static void follow(const struct reconcile_context *ctx, struct control_pod *pod)
              pod->workload->controller->has_stable_names &&
              (model_pod_is_mirror(object->body) ||
               model_is_owned_by(object->body, pod->workload->uid)))
-        /* This pod has replaced one of the same name, whose node is unreachable. */
+        /* The object is that of an earlier pod with the same name, on an unreachable node. This pod
+         * has replaced it, so delete the object. */
         (void)write_pod(ctx, pod->workload, key, &BUF_INIT);
 }
 
@@ -279,15 +291,18 @@ static bool is_separate(const struct store *store, const struct pod_info *pod_in
     return store_assignment(store, pod_info->node, pod_info->pod_uid)->separate_uid.size_bytes > 0;
 }
 
-/* Returns true if a better pod has the same UID. The order is that of the slot, so the pod that
- * keeps the identity also keeps the slot. */
+/* Returns true if another node has taken the same Pending pod, and so the same UID, and its pod is
+ * the better one. The two are compared like any two pods of a slot, so the pod that keeps the UID
+ * also keeps the slot. */
 static bool has_better_duplicate(const struct reconcile_context *ctx, const struct control_pod *pod)
 {
     const struct store *store = ctx->view->store;
     MEM_AUTO struct pod_info *pods = slot_pods(store, workload_slot(pod->workload, pod->ordinal));
     const struct pod_info *own = NULL, *duplicate = NULL;
     for (struct pod_info *other = pods; other->present; other++) {
-        other->moves = false; /* A node may set this on meeting, and then both pods would lose. */
+        /* Ignore `moves` in the comparison. Each node may set it when it learns of the other pod,
+         * and each would then see its own pod as the loser. */
+        other->moves = false;
         if (memcmp(other->pod_uid, pod->uid, 16) != 0 || other->awaited)
             continue;
         if (other->node == ctx->control->config.node)
@@ -301,11 +316,13 @@ static bool has_better_duplicate(const struct reconcile_context *ctx, const stru
            !is_separate(store, duplicate) && !is_separate(store, own);
 }
 
-/* Makes the pod a separate one, and stops it. */
+/* Stops a pod that has lost its UID to a pod on another node. If it has started, it first gets a
+ * name and a UID of its own, so that clients do not see the winner terminate. */
 static void yield_identity(const struct reconcile_context *ctx, struct control_pod *pod)
 {
     struct wire_assignment assignment = *pod_assignment(ctx, pod);
-    /* A pod that has run before a reboot also ends, and must not do so under the winner's UID. */
+    /* A pod that is waiting to start again after a reboot has already run. It needs its own UID
+     * too, because it is about to get a final phase. */
     if (pod->state != POD_ASSIGNED || assignment.phase != WIRE_POD_PHASE_PENDING) {
         buf_auto_t name = BUF_INIT;
         uint8_t uid[16];
@@ -323,15 +340,18 @@ static void yield_identity(const struct reconcile_context *ctx, struct control_p
 
 /* ---- A mirror follows its pod */
 
-/* Returns true if it is certain that the mirror's pod no longer exists, and this node should delete
- * the mirror. That a node was forgotten proves nothing, so a mirror with dependents then stays. */
+/* Returns true if the mirror's pod certainly no longer exists, and this node should delete the
+ * mirror. A node that membership has merely forgotten may still be running the pod. In that case a
+ * mirror that owns other objects is kept, because they would be deleted with it. */
 static bool has_lost_pod(const struct reconcile_context *ctx, const struct store_object *object,
                          const struct model_mirror *mirror)
 {
     const struct control_view *view = ctx->view;
     if (!view->may_heal || mirror->node == 0)
         return false;
-    if (mirror->node == ctx->control->config.node) /* Another node may have won the pod. */
+    /* The mirror names this node, but another node may have taken the same pod and won, so look for
+     * an assignment on any node. */
+    if (mirror->node == ctx->control->config.node)
         return pod_find(ctx->control, mirror->pod_uid) == NULL &&
                store_assignment_of_pod(view->store, mirror->pod_uid) == NULL;
     enum control_presence presence = node_find(view, mirror->node).presence;
@@ -354,9 +374,11 @@ static bool blocks_replacement(const struct control_view *view,
     return !place.nowhere && place.node != mirror->node;
 }
 
-/* Returns true if this node should delete the pod of an unreachable node. The owners of finalizers
- * wait for it to terminate, and a StatefulSet needs its name for a Pending pod. The node may only
- * be partitioned, so the deletion must not reach a volume. */
+/* Returns true if this node should delete the mirror of a pod whose node is unreachable, instead of
+ * leaving that to the node. There are two reasons to do so: controllers that have put finalizers on
+ * the pod are waiting for it to terminate, or a StatefulSet needs the name for the pod's
+ * replacement. The node may only be partitioned, so a mirror that may own a PVC is never
+ * deleted. */
 static bool must_finalize(const struct reconcile_context *ctx, struct control_workload *workload,
                           const struct store_object *object, const struct model_mirror *mirror)
 {
@@ -381,7 +403,9 @@ static bool must_finalize(const struct reconcile_context *ctx, struct control_wo
     if (!has_finalizers)
         return !pods[0].present && blocks_replacement(view, owner, mirror) &&
                view->now.boot_ms >= node.since_boot_ms + FENCED_MS;
-    /* A spare is no reason yet, because the deletion would stop the pod if its node returned. */
+    /* A spare replica may start as soon as a node is silent, so it does not show that the old pod
+     * is lost. Deleting the mirror would stop that pod if its node returned. Wait for as long as
+     * for a pod that has to be restarted. */
     const struct wire_slot slot = workload_slot(owner, (uint32_t)mirror->slot);
     STORE_BRIEFS_FOREACH (pod, view->store, .slot = &slot, .is_stale = true)
         if (owner->on_silence == SILENCE_START_SPARE && pod->node == mirror->node &&
@@ -406,7 +430,8 @@ static void reconcile_standalone(const struct reconcile_context *ctx,
         return;
     buf_auto_t body = BUF_INIT;
     if (pod != NULL && pod->workload == workload) {
-        /* The release lost to a concurrent update of the mirror, after the pod had moved. */
+        /* The pod has already moved to this standalone Pod, but the write that released the mirror
+         * then lost to a concurrent update. Release it again. */
         model_pod_mirror_release(object->body, mirror.workload_uid, &body);
         (void)write_pod(ctx, workload, workload->key, &body);
     } else if (has_lost_pod(ctx, object, &mirror) ||

@@ -16,7 +16,8 @@
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
 
-/* A deleted Pod without an assignment fails after this time, in which one can still arrive. */
+/* A deleted Pod that has no assignment is marked as failed, but only after this time, because an
+ * assignment may still be in transit. */
 #define ABSENT_MS 5000
 
 /* ---- Phases */
@@ -70,9 +71,10 @@ void phase_inherit(const struct store *store, struct wire_assignment *assignment
         advance_to(assignment, WIRE_POD_PHASE_RUNNING);
 }
 
-/* Deletes the mirror of a pod that has ended before it was bound. This cannot wait for a
- * reconciliation: a restart forgets the released assignment, and the mirror would be a Pending pod
- * again. The deletion reaches the disk in the same commit as the release. */
+/* Deletes the mirror of a pod that ended before this node had written its name into that mirror.
+ * This cannot wait for a reconciliation. A restart in between would forget the released assignment,
+ * and the mirror would look like a Pending pod again. Here the deletion reaches the disk in the
+ * same commit as the release. */
 static void delete_unbound_mirror(const struct reconcile_context *ctx, const char *key,
                                   const uint8_t pod_uid[static 16])
 {
@@ -92,8 +94,10 @@ void phase_release(const struct reconcile_context *ctx, const struct control_wor
     const bool is_standalone = workload->controller->standalone;
     ARRAY_COPY(pod_uid, assignment->pod_uid);
     ARRAY_COPY(uid, is_standalone ? workload->uid : pod_uid);
-    /* The end of a separate pod tells peers that its first UID has been Running
-     * (`store_pod_phase`), so one that never was stays Pending. */
+    /* A *separate* pod has lost its UID to a pod on another node. If it ends with a final phase,
+     * peers conclude that it has run under the shared UID, and show that as Running
+     * (`store_pod_phase`). A separate pod that has never left Pending must therefore keep that
+     * phase. */
     may_have_run = (may_have_run && assignment->separate_uid.size_bytes == 0) ||
                    assignment->phase != WIRE_POD_PHASE_PENDING;
     const bool is_deleted = mirrors_is_deleted(
@@ -106,7 +110,8 @@ void phase_release(const struct reconcile_context *ctx, const struct control_wor
         advance_to(assignment, all_main(assignment, has_succeeded) ? WIRE_POD_PHASE_SUCCEEDED
                                                                    : WIRE_POD_PHASE_FAILED);
     } else if (!phase_is_final(assignment->phase) && may_have_run && workload->runs_once) {
-        /* Its work was interrupted, however its containers responded to the signal. */
+        /* A run-once Pod that is stopped has not completed its work, so it fails even if its
+         * containers handled the signal and exited with 0. */
         assignment->reason = bytes_of_string("Evicted");
         advance_to(assignment, WIRE_POD_PHASE_FAILED);
     }
@@ -125,7 +130,9 @@ static void write_record(const struct reconcile_context *ctx, const struct store
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     buf_auto_t encoded = BUF_INIT, text = BUF_INIT, name = BUF_INIT, body = BUF_INIT;
-    if (!phase_is_final(state.phase)) /* They would soon be out of date. */
+    /* Container statuses are recorded only with a final phase, because earlier ones would soon be
+     * out of date. */
+    if (!phase_is_final(state.phase))
         state.containers_count = 0;
     if (wire_assignment_validate(&state) == WIRE_OK)
         wire_assignment_encode(&state, &encoded);
@@ -151,8 +158,9 @@ static bool is_visible(const struct store *store, uint64_t node, const uint8_t p
            !store_assignment_is_stale(store, node, assignment->node_generation);
 }
 
-/* A record of the same phase is replaced only once its pod is gone, so that two pods of one Pod do
- * not take turns. */
+/* Returns true if the Pod's record should be replaced with the assignment of the local pod, `own`.
+ * A later phase replaces any phase that is not final. A Running record of another pod is replaced
+ * only once that pod is gone, or two pods of one Pod would keep overwriting each other's record. */
 static bool is_outdated(const struct store *store, const struct wire_assignment *recorded,
                         const struct wire_assignment *own)
 {

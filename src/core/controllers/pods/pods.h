@@ -12,8 +12,8 @@ void failed_pods_clean_up(const struct reconcile_context *ctx, struct control_wo
 /* Stops the ranks of attempts that are over. Returns true if that made `view` outdated. */
 bool ranks_stop_ended(const struct reconcile_context *ctx, struct control_workload *workload,
                       const struct workload_view *view);
-/* Has a pod that could start now join its gang's next attempt. Returns true once all ranks have, or
- * if the workload has no attempts. */
+/* Makes a pod that could start now join the next attempt of its gang. Returns true if the pod may
+ * start, because all ranks have joined or the workload is not a gang. */
 bool ranks_allow_start(const struct reconcile_context *ctx, const struct workload_view *view,
                        struct control_pod *pod);
 

@@ -54,7 +54,9 @@ void readiness_apply(const struct reconcile_context *ctx, struct control_pod *po
     assignment->ready = is_ready && !pod_is_stopping(pod);
     if (assignment->ready && assignment->ready_wall_ms == 0)
         assignment->ready_wall_ms = ctx->view->now.wall_ms;
-    else if (!is_ready) /* A terminating pod is not Ready, but keeps serving briefly. */
+    /* Keep the time if the pod is unready only because it is terminating. It then still serves
+     * briefly, and the time shows that it may have clients. */
+    else if (!is_ready)
         assignment->ready_wall_ms = 0;
 }
 

@@ -74,7 +74,8 @@ static bool waits_for_queue(struct resize_draft *draft, const struct model_workl
     return true;
 }
 
-/* Reserves what the Pod `body` requests, or with `keeps` also what is already reserved. */
+/* Changes the pod's reservation to the CPU and memory that the Pod `body` requests. With `keeps`,
+ * the reservation does not shrink, because the containers still run with their old sizes. */
 static enum place_resize reserve_for(struct resize_draft *draft, struct bytes body, bool keeps)
 {
     struct control *control = draft->ctx->control;
@@ -102,8 +103,8 @@ static enum place_resize reserve_for(struct resize_draft *draft, struct bytes bo
     return result;
 }
 
-/* The runtime reports sizes only after the first resize. Until then, they are the `previous` ones.
- */
+/* The runtime reports the sizes of containers only once they have been resized. Before the first
+ * resize, this fills them in from `previous`, the sizes with which the containers started. */
 static void note_actual_sizes(struct resize_draft *draft, const struct model_sizes *previous)
 {
     struct wire_assignment *assignment = &draft->assignment;
@@ -144,7 +145,8 @@ static bool allocate_sizes(struct resize_draft *draft, const struct model_sizes 
     return result == PLACE_RESIZED;
 }
 
-/* A pod without containers is done, because they will start with their allocated sizes. */
+/* Returns true if all containers run with their allocated sizes. That includes a pod without
+ * containers, because they will be started with those sizes. */
 static bool has_allocated_sizes(const struct wire_assignment *assignment)
 {
     const struct wire_resize *resize = &assignment->resize;
@@ -156,7 +158,7 @@ static bool has_allocated_sizes(const struct wire_assignment *assignment)
     return true;
 }
 
-/* Releases what only the previous sizes needed. */
+/* Shrinks the reservation to the allocated sizes, once the containers run with them. */
 static void finish_resize(struct resize_draft *draft)
 {
     buf_auto_t resized = BUF_INIT;
@@ -181,8 +183,8 @@ static bool follow_sizes(struct resize_draft *draft)
     else
         model_sizes_read(control_assignment_body(ctx->control, ctx->view, &draft->assignment),
                          &allocated);
-    ctx->control->run_bytes +=
-        4 * parse_cost_bytes(draft->object); /* It may be parsed that often. */
+    /* Following a resize parses the Pod up to four times. */
+    ctx->control->run_bytes += 4 * parse_cost_bytes(draft->object);
     return allocate_sizes(draft, &allocated);
 }
 
@@ -200,7 +202,8 @@ void resize_follow(const struct reconcile_context *ctx, struct control_pod *pod,
         (generation <= 1 && !now->has_resize))
         return;
     const bool is_new = pod->followed_hlc != object->version.hlc;
-    /* The agent may have exited before its runtime got the last sizes. */
+    /* On the first call after a restart, repeat a resize that is in progress. The previous agent
+     * may have exited before it passed the sizes to the runtime. */
     const bool must_send = pod->followed_hlc == 0 && now->resize.in_progress;
     const bool is_done = now->resize.in_progress && has_allocated_sizes(now);
     if (!is_new && !is_done && !is_deferred(&now->resize))

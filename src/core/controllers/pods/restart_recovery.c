@@ -87,7 +87,9 @@ static struct control_pod *reserve_recovered(const struct reconcile_context *ctx
     }
     const struct model_workload *spec = &sized;
     struct control_pod *pod = NULL;
-    /* A gang keeps its reservation while the pods that it preempted are still stopping. */
+    /* A gang's pod may have been admitted by preemption, and its victims may still be stopping. It
+     * does not fit yet in that case, but must keep its reservation, so it is admitted by force
+     * again. */
     const bool preempts = workload->is_gang && workload->preempts && !is_running &&
                           assignment->state == WIRE_ASSIGNMENT_STATE_INTENT &&
                           !place_allocator_fits(&control->allocator, spec, reason) &&
@@ -97,19 +99,24 @@ static struct control_pod *reserve_recovered(const struct reconcile_context *ctx
     if ((state_is_finished(assignment->state) && !keeps) ||
         place_allocator_admit(&control->allocator, assignment->pod_uid, spec,
                               is_running || preempts || keeps, reason)) {
-        if (is_running) /* Otherwise its GPU may have failed, or have another number by now. */
+        /* Only a running pod keeps its recorded GPUs. For any other pod, they may have failed or
+         * been renumbered since. */
+        if (is_running)
             place_allocator_restore_card(&control->allocator, assignment);
         control->allocator_changed = true;
         pod = pod_find(control, assignment->pod_uid);
         if (pod == NULL)
             pod = pod_new(control, workload, assignment);
-        /* What the disk and the runtime report is input, and so not a transition. */
+        /* The state comes from the disk and the runtime. It is not a transition from an earlier
+         * state, so it bypasses the checks of `pod_set_state`. */
         if (!pod_is_stopping(pod))
             pod->state = state_is_finished(assignment->state) ? POD_FINISHED
                          : is_running                         ? POD_STARTED
                                                               : POD_ASSIGNED;
         pod_note_retired(control, pod, assignment);
-        if (!pod_is_finished(pod)) /* Its lease must not wait until all finished Jobs are read. */
+        /* Reconcile this workload before the others. There can be thousands of finished Jobs to
+         * read, and the pod's lease must be renewed in time. */
+        if (!pod_is_finished(pod))
             workload_schedule(control, workload, 1);
         pod->preempts = preempts;
         pod->finished_boot_ms = ctx->view->now.boot_ms;
@@ -158,7 +165,9 @@ void control_adopt(struct control *control, const struct control_view *view,
 {
     const struct reconcile_context ctx = {.control = control, .view = view, .output = output};
     struct wire_assignment adopted = *assignment;
-    if (status->held_gpus != 0) /* An agent of 0.4.0 has not recorded them. */
+    /* Prefer the GPUs that the runtime reports, because an agent of 0.4.0 did not record them in
+     * the assignment. */
+    if (status->held_gpus != 0)
         adopted.held_gpus = status->held_gpus;
     struct control_pod *pod = reserve_recovered(&ctx, &adopted, true);
     ASSERT(pod != NULL);
@@ -238,7 +247,9 @@ void control_resume(struct control *control, const struct control_view *view,
         resumed.ready_wall_ms = 0;
         resumed.ip = (struct bytes){.data = NULL};
         resumed.containers_count = 0;
-        resumed.attempt = 0; /* It may have run, and must not start alone in the same attempt. */
+        /* The pod leaves its gang's attempt. It may already have run in it, and must not start
+         * again without the other ranks. */
+        resumed.attempt = 0;
         resumed.node_deaths = deaths_known(workload, view->now.boot_ms);
         resumed.reason = bytes_of_string("Restarting");
         resumed.message = bytes_of_string("the node restarted");
@@ -248,7 +259,9 @@ void control_resume(struct control *control, const struct control_view *view,
     pod_publish(&ctx, &resumed, NULL, 0);
 }
 
-/* A workload whose name is unknown may have been lost to damage, and a peer may still return it. */
+/* Returns true if the workload of a stored slot history is known to be deleted. A missing object is
+ * not enough. It may be quarantined, or a damaged disk may have lost it, and a peer may still send
+ * it. The store must therefore know the name, or have caught up with its peers. */
 static bool is_workload_deleted(const struct control_view *view,
                                 const struct wire_assignment *history)
 {

@@ -46,7 +46,9 @@ void control_pod_status(struct control *control, const struct control_view *view
                              "the pod is not assigned to this node");
         return;
     }
-    if (pod->changes_images && !pod_is_stopping(pod)) { /* Clients must not see the pod end. */
+    /* The containers are being stopped only to restart with other images. Ignore their status, so
+     * that clients do not see the pod end. */
+    if (pod->changes_images && !pod_is_stopping(pod)) {
         if (status->state == WIRE_ASSIGNMENT_STATE_RELEASED)
             mirrors_restart(&ctx, pod);
         return;

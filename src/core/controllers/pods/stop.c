@@ -28,7 +28,8 @@ static void release_resources(const struct reconcile_context *ctx, const struct 
     place_allocator_release(&control->allocator, pod->uid);
     control->allocator_changed = true;
     control->capacity_freed = true;
-    /* The pod's successor must be in the queue before the resources are given away. */
+    /* Reconcile the workload now, so that the pod's replacement enters the queue before the freed
+     * resources are given to another pod. */
     if (pod->unwanted_boot_ms != 0 || !place_queue_is_empty(control->queue))
         workload_schedule(control, pod->workload, ctx->view->now.boot_ms);
 }
@@ -59,7 +60,8 @@ void pod_gone(const struct reconcile_context *ctx, struct control_pod *pod,
     /* proto/placement.md 2: no reservation outlasts its assignment. */
     ASSERT(!place_allocator_holds(&control->allocator, pod->uid));
     uint32_t ordinal = pod->ordinal;
-    control_assignments_changed(control, pod->uid, ctx->view->now.boot_ms); /* For its mirror. */
+    /* Schedule the pod's mirror, if it has one, which must now be deleted. */
+    control_assignments_changed(control, pod->uid, ctx->view->now.boot_ms);
     pod_free(control, pod);
     pod_keep_rank(ctx, workload, ordinal, attempt, ended);
 }
@@ -92,7 +94,8 @@ void pod_stop(const struct reconcile_context *ctx, struct control_pod *pod, cons
 void pod_disrupt(const struct reconcile_context *ctx, struct control_pod *pod, const char *reason)
 {
     pod->disrupted = !pod_is_finished(pod);
-    /* Peers that see the pod terminate may wait for this node to offer its replacement. */
+    /* Peers that see the pod terminate leave the offer of its replacement to this node for a while,
+     * so reconcile the workload now. */
     workload_schedule(ctx->control, pod->workload, ctx->view->now.boot_ms);
     pod_stop(ctx, pod, reason);
 }
@@ -116,7 +119,7 @@ void pod_expel(const struct reconcile_context *ctx, struct control_pod *pod, con
     const struct store_object *object = store_object(ctx->view->store, workload->key);
     bool deletes = object != NULL && ARRAY_EQUAL(object->uid, workload->uid) &&
                    model_key_kind(workload->key)->standalone && !workload->runs_once;
-    /* If the deletion cannot be written, the Pod is scheduled again. */
+    /* If the deletion fails, the pod is evicted anyway, and the Pod is then placed again. */
     if (deletes)
         (void)ctx->output->write_object(ctx->output->context,
                                         &(struct control_write){.key = workload->key});
@@ -144,8 +147,8 @@ void pod_finish(const struct reconcile_context *ctx, struct control_pod *pod,
     pod_note_retired(ctx->control, pod, assignment);
     if (was_finished)
         return;
-    control_assignments_changed(ctx->control, pod->uid,
-                                ctx->view->now.boot_ms); /* For its mirror. */
+    /* Schedule the pod's mirror, if it has one, so that the final phase is recorded. */
+    control_assignments_changed(ctx->control, pod->uid, ctx->view->now.boot_ms);
     fencing_note_stop(ctx->control, pod);
     pod->finished_boot_ms = ctx->view->now.boot_ms;
     if (!assignment_keeps_resources(assignment))

@@ -59,8 +59,9 @@ static bool is_duplicate_pod(const struct surplus_check *check, const struct pod
     return false;
 }
 
-/* Returns true if the queue has no place for the replacement, and will get one only from `own`. A
- * terminating sibling is about to free a place too. */
+/* Returns true if the queue has no place for the replacement, and stopping `own` would give it one.
+ * Returns false while any pod of the workload is terminating, because that is about to free a place
+ * too. */
 static bool holds_only_place(const struct surplus_check *check, const struct pod_info *own,
                              const struct vacancy *vacancy)
 {
@@ -97,7 +98,10 @@ static bool is_unwanted(const struct surplus_check *check, const struct pod_info
 {
     const struct slot_action *action = check->action;
     const struct control_workload *workload = check->workload;
-    /* After a disk loss, a pod may be newer than the workload. Do not downgrade it. */
+    /* Keep the pod in three cases. Its controller may ask for that. The pod may be newer than this
+     * node's version of the workload, as after a disk loss, and must not be downgraded before the
+     * node has caught up. Or the pod has finished without completing the slot, which has no updated
+     * pod yet. */
     if (action->keeps_pods ||
         (own->object_generation > workload->generation && !check->ctx->view->may_heal) ||
         (state_is_finished(own->state) && !pod_has_completed(workload, own) &&
@@ -124,8 +128,9 @@ static bool has_peer_without_pressure(const struct reconcile_context *ctx,
     return false;
 }
 
-/* Returns true if the pod's replacement could start. Under disk pressure that may take another
- * node, but a pod that is not Ready stops anyway, which may free space. */
+/* Returns true if the pod's replacement could start, so that the old pod may stop. If this node is
+ * under pressure, the replacement needs another node. A pod that is not Ready stops even without
+ * one, because it serves nobody, and removing it may free disk space. */
 static bool can_be_replaced(const struct surplus_check *check, const struct pod_info *own)
 {
     const struct reconcile_context *ctx = check->ctx;
@@ -140,7 +145,9 @@ static bool can_be_replaced(const struct surplus_check *check, const struct pod_
     return false;
 }
 
-/* Recreate starts no pod while an old one remains, so it is useless to stop only some. */
+/* Returns true if the strategy is Recreate, and another old pod is still waiting for its node to
+ * download the files of the new template. Recreate starts no new pod while any old one remains, so
+ * stopping this pod earlier would only lengthen the outage. */
 static bool sibling_awaits_data(const struct surplus_check *check)
 {
     const struct reconcile_context *ctx = check->ctx;
@@ -195,7 +202,8 @@ static bool may_stop_now(const struct surplus_check *check, const struct pod_inf
         return pod_info_is_confirmed(ctx->view, check->slot->kept);
     if (awaits_data(check, own, pod))
         return false;
-    /* The slot goes down, so its replacement must be able to start. */
+    /* Stopping the pod leaves its slot without one that serves, so do it only if the replacement
+     * can start. */
     return !ctx->view->leaving && can_be_replaced(check, own) &&
            (ctx->view->may_heal || !workload->controller->per_node) &&
            workload_reached_or_schedule(ctx, workload, deaths_pause_end(workload, now_boot_ms)) &&
