@@ -178,7 +178,8 @@ static void delete_progress(const struct canary *canary)
         object_delete(canary->writer, model_key_format(&canary->progress_key, text));
 }
 
-/* Returns the Ingress with the annotation that all ingress proxies read. */
+/* Returns a copy of the Ingress with the annotation that stops the canary on all ingress proxies.
+ * The annotation's value is `reason`. */
 static json_t *stopped(const struct store_object *ingress, const char *reason)
 {
     ASSERT(reason[0] != '\0');

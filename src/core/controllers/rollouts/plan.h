@@ -13,7 +13,8 @@
 
 #include "model/kube/shoal.h"
 
-/* One bit of `replica_plan.slots` each. Kubernetes keeps 10 old ReplicaSets by default. */
+/* Each template takes one bit in the entries of `replica_plan.slots`. Kubernetes keeps 10 old
+ * ReplicaSets by default. */
 #define PLAN_TEMPLATES_MAX 16
 /* The only entry in the plan of a ReplicaSet, whose pods may have any template. */
 #define PLAN_ANY_TEMPLATE 0

@@ -25,8 +25,9 @@ void workload_free_plan(struct control_workload *workload)
     workload->recorded = NULL;
 }
 
-/* The store keeps the last write, but that can come from a coordinator that was partitioned or
- * stalled. A plan is superseded only by one that has finished a later rollout, or else has taken at
+/* Returns true if the stored `record` is behind `plan`, which this node has read earlier. The store
+ * keeps the last write, but that can come from a coordinator that was partitioned or stalled. A
+ * plan is therefore superseded only by one that has finished a later rollout, or else has taken at
  * least as many steps. */
 static bool is_less_advanced(const struct kube_replica_plan *record,
                              const struct replica_plan *plan)
@@ -79,8 +80,8 @@ static void add_pod(const struct control_workload *workload, struct replica_plan
                  true);
 }
 
-/* Returns true if a rollout has finished since the pod's version. A node that was away can still
- * have such a pod, but its template must get no slot again. */
+/* Returns true if the pod has an old template, from before the last rollout that finished. A node
+ * that was away can still have such a pod, but the plan must not give its template a slot again. */
 static bool is_left_over(const struct control_workload *workload, const struct replica_plan *plan,
                          uint64_t template_hash, uint64_t generation)
 {
@@ -94,7 +95,8 @@ static void add_existing_pods(const struct reconcile_context *ctx,
                               const struct control_workload *workload,
                               struct effective_plan *effective)
 {
-    /* Old pods go first. If a slot also has a new one, this node has yet to receive that step. */
+    /* Add the pods of old templates first, so that a slot with both an old and a new pod goes to
+     * the old template. The new pod then comes from a step that this node has yet to receive. */
     for (int is_current = 0; is_current < 2; is_current++)
         STORE_BRIEFS_FOREACH (pod, ctx->view->store, .workload_uid = workload->uid)
             if ((pod->template_hash == workload->template_hash) == is_current &&
@@ -106,7 +108,8 @@ static void add_existing_pods(const struct reconcile_context *ctx,
     for (struct pending_pod *pod = pending_from(ctx->control, workload->uid, 0);
          pod != NULL && pod->mirror.slot < effective->replicas; pod = pending_after(pod)) {
         const uint64_t hash = pod->mirror.template_hash;
-        /* A Pending pod names no version. Only an old template needs the lookup. */
+        /* A Pending pod does not record the version of the workload that it came from. That version
+         * is looked up, but only for an old template, for which it matters. */
         if (!is_left_over(workload, &effective->plan, hash, 0) ||
             !is_left_over(workload, &effective->plan, hash,
                           retention_find(ctx->view->store, workload, 0, hash).generation))
@@ -145,7 +148,8 @@ static void scale_up(const struct control_workload *workload, struct effective_p
     for (uint32_t i = 0; i < plan->templates_count; i++)
         if (i != index && plan_count(plan, i) > 0)
             return;
-    /* A paused Deployment without pods scales up its stable template, which takes a step. */
+    /* A paused Deployment without pods scales up its stable template instead of the current one.
+     * That is left to the coordinator. */
     const bool needs_step = workload->spec->paused && used == 0 && plan->stable_template != hash;
     if (needs_step || used > effective->replicas)
         return;
@@ -258,7 +262,8 @@ struct effective_plan workload_update_slots(const struct reconcile_context *ctx,
         adopted_each_in_slots(ctx->control, ctx->view->store, workload, note_slots_end, &count);
     count = (uint32_t)min_u64(adopted_limit_slots(ctx, workload, count), SLOTS_MAX);
     const struct effective_plan effective = effective_plan_of(ctx, workload, count);
-    /* Scaling to zero involves no choice either. */
+    /* A workload with zero replicas has no slots, whatever its plan says, so it need not wait for
+     * the coordinator. */
     const bool follows_plan = controller->chooses_slots && workload->spec->replicas > 0;
     take_slots(workload, follows_plan ? &effective.plan : NULL, count);
     return effective;

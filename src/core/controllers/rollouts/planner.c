@@ -21,10 +21,10 @@
 /* A coordinator can be alive but unable to write, for example because its clock is wrong. Each of
  * its successors then steps in this much later than the previous one. */
 #define TAKEOVER_MS 5000
-/* A step waits 1 ms for this many slots. The record of a large workload is large too, and reaches
- * every node, so each step should cover many pods. */
+/* Each step is delayed by 1 ms for every this many slots. The plan of a large workload is large
+ * too, and is sent to every node, so it is better to take fewer steps that each cover many pods. */
 #define SLOTS_PER_DELAY_MS 10
-/* Adopted Pods that one step deletes. The others are ranked again. */
+/* The most adopted Pods that one step deletes. A later step ranks the remaining ones again. */
 #define DELETIONS_MAX 128
 
 /* ---- Deployments */
@@ -140,7 +140,8 @@ static void plan_deployment(const struct reconcile_context *ctx,
     for (uint32_t i = 0; i < plan->templates_count; i++)
         if (deployment.sets[i].replicas > plan_count(plan, i))
             grow_template(view, plan, i, deployment.sets[i].replicas);
-    for (uint32_t i = 0; i < plan->templates_count; i++) /* Less only if the ordinals run out. */
+    /* A template has fewer slots than it should only if all ordinals are in use. */
+    for (uint32_t i = 0; i < plan->templates_count; i++)
         ASSERT(plan_count(plan, i) <= deployment.sets[i].replicas);
 }
 
@@ -164,7 +165,8 @@ static json_t *plan_replica_set(const struct reconcile_context *ctx,
     return adopted;
 }
 
-/* Once a rollout has finished, no pod is created from an earlier template again. */
+/* Makes the current template the stable one if its rollout has finished. No pod is created from an
+ * earlier template after that. */
 static void note_finished_rollout(const struct control_workload *workload,
                                   const struct workload_view *view, struct replica_plan *plan)
 {
@@ -193,8 +195,9 @@ static bool needs_record(const struct control_workload *workload,
            plan_slots_used(next) != plan_slots_used(&effective->plan);
 }
 
-/* A node that was stalled, partitioned or restarted may lack later steps. Its successors have them.
- * Catching up schedules the workload again. */
+/* Returns true if this node may write the plan. A node that was stalled, partitioned or restarted
+ * may lack steps that other nodes have recorded in the meantime. No timer is needed, because
+ * catching up schedules the workload again. */
 static bool has_caught_up(const struct control_view *view)
 {
     return view->may_heal && !view->is_returning;
@@ -210,7 +213,8 @@ static uint32_t turns_to_wait(const struct reconcile_context *ctx,
         effective->is_overwritten && workload->recorded->written.node == ctx->control->config.node;
     const uint32_t rank =
         restores ? 0 : object_rank(ctx, store_object_by_uid(ctx->view->store, workload->uid));
-    /* The write that the plan was made for gets one more turn to arrive. */
+    /* If the plan was made for a version of the workload that this node lacks, wait one more turn
+     * for that version to arrive before replacing the plan. */
     return effective->is_ahead ? rank + 1 : rank;
 }
 
@@ -248,7 +252,7 @@ void planner_run(const struct reconcile_context *ctx, struct control_workload *w
 
     /* Is a step due? */
     plan_auto_t next = plan_copy(&effective->plan);
-    json_auto_t *surplus_keys = NULL; /* Of adopted Pods. */
+    json_auto_t *surplus_keys = NULL; /* The adopted Pods to delete. */
     if (controller->has_no_rollouts)
         surplus_keys = plan_replica_set(ctx, workload, effective->replicas, &next);
     else if (controller->chooses_slots)

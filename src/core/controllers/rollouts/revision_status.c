@@ -80,7 +80,9 @@ static json_int_t count_wanted(const struct control *control, const struct store
 {
     const struct control_workload *workload = workload_find(control, workload_uid);
     json_int_t count = 0;
-    if (workload == NULL || !workload->spec_valid) { /* It has just arrived. */
+    /* The workload has just arrived and has not been reconciled yet, so read its spec from the
+     * store. */
+    if (workload == NULL || !workload->spec_valid) {
         const struct model_workload *spec =
             MODEL_WORKLOAD_OF(store_object_by_uid(store, workload_uid));
         return spec != NULL && !use->has_others && is_template_of(use, spec->template_hash)

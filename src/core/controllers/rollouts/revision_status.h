@@ -16,7 +16,7 @@ void revision_copy_hash(const struct model_kind_info *workload, const struct sto
 /* Sets `ret_view->rollout`. */
 void rollout_show(const struct control_view *view, const struct control_workload *workload,
                   struct workload_view *ret_view);
-/* Returns the revision of the workload's current template, or NULL if there is none yet. */
+/* Returns the workload's revision for the template, or NULL if there is none yet. */
 const struct store_object *revision_find(const struct store *store,
                                          const struct store_object *workload,
                                          uint64_t template_hash);

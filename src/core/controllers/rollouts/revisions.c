@@ -94,7 +94,8 @@ bool control_lacks_revision(const struct control *control, const struct store *s
         (!string_equal(newest->hash, hash) &&
          !adopted_is_current(store, workload->key, store_object(store, newest->key))))
         return true;
-    /* Each revision gets the next number, and the oldest ones are deleted first. */
+    /* Revisions are numbered consecutively, and the oldest are deleted first. If the one just
+     * before the newest is missing, it has therefore not arrived yet. */
     return newest->number > 1 && spec->revision_history_limit > 0 &&
            (revisions->count == 1 || revisions->items[1].number < newest->number - 1);
 }
@@ -110,7 +111,8 @@ struct images_search {
 static void note_images(struct images_search *search, const struct wire_assignment *assignment)
 {
     if (assignment->template_hash != search->template_hash || assignment->containers_count == 0 ||
-        /* A webhook or a client may have chosen other images. */
+        /* Skip a pod whose images a webhook or a client may have changed, because they are not
+         * those of the template. */
         assignment->mutation != 0 || assignment->images_hash != 0 ||
         (search->text.size_bytes > 0 && assignment->created_wall_ms >= search->created_wall_ms))
         return;
@@ -166,7 +168,8 @@ struct subject {
     uint32_t replicas;
 };
 
-/* Stands for the pod spec in a document. The spec can be large, and is copied as text. */
+/* A placeholder for the pod spec while a revision is built as JSON. The spec can be large, so it is
+ * not parsed, but inserted as text afterward. */
 #define SPEC_PLACEHOLDER "\"spec\":false"
 
 static json_t *with_hash(const struct subject *subject, struct bytes text, const char *map)
@@ -180,7 +183,9 @@ static json_t *with_hash(const struct subject *subject, struct bytes text, const
 static json_t *annotations_of(const struct subject *subject, json_t *images, json_t *rollout)
 {
     static const char *const own[] = {MODEL_ANNOTATION_APPLIED, MODEL_ANNOTATION_UNDONE,
-                                      /* These two can reach the workload through a rollback. */
+                                      /* These two belong to a revision. A rollback can copy them to
+                                       * the workload, from which they must not pass to another
+                                       * revision. */
                                       MODEL_ANNOTATION_IMAGES, MODEL_ANNOTATION_ROLLOUT};
     json_t *annotations = model_pairs_json(&KUBE_METADATA(subject->workload)->annotations);
     for (size_t i = 0; i < ARRAY_LENGTH(own); i++)
@@ -287,9 +292,10 @@ static struct bytes pod_spec_of(const struct store_object *workload)
     return KUBE_OF(workload_parts, workload)->spec->template->spec->json;
 }
 
-/* Returns the replicas that the revision `name` keeps if it is an adopted ReplicaSet. Users can
- * give a ReplicaSet any name and owner, and its replicas were admitted only for its own pod spec.
- */
+/* Returns the replica count to keep when the revision `name` is written, which is 0 unless it is an
+ * adopted ReplicaSet that runs its own pods. Users can give a ReplicaSet any name and owner. Its
+ * replicas were admitted only for its own pod spec, so they are kept only if the workload's is the
+ * same. */
 static uint32_t replicas_to_keep(const struct revisions *revisions,
                                  const struct store_object *workload, const char *name)
 {
@@ -303,8 +309,10 @@ static uint32_t replicas_to_keep(const struct revisions *revisions,
     return 0;
 }
 
-/* Numbers an adopted ReplicaSet of the current template, which then stands for that revision until
- * the workload runs pods of its own. Returns false if the workload needs a revision of its own. */
+/* A workload may have adopted a ReplicaSet that already has its current template. That ReplicaSet
+ * then serves as the revision until the workload runs pods of its own, and this function gives it
+ * the newest revision number. Returns false if there is none, so that a revision must be
+ * written. */
 static bool record_adopted(const struct object_view *view, const struct object_writer *writer,
                            const struct revisions *revisions, const char *hash)
 {
@@ -355,7 +363,9 @@ static uint64_t wait_for_change_ms(const struct object_view *view,
     if (revisions->count == 0 || string_equal(revisions->items[0].hash, hash))
         return 0;
     const struct store_object *newest = store_object(view->store, revisions->items[0].key);
-    /* An automatic rollback marks the revision as failed after it has changed the workload. */
+    /* The newest revision is also newer than the workload after an automatic rollback, which first
+     * changes the workload and then marks that revision as failed. No change is missing in that
+     * case. */
     const char *rollout =
         model_pairs_text(&KUBE_METADATA(newest)->annotations, MODEL_ANNOTATION_ROLLOUT);
     if (newest->version.hlc < view->object->version.hlc || string_equal(rollout, ROLLOUT_FAILED) ||

@@ -19,8 +19,8 @@ struct deployment {
     struct replica_set sets[PLAN_TEMPLATES_MAX]; /* Oldest first. */
     uint32_t sets_count;
     uint32_t current; /* The set of the current template. */
-    /* That of the stable template, or else `current`. A paused Deployment without pods scales it
-     * up. */
+    /* The set of the stable template, or else `current`. If a paused Deployment has no pods, this
+     * is the set that is scaled up. */
     uint32_t stable;
 };
 

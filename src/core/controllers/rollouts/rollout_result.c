@@ -53,7 +53,8 @@ static const struct store_object *find_complete(const struct object_view *view)
     long newest = 0;
     OWNED_FOREACH (owned, &view->control->tasks, view->object->key) {
         const struct store_object *object = store_object(view->store, owned->child);
-        /* Users can annotate an adopted ReplicaSet, whose template the Deployment never had. */
+        /* Only revisions that this controller has written count. Users can put the annotation on an
+         * adopted ReplicaSet, whose template the Deployment never had. */
         if (object == NULL || model_key_kind(object->key) != &model_kind_replicaset ||
             !revision_is_of(view->object->uid, object) ||
             !model_is_revision(object->key, object->body))

@@ -42,7 +42,8 @@ json_t *control_pod_owner(const struct store *store, const struct wire_assignmen
     return model_owner_reference(&revision, uid);
 }
 
-/* Builds every mirror. `pod` has no node, and `node_name` is NULL, while the pod is Pending. */
+/* Builds the body of a mirror, the stored Pod object that represents a workload's pod. While the
+ * pod is Pending, `pod` has no node and `node_name` is NULL. */
 static bool build_mirror(const struct store *store, const struct wire_assignment *pod,
                          uint64_t slot, struct bytes version, const char *node_name,
                          struct buf *ret_body)
@@ -147,7 +148,8 @@ bool mirrors_block_slot(const struct reconcile_context *ctx,
         return true;
     if (!workload->controller->standalone)
         return workload->controller->has_stable_names && is_name_held(ctx, workload, ordinal);
-    /* A released Pod's containers may be running here already. */
+    /* If a workload has released this Pod, its containers may still be running here as a pod of
+     * that workload. They must not be started a second time. */
     const struct control_pod *pod = pod_find(ctx->control, workload->uid);
     return pod != NULL && pod->workload != workload;
 }

@@ -161,7 +161,9 @@ static void free_pairs(struct model_pairs *pairs)
     *pairs = (struct model_pairs){.items = NULL};
 }
 
-/* The deletion of a class, which is also how its value is changed, must not expose its pods. */
+/* Updates the profile's priority from its PriorityClass. While the class does not exist, the
+ * priority is never lowered. A class must be deleted and recreated to change its value, and its
+ * pods must not become victims of preemption in between. */
 static void profile_take_priority(struct control *control, const struct store *store,
                                   struct pod_profile *profile)
 {
@@ -171,7 +173,8 @@ static void profile_take_priority(struct control *control, const struct store *s
         profile->priority = value;
     if (profile->priority < control->lowest_priority) {
         control->lowest_priority = profile->priority;
-        workloads_schedule_unsettled(control, 0); /* They may now have a victim. */
+        /* Workloads with unplaced pods may now be able to preempt pods of this priority. */
+        workloads_schedule_unsettled(control, 0);
     }
 }
 
@@ -242,9 +245,11 @@ static struct pod_profile *profile_load(struct profiling *pass,
 
 static void profile_pod(struct profiling *pass, const struct store_assignment_brief *pod)
 {
+    /* A finished pod needs no profile, unless it is a rank of a gang, which still holds its
+     * resources. */
     if (pod->state == WIRE_ASSIGNMENT_STATE_FAILED ||
         (pod->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED && pod->attempt == 0))
-        return; /* Only the rank of a gang holds anything once it has finished. */
+        return;
     const struct control_workload *object =
         pass->has_pod_objects ? pod_object_of(pass->control, pass->workload, pod->pod_uid) : NULL;
     struct pod_profile *profile =
@@ -262,7 +267,8 @@ static void profile_pod(struct profiling *pass, const struct store_assignment_br
         pass->relabeled = hash64_pair(pass->relabeled, object->hlc) | 1;
 }
 
-/* The rules of an old template say which changes may give its missing pods a node. */
+/* Keeps a profile for an old template even if it has no pod. Its inter-pod rules determine which
+ * changes in the cluster may let one of its missing pods be placed. */
 static void profile_old_template(struct profiling *pass, uint64_t hash)
 {
     struct pod_profile *profile = profile_in(&pass->workload->profiles, hash, 0);
@@ -272,7 +278,8 @@ static void profile_old_template(struct profiling *pass, uint64_t hash)
         profile->is_used = true;
 }
 
-/* One reconciliation may assign a pod of such a template, and then another that it excludes. */
+/* Keeps a profile for each old template that the plan uses. One reconciliation may assign a pod of
+ * such a template, and then consider another pod that the first one's rules exclude. */
 static void profile_plan(struct profiling *pass, const struct replica_plan *plan)
 {
     profile_old_template(pass, plan->stable_template);

@@ -97,7 +97,9 @@ void retention_free(struct control *control, struct control_workload *workload)
         unlink_old(control, &workload->old_templates);
 }
 
-/* A version that this node never loaded has no pod here. The nodes that did load it copy it. */
+/* Keeps a copy of a workload version or template record that the store is replacing, because pods
+ * may still need its template. A version that this node never loaded is skipped: it has no pod
+ * here, and the nodes that did load it keep copies. */
 void control_queue_displaced(struct control *control, const struct store *store,
                              const struct store_object *before, const struct control_output *output)
 {
@@ -252,7 +254,9 @@ static bool would_be_garbage(const struct store *store, const struct control_wor
            !saved_awaits_pods(store, key);
 }
 
-/* The node that took an edit writes at once, so that both reach its disk together. */
+/* Returns how long this node waits before it writes the record of an old template. Nodes take turns
+ * in the order of the workload's preference list. The node that accepted the edit writes at once,
+ * so that the edit and the record reach its disk together. */
 static uint64_t save_delay_ms(const struct reconcile_context *ctx,
                               const struct control_workload *workload, const char *key)
 {
@@ -271,7 +275,8 @@ static void save_in_turn(const struct reconcile_context *ctx, struct control_wor
     const struct store *store = ctx->view->store;
     const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
     const struct saved_template version = copy_in(old);
-    /* Without a tombstone of its owner, nothing would ever delete the record. */
+    /* Write no record for a deleted workload that has no tombstone, because garbage collection
+     * would never delete that record. */
     if (would_be_garbage(store, workload, key) ||
         (workload->deleted && !store_is_deleted(store, workload->key, workload->uid)))
         return;
@@ -306,8 +311,11 @@ static void keep_used(const struct reconcile_context *ctx, struct control_worklo
         drop_copy(ctx->control, old);
 }
 
-/* Nodes can disagree about what is in use. A record is left to its writer while that is alive, so
- * no two nodes take turns deleting and restoring it. Returns true if nothing remains to be done. */
+/* Deletes the record of an old template that is no longer in use. Returns true if nothing remains
+ * to be done.
+ *
+ * Nodes can disagree about which templates are in use. While the node that wrote the record is
+ * alive, only that node deletes it, so that no two nodes take turns deleting and restoring it. */
 static bool collect_unused(const struct reconcile_context *ctx, struct control_workload *workload,
                            struct old_template *old)
 {

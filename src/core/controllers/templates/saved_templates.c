@@ -37,7 +37,9 @@ struct saved_key saved_template_key(const struct control_workload *workload, uin
     return saved_key_with(workload, suffix);
 }
 
-/* Users choose how the names of other JobProgress objects begin, but a whole UID follows. */
+/* The record of a saved template is a JobProgress object whose name is the workload's UID, a fixed
+ * suffix and the template's hash. Users choose how the names of other JobProgress objects begin,
+ * but those names contain a whole UID after that, so they cannot have this form. */
 bool control_template_owner(const char *key, uint8_t ret_uid[static 16])
 {
     char uid[MODEL_UID_TEXT_BYTES];

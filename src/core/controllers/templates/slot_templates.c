@@ -38,8 +38,9 @@ bool workload_spares_pending(const struct control_workload *workload)
            (workload->spec->strategy.on_delete && !workload->controller->per_node);
 }
 
-/* Returns true if an old Pending pod is not admitted, or the slot has had a newer pod. The other
- * side of a partition may have created it, while that pod converted the slot's data. */
+/* Returns true if a Pending pod of the old template `hash` must not start. That is so if admission
+ * has not accepted it, or if the slot has since had a pod of a newer template. The other side of a
+ * partition may have created the Pending pod while the newer pod was converting the slot's data. */
 static bool is_obsolete_pending(const struct reconcile_context *ctx,
                                 const struct control_workload *workload, uint32_t ordinal,
                                 uint64_t hash)
@@ -92,7 +93,9 @@ static void show_pending(const struct reconcile_context *ctx,
 
 /* ---- The stable template */
 
-/* A slot that may not get the stable template gets that of its last pod again. */
+/* Sets the template for each empty slot below the `partition` of a StatefulSet's update strategy.
+ * That is the stable template, or, if pods of it may not start, the template of the slot's last
+ * pod. */
 static void show_stable(const struct reconcile_context *ctx,
                         const struct control_workload *workload, struct workload_view *view,
                         struct checked_templates *checked)
@@ -140,7 +143,8 @@ void slots_note_history(struct control_workload *workload, const struct workload
         const struct pod_info *pod = view->slots[view->first + i].kept;
         const struct slot_action *action = &actions[view->first + i];
         struct slot_history history = slot_history(workload, i);
-        /* Not even admission may fall back to a template from before the last finished rollout. */
+        /* Forget a history entry from before the last finished rollout. Otherwise the slot could
+         * fall back to that template, for example if admission rejects the current one. */
         if (history.generation < plan->stable_generation &&
             history.template_hash != plan->stable_template &&
             history.template_hash != workload->template_hash)

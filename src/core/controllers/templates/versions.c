@@ -48,7 +48,8 @@ bool version_current(const struct control_view *view, const struct control_workl
     ret_version->spec = workload->spec;
     if (workload->spec != NULL)
         return true;
-    /* Borrows from the shared value, as `body` does from the store. */
+    /* The workload's own spec has been evicted from the cache. Use a shallow copy of the decoded
+     * value that the store shares, which is borrowed from the store just as `body` is. */
     const struct model_workload *shared = MODEL_WORKLOAD_OF(object);
     if (shared == NULL)
         return false;
