@@ -208,8 +208,9 @@ static void retry_later(struct binder *binder, const struct store_object *subjec
     binder->again_boot_ms = binder->ctx->view->now.boot_ms + RETRY_MS;
 }
 
-/* A version of the volume that is older than the reservation proves nothing: this node may not have
- * received the one that was reserved. */
+/* Returns true if the PVC had reserved `volume`, and a later edit of the PersistentVolume has taken
+ * that away. A version of the volume that is older than the reservation proves nothing, because
+ * this node may not have received the one that was reserved. */
 static bool has_lost_reservation(const struct store *store, const struct store_object *pvc,
                                  const char *volume)
 {
@@ -218,9 +219,10 @@ static bool has_lost_reservation(const struct store *store, const struct store_o
            pv->version.hlc > pv_binding_or_reservation(store, pvc)->version.hlc;
 }
 
-/* Returns true if `holder`, the PVC in a volume's register, no longer needs the volume: it was
- * deleted, has another volume, has lost its reservation, or is a duplicate of the PVC `taker`.
- * Duplicates are resolved in `taker`'s register. */
+/* A PersistentVolume's register names the PVC that holds it. Returns true if the PVC in `value` no
+ * longer needs the volume: it was deleted, has another volume, or has lost its reservation. It is
+ * also true if that PVC has the same name as `taker`, because the PVC's own register decides
+ * between such duplicates. */
 static bool has_released(const struct control_view *view, const json_t *value, const char *volume,
                          const struct store_object *taker)
 {
@@ -274,7 +276,8 @@ const struct store_object *volumes_take(const struct reconcile_context *ctx,
     struct binder binder = {.ctx = ctx, .waiter_uid = pvc->uid};
     const struct store_object *pv = wanted, *begun = NULL;
     const struct control_query *query = NULL;
-    /* Changing to a better volume would leave the first one taken, and of use to nobody. */
+    /* If this node has already begun to take a volume for the PVC, continue with that one, even if
+     * `wanted` is better. Its register may already name the PVC, so no other PVC could use it. */
     TAILQ_FOREACH (query, &ctx->control->queries, link)
         if (ARRAY_EQUAL(pvc->uid, query->waiter_uid) &&
             (begun = store_object_by_uid(ctx->view->store, query->subject_uid)) != NULL)
@@ -360,8 +363,8 @@ static bool publish_response(struct binder *binder, const struct store_object *p
     return true;
 }
 
-/* Restores the duplicate PVC that the register names as the current one, because its volume may
- * have data. */
+/* Two nodes have created a PVC of this name, and the register names the one that lost. That PVC may
+ * already have data, so this makes it the current one again (volumes/duplicate_claims.h). */
 static void reinstate(struct binder *binder, const struct store_object *pvc,
                       const struct model_binding *binding)
 {
@@ -532,7 +535,9 @@ bool volumes_ready(const struct reconcile_context *ctx, struct control_workload 
         if (i == spec->claims_count)
             break;
         if (place.leader != NULL) {
-            /* The constraints are computed again, because another node may win. */
+            /* The first PVC of a volume group is bound before all others, and decides the group's
+             * node. Another node may win that binding, so stop here, and compute the constraints
+             * again in the next reconciliation. */
             const bool is_bound = bind_pvc(&binder, place.leader);
             workload_schedule(ctx->control, workload,
                               is_bound ? ctx->view->now.boot_ms : binder.again_boot_ms);
@@ -543,7 +548,8 @@ bool volumes_ready(const struct reconcile_context *ctx, struct control_workload 
             return false;
         }
     }
-    /* A PVC may just have been bound to an external volume that a user has created. */
+    /* Check the drivers' limits again, because a PVC may just have been bound to an existing volume
+     * of a CSI driver. */
     return external_claims_admit(ctx, pod, spec) && !waits_for_fencing(ctx, pod, spec) &&
            !waits_for_attachment(ctx, pod);
 }

@@ -14,7 +14,8 @@
 
 /* Maximum changes in progress. Further requests of clients are rejected. */
 #define CHANGES_MAX 128
-/* A lease is renewed every few seconds, so a change rarely loses more than one race. */
+/* A change fails after this many responses of the register. Its main competitor is the renewal of
+ * the volume's lease, which comes only every few seconds, so it rarely loses more than one race. */
 #define RESPONSES_MAX   8
 #define WAITING_POLL_MS 250
 #define PVC_IS_GONE     "the PVC was deleted during the operation"
@@ -157,7 +158,8 @@ static void decide(const struct change_run *run)
     struct binding_change *change = run->change;
     const struct decision_input input = input_of(run);
     struct model_binding next = change->claim.binding;
-    /* If the write loses its compare-and-set, it must not cancel a move that has begun since. */
+    /* If this write loses its compare-and-set, the decision is made again, and by then a new move
+     * may have begun. Turn the request into one that cancels only the move at this revision. */
     if (change->wanted.verb == VOLUME_MOVE_CANCEL) {
         change->wanted.verb = VOLUME_MOVE_EXPIRE;
         change->wanted.revision = next.revision;
@@ -170,7 +172,8 @@ static void decide(const struct change_run *run)
     } else if (decision == DECISION_KEEP || change->wanted.is_check) {
         succeed(run);
     } else if (decision == DECISION_COPY) {
-        if (publish(run) >= 0) /* The driver finds the source in the VolumeBinding. */
+        /* The copy takes its source node from the VolumeBinding, so publish that first. */
+        if (publish(run) >= 0)
             enter(change, CHANGE_WAITING);
     } else {
         ASSERT(next.node != 0 && next.moving_to != next.node);
@@ -216,8 +219,9 @@ static bool finds_proposed(const struct binding_change *change)
            stored->restored_epoch == proposed->restored_epoch;
 }
 
-/* Reads the register after a write with an unknown outcome. If the write is still under way, a
- * repetition names the same sequence, so at most one of the two takes effect. */
+/* Handles a request that got no definite result. A write that timed out may have taken effect, so
+ * the register is read to find out. If the write is still in flight, it is safe to repeat: both
+ * name the same sequence, so at most one of them takes effect. */
 static void take_undecided(const struct change_run *run)
 {
     struct binding_change *change = run->change;
@@ -302,7 +306,8 @@ void binding_changes_take_report(struct control *control, const struct replica_r
 {
     struct binding_change *change = NULL;
     TAILQ_FOREACH (change, &control->replication->changes, link) {
-        control->replication->changes_due_boot_ms = 0; /* Another copy may wait for its turn. */
+        /* Any report may mean that a task has ended, for which another change is waiting. */
+        control->replication->changes_due_boot_ms = 0;
         if (report->number == 0 || change->task_number != report->number)
             continue;
         change->task_number = 0;

@@ -32,9 +32,10 @@ struct binding_change {
     struct binding_request request;
     uint32_t responses_count;
     struct model_binding proposed; /* What the last decision has tried to write. */
-    struct error unknown_outcome;  /* Of the last write that may have taken effect, if any. */
+    /* The error of the last write that may have taken effect, if any. */
+    struct error unknown_outcome;
 
-    uint64_t task_number; /* Of the running copy, or 0. */
+    uint64_t task_number; /* The number of the running copy task, or 0. */
     bool is_copied;       /* This node has the data as of `copied_revision`, with `digest`. */
     uint32_t copied_revision;
     uint64_t digest, copied_bytes;

@@ -36,7 +36,7 @@ void binding_publish_node(const struct reconcile_context *ctx, const char *pvc_k
     const struct store_object *pv = pv_find_claimed(ctx->view->store, binding->volume, pvc_key);
     json_auto_t *json = pv != NULL ? model_body_parse(pv->body) : NULL;
     if (model_pv_set_node(json, binding->node_name)) {
-        TEXT_COPY(text, pv->key); /* A write invalidates objects. */
+        TEXT_COPY(text, pv->key); /* Copy the key, because the write invalidates `pv`. */
         MEM_AUTO char *body = model_dump_generated(json, &size_bytes);
         (void)ctx->output->write_object(
             ctx->output->context,
@@ -118,9 +118,10 @@ bool binding_request_is_superseded(const struct store *store, const struct group
 
 /* ---- The requests of a tracked volume */
 
-/* Returns the idle period to store with `binding`, or 0. It is not part of the binding, so any
- * other writer of the register removes it. A failover keeps it, in case yet another node takes
- * over. */
+/* Returns the idle period, in which no pod uses the volume, to store in the register with
+ * `binding`; or 0. It is not part of the binding, so any other writer of the register removes it. A
+ * failover keeps the stored one, so that the replicas still count as complete if yet another node
+ * has to take over. */
 static uint32_t idle_id_to_store(const struct tracked_volume *volume,
                                  const struct model_binding *binding)
 {

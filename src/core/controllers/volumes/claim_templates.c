@@ -35,8 +35,8 @@
 /* Delay before creating a StatefulSet's PVCs. The user may have applied PVCs along with the set,
  * and those can arrive later. */
 #define USERS_FIRST_MS 200
-/* Longer delays are skipped. They occur only if the node that wrote the StatefulSet has a wrong
- * clock. */
+/* The delay counts from the StatefulSet's creation time. If more than this seems to remain, the
+ * node that created it has a wrong clock, and the delay is skipped. */
 #define USERS_FIRST_MS_MAX 1000
 /* Retry interval while the StatefulSet's namespace is deleted. It may have been recreated on
  * another node. */
@@ -98,9 +98,11 @@ static const struct kube_persistent_volume_claim *template_of(const struct claim
 
 /* ---- Marks and owner references */
 
-/* A mark says that the PVC belonged to a replica in a generation whose policy was Delete. It has
- * both UIDs, so it is void for a later set and on a restored copy of the PVC. It expires after the
- * next generation, so no node has to see a period of Retain in order to respect it. */
+/* Formats the annotation that *marks* a PVC for deletion on scale-down. It says that the PVC
+ * belonged to a replica in a generation of the StatefulSet whose whenScaled policy was Delete. It
+ * contains the UIDs of both, so it applies neither to a later set of the same name nor to a
+ * restored copy of the PVC. It is valid only for that generation and the next. A change to Retain
+ * thus protects the PVC even if no controller has run to remove the mark. */
 static const char *format_pvc_mark(const struct claim_sync *claim_sync,
                                    const struct store_object *pvc, uint64_t generation,
                                    char mark[static MARK_BYTES])
@@ -119,8 +121,9 @@ static bool has_pvc_mark(const struct claim_sync *claim_sync, const struct store
                         format_pvc_mark(claim_sync, pvc, generation, mark));
 }
 
-/* Both sides of a partition count generations, so a mark also names the version of the set that it
- * was written for. It is stale if that version has lost to a concurrent one. */
+/* Returns true if the PVC's mark was written for the current version of the StatefulSet or an
+ * ancestor of it. The generation alone does not show that, because both sides of a partition count
+ * generations. A mark for a version that has lost to a concurrent one is stale. */
 static bool has_mark_of_ancestor(const struct claim_sync *claim_sync,
                                  const struct store_object *pvc)
 {
@@ -285,8 +288,10 @@ static unsigned decide_when_scaled(struct claim_sync *claim_sync, const struct s
     if (pod == REPLICA_POD_NONE)
         return is_marked && may_advance(claim_sync, true) ? PVC_DELETE : 0;
     requeue_after(claim_sync, RECHECK_MS);
-    /* A node that returns from a partition may learn of a new policy before it learns that the
-     * pods are long gone. Only the node that wrote the set trusts its view of surplus pods. */
+    /* The replica was scaled down but still has a pod, so its PVC may be marked. A node that
+     * returns from a partition may learn of a new policy before it learns that such pods are long
+     * gone, and would mark PVCs that were to be retained. Only the node that wrote the StatefulSet
+     * therefore does so. */
     return !is_current && may_advance(claim_sync, pod == REPLICA_POD_OWN && claim_sync->is_author)
                ? PVC_MARK
                : 0;
@@ -379,7 +384,9 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
             KUBE_RECLAIM_DELETE;
         claim_sync.deletes_when_scaled =
             set->spec->persistent_volume_claim_retention_policy->when_scaled == KUBE_RECLAIM_DELETE;
-        /* Marks cannot wait: a new set may adopt a pod and remove it at once. */
+        /* Only the creation of PVCs is delayed. Existing ones are marked at once, because a new set
+         * may adopt a pod and remove it right away, and a PVC can be marked only while it has a
+         * pod. */
         apply_retention_policy(&claim_sync);
         if (!waits)
             create_pvcs(&claim_sync);

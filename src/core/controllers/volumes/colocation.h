@@ -1,5 +1,5 @@
-/* Reads the annotations by which PVCs are kept together (model/object/volume_group.h). Both are
- * ignored until every node supports them, so that all nodes agree on where a pod may run. */
+/* Reads the annotations by which PVCs are kept together on one node (model/object/volume_group.h).
+ * One lists the PVCs of a group, the *siblings*, and the other names a selected node. */
 #ifndef SHOAL_CONTROLLERS_VOLUMES_COLOCATION_H
 #define SHOAL_CONTROLLERS_VOLUMES_COLOCATION_H
 
@@ -10,10 +10,11 @@
 struct sibling {
     struct bytes name;
     const struct store_object *pvc; /* NULL if it does not exist. */
-    bool is_mutual;                 /* It has the same list. */
+    /* Its annotation lists the same PVCs, so it belongs to the group too. */
+    bool is_mutual;
 };
 
-/* Valid until an object is written. */
+/* The PVCs that one PVC lists as its group. Valid until an object is written. */
 struct siblings {
     struct sibling items[MODEL_VOLUME_GROUP_NAMES_MAX];
     size_t count;

@@ -45,12 +45,14 @@ enum pvc_state duplicates_pvc_state(const struct store *store, const char *key,
     return outlived || store_has_tombstone(store, key, uid) ? PVC_DELETED : PVC_UNKNOWN;
 }
 
-/* Selects the most recent binding, because its volume has the latest data. */
+/* If several duplicates are bound, this selects the most recent binding, because its volume has the
+ * latest data. */
 bool duplicates_find_bound(const struct store *store, const struct store_object *pvc,
                            struct model_binding *ret_binding)
 {
     const struct duplicates duplicates = duplicates_of(store, pvc->key);
-    /* The store keeps only a few UIDs per key and drops the oldest. */
+    /* The store keeps only a few UIDs per key, and drops the oldest. If it is at that limit, the
+     * PVC of a binding may be unknown although it was never deleted. */
     const bool may_be_dropped = duplicates.count == STORE_LIVE_UIDS_MAX;
     struct model_binding binding, found = {.node = 0};
     uint64_t found_hlc = 0;

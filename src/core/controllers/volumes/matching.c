@@ -79,8 +79,8 @@ bool pv_reservation_has_lapsed(const struct store *store, const struct store_obj
                                     KUBE_OF(persistent_volume_claim, pvc), pvc->key, pvc->uid);
 }
 
-/* A reservation no longer counts once it has lapsed, or its PVC has a binding or was replaced by a
- * duplicate. */
+/* Returns true if the reservation still keeps its volume from other PVCs. It does not once it has
+ * lapsed, or its PVC has a binding or was replaced by a duplicate. */
 static bool is_in_effect(const struct store *store, const struct store_object *reservation)
 {
     struct model_owner owners[MODEL_OWNERS_MAX];
@@ -167,7 +167,8 @@ static void choose_free(struct search *search, struct pv_choice *choice)
     }
 }
 
-/* The annotation tells even if the class has not reached this node, or was deleted. */
+/* Returns true if a CSI driver provisions the PVC's volume. `class` is NULL if the StorageClass has
+ * not reached this node or was deleted. The PVC's provisioner annotation then decides. */
 static bool is_for_driver(const struct store_object *pvc, const struct store_object *class)
 {
     const char *driver =
@@ -178,7 +179,9 @@ static bool is_for_driver(const struct store_object *pvc, const struct store_obj
                : strlen(driver) <= MODEL_DRIVER_CHARS_MAX && model_provisioner_is_external(driver);
 }
 
-/* A PVC of any class may have a directory, as in a backup of 0.2.0. Its copies are like it. */
+/* A PVC whose class belongs to a CSI driver can still have its data in a local directory, for
+ * example after a restore from a backup of 0.2.0. A clone of the same class is then copied locally
+ * too. */
 bool control_may_clone_locally(const struct store *store, const char *claim_key,
                                const char *source_key)
 {

@@ -137,7 +137,9 @@ bool control_pvc_can_move(const struct control *control, const struct control_vi
 
 /* ---- Drains */
 
-/* A Job's pod that waits for free resources is not stranded, because that is how Jobs queue. */
+/* Returns true if the pod could run on a node other than `node`, and otherwise appends why not. A
+ * Job's pod may have to wait for resources there, because Jobs normally queue. Any other pod must
+ * fit now. */
 static bool fits_elsewhere(const struct control *control, const struct control_view *view,
                            const struct mounter *mounter, uint64_t node, struct buf *why)
 {

@@ -88,7 +88,7 @@ int move_precheck(const struct decision_input *input, struct error *error)
                : 0;
 }
 
-/* A `node` of 0 cancels the move. */
+/* Records `node` as the destination of a move. A `node` of 0 cancels the move. */
 static enum binding_decision set_destination(const struct decision_input *input,
                                              struct model_binding *binding, uint64_t node)
 {
@@ -103,7 +103,9 @@ static enum binding_decision finish_move(const struct decision_input *input,
                                          struct model_binding *binding, struct error *error)
 {
     const struct binding_change *change = input->change;
-    /* An earlier write has taken effect, unless a failover has brought the volume here since. */
+    /* The volume is already on this node, so an earlier attempt at this write has taken effect. The
+     * exception is a failover that has brought it here since the copy, which shows in a later
+     * epoch. */
     if (binding->node == input->self &&
         (!change->is_copied || binding->epoch <= change->copied_revision))
         return DECISION_KEEP;

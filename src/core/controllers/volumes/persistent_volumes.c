@@ -40,7 +40,8 @@ static const char *reclaim_policy(const struct store *store, const struct store_
     return retains ? "Retain" : "Delete";
 }
 
-/* Returns NULL for a reservation, which has no node. */
+/* Builds the nodeAffinity of a PersistentVolume. Returns NULL for a reservation, which has no
+ * node. */
 static json_t *affinity_of(const struct model_binding *binding)
 {
     return binding->node == 0
@@ -171,12 +172,15 @@ static boot_ms_t provide_volume(const struct object_view *view, const struct obj
         return claim_external(view, writer, pvc, &binding);
     model_binding_volume_name(pvc->uid, own);
     memcpy(key, pvc->key, strlen(pvc->key) + 1);
-    /* A PVC outlasts its pods, so a user who deletes both objects may delete the volume first. */
+    /* Create the PersistentVolume if it is missing, unless it was deleted and its PVC is being
+     * deleted too. A deleted PVC stays until its pods are gone, so a user who deletes both objects
+     * would otherwise see the volume come back. */
     if (!string_equal(binding.volume, own))
         set_claim_ref(view, writer, pvc, &binding);
     else if (!model_deletion_of(pvc->body).marked || !was_deleted(view->store, own))
         object_write_once(writer, volume_of(view->store, pvc, &binding));
-    pvc = store_object(view->store, key); /* A write invalidates objects. */
+    /* Look the PVC up again, because a write invalidates the pointer. */
+    pvc = store_object(view->store, key);
     return pvc != NULL ? update_volume(view, writer, pvc, &binding) : BOOT_MS_NEVER;
 }
 

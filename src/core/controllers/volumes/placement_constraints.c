@@ -108,7 +108,8 @@ static void note_external(const struct control_view *view, const struct store_ob
         forbid(place, POD_TEXT_CLAIM "%.60s\"" POD_TEXT_WAITS_FOR_CSI " %s to provision its volume",
                model_key_name(pvc->key), driver);
     note_topology(class, place);
-    /* Once a node is selected, the capacity may have dropped because of this very volume. */
+    /* The driver's free capacity is checked only until a node has been selected. After that, it may
+     * have dropped because of this very volume. */
     note_driver(class, siblings_selected_node(view, pvc) == NULL ? size_bytes : 0, place);
 }
 
@@ -197,8 +198,9 @@ static bool note_selected(const struct control_view *view, const struct store_ob
     return true;
 }
 
-/* A group without a node gets that of its first PVC. Every pod binds that one before its own, so
- * that the register of one PVC decides between pods that start at the same time. */
+/* Handles a volume group of which no PVC has a node yet. Its first unbound PVC is the *leader*,
+ * which every pod binds before its own. If several pods start at the same time, the register of
+ * that one PVC thus decides the node for all of them. */
 static void note_leader(const struct control_view *view, const struct siblings *siblings,
                         struct volume_constraints *place)
 {
@@ -233,15 +235,17 @@ static void note_siblings(const struct control_view *view, const struct siblings
     note_leader(view, siblings, place);
 }
 
-/* The list is sorted. */
+/* Returns true if the pod has already listed this PVC. The list is sorted, so only the previous
+ * entry need be compared. */
 static bool repeats_claim(const struct model_workload *spec, size_t index)
 {
     return index > 0 && spec->claims[index].per_slot == spec->claims[index - 1].per_slot &&
            string_equal(spec->claims[index].name, spec->claims[index - 1].name);
 }
 
-/* The annotations only choose a node, so they do not apply to a pod that has data on one. The first
- * unbound PVC that has one decides, which bounds the work. */
+/* Applies the annotations of unbound PVCs that select a node or name a volume group. They only
+ * choose a node for new volumes, so they do not apply to a pod that already has data on one. Only
+ * the first PVC with such an annotation is considered, which bounds the work. */
 static void note_unplaced(const struct control_view *view, const struct model_workload *spec,
                           uint32_t ordinal, struct volume_constraints *place)
 {
@@ -407,7 +411,9 @@ bool control_volume_has_newer_orphan(const struct control_view *view, const char
     return true;
 }
 
-/* Also updates the length in `binding`, which is not published again when only that changes. */
+/* Returns true unless the volume's VolumeReplication disables automatic failover. It also copies
+ * the failover delay from there to `binding`, because a VolumeBinding is not published again when
+ * only that changes. */
 static bool is_failover_automatic(const struct store *store, const struct store_object *pvc,
                                   struct model_binding *binding)
 {

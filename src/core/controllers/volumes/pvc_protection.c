@@ -14,9 +14,9 @@
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/volumes/placement_constraints.h"
 
-/* A pod that stops does not queue its PVCs, so the controller polls. */
+/* Nothing triggers this controller when a pod stops, so it polls at this interval. */
 #define RECHECK_MS 500
-/* Ruling out a pod takes about as long as decoding this much. */
+/* The work budget that ruling out one pod uses; see RUN_BYTES_MAX. */
 #define POD_SEARCH_BYTES 32
 
 struct user_search {
@@ -55,8 +55,9 @@ static void load_template(struct user_search *search, const struct wire_assignme
         search, control_assignment_body(search->control, &search->view, assignment));
 }
 
-/* Rules out most pods without decoding their template. A template either names the PVC, or the
- * PVC is named after its StatefulSet. */
+/* Returns false if the pod certainly does not mount the PVC, which rules out most pods without
+ * decoding their template. A pod can mount it only if the workload's text contains the PVC's name,
+ * or if that name contains the workload's, as with a StatefulSet. */
 static bool may_mount(struct user_search *search, const struct wire_assignment *assignment)
 {
     const uint8_t *uid = assignment->slot.workload_uid;
@@ -81,7 +82,9 @@ static bool find_user(void *context, const struct wire_assignment *assignment)
         !may_mount(search, assignment))
         return true;
     load_template(search, assignment);
-    if (!search->has_template) { /* Assume that the pod mounts whatever it can. */
+    /* Without the template, assume that the pod mounts the PVC if its node has access to the
+     * data. */
+    if (!search->has_template) {
         search->found = search->node == 0 || search->node == assignment->node;
         return !search->found;
     }

@@ -35,7 +35,9 @@ static int check_clone(const struct decision_input *input, struct error *error)
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     if (!model_binding_key(claim->key, claim->binding.claim_uid, key))
         return error_set(error, ERROR_LIMIT, "the PVC name is too long to derive a volume name");
-    /* Another PVC of this name that has a volume and was never deleted will replace this one. */
+    /* The register may name another PVC of the same name. If that one has a volume and was never
+     * deleted, it is a duplicate that will replace this PVC (volumes/duplicate_claims.h), so the
+     * clone would be lost. */
     if (response->has_value &&
         !store_is_deleted(input->view->store, claim->key, response->value.claim_uid) &&
         model_binding_key(claim->key, response->value.claim_uid, key) &&
@@ -69,8 +71,9 @@ static int check_adoption(const struct decision_input *input, const struct model
     return 0;
 }
 
-/* Replicas of the previous data are then from an earlier epoch, so none is promoted automatically.
- * Unless the data is replaced in place, they become orphaned. */
+/* Binds the PVC to other data on this node, and begins a new epoch. The replicas of the previous
+ * data are then from an earlier epoch, so none is promoted automatically. They become orphaned,
+ * unless the data is replaced in place. */
 static void adopt_volume(const struct decision_input *input, struct model_binding *binding)
 {
     if (binding->node != input->self || binding->promoting) {

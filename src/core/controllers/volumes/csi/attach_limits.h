@@ -4,8 +4,8 @@
 
 #include "src/core/controllers/control_internal.h"
 
-/* Lists those of the slot's pod in the order of their names, without `volume_id`. Returns NULL if
- * there are none. Free the result with `mem_free`. */
+/* Lists the PVCs of the slot's pod that belong to CSI drivers, in the order of their names. It does
+ * not set `volume_id`. Returns NULL if there are none. Free the result with `mem_free`. */
 struct external_claim *externals_list(const struct control_view *view,
                                       const struct model_workload *spec, uint32_t ordinal,
                                       size_t *ret_count);

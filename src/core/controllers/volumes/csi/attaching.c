@@ -85,7 +85,8 @@ static bool create_attachment(const struct attaching *work, const struct attachm
     return output->write_object(output->context, &write);
 }
 
-/* Returns false, because the volume is not detached yet. */
+/* Requests the deletion of a VolumeAttachment, and records that pods are waiting for it. Always
+ * returns false, because the volume is not detached yet. */
 static bool detach(const struct attaching *work, const struct store_object *object)
 {
     const bool has_failed =
@@ -137,7 +138,10 @@ static bool reconcile_shared(const struct attaching *work, bool has_pods)
     } else if (attachment->has_started_pods) {
         memcpy(attachment->shared_uid, object->uid, sizeof(object->uid));
     } else if (!ARRAY_EQUAL(object->uid, attachment->shared_uid)) {
-        /* The attacher may have acted on a deletion that a power failure has undone. */
+        /* An earlier run of the agent created this VolumeAttachment. It may have deleted it too, in
+         * a write that a power failure then undid. The attacher would have detached the volume,
+         * although the object still says that it is attached. Replace the object, once nothing has
+         * the volume mounted. */
         return attachment_is_in_use(work->ctx->control, attachment)
                    ? hold_back(work, "the volume is still mounted from before the agent started")
                    : detach(work, object);
@@ -152,7 +156,8 @@ static bool is_unset(const uint8_t uid[static 16])
     return memcmp(uid, (const uint8_t[16]){0}, 16) == 0;
 }
 
-/* Records a VolumeAttachment that `create_recorded` then creates. */
+/* Writes the UID of a new VolumeAttachment to the register. `create_recorded` creates the object
+ * afterward, so that none can exist that the register does not know of. */
 static void record_new(const struct attaching *work, struct attachment_record record)
 {
     struct attachment *attachment = work->attachment;
@@ -204,8 +209,9 @@ static const struct store_object *find_other_attachment(const struct attaching *
     return attachment_object_find(work->ctx->view->store, work->volume, is_any, kept_key);
 }
 
-/* Notes the deletion of the recorded VolumeAttachment in the register first. The attacher may act
- * on a deletion that a power failure then undoes, and the object would still say "attached". */
+/* Like `detach`, but first notes in the register that the recorded VolumeAttachment is being
+ * deleted. The attacher may act on a deletion that a power failure then undoes. The object would
+ * still say "attached", and only that note keeps it from being used again. */
 static bool detach_durably(const struct attaching *work, const struct store_object *object)
 {
     struct attachment_record record = work->attachment->lease.record;
@@ -231,9 +237,11 @@ static bool detach_others(const struct attaching *work, const char *kept_key)
     return false;
 }
 
-/* Returns true once pods may mount the volume. The shim stops them when the lease ends, but a
- * mounted block device keeps writing, unless an attacher cuts it off. Any volume may be one until
- * it is mounted. */
+/* Sets or removes the volume's pin, and returns true once pods may mount it. An expired lease
+ * normally makes it safe to use the volume elsewhere, because the shim has stopped the pods. But a
+ * mounted block device can keep writing without them, unless an attacher cuts the node off. Such a
+ * volume is *pinned*, which keeps other nodes from taking it. Any volume without an attacher is
+ * pinned until its mount shows that it is a network filesystem. */
 static bool pin_unless_safe(const struct attaching *work, bool has_attacher)
 {
     struct attachment *attachment = work->attachment;
@@ -258,7 +266,8 @@ static bool take_from_others(const struct attaching *work, const char *kept_key)
         return await_unmount(work, node, name);
     if (!detach_others(work, kept_key))
         return false;
-    /* Its pods may have started without a lease, so it must not be detached from them. */
+    /* Another PersistentVolume may refer to the same storage, and be attached elsewhere. Its pods
+     * may have started without a lease and still be running, so wait instead of detaching it. */
     const struct store_object *object =
         work->needs_attacher ? find_other_attachment(work, work->key, true) : NULL;
     return object == NULL ||
@@ -275,7 +284,8 @@ static bool attach_exclusively(const struct attaching *work)
     struct attachment_record record = own_record(work);
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     const bool is_gone = recorded_is_gone(work, key);
-    /* A node with the name of a former one must not take over its attachment. */
+    /* The recorded VolumeAttachment may belong to another node. It must be detached even if that
+     * was a former node with this node's name, whose object has the same key. */
     const bool is_inherited = !is_gone && recorded->node != record.node;
     if (!is_gone && !is_inherited && work->attachment->is_mounted && !string_equal(key, work->key))
         return hold_back(work, "the volume is still mounted under the node's former name");
@@ -289,7 +299,9 @@ static bool attach_exclusively(const struct attaching *work)
     } else if (object == NULL) {
         create_recorded(work, key);
     } else if (!ARRAY_EQUAL(object->uid, recorded->uid)) {
-        /* Another holder has deleted it, unless the register was lost in a reset of the voters. */
+        /* The VolumeAttachment is not the recorded one. Normally another holder of the lease has
+         * deleted it, and it must be replaced. But if the volume is mounted here, the register was
+         * lost in a reset of the voters, and is restored from the object. */
         if (!work->attachment->is_mounted)
             return detach(work, object);
         ARRAY_COPY(record.uid, object->uid);
@@ -298,7 +310,8 @@ static bool attach_exclusively(const struct attaching *work)
     } else if (recorded->is_detaching) {
         return detach(work, object);
     }
-    /* An unfinished write may yet set `is_detaching`. */
+    /* No pod starts while a write to the register is unfinished, because it may yet set
+     * `is_detaching`. */
     const struct attachment_lease *lease = &work->attachment->lease;
     return is_attached(work, object) &&
            (work->attachment->is_ready || (lease->is_known && lease->request == 0)) &&
@@ -370,9 +383,10 @@ static bool reconcile_exclusive(const struct attaching *work, bool has_pods)
                                                 : "another PersistentVolume with its volumeHandle");
 }
 
-/* Removes this node's pin if it has no use for it. Also restores that of an absent holder, whose
- * restarted agent may have no other reason to release the register. Returns false if the entry is
- * still needed for that. */
+/* Brings the copy of the pin in the PersistentVolume up to date (attachment_pins.c). It removes
+ * this node's pin if that is no longer needed. It also restores the pin of another holder whose
+ * lease has expired, because that annotation may be all that reminds its restarted agent to release
+ * the register. Returns false if the attachment must stay in the table until the pin is removed. */
 static bool review_pins(const struct attaching *work, bool has_pods)
 {
     const struct reconcile_context *ctx = work->ctx;

@@ -19,7 +19,8 @@
 /* How often the register is read while another node has the lease, or no majority responds. */
 #define READ_AGAIN_MS 500
 
-/* No PersistentVolume has a colon in its name, so this is not the register of a binding. */
+/* Builds the name of the volume's register. No PersistentVolume has a colon in its name, so it
+ * cannot collide with the register of a binding. */
 static const char *attachment_register(const struct attachment *attachment,
                                        char text[static MODEL_BINDING_REGISTER_BYTES])
 {
@@ -27,7 +28,8 @@ static const char *attachment_register(const struct attachment *attachment,
     return text;
 }
 
-/* A released value names the PVC instead, so that the register is deleted with it
+/* Encodes the register's value. Once the lease is released, the value names the PVC instead of a
+ * holder, so that the register is deleted together with that PVC
  * (model/object/binding_register.h). */
 static json_t *encode_record(const struct attachment *attachment,
                              const struct attachment_record *record)
@@ -157,7 +159,8 @@ bool attachment_lease_take_response(struct control *control,
         if (until_boot_ms > lease->until_boot_ms)
             lease->until_boot_ms = until_boot_ms;
         lease->ballot = response->ballot;
-        lease->ticket = 0; /* That extension had the previous ballot. */
+        /* Ignore the response to any outstanding extension, which cited the previous ballot. */
+        lease->ticket = 0;
     }
     return true;
 }

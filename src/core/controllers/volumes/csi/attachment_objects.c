@@ -88,7 +88,8 @@ static boot_ms_t survey_attachment(const struct object_view *view,
     const char *volume = stored->spec->source->persistent_volume_name;
     const struct store_object *pv = pv_find(view->store, volume);
     const struct attachment *attachment = attachment_ensure(ctx->control, view->cluster, pv);
-    /* An attacher that does nothing lets the PersistentVolume go first. */
+    /* Without a real attacher, no finalizer keeps the PersistentVolume until its VolumeAttachments
+     * are gone. It can thus be deleted first, and leave one behind. */
     const bool is_orphan = pv == NULL && !attachment_object_is_fenced(view->object) &&
                            !tracks_volume(ctx->control, volume);
     if (is_own ? is_orphan : attachment == NULL || !attachment->is_exclusive)

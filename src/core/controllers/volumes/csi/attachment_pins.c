@@ -92,7 +92,9 @@ bool control_has_pin(const struct control *control)
     return false;
 }
 
-/* The entry removes the pin, once the agent has reported that the volume is not mounted. */
+/* Adds a volume that is pinned to this node to the table of attachments, as is needed after a
+ * restart. Reconciling that entry removes the pin, once the agent has reported that the volume is
+ * not mounted. */
 static boot_ms_t survey_pin(const struct object_view *view, const struct object_writer *writer)
 {
     char name[MODEL_NAME_CHARS_MAX + 1];

@@ -65,7 +65,8 @@ static void note_alias(void *context, const struct store_object *alias)
     attachment->needs_lease |= model_volume_is_exclusive(volume);
 }
 
-/* The strictest access mode applies to all PersistentVolumes of the same storage. */
+/* Several PersistentVolumes, called *aliases*, can refer to the same storage. This finds those of
+ * `pv`, and makes the attachment exclusive if any of them allows only one node. */
 static void review_aliases(struct control *control, const struct control_view *view,
                            struct attachment *attachment, const struct store_object *pv)
 {
@@ -120,8 +121,10 @@ void attachments_note_extension(struct control *control,
         lease->ticket = 0;
         if (response->until_boot_ms > lease->until_boot_ms)
             lease->until_boot_ms = response->until_boot_ms;
-        /* The retries end with the lease, because the voters may hear a node that cannot hear them.
-         */
+        /* An extension without a result is retried with the same ballot, but only until the lease
+         * ends. The voters may be receiving this node's requests while their responses are lost,
+         * and further extensions would keep the lease from expiring although its pods have
+         * stopped. */
         if (response->outcome != CONTROL_LEASE_UNDECIDED || now_boot_ms >= lease->until_boot_ms)
             lease->ballot = response->ballot;
         attachment_schedule(control, attachment, 0);

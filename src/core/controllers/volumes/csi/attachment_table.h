@@ -24,12 +24,13 @@ struct attachment_record {
     uint64_t holder; /* The node that has the lease, or 0. */
     uint64_t node;   /* The node that the volume may be attached to, or 0. */
     char node_name[MODEL_NAME_CHARS_MAX + 1];
-    uint8_t uid[16];   /* Of that VolumeAttachment. */
+    uint8_t uid[16];   /* The UID of the VolumeAttachment for that node. */
     bool is_detaching; /* Its deletion may have been requested, so it must not be used again. */
     /* The holder may have mounted a block device that no attacher can take from it. The expiry of
      * its lease then frees nothing. */
     bool is_pinned;
-    uint32_t lease_ms; /* It never falls while the holder uses the volume. */
+    /* The length of the lease. It never decreases while the holder uses the volume. */
+    uint32_t lease_ms;
 };
 
 /* This node's knowledge of the register, and its lease. */
@@ -44,7 +45,8 @@ struct attachment_lease {
      * released it. */
     boot_ms_t until_boot_ms;
     struct wire_chosen_ballot ballot; /* Zeroed if the lease cannot be extended. */
-    uint64_t ticket;                  /* Of the outstanding extension, or 0. */
+    /* Identifies the outstanding extension; 0 if there is none. */
+    uint64_t ticket;
     boot_ms_t extend_boot_ms;
 };
 
@@ -54,7 +56,8 @@ struct attachment {
     char volume[MODEL_NAME_CHARS_MAX + 1];    /* A PersistentVolume with that ID. */
     char claim_key[MODEL_KEY_TEXT_BYTES_MAX]; /* Its PVC, or "". */
     uint8_t claim_uid[16];
-    uint64_t revision; /* That of the table when the next two were computed. */
+    /* The table's `revision` when `has_aliases` and `needs_lease` were computed. */
+    uint64_t revision;
     bool has_aliases;  /* Several PersistentVolumes have the ID. */
     bool needs_lease;  /* One of them allows only one node. */
     bool is_exclusive; /* It follows `needs_lease`, but stays set while the volume is in use. */
@@ -72,18 +75,21 @@ struct attachment {
     /* The UID of the VolumeAttachment that this agent is about to create, and that of the recorded
      * one which it replaces. Each is zeroed if there is none. */
     uint8_t new_uid[16], replaced_uid[16];
-    /* The last one whose deletion this agent has requested. The request may still take effect. */
+    /* The UID of the last VolumeAttachment whose deletion this agent has requested. The request may
+     * still take effect. */
     uint8_t deleted_uid[16];
-    uint8_t shared_uid[16];            /* The one that this agent uses for a shared volume. */
-    bool is_ready;                     /* Pods may start, if the lease allows it. */
-    char obstacle[PLACE_REASON_BYTES]; /* Why they may not; "" if that should not last. */
+    /* The UID of the VolumeAttachment that this agent uses, if nodes share the volume. */
+    uint8_t shared_uid[16];
+    bool is_ready; /* Pods may start, if the lease allows it. */
+    /* Why pods may not start; "" if the wait is likely to be short. */
+    char obstacle[PLACE_REASON_BYTES];
 };
 
 struct attachments {
     TAILQ_HEAD(, attachment) list;
     boot_ms_t due_boot_ms;
     uint64_t revision; /* Rises with each change to a PersistentVolume. */
-    bool knows_mounts; /* The agent has reported them. */
+    bool knows_mounts; /* The agent has reported which volumes are mounted. */
 };
 
 void attachments_init(struct attachments *attachments);

@@ -49,7 +49,8 @@ static void fence_attached_pods(const struct reconcile_context *ctx, struct atta
     const struct attachment_lease *lease = &attachment->lease;
     const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
     const bool is_lost = lease->record.holder != 0 && lease->record.holder != control->config.node;
-    /* Adopted pods get the time of a whole lease. The shim enforces their real deadline. */
+    /* For pods that were adopted after a restart, the end of the lease is unknown. Assume a whole
+     * lease from when the volume was first tracked. The shim still enforces their real deadline. */
     const boot_ms_t end_boot_ms = is_lost               ? now_boot_ms
                                   : ctx->view->is_alone ? BOOT_MS_NEVER
                                   : lease->until_boot_ms != 0
@@ -101,7 +102,9 @@ static bool reconcile_attachment(const struct reconcile_context *ctx, struct att
     control->run_bytes += ATTACHMENT_BYTES;
     follow_access_modes(ctx, attachment);
     attachment->due_boot_ms = now_boot_ms - now_boot_ms % VOLUME_TICK_MS + VOLUME_TICK_MS;
-    if (!was_held) /* The next holder may replace a recorded UID. */
+    /* Without the lease, forget the UID that this agent was about to create. Another holder may
+     * have replaced it in the register meanwhile. */
+    if (!was_held)
         memset(attachment->new_uid, 0, sizeof(attachment->new_uid));
     attachment->is_stale = attachment->is_stale && attachment->is_mounted;
     if (attachment->is_exclusive && is_needed)

@@ -6,8 +6,8 @@
 #include "effect/replica_task.h"
 #include "src/core/controllers/control_internal.h"
 
-/* A volume that no other node needs stays attached to an unreachable node for as long as in
- * Kubernetes. Pods that share it may still run there. */
+/* How long a volume stays attached to an unreachable node if no other node needs it. The time is
+ * that of Kubernetes. It is long because pods that share the volume may still be running there. */
 #define ABANDONED_MS 360000
 /* How often the node that a VolumeAttachment or a pin names is checked. */
 #define CSI_SURVEY_MS 10000
@@ -17,7 +17,7 @@
  * driver cannot use that many volumes on this node. */
 bool external_claims_admit(const struct reconcile_context *ctx, struct control_pod *pod,
                            const struct model_workload *spec);
-/* Lists those of a pod that was running when the agent started. */
+/* Lists the external PVCs of a pod that was running when the agent started. */
 void external_claims_adopt(const struct reconcile_context *ctx, struct control_pod *pod,
                            const struct model_workload *spec);
 /* Has the pod's bound volumes attached. Returns NULL once they are, and otherwise the reason, which
@@ -46,14 +46,16 @@ bool attaching_advance(const struct reconcile_context *ctx, struct attachment *a
                        bool has_pods);
 
 /* ---- attachment_objects.c: VolumeAttachments */
-/* Returns true if its deletion would make its attacher cut the node off. */
+/* Returns true if deleting the VolumeAttachment makes its attacher revoke the node's access. */
 bool attachment_object_is_fenced(const struct store_object *object);
-/* Deletes it, but only once the attacher has responded to it. An earlier deletion could overtake
- * the attacher's finalizer, and leave the volume attached. Returns false if it has to wait. */
+/* Deletes the VolumeAttachment, but only once the attacher has responded to it. An earlier deletion
+ * could overtake the attacher's finalizer, and leave the volume attached. Returns false if it has
+ * to wait. */
 bool attachment_object_delete(const struct reconcile_context *ctx,
                               const struct store_object *object, const char *driver);
-/* Returns one other than `kept_key` for the PersistentVolume, or with `is_any` for any that has its
- * handle. NULL if there is none. O(all VolumeAttachments). */
+/* Returns a VolumeAttachment of the PersistentVolume, other than `kept_key`, or NULL. With
+ * `is_any`, those of all PersistentVolumes with the same driver and handle count. O(all
+ * VolumeAttachments). */
 const struct store_object *attachment_object_find(const struct store *store,
                                                   const struct kube_persistent_volume *volume,
                                                   bool is_any, const char *kept_key);

@@ -26,8 +26,10 @@ bool external_claims_provision(const struct reconcile_context *ctx, const struct
     char driver[MODEL_DRIVER_CHARS_MAX + 1];
     if (self == NULL || !driver_of(class, driver))
         return true;
-    /* A PVC that waits for a pod gets only the first annotation, which keeps it from getting a
-     * local disk if its class is deleted. The second one shows that a node has been selected. */
+    /* Kubernetes has two annotations that name the provisioner. A PVC that is still waiting for a
+     * pod gets only MODEL_ANNOTATION_PROVISIONER, which keeps it from getting a local disk if its
+     * class is deleted. The beta one is added when the volume is actually requested. If it is
+     * present without a selected node, the provisioner has therefore removed that node. */
     const char *name =
         pod == NULL && !model_class_decode(KUBE_OF(storage_class, class)).is_immediate
             ? MODEL_ANNOTATION_PROVISIONER
@@ -85,7 +87,8 @@ static bool list_externals(const struct control_view *view, struct control_pod *
     return has_grown;
 }
 
-/* The limit was checked when the pod was assigned, but without the pods assigned along with it. */
+/* The driver's limit on volumes was checked when the pod was assigned. That check could not count
+ * other pods that were assigned at the same time, so it is repeated here. */
 bool external_claims_admit(const struct reconcile_context *ctx, struct control_pod *pod,
                            const struct model_workload *spec)
 {
@@ -156,7 +159,9 @@ void attachments_take_mounts(struct control *control, const struct control_view 
         if (attachment == NULL)
             continue;
         attachment->is_mounted = true;
-        /* Unpin it at once. Until then, a failure of this node strands the volume. */
+        /* The mount has turned out to be a network filesystem, so the volume needs no pin. Remove
+         * the pin at once, because no other node could take the volume if this one failed with
+         * it. */
         if (event->mounts[i].is_network && !attachment->is_network)
             attachment_schedule(control, attachment, 0);
         attachment->is_network |= event->mounts[i].is_network;

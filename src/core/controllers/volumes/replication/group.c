@@ -152,7 +152,8 @@ static void find_slots(const struct control_view *view, struct mounter mounter, 
     *ret_end = mounter.ordinal + mounter_mounts(view, &mounter, key);
 }
 
-/* Keeps the mounter, with a version of its own, unless its workload is already known. */
+/* Adds a workload that mounts the group's volumes, unless it is already listed or the list is full.
+ * The group keeps its own reference to the workload's current version. */
 static void add_mounter(const struct control_view *view, struct volume_group *group,
                         const struct mounter *mounter)
 {
@@ -207,8 +208,10 @@ static bool add_companions(struct control *control, const struct control_view *v
         if (workload->deleted || workload->is_mirror || !keys_share_namespace(key, workload->key))
             continue;
         const struct store_object *object = store_object_by_uid(view->store, workload->uid);
+        /* The text has neither persistentVolumeClaim nor volumeClaimTemplates, so the workload
+         * mounts no PVC. */
         if (object == NULL || !model_json_contains(object->body, "olumeClaim", 5))
-            continue; /* Neither persistentVolumeClaim nor volumeClaimTemplates. */
+            continue;
         if (workload->hlc == 0)
             return false;
         control->run_bytes += parse_cost_bytes(object->body);

@@ -10,7 +10,8 @@
 
 /* A larger group is replicated in parts, and cannot fail over. */
 #define GROUP_VOLUMES_MAX 16
-/* Further workloads extend the group, but do not affect the choice of nodes. */
+/* The pods of only this many workloads are considered when nodes are chosen. Further workloads
+ * still add their PVCs to the group. */
 #define GROUP_MOUNTERS_MAX 16
 
 struct group_volume {

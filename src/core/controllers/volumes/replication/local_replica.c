@@ -14,20 +14,25 @@
 #include "src/core/controllers/volumes/replication/replication.h"
 #include "store/deleted_version.h"
 
-/* Further refreshes wait in line, except for those of a group that has begun. */
+/* How many refreshes run at a time. Further ones wait in line, unless another volume of their group
+ * has already begun. */
 #define REFRESHES_MAX 8
-/* Further places, at most one for each namespace that has no other. A refresh waits for hooks and
- * can be of any size, so one namespace could otherwise stop the line (docs/adr/0195). */
+/* This many more refreshes may run, but only for namespaces that have no other running or ahead in
+ * line. A refresh waits for hooks and can be of any size, so one namespace could otherwise block
+ * all others (docs/adr/0195). */
 #define RESERVED_REFRESHES_MAX 16
 /* A failed task is retried with exponential backoff, and at least once per interval. */
 #define RETRY_MS     1000
 #define RETRY_MS_MAX 512000
-/* A replica that is no longer listed stays this long, in case it is listed again. */
+/* A replica that the VolumeReplication no longer lists is kept this long, in case it is listed
+ * again. */
 #define SURPLUS_MS 30000
-/* A replica of which nothing is known is given up after this time. For as long, a node that was
- * full is avoided. */
+/* A replica whose PVC or replication plan stays unknown for this long becomes an orphaned volume. A
+ * node whose disk was too full for a replica also keeps reporting that for this long, so that it is
+ * not chosen again. */
 #define FORGET_MS 600000
-/* After this many failures, a former volume stays orphaned and a new replica is made. */
+/* After a failover, the old node tries to turn its former volume into a replica. After this many
+ * failures, that volume stays orphaned, and a new replica is copied. */
 #define DEMOTIONS_MAX 5
 
 /* ---- Tasks */
@@ -38,7 +43,9 @@ bool replica_source_is_current(const struct tracked_volume *volume)
                                            &volume->claim.binding);
 }
 
-/* The driver finds the source in the VolumeBinding, which lags if this node cannot store it. */
+/* Returns true if the stored VolumeBinding names another node than the register does, which can
+ * happen if this node cannot store its next version. A refresh takes its source from that object,
+ * and would copy from the wrong node. */
 static bool is_source_outdated(const struct store *store, const struct group_volume *claim)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
@@ -49,7 +56,8 @@ static bool is_source_outdated(const struct store *store, const struct group_vol
     return MODEL_BINDING_OF(object, &published) && published.node != claim->binding.node;
 }
 
-/* Returns the idle period of the node that the binding names, or 0. The plan may be another's. */
+/* Returns the current idle period of the volume's node, in which no pod uses the volume, or 0. The
+ * VolumeReplication that names it counts only if that node wrote it, and not an earlier owner. */
 static uint32_t source_idle_id(const struct tracked_volume *volume)
 {
     return volume->plan.node == volume->claim.binding.node ? volume->plan.idle_id : 0;
@@ -67,7 +75,8 @@ static bool is_backing_off(const struct reconcile_context *ctx, const struct tra
     uint64_t pause_ms = backoff_ms(max_u64(replica->failures_count, 1), RETRY_MS, RETRY_MS_MAX);
     if (volume->plan.node != 0 && pause_ms > volume->plan.interval_ms)
         pause_ms = volume->plan.interval_ms;
-    /* What made a refresh fail, such as a hook or a busy file, may have ended with the pod. */
+    /* Retry a failed refresh at once if the volume's last pod has stopped since. The cause, such as
+     * a hook or a busy file, may have ended with that pod. */
     if (replica->task.verb == REPLICA_REFRESH && lacks_last_writes(volume) &&
         replica->refresh_idle_id != volume->plan.idle_id)
         return false;
@@ -86,7 +95,9 @@ void replica_start_task(const struct reconcile_context *ctx, struct tracked_volu
         return;
     if (verb == REPLICA_REFRESH && is_source_outdated(ctx->view->store, &volume->claim))
         return;
-    /* Accept a capture that was taken for another replica or another volume of the group. */
+    /* The source may send an existing capture of the volume up to this age, such as one taken for
+     * another replica or another volume of the group. If the last writes are needed, it must take a
+     * new one. */
     uint64_t age_ms_max = lacks_last_writes(volume) ? 0 : volume->plan.interval_ms / 4;
     replica->refresh_idle_id = source_idle_id(volume);
     replica->refresh_source = (struct model_replica_source){
@@ -143,9 +154,12 @@ void replica_cancel_copy(const struct reconcile_context *ctx, const struct group
 static void end_task(struct local_replica *replica, const struct error *error)
 {
     replica->task.number = 0;
+    /* This was a copy for a move. Its errors go to the client, and say nothing about the
+     * replica. */
     if (is_copy(&replica->task))
-        return; /* Its errors go to the client of the move, and say nothing about the replica. */
-    replica->ended_boot_ms = 0; /* The next reconciliation has the current time. */
+        return;
+    /* The current time is not known here. The next reconciliation fills it in. */
+    replica->ended_boot_ms = 0;
     replica->failures_count = error != NULL ? replica->failures_count + 1 : 0;
     replica->is_verified = error == NULL && replica->task.verb == REPLICA_VERIFY;
     if (error == NULL && replica->task.verb == REPLICA_REFRESH) {
@@ -222,7 +236,8 @@ struct model_failover replica_find_failover(const struct store *store, const cha
     return last;
 }
 
-/* Returns true while the former volume may yet become the replica, so no other must be made. */
+/* After a failover away from this node, tries to turn its former volume into a replica, which saves
+ * a full copy. Returns true while that may still happen, so that no other replica is created. */
 static bool demote_former_volume(const struct reconcile_context *ctx, struct tracked_volume *volume)
 {
     const struct model_binding *binding = &volume->claim.binding;
@@ -267,7 +282,9 @@ static bool refresh_is_due(const struct reconcile_context *ctx, const struct tra
         (replica->knows_age && !replica_source_is_current(volume)) ||
         (replica->outage_boot_ms != 0 && replica->outage_boot_ms < now.boot_ms))
         return true;
-    /* The instant is by the clock of the volume's node, which may be ahead or behind. */
+    /* The replica's timestamp comes from the clock of the volume's node, which may be ahead or
+     * behind. The time since this node's last refresh therefore decides, and the timestamp can only
+     * bring the next one forward. */
     uint64_t since_ms =
         replica->started_boot_ms != 0 ? now.boot_ms - replica->started_boot_ms : UINT64_MAX;
     return since_ms >= period_ms ||
@@ -279,7 +296,8 @@ static bool is_refreshing(const struct local_replica *replica)
     return replica->task.number != 0 && replica->task.verb == REPLICA_REFRESH;
 }
 
-/* A group is a hash of a PVC's UID, which another namespace can make collide. */
+/* Returns true if the two volumes belong to one group. A group is identified by a hash of a PVC's
+ * UID, which another namespace can make collide, so the namespaces are compared too. */
 static bool is_in_group_of(const struct tracked_volume *volume, const struct tracked_volume *other)
 {
     return volume->plan.group == other->plan.group &&
@@ -384,9 +402,12 @@ static void drop_if_surplus(const struct reconcile_context *ctx, struct tracked_
     boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
     if (now_boot_ms < volume->replica.unlisted_boot_ms + SURPLUS_MS || !is_surplus(ctx, volume))
         return;
-    /* The other replicas are copies of the adopted volume, and not of the data that it replaced. */
+    /* If the PVC has adopted other data since this replica was made, the other replicas are copies
+     * of that data. This one may be the last copy of the earlier data, so it is orphaned instead of
+     * deleted. */
     bool is_replaced = volume->replica.epoch < volume->claim.binding.adopted_epoch;
-    /* Only the register shows for certain that the volume has not failed over. */
+    /* Remove the replica only right after reading the register. The VolumeBinding may be late, and
+     * only the register shows for certain that the volume has not failed over. */
     if (volume->sequence != 0 && now_boot_ms <= volume->read_boot_ms + VOLUME_TICK_MS)
         replica_start_task(ctx, volume, is_replaced ? REPLICA_ORPHAN : REPLICA_DROP);
     else if (now_boot_ms >= volume->request.sent_boot_ms + VOLUME_TICK_MS)
@@ -411,8 +432,9 @@ static bool note_policy(const struct store *store, struct tracked_volume *volume
     return pv != NULL;
 }
 
-/* As for a volume (docs/adr/0061), the policy Delete counts only if this node saw the last version
- * of the PersistentVolume. */
+/* Deletes or orphans the replica of a deleted PVC. As for the volume itself (docs/adr/0061), the
+ * data is deleted only once the PersistentVolume is gone, and only if this node saw its last
+ * version with the policy Delete. A version that it missed could have said Retain. */
 static void reclaim(const struct reconcile_context *ctx, struct tracked_volume *volume)
 {
     const struct local_replica *replica = &volume->replica;
@@ -452,7 +474,8 @@ static void publish(const struct reconcile_context *ctx, const struct tracked_vo
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     (void)model_replica_key(volume->claim.key, volume->claim.binding.claim_uid, shown.node, key);
     bool was_full = replica->is_full && ctx->view->now.boot_ms < replica->ended_boot_ms + FORGET_MS;
-    /* The object would keep a volume tracked that is no longer replicated. */
+    /* Publish the last failover only while the volume is replicated or the failover is recent.
+     * Otherwise it would keep this object in existence, and with it the volume tracked. */
     if (volume->plan.replicas > 0 ||
         model_failover_is_recent(&replica->failover, ctx->view->now.wall_ms))
         shown.failover = replica->failover;
@@ -516,7 +539,8 @@ void replica_reconcile(const struct reconcile_context *ctx, struct tracked_volum
         replica->unlisted_boot_ms = now_boot_ms;
     (void)note_policy(ctx->view->store, volume, key);
     boot_ms_t queued_boot_ms = replica->queued_boot_ms != 0 ? replica->queued_boot_ms : now_boot_ms;
-    replica->queued_boot_ms = 0; /* It keeps its place only if it is still waiting. */
+    /* The refresh loses its place in line, unless `refresh` finds that it is still waiting. */
+    replica->queued_boot_ms = 0;
     if (may_refresh && !demote_former_volume(ctx, volume) && is_listed)
         refresh(ctx, volume, queued_boot_ms);
     else if (may_refresh && replica->exists && ctx->view->may_heal)

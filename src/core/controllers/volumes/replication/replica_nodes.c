@@ -89,7 +89,8 @@ static void add_candidate(struct survey *survey, uint64_t node)
         candidate.is_complete =
             candidate.is_complete && is_known && replica_is_complete(view, volume, node);
     }
-    /* A taint may be temporary, so a replica that exists stays until it can be replaced. */
+    /* A node whose taints the pods do not tolerate gets no new replica. One that already has data
+     * remains a candidate, because the taint may be temporary. */
     const struct control_member *member = member_of(view, node);
     if (candidate.has_data || member == NULL || !group_cannot_tolerate(survey->group, member))
         survey->candidates[survey->count++] = candidate;
@@ -237,8 +238,9 @@ static void publish(const struct reconcile_context *ctx, const struct group_volu
         (void)output->write_object(output->context, &(struct control_write){.key = key});
 }
 
-/* After a failover that lost nothing, the former node is treated as if it had a replica. A reboot
- * then needs no copy on a third node. */
+/* After a failover that lost no writes, the volume's former node still has the same data. This puts
+ * it in the place of this node in the `previous` plan, as if it had a replica, and returns it; or
+ * 0. A mere reboot of that node then causes no copy to a third one. */
 static uint64_t list_former_node(const struct tracked_volume *volume,
                                  struct model_replication *previous)
 {
@@ -278,7 +280,8 @@ static void plan_group(const struct reconcile_context *ctx, const struct volume_
     mem_free(survey.candidates);
 }
 
-/* Returns true if an earlier volume of the group plans for all of them. */
+/* Returns true if an earlier volume of the group is on this node too. The first such volume chooses
+ * the replicas' nodes for the whole group. */
 static bool follows(const struct control *control, const struct volume_group *group,
                     const struct tracked_volume *volume)
 {

@@ -30,10 +30,10 @@ struct binding_request {
 
 /* Extensions of a volume's lease. They continue while a write waits for the voters' disks. */
 struct lease_extension {
-    /* Of a value that names this node; zeroed if none is known. */
+    /* The ballot of a register value that names this node; zeroed if none is known. */
     struct wire_chosen_ballot ballot;
-    uint64_t ticket;       /* Of the outstanding request; 0 if there is none. */
-    uint64_t sent_counter; /* Of that request's ballot. */
+    uint64_t ticket;       /* Identifies the outstanding request; 0 if there is none. */
+    uint64_t sent_counter; /* The counter of the ballot that this request has cited. */
     uint32_t sent_ms;      /* The length that it asks for. */
     boot_ms_t due_boot_ms;
 };
@@ -58,21 +58,25 @@ struct local_replica {
      * had the volume. */
     bool knows_age;
     int64_t captured_boot_ms;
-    struct model_replica_source source, refresh_source; /* Of its data, and of its last refresh. */
+    /* Where the replica's data came from, and where its last refresh copied from. */
+    struct model_replica_source source, refresh_source;
     /* The idle periods in which its data was captured and its last refresh began, or 0. */
     uint32_t idle_id, refresh_idle_id;
     uint32_t orphan_revision; /* See `struct model_replica`. */
     /* When this agent last started or lacked a majority; 0 if a refresh has succeeded since. */
     boot_ms_t outage_boot_ms;
-    struct model_failover failover; /* The last one to this node, which has been reported. */
+    /* The last failover to this node whose data loss has been reported. */
+    struct model_failover failover;
 
     struct replica_task task;                 /* Its number is 0 if no task is running. */
     boot_ms_t started_boot_ms, ended_boot_ms; /* Of the last task. */
     uint64_t refresh_ms;                      /* How long the last refresh took. */
     bool refresh_is_due;                      /* Another volume of the group is being refreshed. */
     boot_ms_t queued_boot_ms;                 /* Since when a refresh waits for its turn, or 0. */
-    bool has_reserved_place;                  /* Its last refresh has passed the line. */
-    uint32_t failures_count;                  /* Tasks that have failed in a row. */
+    /* Its last refresh skipped the line, on one of the places that are reserved for other
+     * namespaces. */
+    bool has_reserved_place;
+    uint32_t failures_count; /* Tasks that have failed in a row. */
     char error[MODEL_REPLICA_TEXT_BYTES];
     bool is_full;
     boot_ms_t unlisted_boot_ms; /* Since when this node should not have a replica, or 0. */
@@ -107,12 +111,13 @@ struct tracked_volume {
     enum tenure tenure;
     /* When the lease ends or the volume was lost; 0 if this agent has not held the lease. */
     boot_ms_t until_boot_ms;
-    /* The length that this node relies on. No value that may be in the register has a lower one. 0
-     * until this agent has written it. */
+    /* The lease length that this node relies on. No value that may be in the register records a
+     * shorter one. 0 until this agent has written the register. */
     uint32_t relied_ms;
     struct lease_extension extension;
     uint64_t fenced_disk_sequence; /* The last disk write before pods were fenced. */
-    /* When this node first saw its `plan`, and a disk write that is not before it. 0 until then. */
+    /* When this node first saw the volume's VolumeReplication, and a disk sequence number by which
+     * that object is durable. 0 until they are known. */
     boot_ms_t planned_boot_ms;
     uint64_t planned_disk_sequence;
     /* The lease is not renewed before this time, because part of the group has failed over. */
@@ -125,12 +130,15 @@ struct tracked_volume {
 
     /* ---- failover/volume_failover.c */
     enum failover_phase failover;
-    boot_ms_t requested_until_boot_ms; /* An administrator asks for a failover to this node. */
-    wall_ms_t promised_wall_ms;        /* The instant that the administrator agreed to. */
-    uint64_t off_node;                 /* The node that the administrator says is off, or 0. */
-    boot_ms_t committed_until_boot_ms; /* Part of the group has failed over to this node. */
-    struct model_failover attempt;     /* What the last write that took the volume would lose. */
-    const char *waits_for;             /* What the failover waits for; a literal or NULL. */
+    /* Until this time, an administrator's request for a failover to this node is in effect. */
+    boot_ms_t requested_until_boot_ms;
+    /* The time of the replica's data that the administrator has agreed to. */
+    wall_ms_t promised_wall_ms;
+    uint64_t off_node; /* The node that the administrator says is off, or 0. */
+    /* Part of the group has failed over to this node, so it takes over the rest until this time. */
+    boot_ms_t committed_until_boot_ms;
+    struct model_failover attempt; /* What the last write that took the volume would lose. */
+    const char *waits_for;         /* What the failover waits for; a literal or NULL. */
     char withheld[MODEL_REPLICA_TEXT_BYTES]; /* See `struct model_replica`. */
 };
 RB_HEAD(tracked_volumes, tracked_volume);
@@ -146,7 +154,8 @@ static inline uint32_t tracked_relied_ms(const struct tracked_volume *volume)
     return volume->relied_ms != 0 ? volume->relied_ms : LEASE_MS_MIN;
 }
 
-/* Adopted pods get the time of a whole lease. The shim enforces their real deadline. */
+/* Returns when the volume's lease ends. That is unknown for pods that were adopted after a restart,
+ * so a whole lease is assumed. The shim still enforces their real deadline. */
 static inline boot_ms_t tracked_lease_end(const struct tracked_volume *volume)
 {
     return volume->until_boot_ms != 0
@@ -339,7 +348,8 @@ bool fencing_has_pods(const struct control *control, const struct tracked_volume
 /* Returns the time until which the pod's volumes let it run: BOOT_MS_NEVER if there is no limit,
  * and 0 if that is not known yet. */
 boot_ms_t fencing_until(const struct control *control, const struct control_pod *pod);
-/* A pod whose template is no longer known may mount any PVC of its namespace. */
+/* Returns true if the pod mounts the volume. A pod whose template is no longer known is assumed to
+ * mount every PVC of its namespace. */
 bool pod_mounts(const struct control_pod *pod, const struct tracked_volume *volume);
 /* Returns the time until which pods may use the volume, or 0 if only the shim knows. */
 boot_ms_t tracked_until(const struct tracked_volume *volume);
