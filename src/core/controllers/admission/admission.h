@@ -27,7 +27,9 @@ struct admission_slot {
 /* Exists only while the workload is matched or has records. */
 struct workload_admission {
     bool is_template_matched; /* A hook matches the current template. */
-    bool is_matched;          /* That, or a hook matches the template that a vacant slot keeps. */
+    /* A hook matches the current template, or an old one from which a pod is about to be
+     * created. */
+    bool is_matched;
     /* Webhooks usually change all pods of a workload in the same way. The newest record of the
      * current template is therefore applied to the workload's `spec`, as the *representative* of
      * all its pods. These are that record's mutation, and `model_admitted_placement` of the
@@ -41,11 +43,13 @@ struct workload_admission {
     char unrecorded_digest[MODEL_DIGEST_TEXT_BYTES];
 
     /* The state of admitter.c. */
-    uint32_t failures_count, successes_count; /* In a row. */
+    uint32_t failures_count, successes_count; /* Consecutive failed and successful admissions. */
     uint32_t next_ordinal;                    /* The slot after the last one that failed. */
     boot_ms_t retry_boot_ms;
-    boot_ms_t unavailable_until_boot_ms; /* Replacements do not call a webhook before then. */
-    boot_ms_t waiting_boot_ms;           /* Since when slots have waited without any progress. */
+    /* A webhook has just failed to respond. Until this time, replacements reuse their slots'
+     * previous records instead of calling it. */
+    boot_ms_t unavailable_until_boot_ms;
+    boot_ms_t waiting_boot_ms; /* Since when slots have waited without any progress. */
 
     /* The state of record_cleanup.c. */
     boot_ms_t sweep_boot_ms; /* 0 if no sweep is planned. */

@@ -25,7 +25,8 @@ struct key {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
 };
 
-/* `parts` is what follows the UID. */
+/* Builds the key of one of the workload's PodAdmissions. `parts` is what follows the workload's UID
+ * in the name. */
 static struct key key_with(const struct control_workload *workload, const char *parts)
 {
     char uid[MODEL_UID_TEXT_BYTES];
@@ -37,7 +38,8 @@ static struct key key_with(const struct control_workload *workload, const char *
     return key;
 }
 
-/* Without an ID, the result is the prefix of the slot's records. */
+/* Builds the key of a record. If the ID is 0, the result is the prefix of all records of that slot
+ * and template. */
 static struct key key_of(const struct control_workload *workload, struct record_name name)
 {
     char parts[3 * PART_CHARS];
@@ -54,7 +56,8 @@ static struct key failure_key(const struct control_workload *workload, uint64_t 
     return key_with(workload, node != 0 ? parts : FAILURE);
 }
 
-/* `key` begins with a result of `key_with`. */
+/* Parses a record's name from `key`, which must begin with a result of `key_with`. Returns false
+ * for the key of a failure. */
 static bool parse_name(const char *key, struct record_name *ret_name)
 {
     const char *parts = strchr(key + strlen(PREFIX), '.') + 1;

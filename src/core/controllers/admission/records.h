@@ -18,7 +18,7 @@ struct record_name {
     uint64_t template_hash, slot, id;
 };
 
-/* The bytes are valid until the store changes. */
+/* A decoded record. `workload` points into the store, and is valid until that changes. */
 struct admission_record {
     struct record_name name;
     uint64_t mutation;     /* A nonzero hash of the mutated template; 0 if it is unchanged. */
@@ -56,8 +56,8 @@ void records_rewrite(const struct control *control, const struct store *store,
 void records_delete(const struct reconcile_context *ctx, const struct control_workload *workload,
                     struct record_name name);
 
-/* A workload has one failure, or one for each node if it runs on each. `node` is 0 for any. Returns
- * NULL if there is none. */
+/* Returns the stored failure, or NULL. A workload has at most one, except that a DaemonSet has one
+ * for each node. A `node` of 0 selects any. */
 const struct store_object *records_failure(const struct store *store,
                                            const struct control_workload *workload, uint64_t node);
 /* Appends the message of a failure. */
@@ -66,7 +66,8 @@ void records_failure_message(const struct store_object *failure, struct buf *mes
 void records_set_failure(const struct reconcile_context *ctx,
                          const struct control_workload *workload, uint64_t node,
                          const char *message);
-/* Returns the node of a failure that no member has written, or 0. */
+/* Returns a node that has a stored failure of this DaemonSet but is no longer a live member, or
+ * 0. */
 uint64_t records_abandoned_failure(const struct reconcile_context *ctx,
                                    const struct control_workload *workload);
 

@@ -26,13 +26,15 @@ struct review {
     /* For a pod. */
     json_t *pod; /* As it was sent; NULL for other objects. */
     uint8_t pod_uid[16];
-    char digest[MODEL_DIGEST_TEXT_BYTES]; /* Of its template. */
+    char digest[MODEL_DIGEST_TEXT_BYTES]; /* The digest of the pod's template. */
     uint32_t ordinal;
     uint64_t template_hash, generation;
-    uint64_t used_id; /* That of the slot when the request was sent. */
+    /* The slot's `used_id` when the request was sent: the highest ID of an admission record with
+     * which the slot had started a pod. If that has risen since, the response is outdated. */
+    uint64_t used_id;
 
     /* For another object. */
-    uint64_t body_hash; /* Of the object as it was sent. */
+    uint64_t body_hash; /* A hash of the object as it was sent. */
     bool is_allowed;
     struct buf mutated; /* The body under review, and then the admitted one. */
     uint32_t failures_count;

@@ -56,7 +56,8 @@ static bool read_pod(const struct reading *reading, const struct wire_assignment
                        ret_milli);
 }
 
-/* Pods that have not started do not count, but unlike for CPU usage, unready ones do. */
+/* Adds one pod to the sample. A pod that is not running yet counts as pending, and its value is not
+ * used. Unlike for CPU usage, the value of a running pod counts even if it is not Ready. */
 static void add_pod(const struct reading *reading, const struct wire_assignment *assignment)
 {
     struct metric_sample *sample = reading->sample;
@@ -90,7 +91,8 @@ void metric_sample_read(const struct store *store, const struct scale_target *ta
     uint64_t milli = 0;
     *ret_sample = (struct metric_sample){.values_count = 0};
     TEXT_COPY(ret_sample->problem, report->problem);
-    for (char *at = ret_sample->problem; *at != '\0'; at++) /* It may end inside a character. */
+    /* The copy may have cut a UTF-8 character in two, so keep only printable ASCII. */
+    for (char *at = ret_sample->problem; *at != '\0'; at++)
         *at = *at >= ' ' && *at <= '~' ? *at : '?';
     JSON_ARRAY_FOREACH (item, values) {
         json_t *value = json_array_get(item, 1);
@@ -132,7 +134,8 @@ static const struct metric_sample *find_sample(const struct metric_context *ctx,
 
 /* ---- Evaluation */
 
-/* The load is `used` times `factor`. Large amounts lose their lowest bits. */
+/* Sets the load to `used` times `factor`, against `target` per pod. A very large target is scaled
+ * down together with the usage, which keeps their ratio and prevents an overflow. */
 static void set_amounts(struct scaling_load *load, uint64_t used, uint64_t factor, uint64_t target)
 {
     for (; target > TARGET_MAX; target >>= 1)

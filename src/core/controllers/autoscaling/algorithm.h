@@ -63,10 +63,12 @@ struct scaling_history {
     } changes[SCALING_CHANGES_MAX]; /* Ring buffer of recent scaling changes. */
     size_t changes_count, changes_next;
     uint32_t decided; /* The last result of `scaling_decide`. */
-    /* What kept that result from the stabilized proposal, as a reason of ScalingLimited; or NULL.
-     */
+    /* The limit that made that result differ from the stabilized proposal, as a reason of the
+     * ScalingLimited condition; or NULL. */
     const char *limit;
-    bool was_starting; /* The last argument of `scaling_awaits_start`, and since when. */
+    /* The last `is_starting` passed to `scaling_awaits_start`. `starting_boot_ms` is when it became
+     * true. */
+    bool was_starting;
     boot_ms_t starting_boot_ms;
 };
 

@@ -225,8 +225,9 @@ static bool is_model(const struct object_view *view, const struct scale_target *
     return workload != NULL && workload->yielding.is_model;
 }
 
-/* Returns the largest replica count that any metric needs. An unknown metric prevents scaling
- * down. As in Kubernetes, it is a failure only if it does that, or if no metric is known. */
+/* Returns the largest replica count that any metric needs. A metric whose value is unknown prevents
+ * scaling down. As in Kubernetes, it is reported as a failure only if it actually keeps the count
+ * from falling, or if no metric is known. */
 static uint32_t propose(const struct object_view *view, const struct scale_target *target,
                         const struct model_workload *workload, const struct scaling_spec *scaling,
                         uint32_t current, bool is_unready, struct decision *decision)
@@ -305,8 +306,10 @@ static const char *reason_of(uint32_t replicas, uint32_t current)
                                 : "pod usage matches the target";
 }
 
-/* A model keeps its place among the waiting ones until it serves. One that has neither a pod nor a
- * request stops waiting, once the reports have had time to arrive. */
+/* Adjusts the decision for a model that has no Ready pod. It keeps the time of its first waiting
+ * request, which is its place in the queue. If it has neither a pod nor any request, it is scaled
+ * to zero at once, without the stabilization window, provided that the nodes' reports have had one
+ * interval to arrive. */
 static void decide_for_model(const struct object_view *view, const struct scale_target *target,
                              const struct target_readiness *readiness, struct decision *decision)
 {
@@ -335,8 +338,9 @@ static void decide(const struct object_view *view, const struct object_writer *w
     uint32_t proposal =
         propose(view, target, workload, &scaling, current,
                 readiness.ready_node == 0 && target->workloads_count > 0, &decision);
+    /* Only the coordinator receives metrics. Any that this node still has are out of date. */
     if (!is_coordinator(view))
-        proposal = current; /* Any metrics that this node still has are out of date. */
+        proposal = current;
     struct scaling_history *history =
         autoscalers_history(view->autoscalers, view->object->uid, view->now.boot_ms);
     const bool is_starting = current > 0 && (readiness.ready_node == 0 || readiness.has_unready);
@@ -347,7 +351,8 @@ static void decide(const struct object_view *view, const struct object_writer *w
     decision.limit = history->limit;
     if (is_model(view, target) && scaling.replicas_min == 0)
         decide_for_model(view, target, &readiness, &decision);
-    /* The pods and the requests may be on the other side, and would be stopped on its return. */
+    /* Never scale down in a minority. The pods and their requests may be on the other side of the
+     * partition, and the lower count would stop them when it heals. */
     if (view->cluster->is_minority && decision.replicas < current)
         decision.replicas = current;
     if (decision.reason[0] == '\0')
@@ -365,7 +370,8 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
     struct scale_target target;
     if (!autoscaler_release(view, writer) &&
         scale_target_init(&target, view->store, view->object)) {
-        /* The first workload of a custom object stands for the resource requests of all. */
+        /* A custom object can have several workloads. The resource requests of the first are
+         * assumed for all. */
         const struct model_workload *workload =
             target.workloads_count > 0 ? MODEL_WORKLOAD_OF(target.workloads[0]) : NULL;
         workload = workload != NULL ? workload : &none;

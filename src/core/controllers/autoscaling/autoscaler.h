@@ -35,17 +35,18 @@ void decision_override(const struct reconcile_context *ctx, const struct store_o
  * so; or NULL. */
 const struct store_object *autoscaler_on_demand_target(const struct store *store,
                                                        const struct store_object *autoscaler);
-/* gpus/models.c: notes that requests wait at this node. Returns true if the decision has to say so.
- */
+/* gpus/models.c: notes that requests for a model are waiting at this node. Returns true if its
+ * ScaleDecision does not show that yet, and must be written. */
 bool models_note_request(const struct reconcile_context *ctx, struct control_workload *workload,
                          const struct store_object *target);
-/* gpus/models.c: updates `workload->yielding`, and a model's decision if this node knows better. */
+/* gpus/models.c: updates `workload->yielding`. For a model, it also corrects the ScaleDecision with
+ * what this node has observed, such as a pod that has yielded or failed. */
 void models_follow(const struct reconcile_context *ctx, struct control_workload *workload);
 /* gpus/models.c: schedules the workloads that the autoscaler at `key` may make models. */
 void autoscaler_changed(struct control *control, const char *key, boot_ms_t now_boot_ms);
 
 /* scale_from_zero.c: gives `target` a replica if the autoscaler has scaled it to zero. `is_early`
- * is that of the report. */
+ * is true if a waiting request has caused the report, and false for a periodic one. */
 void autoscaler_wake(const struct reconcile_context *ctx, const struct store_object *autoscaler,
                      const struct store_object *target, bool is_early);
 /* scale_from_zero.c: deletes a decision of 0 that the autoscaler made for an object that it no

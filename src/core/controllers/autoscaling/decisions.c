@@ -38,8 +38,10 @@ static bool has_other_autoscaler(const struct object_writer *writer,
     return is_same;
 }
 
-/* A workload is the second owner, so that it keeps its count when the autoscaler is deleted. It
- * does not keep a count of 0, from which nothing could wake it. */
+/* Builds the owner references of a ScaleDecision. The autoscaler is the first owner. The target
+ * workload is the second, so that the decision, and with it the replica count, survives the
+ * autoscaler's deletion. A count of 0 must not survive, because nothing could then wake the
+ * workload. */
 static json_t *decision_owners(const struct object_writer *writer, const struct model_key *target,
                                const uint8_t target_uid[static 16], const struct decision *decision)
 {
@@ -100,7 +102,8 @@ static bool needs_refresh(const struct control_view *view, const struct store_ob
                 view->now.wall_ms);
 }
 
-/* `refreshed` is the stored decision if the count stays the same, or else NULL. */
+/* Writes a ScaleDecision. `refreshed` is the stored decision if the count stays the same, or else
+ * NULL. The write is then skipped unless something else has changed enough. */
 static void submit_decision(const struct object_writer *writer, const char *key, json_t *document,
                             const struct store_object *refreshed)
 {

@@ -177,8 +177,9 @@ void metric_of_requests(const struct metric_context *ctx, const struct kube_metr
     uint64_t wanted = 0, pods = ctx->replicas > 0 ? ctx->replicas : 1;
     bool heard = counted != NULL && autoscalers_rate_of(ctx->view->autoscalers, counted->uid,
                                                         ctx->view->now.boot_ms, &load);
-    /* A model displaces other pods, so rejected requests add no replica. Neither do those that it
-     * served before it yielded. */
+    /* Another replica of a model displaces other pods, so only real demand may add one. Requests
+     * that the proxies rejected do not count. A model without replicas ignores its rate altogether,
+     * because that still includes the requests that it served before it yielded. */
     if (ctx->is_model && ctx->replicas == 0)
         load = (struct request_load){.requests_milli = 0};
     else if (ctx->is_model)

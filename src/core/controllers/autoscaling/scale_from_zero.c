@@ -20,8 +20,9 @@ void autoscaler_wake(const struct reconcile_context *ctx, const struct store_obj
     struct control_workload *workload = workload_find(ctx->control, target->uid);
     const bool is_model = workload != NULL && workload->yielding.is_model;
     const struct kube_scale_decision *before = workload_decision(ctx->view->store, target->key);
-    /* A node that is not synchronized could overwrite a higher count. A periodic report also has
-     * the requests that a model served before it yielded. */
+    /* A node that has not caught up must not write, because it could overwrite a higher count. A
+     * model is woken only by an early report, which means that a request is waiting. A periodic
+     * report also counts the requests that it served before it yielded. */
     if (!model_decision_key(target->key, key) || !ctx->view->may_heal || (is_model && !is_early))
         return;
     if (is_model ? !models_note_request(ctx, workload, target)
@@ -54,7 +55,8 @@ bool autoscaler_release(const struct object_view *view, const struct object_writ
     return found[0] != '\0';
 }
 
-/* Only the name of an extended resource has a slash. */
+/* Returns true for a Deployment with the strategy Recreate whose pods request devices. A slash in a
+ * container's resources shows that, because only the name of an extended resource has one. */
 static bool recreates_with_devices(const struct kube_workload_outline_spec *spec)
 {
     if (spec->strategy->type != KUBE_STRATEGY_RECREATE || spec->replicas == 0)

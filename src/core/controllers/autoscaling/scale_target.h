@@ -42,7 +42,7 @@ bool scale_target_init(struct scale_target *target, const struct store *store,
  * namespace again. Zero all members but `node`. It is valid until a workload changes. */
 struct scale_cache {
     uint64_t node; /* Unless it is 0, selectors match only the workloads with a pod on this node. */
-    char namespace_name[MODEL_NAMESPACE_CHARS_MAX + 1]; /* Of `candidates`. */
+    char namespace_name[MODEL_NAMESPACE_CHARS_MAX + 1]; /* The namespace of `candidates`. */
     struct scale_candidate *candidates;
     size_t candidates_count, candidates_capacity;
 };

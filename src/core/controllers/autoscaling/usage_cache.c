@@ -111,7 +111,9 @@ static void reading_put(struct autoscalers *autoscalers, struct load_reading rea
     autoscalers->counts[reading.kind]++;
 }
 
-/* An early report covers only a moment, so it lowers nothing. */
+/* Records a node's request rate for an Ingress or Service. An *early* report is sent out of turn,
+ * when a request is waiting. It covers only a moment instead of a whole interval, so it never
+ * lowers what the last report said. */
 static void record_rate(struct autoscalers *autoscalers, uint64_t node,
                         const struct wire_request_rate *rate, boot_ms_t now_boot_ms)
 {

@@ -66,7 +66,8 @@ void admission_add_usage(const struct control *control, const struct store *stor
         return;
     MEM_AUTO struct record_name *names = records_list(store, workload);
     json_auto_t *base = quota_usage_of(store, quota, object->body), *amounts = NULL;
-    uint64_t mutation = 0; /* That of `amounts`, which most records share. */
+    /* The mutation for which `amounts` was computed. Most records have the same one. */
+    uint64_t mutation = 0;
     for (const struct record_name *name = names; name->id != 0; name++) {
         struct admission_record record;
         if (!is_counted(workload, name) || !records_find(store, workload, *name, &record) ||

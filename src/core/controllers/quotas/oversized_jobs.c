@@ -69,7 +69,8 @@ void control_quota_check_jobs(const struct store *store, const char *key, struct
         const struct kube_resource_quota *quota = KUBE_OF(resource_quota, object);
         KUBE_FOREACH (hard, quota->spec->hard) {
             const struct job_need need = largest_need(store, quota, hard.key, jobs);
-            /* An object that is older than the quota can still be edited. */
+            /* An object that already exceeds the quota, because it is older than that, can still be
+             * edited as long as its need does not grow. */
             if (need.amount <= model_amount_milli(hard.value) ||
                 need.amount <= largest_need(store, quota, hard.key, old_jobs).amount)
                 continue;

@@ -19,8 +19,11 @@ void quota_each_object(const struct control *control, const struct store *store,
     model_key_prefix(info, namespace_name, prefix);
     const bool may_skip = control->finished_count > 0 && model_kind_is_workload(info) &&
                           (info->runs_to_completion || info->standalone);
-    if (!may_skip || control->changes_count > 0) { /* A new object may have no workload yet. */
-        /* Secrets and ConfigMaps are only counted. */
+    /* While changes are queued, a new object may not be in the table of workloads yet, so scan the
+     * store instead. */
+    if (!may_skip || control->changes_count > 0) {
+        /* The bodies of Secrets and ConfigMaps need no verification, because those objects are only
+         * counted. */
         STORE_OBJECTS_FOREACH (object, store, prefix, .is_unverified = info->holds_data)
             if (!may_skip || !quota_skips(control, object))
                 visit(context, object);

@@ -67,7 +67,8 @@ static void note_autoscaler(struct tally *tally,
 static bool counts_toward_owner(const struct tally *tally, const struct store_object *object,
                                 const struct store_object *stored)
 {
-    /* A ReplicaSet with a replica count was orphaned once, and users can scale it. */
+    /* A ReplicaSet that is only a revision has no replica count. One that has a count was once
+     * orphaned and runs its own pods, which users can scale, so it counts by itself. */
     if (stored == NULL || !model_uid_is_generated(stored->uid) ||
         KUBE_OF(workload_outline, object)->spec->has_replicas)
         return false;
@@ -115,14 +116,17 @@ static uint32_t pods_count(const struct tally *tally, const struct store_object 
     buf_auto_t target = BUF_INIT;
     if (tally->info->has_indirect_pods)
         return 0;
-    if (tally->info->runs_to_completion) /* Its other pods wait; see quotas/quota_meter.h. */
+    /* A Job counts only its started pods. The others wait in the queue until the quota allows them
+     * (quotas/quota_meter.h). */
+    if (tally->info->runs_to_completion)
         return count_started(tally->view->store, stored);
     uint32_t count = model_quota_pods(tally->info, json, (uint32_t)tally->view->members_count);
     if (count == 0 || counts_toward_owner(tally, object, stored))
         return 0;
     buf_printf(&target, "%s/%s", tally->info->name, model_key_name(object->key));
     int64_t scaled = json_integer_value(json_object_get(tally->scaled, buf_text(&target)));
-    /* A decision stays when its autoscaler is deleted or gets another target. */
+    /* Count the replicas of a ScaleDecision too, because it stays in effect when its autoscaler is
+     * deleted or gets another target. */
     uint32_t decided =
         tally->info->scalable
             ? model_decided_replicas(workload_decision(tally->view->store, object->key),
@@ -175,8 +179,9 @@ static void add_future_pvcs(struct tally *tally, const struct store_object *work
     }
 }
 
-/* As in Kubernetes, a pod uses the largest of its three sizes (pods/resize.h). `pod` is its object.
- */
+/* Raises the container sizes in `pod`, a Pod object, to those of a resize in progress. As in
+ * Kubernetes, a pod counts with the largest of its specified, allocated and actual sizes
+ * (pods/resize.h). */
 static void raise_sizes(json_t *pod, const struct wire_assignment *assignment)
 {
     const struct wire_resize *resize = &assignment->resize;
@@ -213,8 +218,10 @@ static void add_growth(struct tally *tally, struct bytes body, const struct mode
     }
 }
 
-/* A workload's pod counts toward the workload. A finalizer lets the pod outlast its replacement, so
- * its object counts from then on, and so does the pod between its deletion and its exit. */
+/* Counts a *mirror*, the stored Pod object of a workload's pod. The pod itself is already counted
+ * with its workload, except for what a resize has added. But a finalizer lets it outlast its
+ * replacement. A mirror with one therefore counts as an object, and also with its resources between
+ * its deletion and the pod's exit. */
 static void add_mirror(struct tally *tally, struct bytes body, const struct model_mirror *mirror)
 {
     const struct model_deletion deletion = model_deletion_of(body);
@@ -354,7 +361,8 @@ static json_t *add_up(struct tally tally, const char *key, struct bytes body)
     for (size_t i = 0; i < tally.quotas.count; i++)
         json_array_append_new(tally.used, json_object());
     tally.scaled = json_object();
-    add_kind(&tally, &model_kind_horizontalpodautoscaler); /* Its targets depend on it. */
+    /* Count the autoscalers first, because their targets count with their maxReplicas. */
+    add_kind(&tally, &model_kind_horizontalpodautoscaler);
     for (int kind = 0; kind < MODEL_NAMED_KINDS_COUNT; kind++) {
         const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
         if (!info->autoscales && is_counted(info, tally.is_for_client))

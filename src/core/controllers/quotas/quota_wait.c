@@ -57,8 +57,10 @@ bool quota_allows_start(const struct reconcile_context *ctx, struct control_pod 
 {
     const struct wire_assignment *assignment = pod_assignment(ctx, pod);
     char reason[PLACE_REASON_BYTES];
+    /* A pod that starts again after a restart of its node (`control_resume`) is not checked
+     * again. */
     if (!pod->workload->controller->runs_to_completion || assignment == NULL ||
-        bytes_equal_string(assignment->reason, "Restarting")) /* See `control_resume`. */
+        bytes_equal_string(assignment->reason, "Restarting"))
         return true;
     struct contender own = {pod, assignment->created_wall_ms};
     quota_meter_auto_t meter = quota_meter_of(ctx, pod->workload);
@@ -91,7 +93,8 @@ bool quota_allows_resize(const struct reconcile_context *ctx, const struct contr
         return true;
     quota_meter_want_pod(&meter, pod_assignment(ctx, pod), resized);
     quota_meter_add_namespace(&meter, is_other_pod, &(struct contender){.pod = pod});
-    for (size_t i = 0; i < meter.count; i++) /* A resize is not part of a rollout. */
+    /* A rollout may surge without waiting for its own old pods. A resize has no such exemption. */
+    for (size_t i = 0; i < meter.count; i++)
         meter.limits[i].own_outdated = 0;
     if (quota_meter_allows(&meter, ret_reason, reason_bytes))
         return true;
