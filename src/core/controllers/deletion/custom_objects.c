@@ -1,5 +1,6 @@
-/* An object records the name and UID of the definition that admitted it. It is deleted only if this
- * node has seen the deletion of that UID, and a deletion of that name began after the object was
+/* Deletes the objects of a CustomResourceDefinition that is being deleted. Each object records the
+ * name and UID of the definition that admitted it, its *origin*. It is deleted only if this node
+ * has seen the deletion of that UID, and a deletion of that name began after the object was
  * created. A missing definition proves nothing, because it may still be in transit. */
 #include "src/core/controllers/deletion/custom_objects.h"
 
@@ -17,7 +18,8 @@
 #include "store/hlc.h"
 #include "store/loops.h"
 
-/* A terminating definition looks for its objects at a quarter of its age, within these bounds. */
+/* A terminating definition checks again for remaining objects after a quarter of the time that it
+ * has been terminating, within these bounds. */
 #define RECHECK_MS_MIN 100
 #define RECHECK_MS_MAX 5000
 
@@ -48,7 +50,8 @@ bool custom_objects_affected(const struct store *store, const char *key,
                              char ret_prefix[static MODEL_KEY_TEXT_BYTES_MAX])
 {
     const struct store_object *definition = store_object(store, key);
-    /* A tombstone does not name the kind. */
+    /* The prefix depends on the kind that the definition declares, which its tombstone does not
+     * record. For a deleted definition, the result therefore covers all custom objects. */
     memcpy(ret_prefix, MODEL_CUSTOM_PREFIX, sizeof(MODEL_CUSTOM_PREFIX));
     return store_last_deletion(store, key) != 0 ||
            (definition != NULL && is_terminating(definition) &&
@@ -74,7 +77,8 @@ static bool has_uid(const struct store_object *object, const uint8_t uid[static 
     return object != NULL && ARRAY_EQUAL(object->uid, uid);
 }
 
-/* Returns the current definition with the origin's name, unless it now defines another kind. */
+/* Returns the current definition that has the name of the one that admitted the object (`origin`).
+ * Returns NULL if there is none, or if it was created again and now defines another kind. */
 static const struct store_object *definition_of(const struct store *store,
                                                 const struct store_object *object,
                                                 const struct model_owner *origin)
@@ -95,16 +99,20 @@ enum fate {
     FATE_RELEASED,
 };
 
-/* The node that admitted the object may have missed a deletion. A recreated definition therefore
- * takes over the objects that it finds. Without one, an object that is newer than the deletion
- * waits for it. The time of a tombstone does not count, because a stale node may write it late. */
+/* Decides whether a custom object must be deleted because of its definition. The node that admitted
+ * the object may have missed a deletion of the definition. If the definition was created again, it
+ * therefore takes over the objects that it finds. If not, an object that is newer than the deletion
+ * is kept for a future definition. The deletion is dated by the version that it deleted, and not by
+ * its tombstone, which an outdated node may write much later. */
 static enum fate fate_of(const struct store *store, const struct store_object *object)
 {
     struct model_owner origin;
     if (!model_custom_origin(object->body, &origin))
         return FATE_KEPT;
     const struct store_object *definition = definition_of(store, object, &origin);
-    /* A duplicate of a definition is discarded only when a client deletes that name. */
+    /* Keep the object while a definition of that name is in use, or until this node has seen the
+     * deletion of its origin. Any tombstone of the origin counts. Even that of a duplicate, which
+     * lost a concurrent creation, is written only when a client deletes that name. */
     if ((definition != NULL && !is_terminating(definition)) ||
         (!has_uid(definition, origin.uid) && !store_has_tombstone(store, origin.key, origin.uid)))
         return FATE_KEPT;
@@ -128,7 +136,9 @@ static void delete_object(const struct object_view *view, const struct object_wr
 
 /* ---- Definitions */
 
-/* The objects of a kind belong to another definition if this one never got its names. */
+/* Returns true if any object still has to be deleted because of this terminating definition. Each
+ * object's origin is checked, because the objects of the kind belong to another definition if this
+ * one lost a conflict over its names. */
 static bool has_condemned_objects(const struct store *store, const struct store_object *definition)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];

@@ -61,8 +61,10 @@ static bool is_orphaned_by(const struct object_view *view, const struct model_ow
            store_is_orphaning(view->store, owner->key, owner->uid);
 }
 
-/* Returns true if `key` is a PVC that must outlive its owner, a StatefulSet. The reference does not
- * tell: it may come from a version of the set that has lost, or its removal may have lost. */
+/* Returns true if `key` is a PVC that must outlive its owner, a StatefulSet. The PVC's owner
+ * reference is not enough to go by. It may have been added for a version of the StatefulSet that
+ * then lost a conflict, or the write that removed it may have lost one. The StatefulSet's retention
+ * policy, or its tombstone, decides instead. */
 static bool is_retained_by(const struct store *store, const char *key,
                            const struct model_owner *owner)
 {
@@ -97,8 +99,9 @@ static bool is_wanted_by_set(const struct store *store, const char *pod_key)
            controller_wants(&controller_statefulset, &spec, (uint32_t)ordinal);
 }
 
-/* Returns true if the object is or owns a PVC, and its owner is a pod that was merely replaced.
- * `concerns` has no `control`, and accepts such an object in any case. */
+/* Returns true if the object is or owns a PVC, and its owner is a StatefulSet's pod that was
+ * deleted only to be replaced. `concerns` calls this without `view->control`, and gets false. That
+ * is harmless, because it selects an object with a deleted owner either way. */
 static bool outlives_pod(const struct object_view *view, const struct model_owner *owner)
 {
     return view->control != NULL && store_retains_pvcs(view->store, owner->key, owner->uid) &&
@@ -142,8 +145,9 @@ static enum owners owners_of(const struct object_view *view)
     return deleted_count == count ? OWNERS_DELETED : OWNERS_UNKNOWN;
 }
 
-/* Returns true if a concurrent edit has replaced the object's deletion mark. A mark that orphans
- * does not count, because a plain deletion would delete the dependents. */
+/* Returns true if the object was marked for deletion, as one with finalizers is, and a concurrent
+ * edit has replaced the marked version. The deletion must then be repeated. A deletion that orphans
+ * the dependents does not count, because repeating it as a plain one would delete them. */
 static bool has_lost_mark(const struct object_view *view)
 {
     return store_last_mark(view->store, view->object->key) == WIRE_DELETION_MARK_DELETES &&
@@ -169,8 +173,9 @@ static bool find_unstored_pod(const struct object_view *view, struct model_owner
     return false;
 }
 
-/* Stores the mirror of such an owner, so that it leaves a tombstone when it is gone. Returns
- * false if no workload has that pod. */
+/* The pods of workloads are normally not stored, so they leave no tombstone, and an object that one
+ * of them owns would never be collected. This function therefore stores a Pod object, a *mirror*,
+ * for such an owner. Returns false if no workload has that pod. */
 static bool store_pod_owner(const struct object_view *view, const struct object_writer *writer,
                             const struct model_owner *owner)
 {
@@ -273,8 +278,9 @@ static bool is_ending(const struct store *store, const struct model_owner *owner
            !store_is_orphaning(store, owner->key, owner->uid);
 }
 
-/* Like `has_lasting_owner`, but an unknown owner counts too, and so does one that retains the
- * object. Of an owner that was created twice, the later entry decides, as in `is_owner_deleted`. */
+/* Like `has_lasting_owner`, but also true for an owner that is unknown, or that retains the object
+ * after its own deletion. If two nodes created an owner concurrently, the object lists both UIDs,
+ * and the later entry decides. */
 static bool may_have_lasting_owner(const struct store *store, const struct store_object *object)
 {
     struct model_owner owners[MODEL_OWNERS_MAX];
@@ -305,7 +311,7 @@ static boot_ms_t end_dependents(const struct object_view *view, const struct obj
         const struct store_object *object = store_object(view->store, dependents->keys[i]);
         bool lasts = may_have_lasting_owner(view->store, object);
         if (lasts && !model_is_owned_by(object->body, uid))
-            continue; /* It names an earlier owner of the same name. */
+            continue; /* Its reference is to an earlier object with the same name as this owner. */
         waits_count++;
         if (lasts)
             object_own(writer, dependents->keys[i], false);
@@ -408,8 +414,9 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
     }
     bool is_new = view->now.wall_ms < view->object->created_wall_ms + UNKNOWN_OWNER_MS;
     bool is_unknown = owners_of(view) == OWNERS_UNKNOWN;
+    /* Check again, because another of its owners may also be a pod that is not stored. */
     if (find_unstored_pod(view, &owner) && store_pod_owner(view, writer, &owner))
-        return view->now.boot_ms + RECHECK_MS; /* Another owner may be such a pod too. */
+        return view->now.boot_ms + RECHECK_MS;
     if (is_unknown && !is_new)
         object_report(writer, "not garbage collected: its owner is unknown in this cluster");
     return view->now.boot_ms + (is_new ? UNKNOWN_OWNER_MS : REPORT_AGAIN_MS);

@@ -10,8 +10,8 @@
 #include "src/core/controllers/deletion/custom_objects.h"
 #include "store/hlc.h"
 
-/* Deleted objects queue their namespace, but pods do not. The interval between looks grows with the
- * time that the namespace has been terminating. */
+/* A terminating Namespace is reconciled whenever one of its objects is deleted, but not when a pod
+ * stops, so it also polls. The interval grows with the time that it has been terminating. */
 #define RECHECK_MS_MIN  50
 #define RECHECK_MS_MAX  2000
 #define RECHECK_DIVISOR 30
@@ -39,7 +39,9 @@ static bool deletes(const struct store *store, const struct store_object *namesp
            !is_in_other_namespace(store, namespace->key, namespace, object);
 }
 
-/* The rules of proto/state.md 3.11. Clocks only spare objects that the UIDs would not. */
+/* Applies the rules of proto/state.md 3.11. An object records the UID of the Namespace in which it
+ * was created, and is kept unless this node has seen the deletion of that UID. Timestamps can only
+ * save further objects, and never override that check. */
 bool namespaces_has_lost(const struct object_view *view)
 {
     const struct store_object *object = view->object;
@@ -158,7 +160,7 @@ struct search {
     const struct store_object *namespace;
     enum namespace_pods pods;
     bool found;
-    bool can_delete; /* One of the objects has no reason to stay. */
+    bool can_delete; /* One of the objects can be deleted now. */
 };
 
 static void find_objects(struct search *search, const char *prefix)

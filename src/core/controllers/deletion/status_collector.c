@@ -20,8 +20,10 @@ bool status_is_orphaned(const struct store *store, const struct store_object *ob
             store_object_by_uid(store, uid) == NULL);
 }
 
-/* Only a tombstone counts, because a status may arrive before its object. An object that lost a
- * concurrent creation may have no tombstone of its own (proto/state.md 3.2). */
+/* Returns true if the object or node that the status describes is known to be gone. A missing
+ * object proves nothing, because a status may arrive before it, so a tombstone is required. An
+ * object that lost a concurrent creation may have no tombstone of its own, so one that deletes all
+ * older versions of the key counts too (proto/state.md 3.2). */
 static bool has_lost_object(const struct control_view *view, const struct store_object *status)
 {
     const char *text = model_status_uid(status->key);

@@ -85,7 +85,9 @@ static struct adoptee read_adoptee(const struct model_kind_info *kind,
     return adoptee;
 }
 
-/* O(log n) once the object's workload has been reconciled, and O(size of the object) until then. */
+/* Returns the fields of `object` that matter for adoption. They are cached once the object's
+ * workload has been reconciled, so this is O(log n) from then on, and O(size of the object)
+ * before. */
 static struct adoptee adoptee_of(const struct control *control, const struct store_object *object)
 {
     const struct control_workload *workload = workload_find(control, object->uid);
@@ -110,7 +112,8 @@ void adopted_wake_parent(const struct reconcile_context *ctx,
     struct control_workload *parent =
         workload->adoption.has_parent ? workload_find(ctx->control, workload->adoption.parent_uid)
                                       : NULL;
-    /* Parents are of a higher kind, so notifications cannot form a cycle. */
+    /* Notify only a parent that is neither a Pod nor of the child's own kind, so that notifications
+     * cannot form a cycle. */
     if (parent == NULL || parent->controller->standalone ||
         parent->controller == workload->controller)
         return;
@@ -130,7 +133,9 @@ void adopted_note_spec(const struct reconcile_context *ctx, struct control_workl
         has_parent =
             model_controller_of(body, &parent) && model_adopted_kind(model_key_kind(parent.key)) ==
                                                       model_kind_info(workload->controller->kind);
-    if (has_parent) { /* An owner reference can pair any UID with any kind. */
+    /* An owner reference is user input, and can pair any UID with any kind and name. Ignore it if
+     * the UID belongs to a different object. */
+    if (has_parent) {
         const struct store_object *object = store_object_by_uid(ctx->view->store, parent.uid);
         has_parent = workload->is_mirror || object == NULL || string_equal(object->key, parent.key);
     }
@@ -179,7 +184,8 @@ bool adopted_is_free(const struct control *control, const struct store *store,
 {
     struct model_owner owners[MODEL_OWNERS_MAX];
     size_t count = model_owners_of(child->body, owners);
-    /* The first owner of a revision decides whose it is. */
+    /* A ReplicaSet or ControllerRevision belongs to its first owner, whether or not that is marked
+     * as its controller. It is therefore free only if it has no owner. */
     if (!model_key_kind(child->key)->standalone)
         return count == 0;
     return count < MODEL_OWNERS_MAX && !model_controller_of(child->body, &owners[0]) &&
@@ -227,7 +233,8 @@ bool adopted_matches(const char *parent_key, struct bytes parent, const struct s
            model_workload_selects(model_key_kind(parent_key), parent, child->body);
 }
 
-/* A deleted Pod holds its slot until its containers have stopped. */
+/* Returns true if the workload has adopted the Pod `pod`. A deleted Pod still counts, because it
+ * holds its slot until its containers have stopped. */
 static bool is_child(const struct store *store, const struct control_workload *workload,
                      const struct control_workload *pod)
 {
@@ -279,7 +286,8 @@ static size_t each_slot_pod(const struct control *control, const struct store *s
                 own.ordinal = ordinal;
                 own.template_hash = template_hash;
                 own.object_generation = ADOPTED_GENERATION;
-                if (is_deleted) { /* Its node may not have reported that yet. */
+                /* Show a deleted Pod as stopping, even if its node has not reported that yet. */
+                if (is_deleted) {
                     own.state = WIRE_ASSIGNMENT_STATE_STOPPING;
                     own.ready = false;
                 }

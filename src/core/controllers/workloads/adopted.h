@@ -43,7 +43,8 @@ void adopted_show(const struct control *control, const struct control_view *view
 #define ADOPTED_GENERATION 0
 typedef void (*slot_pod_visit)(void *context, const struct store_assignment_brief *assignment);
 /* Visits the workload's assignments, and then those of the adopted Pods in its slots as if they
- * were its own. Their `template_hash` is the current one, or 0. `visit` must return true. */
+ * were its own. An adopted Pod has the workload's `template_hash` if it is up to date, and
+ * OUTDATED_TEMPLATE otherwise. */
 void adopted_each_in_slots(const struct control *control, const struct store *store,
                            const struct control_workload *workload, slot_pod_visit visit,
                            void *context);

@@ -140,7 +140,8 @@ static void scale_sets_down(const struct pass *pass, const char *key, const stru
     }
 }
 
-/* Surplus Pods are deleted by the node that ranks them (scheduling/scale_down.c). */
+/* Scales down the ReplicaSets that the workload has adopted. Surplus adopted Pods are not handled
+ * here: the node that ranks the pods for a scale-down deletes them (rollouts/planner.c). */
 static void remove_surplus(const struct pass *pass, const struct model_kind_info *adopted)
 {
     const struct object_view *view = pass->view;

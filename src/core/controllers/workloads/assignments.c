@@ -124,8 +124,9 @@ static uint32_t slot_of(const struct collection *collection,
     return assignment->node == collection->self ? view->first : NO_SLOT;
 }
 
-/* The record of a completed pod outlives its node, so that the pod does not run again. Only that
- * node could replace the pod, so it must not hold its slot against a new template. */
+/* Returns true for a completed pod of an old template whose node is no longer a live member. The
+ * record of a completed pod outlives its node, so that the pod does not run again. Only that node
+ * could replace the pod, so the record must not keep a pod of the new template out of the slot. */
 static bool is_left_behind(const struct collection *collection, const struct pod_info *pod_info)
 {
     return pod_has_completed(collection->workload, pod_info) &&

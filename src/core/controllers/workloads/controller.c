@@ -19,7 +19,8 @@ const struct controller *controller_of(const char *key)
     return &controller_deployment;
 }
 
-/* A slot keeps the pod that it has, even a Pending one, and otherwise gets a current one. */
+/* Returns the action for a slot before its controller has decided anything. The slot keeps the pod
+ * that it has, even a Pending one. An empty slot gets a pod of the `current` template. */
 static struct slot_action default_action(const struct slot_assignments *slot, uint64_t current)
 {
     if (slot->kept == NULL && slot->pending_template != 0 && slot->pending_template != current)
@@ -34,7 +35,9 @@ struct slot_action *controller_actions(const struct controller *controller,
                                        const struct workload_view *view, boot_ms_t *ret_boot_ms)
 {
     struct slot_action *actions = MEM_NEW_ARRAY(struct slot_action, view->slots_count + 1);
-    for (uint32_t i = 0; i <= view->slots_count; i++) /* For the last one, see `view->first`. */
+    /* The extra slot at the end is for the pod of a per-node workload on a node that should have
+     * none; see `view->first`. */
+    for (uint32_t i = 0; i <= view->slots_count; i++)
         actions[i] = default_action(&view->slots[i], view->spec->template_hash);
     const boot_ms_t boot_ms =
         controller->decide != NULL ? controller->decide(view, actions) : BOOT_MS_NEVER;

@@ -75,7 +75,7 @@ struct slot_assignments {
     /* The best available pod, or else the best that is not terminating; or NULL. */
     const struct pod_info *kept;
     /* Only a reconciliation sets these two (templates/slot_templates.c). 0 stands for none. */
-    uint64_t pending_template; /* That of its Pending pod, if that may stay. */
+    uint64_t pending_template; /* The template of the slot's Pending pod, if that pod may stay. */
     uint64_t stable_template;  /* What a new pod below a StatefulSet's partition runs. */
     uint32_t count;   /* Assignments on all nodes, even if terminating; 0 if the slot is vacant. */
     uint32_t running; /* Assignments that are not terminating. */
@@ -133,8 +133,7 @@ struct gang_attempts {
 
 #define RUN_RESULT_BYTES 32
 
-/* The progress of a run-to-completion workload, as recorded by its controller
- * (jobs/job.c). */
+/* The progress of a run-to-completion workload, as recorded by jobs/job_progress.c. */
 struct run_progress {
     bool failed_by_policy;     /* A podFailurePolicy rule has failed the whole Job. */
     wall_ms_t started_wall_ms; /* When the workload started; 0 if it has not, or is suspended. */
@@ -153,7 +152,7 @@ struct workload_view {
     wall_ms_t created_wall_ms, written_wall_ms;
     uint32_t slots_count;
     struct slot_assignments *slots;
-    struct listed_pod *slot_pods; /* The storage of their lists. */
+    struct listed_pod *slot_pods; /* The array that holds the pod lists of all `slots`. */
     /* For per-node workloads only. `nodes` has each slot's node in ascending order; it is NULL for
      * other workloads. `misplaced_count` counts pods on nodes that should have none. */
     uint64_t *nodes;
@@ -172,7 +171,8 @@ struct workload_view {
         bool is_recorded, is_complete;
         long revision;
         const char *failure; /* NULL unless it has failed or was rolled back. */
-        wall_ms_t wall_ms;   /* Both of these write the revision. */
+        /* When the revision was last written, which a failure and a rollback both do. */
+        wall_ms_t wall_ms;
     } rollout;
     struct instant now;
     uint64_t occupancy; /* Changes when a pod is assigned, starts terminating, or disappears. */

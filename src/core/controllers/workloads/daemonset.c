@@ -11,7 +11,8 @@ static uint32_t slots(const struct model_workload *spec)
     return 1; /* One slot on each node. */
 }
 
-/* Percentages round up, as in Kubernetes. */
+/* Converts maxUnavailable or maxSurge to a number of nodes. Percentages round up, as in
+ * Kubernetes. */
 static uint64_t nodes_of(const struct workload_view *workload, struct model_int_or_percent share)
 {
     return model_int_or_percent_resolve(share, workload->slots_count, true);
@@ -30,7 +31,8 @@ static void update_in_place(const struct workload_view *workload, struct slot_ac
 {
     const uint64_t max_unavailable =
         max_u64(nodes_of(workload, workload->spec->strategy.unavailable), 1);
-    /* A broken pod may get its node tainted, which must not pass the rollout on to the next. */
+    /* A broken new pod may get its node tainted, so that the node no longer has a slot. That pod
+     * still counts as unavailable, or else the rollout would continue and break the next node. */
     uint64_t unavailable = workload->misplaced_unavailable_count;
     for (uint32_t i = 0; i < workload->slots_count; i++)
         unavailable += !workload->slots[i].available;
@@ -68,9 +70,10 @@ static void update_with_surge(const struct workload_view *workload, uint64_t max
     }
 }
 
-/* This node would get no new pod, for example because of a taint. Its old pod stops last, or waits
- * for a replacement that it already has. No other node counts a surge here, so until they are all
- * updated, only one of its pods runs. */
+/* Decides the action for this node if it has a pod but would get no new one, for example because of
+ * a taint. The old pod stops after all other nodes are updated, or waits for a replacement that has
+ * already been created. Other nodes do not count a second pod on this node against maxSurge, so
+ * until they are all updated, only one pod runs here. */
 static void update_misplaced(const struct workload_view *workload, bool may_surge,
                              struct slot_action *action)
 {

@@ -16,7 +16,8 @@ static uint32_t slots(const struct model_workload *spec)
 
 /* ---- Following the plan */
 
-/* After several edits, both templates of a slot may be old. The later one then counts as new. */
+/* Returns the action that gives a slot the templates that the plan assigns to it. After several
+ * edits, both templates of a slot may be old. The later one then counts as new. */
 static struct slot_action planned_action(const struct workload_view *workload, uint32_t ordinal)
 {
     const struct replica_plan *plan = workload->plan;
@@ -30,7 +31,8 @@ static struct slot_action planned_action(const struct workload_view *workload, u
         else
             action.new_template = hash;
     }
-    /* The old pod may have stopped to make room for the new one, or exited for good. */
+    /* Do not recreate a missing old pod if it may be missing on purpose: it may have exited
+     * permanently, or have been stopped to free resources for the new pod. */
     if (workload->spec->has_restart_limit ||
         (workload->spec->makes_room && action.new_template != 0))
         action.recreates_old = false;
@@ -141,7 +143,8 @@ static void status(const struct workload_view *workload, json_t *status)
 {
     const struct pod_counts *pods = &workload->pods;
     uint32_t replicas = replicas_to_run(workload);
-    /* These count as updated and available, or `kubectl rollout status` would wait for them. */
+    /* Replicas that have completed count as updated and available, or else `kubectl rollout status`
+     * would wait for them. */
     const json_int_t completed = workload->spec->replicas - replicas;
     json_auto_t *counts = json_pack(
         "{s:I, s:I, s:I, s:I, s:I}", "observedGeneration", (json_int_t)workload->generation,
