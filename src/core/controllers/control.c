@@ -108,7 +108,8 @@ void control_assignment_received(struct control *control, const struct wire_assi
         MEM_AUTO char *key = mem_strndup((const char *)assignment->workload_key.data,
                                          assignment->workload_key.size_bytes);
         struct model_key parsed;
-        /* The workload keeps this key when its object arrives. */
+        /* A pod's assignment can arrive before its workload. The entry that is created here keeps
+         * its key when the object arrives, so the key must be valid. */
         if (model_key_parse(key, &parsed))
             (void)workload_ensure(control, assignment->slot.workload_uid, key);
     }
@@ -167,7 +168,9 @@ void control_wake_finished(struct control *control, const struct store *store, u
         }
 }
 
-/* Nothing happens to the finished pods of an unreachable node until it is gone for good. */
+/* Examines the finished pods of nodes that have changed. Nothing has to be done about them while
+ * their node is merely unreachable, so such a node stays in the list until it returns or is gone
+ * for good. */
 static void review_changed_nodes(struct control *control, const struct control_view *view)
 {
     size_t count = 0;
@@ -260,8 +263,8 @@ static void free_if_gone(const struct reconcile_context *ctx, struct control_wor
     workloads_schedule_by_key(ctx->control, key, ctx->view->now.boot_ms + 1);
 }
 
-/* The start or stop of a local pod, and the renewal of its lease, must not wait behind a backlog.
- */
+/* If many workloads are overdue, moves to the front those that have a local pod to start or stop,
+ * or a lease to renew. These must not wait behind the backlog. */
 static void expedite_local_pods(struct control *control, const struct control_view *view)
 {
     const boot_ms_t now_boot_ms = view->now.boot_ms;

@@ -76,7 +76,8 @@ struct control {
     struct prng prng;
     struct place_allocator allocator;
     size_t finished_count;
-    uint64_t *changed_nodes; /* Those that may be unreachable, and may have finished pods. */
+    /* Nodes whose membership has changed, and which may be unreachable and have finished pods. */
+    uint64_t *changed_nodes;
     size_t changed_nodes_count, changed_nodes_capacity;
     struct control_with_rules
         with_rules; /* Workloads with required inter-pod rules (scheduling/affinity.h). */

@@ -65,9 +65,10 @@ void object_effect(const struct object_writer *writer, const struct core_hooks *
 /* Submits a write unchanged. The controller runs again if the write fails. */
 void object_submit(const struct object_writer *writer, const struct control_write *write);
 void object_delete(const struct object_writer *writer, const char *key);
-/* For a deletion that a field of the object `key` calls for. Returns true, and runs the controller
- * again later, if an apply on the minority's side of a partition may have set that field. The apply
- * would lose, but the tombstone would not. */
+/* Call this before a deletion that is based on a field of the object `key`, such as an owner
+ * reference or a time to live. If this node was in a minority, that field may come from a write
+ * that will lose when the partition heals, but the tombstone would win. In that case it returns
+ * true, and the controller is run again later. */
 bool object_defer_deletion(const struct object_writer *writer, const char *key);
 /* Queues the objects in the Namespace being reconciled, without waiting for their coordinators. */
 void object_queue_contents(const struct object_writer *writer);

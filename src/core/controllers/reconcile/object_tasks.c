@@ -76,8 +76,8 @@ static boot_ms_t reconcile(const struct reconcile_context *ctx, const char *key,
         changes_release(ctx);
         if (outcome.queues_contents)
             objects_queue_namespace(ctx, writer.key.name);
-        /* A controller that has used up its budget asks to continue at once, and would repeat a
-         * failed write at that rate. */
+        /* Delay the next run after a failed write. A controller that has used up its budget asks to
+         * continue at once, and would otherwise repeat that write in a tight loop. */
         if (outcome.lacks_quota || (outcome.failed && object_writer_is_over_budget(&writer)) ||
             ((outcome.failed || object_writer_has_missed_objects(&writer)) &&
              boot_ms > ctx->view->now.boot_ms + RETRY_MS))

@@ -31,7 +31,8 @@ void object_submit(const struct object_writer *writer, const struct control_writ
     const struct model_kind_info *kind = model_key_kind(write->key);
     writer->ctx->control->run_bytes +=
         parse_cost_bytes(write->body) + (kind != NULL && kind->standalone ? POD_WRITE_BYTES : 0);
-    MEM_AUTO char *key = mem_strdup(write->key); /* It may point into the store. */
+    /* Copy the key, because it may point into the store, which the write changes. */
+    MEM_AUTO char *key = mem_strdup(write->key);
     if (object_writer_has_missed_objects(writer) || !output->write_object(output->context, write))
         writer->outcome->failed = true;
     else if (store_object(writer->ctx->view->store, key) != NULL)
@@ -100,8 +101,9 @@ static void put(const struct object_writer *writer, const char *key, struct byte
         .key = key, .body = body, .creator_key = model_key_format(&writer->key, creator_key)};
     object_derive_uid(writer->uid, key,
                       never_again ? 0 : store_last_deletion(ctx->view->store, key), write.uid);
-    /* Only its creation is admitted, so a Job is never replaced. That would undo a mutation, and a
-     * user could create a harmless Job for the controller to overwrite. */
+    /* A controller never overwrites an existing Job, because only its creation passes admission.
+     * Overwriting would undo the changes of webhooks. It would also let a user evade them, by
+     * creating a harmless Job for the controller to replace. */
     if (current != NULL && !is_own(writer, current) && !is_left_over(writer, current))
         object_report(writer, "cannot create a dependent: a user's object has the same name");
     else if (current != NULL ? !model_key_kind(key)->runs_to_completion
@@ -156,8 +158,9 @@ void object_write(const struct object_writer *writer, json_t *document, bool nev
         put(writer, key, (struct bytes){(const uint8_t *)body, size_bytes}, never_again);
 }
 
-/* A CSI driver names the volume after the PVC's UID, in storage that other clusters may share. That
- * UID must not follow from names alone. */
+/* Returns true for a PVC of a CSI driver's class. Its UID must not be derived from names alone. The
+ * driver names the volume after that UID, in storage that other clusters may share, so equal names
+ * in two clusters would give them the same volume. */
 static bool is_external_claim(const struct store *store, struct bytes body)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];

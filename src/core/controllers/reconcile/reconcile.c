@@ -160,10 +160,12 @@ static void withdraw_daemon(const struct reconcile_context *ctx, const struct mo
         action->stop = "the node no longer matches the workload";
 }
 
-/* This node may have seen a rollout finish that no coordinator has recorded, for example in a
- * minority. After the next edit, the plan then still has slots for the template before it. Its pods
- * may keep running, but must not start again, because the newer ones may have converted the data.
- */
+/* Keeps the controller from recreating pods of a template that a completed rollout has replaced.
+ *
+ * This node may have seen a rollout finish that no coordinator has recorded, for example in the
+ * minority of a partition. After the next edit, the recorded plan then still has slots for the
+ * template from before that rollout. Pods of that template may keep running, but must not start
+ * again, because the newer pods may have converted the data. */
 static void forbid_superseded(const struct reconcile_context *ctx,
                               const struct control_workload *workload,
                               const struct workload_view *view, struct slot_action *actions)
@@ -197,7 +199,8 @@ static struct slot_action *decide(const struct reconcile_context *ctx,
         withdraw_daemon(ctx, view->spec, &actions[view->first]);
     if (workload->runs_once)
         once_restrict_actions(ctx, workload, view->slots, actions);
-    /* A pod that is missing may be one that a scale-down has stopped, whose plan is on its way. */
+    /* While the plan still has more replicas than are wanted, a missing pod may be one that a
+     * scale-down has stopped, and the new plan has yet to arrive. It must not be replaced. */
     const bool awaits_scale_down =
         effective->plan.replicas > effective->replicas && view->pods.active >= view->spec->replicas;
     const bool waits =
@@ -334,7 +337,8 @@ static void reconcile_slots(const struct reconcile_context *ctx, struct control_
     surplus_stop(ctx, workload, slots, actions);
     evictions_reconcile(ctx, workload, slots, actions);
     start_due_pods(ctx, workload, &view);
-    /* Pending pods depend on the membership, because their coordinator may change. */
+    /* A workload with Pending pods is not settled: a change of the membership can give it another
+     * coordinator, so it must be reconciled after one. */
     workload_set_settled(
         workload, (workload->runs_once ? workload->once.has_ended : is_settled(workload, slots)) &&
                       pending_from(ctx->control, workload->uid, 0) == NULL);
@@ -366,8 +370,9 @@ static size_t reconcile_cost_bytes(const struct control *control,
     return bytes;
 }
 
-/* See `workload_set_finished`. A mirror whose node is unreachable still depends on membership,
- * which decides who deletes it and when. */
+/* Returns true if the workload is a finished Job, or the mirror of a finished pod (see
+ * `workload_set_finished`). A mirror whose node is unreachable does not count, because the
+ * membership still decides who deletes it and when. */
 static bool has_finished(const struct reconcile_context *ctx,
                          const struct control_workload *workload)
 {
@@ -385,7 +390,9 @@ static bool has_finished(const struct reconcile_context *ctx,
 
 void workload_reconcile(const struct reconcile_context *ctx, struct control_workload *workload)
 {
-    workload_set_settled(workload, workload->pending != NULL); /* Its owner reconciles it. */
+    /* The mirror of a Pending pod counts as settled, because the workload that owns the pod finds a
+     * node for it. */
+    workload_set_settled(workload, workload->pending != NULL);
     ASSERT(workload->due_boot_ms == BOOT_MS_NEVER && !workload->is_steady);
     workload->awaits_capacity = false;
     workload_note_reconciled(ctx->control, workload);

@@ -13,7 +13,8 @@
 
 /* The transitions of proto/placement.md 2 and 5.2. */
 static const struct state_row pod_states[] = {
-    /* The runtime's report that a pod has finished is input, and can arrive in any state. */
+    /* An assigned pod can finish without having started, because the runtime's report that a pod
+     * has finished can arrive in any state. */
     [POD_ASSIGNED] = {"assigned", STATE_BIT(POD_STARTED) | STATE_BIT(POD_FINISHED)},
     /* A new image makes a pod start again. */
     [POD_STARTED] = {"started",

@@ -22,21 +22,25 @@ enum control_pod_state {
 struct pod_turn {
     boot_ms_t started_boot_ms, began_boot_ms, used_boot_ms;
     uint64_t load_ms;
-    uint32_t crashes_count; /* When it last served. */
+    uint32_t crashes_count; /* The pod's number of crashes when it last served. */
     bool has_yielded;
     bool drains_briefly; /* It was idle when it yielded, and all nodes confirm its removal. */
     bool is_drained;     /* It is terminating, and had no open request at the last report. */
     boot_ms_t finish_until_boot_ms;
 };
 
-/* The template that must be fetched before the pod stops for it. Its message says so meanwhile. */
+/* During an update, a running pod is not stopped until the files of the new template have been
+ * downloaded. Meanwhile, the pod's status message starts with this prefix. */
 #define UPDATE_MESSAGE "the update waits for its data: "
 /* See gpus/download_first.c. */
 struct pod_files {
-    uint64_t wanted_hash, fetched_hash; /* For an update. */
-    boot_ms_t shown_boot_ms;            /* When its message last reported a download; or 0. */
-    bool is_fetching;                   /* The node may lack the pod's own files. */
-    bool is_nominated;                  /* It has given up its resources meanwhile. */
+    /* The template of a pending update whose files are needed, and the last one whose files have
+     * been downloaded. */
+    uint64_t wanted_hash, fetched_hash;
+    boot_ms_t shown_boot_ms; /* When its message last reported a download; or 0. */
+    bool is_fetching;        /* The node may lack the pod's own files. */
+    /* The pod has released its resources while its files are downloaded. */
+    bool is_nominated;
 };
 
 struct control_pod {

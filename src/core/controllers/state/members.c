@@ -53,7 +53,9 @@ uint32_t node_labels_hash(const struct wire_member *member)
     return site > 0 ? site : 1;
 }
 
-/* All further nodes share this rank, which bounds their wait in a large cluster. */
+/* A node's rank is its position in an object's preference list, and determines how long it waits
+ * before it acts on the object. All later nodes share this rank, which bounds their wait in a large
+ * cluster. */
 #define RANK_MAX 10
 
 /* Maximum owner levels followed to choose an object's coordinator. Dependents share their owner's

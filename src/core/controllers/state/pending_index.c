@@ -79,7 +79,8 @@ void pending_forget(struct control *control, struct control_workload *mirror)
     mirror->pending = NULL;
 }
 
-/* `object` is NULL if the Pod is gone. */
+/* Updates the index of Pending pods for the mirror that `workload` represents. `object` is the
+ * stored Pod, or NULL if it is gone. */
 static void update(struct control *control, const struct store *store,
                    struct control_workload *workload, const struct store_object *object,
                    boot_ms_t now_boot_ms)

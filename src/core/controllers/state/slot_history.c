@@ -123,9 +123,11 @@ void history_persist(const struct reconcile_context *ctx, struct control_workloa
     const struct slot_history known = slot_history(workload, ordinal);
     struct wire_assignment history = {
         .slot = assignment->slot,
-        .object_generation = known.generation != 0 ? known.generation : 1, /* It is required. */
+        /* An assignment must have a generation, so 1 is stored if it is unknown. */
+        .object_generation = known.generation != 0 ? known.generation : 1,
         .template_hash = known.template_hash,
-        .admission = known.has_record ? 1 : 0, /* The record's ID is not kept. */
+        /* The history notes only whether the pod had a PodAdmission record, not the record's ID. */
+        .admission = known.has_record ? 1 : 0,
         .ready = known.was_available,
         .node = assignment->node,
         .node_generation = assignment->node_generation,

@@ -7,7 +7,8 @@
 void control_source_name(const struct store *store, const char *namespace_name,
                          const char *description, char ret_name[static MODEL_SOURCE_NAME_BYTES])
 {
-    /* A built-in namespace is never deleted, and is stored only once it is edited. */
+    /* The name includes the Namespace's UID, except for a built-in namespace. That is never
+     * deleted, and has no stored object until it is first edited. */
     const struct store_object *object =
         namespace_is_builtin(namespace_name)
             ? NULL

@@ -5,7 +5,8 @@
 #include "model/kind.h"
 #include "src/core/controllers/volumes/replication/tracked_volumes.h"
 
-/* A quarantine must not make the namespace forget its tenants. */
+/* Returns true if the namespace of the object `key` is used by tenants. The annotations of a
+ * quarantined Namespace cannot be read, so it is assumed to have tenants. */
 bool key_has_tenants(const struct store *store, const char *key)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];

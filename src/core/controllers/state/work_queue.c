@@ -103,7 +103,8 @@ bool tasks_take(const struct reconcile_context *ctx, char ret_key[static MODEL_K
     ASSERT(task != NULL && task->due_boot_ms <= now_boot_ms);
     const struct store_object *object = store_object(ctx->view->store, task->key);
     uint32_t rank = object != NULL && !task->waited ? object_rank(ctx, object) : 0;
-    /* A node that may not heal may not be fully synchronized yet. */
+    /* Leave the object to the nodes before this one in its preference list for a while. Also wait
+     * if `may_heal` is false, because this node's store may not be fully synchronized yet. */
     if (object != NULL && (rank > 0 || !ctx->view->may_heal)) {
         plan(tasks, task, now_boot_ms + (boot_ms_t)(rank > 0 ? rank : 1) * RANK_MS, true);
         return false;

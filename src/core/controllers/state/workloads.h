@@ -25,7 +25,8 @@ struct control_slot {
     bool is_empty_since_edit : 1; /* It has had no pod since the template changed. */
     bool history_persisted : 1;   /* The history entry is persisted. */
     bool scaled_down : 1;         /* A scale-down removed this slot, and kept a higher one. */
-    uint8_t replaced_count;       /* Its pods on dead nodes that another has since replaced. */
+    /* How many of the slot's pods are on dead nodes and have since been replaced. */
+    uint8_t replaced_count;
 };
 
 /* The last pod that a slot had. While a rollout gives it two, this is the older one. */
@@ -85,7 +86,7 @@ struct respread {
 /* The most advanced plan that this node has read (rollouts/plan_slots.c). */
 struct recorded_plan {
     struct replica_plan plan;
-    struct wire_version written; /* The version of its record. */
+    struct wire_version written; /* The store version of the object that the plan was read from. */
 };
 
 /* How long the plan has stayed at `step`, although the next step is due (rollouts/planner.c). */
@@ -97,7 +98,7 @@ struct overdue_step {
 struct pod_size {
     bool is_known;
     uint64_t cpu_milli, memory_bytes, extended_count;
-    uint64_t extended_hash; /* Of the names. */
+    uint64_t extended_hash; /* A hash of the names of the extended resources. */
 };
 
 /* The distinct histories of a workload's slots (state/slot_history.c). */
@@ -188,7 +189,9 @@ struct control_workload {
 
     /* ---- Written by admission/ */
     struct workload_admission *admission; /* NULL unless webhooks or policies concern it. */
-    uint64_t hooks_epoch; /* One more than that of the hooks that it was matched against, or 0. */
+    /* `control.hooks.epoch` plus 1 when the workload was last matched against the admission
+     * webhooks and policies. 0 if it must be matched again. */
+    uint64_t hooks_epoch;
 
     /* ---- Written by jobs/ */
     struct control_run *run; /* NULL except for run-to-completion workloads. */
@@ -298,7 +301,8 @@ struct control_workload *workloads_after(const struct control_workload *workload
 /* The workloads whose keys start with a prefix, in key order. */
 #define WORKLOADS_FOREACH(workload, control, prefix)                                               \
     WORKLOADS_LOOP(workload, control, prefix, workloads_from, workloads_after, string_has_prefix)
-/* Those that have this key. A deleted one can have a namesake. */
+/* Iterates over the workloads that have this key. There can be several, because a deleted workload
+ * can coexist with a new one of the same name. */
 #define NAMESAKES_FOREACH(workload, control, key)                                                  \
     WORKLOADS_LOOP(workload, control, key, workloads_from, workloads_after, string_equal)
 #define WORKLOADS_LOOP(workload, control, text, from, after, matches)                              \
@@ -313,12 +317,13 @@ bool namespace_has_workloads(const struct control *control, const struct model_k
  * These accumulate, so only `workload_find` and the functions and loops above return them. */
 void workload_set_finished(struct control *control, struct control_workload *workload,
                            bool is_finished);
-/* Iterate over the other workloads in key order. */
+/* Iterate, in key order, over the workloads that are not finished. */
 struct control_workload *unfinished_from(const struct control *control, const char *key);
 struct control_workload *unfinished_after(const struct control_workload *workload);
 #define UNFINISHED_FOREACH(workload, control, prefix)                                              \
     WORKLOADS_LOOP(workload, control, prefix, unfinished_from, unfinished_after, string_has_prefix)
-/* Iterate over those of them that may have pods, in UID order. That leaves out a queue of Jobs. */
+/* Iterate, in UID order, over the unfinished workloads that may have pods. This skips the Jobs that
+ * wait in the queue, of which there can be many. */
 struct control_workload *placed_from(const struct control *control, const uint8_t uid[static 16]);
 struct control_workload *placed_after(const struct control_workload *workload);
 /* Schedules the workloads that depend on membership: unsettled ones and those with inter-pod

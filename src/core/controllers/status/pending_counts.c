@@ -22,7 +22,8 @@ void pending_each(const struct control *control, const struct store *store,
         last = pod;
         visit(context, slot, pod->mirror.template_hash);
     }
-    /* A pod that admission rejects does not exist. */
+    /* Empty slots without a stored Pending pod are visited too, unless admission rejects the
+     * workload's pods. A rejected pod is never created, so it must not count as Pending. */
     if (last == NULL ||
         (admission_is_required(workload) && records_failure(store, workload, 0) != NULL))
         return;

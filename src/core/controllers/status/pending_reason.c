@@ -140,7 +140,8 @@ static void unreachable_describe(const struct control_view *view,
                                  const struct wire_slot *slot, uint64_t node, struct buf *text)
 {
     version_auto_t version = {.spec = NULL};
-    /* The pod moves with its volume, however long its own wait is. */
+    /* If the pod waits for one of its volumes, report that instead. The pod moves when its volume
+     * does, regardless of how long it tolerates an unreachable node. */
     if (!workload->runs_once && version_current(view, workload, &version) &&
         volumes_why(view, version.spec, slot->ordinal, text))
         return;
@@ -283,7 +284,8 @@ const char *control_why(const struct control *control, const struct control_view
     struct wire_slot slot = {.ordinal = ordinal};
     const struct control_workload *workload = workload_find(control, workload_uid);
     const struct pending_pod *pending = workload != NULL ? workload->pending : NULL;
-    if (pending != NULL) { /* The reason is that of its slot. */
+    /* For the mirror of a Pending pod, report the reason of the slot that it has in its owner. */
+    if (pending != NULL) {
         workload_uid = pending->mirror.workload_uid;
         workload = workload_find(control, workload_uid);
         slot.ordinal = (uint32_t)pending->mirror.slot;

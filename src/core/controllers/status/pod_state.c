@@ -8,8 +8,9 @@
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/status/pod_record.h"
 
-/* Completes the state of an unfinished Pod that has no visible assignment. A released one bridges
- * the time until the final record arrives. */
+/* Fills in the state of an unfinished Pod that has no visible assignment. If the Pod's node has
+ * released an assignment for it, the state is taken from that one until the final record
+ * arrives. */
 static void take_hidden(const struct control_view *view, const struct control_workload *workload,
                         const uint8_t uid[static 16], struct wire_assignment *state)
 {

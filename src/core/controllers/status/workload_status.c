@@ -34,8 +34,10 @@ static void add_pending(const struct control *control, const struct control_view
          i < workload_view->slots_count && json_array_size(pending) < PENDING_SHOWN_MAX; i++) {
         const uint64_t node = workload_view->nodes != NULL ? workload_view->nodes[i] : 0;
         struct pod_info pod = workload_view->slots[i].best;
+        /* The slot has a Pending pod. Report why that pod has no node, even if the pod that it
+         * replaces is still running. */
         if (pending_in_slot(control, view->store, workload, node != 0 ? node : i) != NULL)
-            pod.present = false; /* A replacement fits nowhere. */
+            pod.present = false;
         if (!is_pending(&pod, &actions[i]) ||
             !controller_wants(workload->controller, workload_view->spec, i))
             continue;

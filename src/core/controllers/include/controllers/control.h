@@ -183,7 +183,7 @@ struct control_register_write {
     uint64_t number; /* Request ID, returned in the response. */
     const char *name;
     struct bytes value;
-    uint64_t sequence; /* That of the expected value, or 0 for none. */
+    uint64_t sequence; /* The sequence number of the expected value, or 0 for none. */
     uint64_t age_ms_min;
     bool preserves_lease;
 };
