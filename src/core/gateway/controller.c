@@ -182,7 +182,8 @@ static bool has_certificate(void *context, const struct model_gateway_ref *ref)
 
 /* ---- Writes */
 
-/* The object is checked again, because it may have changed while its slot was taken. */
+/* Handles the result of a status write. The object is queued to be checked again, because it may
+ * have changed while the write was in progress. */
 static void on_written(void *user, struct instant now, enum error_code code, const char *message,
                        struct effects *effects)
 {

@@ -12,7 +12,7 @@ struct gateway_status_input {
     json_t *old; /* The current status, which anyone may have written; or NULL. */
     uint64_t generation;
     wall_ms_t now_wall_ms;
-    json_t *addresses; /* Those of a Gateway without its own. */
+    json_t *addresses; /* The addresses to report for a Gateway that has none of its own. */
     /* Returns true if the Secret, which exists and may be used, holds a certificate and a key. */
     bool (*has_certificate)(void *context, const struct model_gateway_ref *secret);
     void *context;

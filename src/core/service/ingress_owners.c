@@ -337,7 +337,9 @@ static bool hosts_are_free(const struct ingress_table *table, const struct ingre
     return true;
 }
 
-/* A wildcard of the Gateway API spans labels, so "*.com" would leave little to a catch-all. */
+/* Returns false for a wildcard of a whole top-level domain, such as "*.com", if another namespace
+ * owns the catch-all route. A wildcard of the Gateway API matches any number of labels, so it would
+ * take most of that route's requests. */
 static bool spares_catch_all(const struct ingress_table *table, const char *host,
                              const char *namespace_name, struct buf *reason)
 {

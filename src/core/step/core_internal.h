@@ -158,7 +158,8 @@ struct core {
     /* ---- local_pods.c */
     struct resumable *resumables;
     size_t resumables_count, resumables_capacity;
-    struct resumable **stored_pods; /* Those that are not slot histories, sorted by pod UID. */
+    /* The elements of `resumables` that are not slot histories, sorted by pod UID. */
+    struct resumable **stored_pods;
     size_t stored_pods_count;
 
     /* ---- members/ */
@@ -199,7 +200,7 @@ struct core {
     boot_ms_t services_due_boot_ms; /* When to report changed Services, or BOOT_MS_NEVER. */
     struct withdrawal *withdrawals; /* At most one per local pod. */
     size_t withdrawals_count, withdrawals_capacity;
-    struct withdrawal_query *withdrawal_queries; /* Those that wait for EVENT_ROUTED. */
+    struct withdrawal_query *withdrawal_queries; /* The queries that wait for EVENT_ROUTED. */
     size_t withdrawal_queries_count, withdrawal_queries_capacity;
     bool reports_routing;        /* The driver sends EVENT_ROUTED. */
     struct digest_seen *digests; /* One per member, sorted by node ID. */

@@ -80,9 +80,10 @@ static struct tested_peer *find_tested(const struct paths *paths, uint64_t node)
     return NULL;
 }
 
-/* Returns the path with which a lane starts, and to which it returns when it is broken: the relay
- * that the link has settled on (links.c), or else the direct path. Starting there keeps a relay
- * that works from being replaced by a random one. */
+/* Returns the default path to a peer: through the relay that links.c has chosen for it, if any, and
+ * otherwise direct. Each of the peer's two lanes, for small and for large payloads, starts on this
+ * path, and returns to it when its current path breaks. A relay that is known to work is thus not
+ * replaced by a random one. */
 static struct peer_path settled_path(const struct core *core, uint64_t node, bool is_stream)
 {
     return (struct peer_path){.relay = link_pod_relay(core, node), .is_stream = is_stream};

@@ -30,7 +30,8 @@ void commit_enter(struct commit *commit, enum commit_phase phase)
     ASSERT(commit->phase != COMMIT_FINISHED);
     ASSERT(commit->request.verb != CORE_FETCH || phase == COMMIT_FETCHING ||
            phase == COMMIT_FINISHED);
-    /* The origin can recognize every version that it has sent (3). */
+    /* The version of a proposal is recorded before it is sent, so that the origin recognizes it if
+     * a peer later returns it as accepted (3). */
     ASSERT((phase != COMMIT_ANNOUNCING && phase != COMMIT_PROPOSING) || commit->stamps_count > 0);
     /* A voter that carries out a deletion does not announce it again (9). */
     ASSERT(phase != COMMIT_ANNOUNCING || !commit->is_resumed);
@@ -80,8 +81,8 @@ void commit_begin_round(struct core *core, struct commit *commit, enum commit_ph
  * accepting writes. */
 static void require_incumbent(struct core *core, struct commit *commit, uint64_t node)
 {
-    /* Such a node has withdrawn as a coordinator. The responder that named it does not know that
-     * yet. */
+    /* A node that cannot use streams has withdrawn as a coordinator, so do not wait for it. The
+     * responder that named it does not know that yet. */
     if (peer_lacks_streams(core, node))
         return;
     coordinator_add_node(core, &commit->list, node);

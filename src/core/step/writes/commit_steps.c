@@ -114,7 +114,8 @@ static void accept(struct core *core, struct commit *commit, uint64_t holder)
     }
     const bool is_late = records_status_is_late(core, object, &change);
     begin_replication(core, commit, holder);
-    commit->verdict = WIRE_COMMIT_VERDICT_ACCEPTED; /* Until a replica reports otherwise. */
+    /* The write counts as accepted unless a replica reports a conflict. */
+    commit->verdict = WIRE_COMMIT_VERDICT_ACCEPTED;
     commit->deleted = BUF_INIT;
     if (!object->deleted)
         wire_object_encode(object, &payload);
@@ -262,7 +263,8 @@ static void propose(struct core *core, struct commit *commit)
         ask_coordinator(core, commit);
 }
 
-/* Returns true if the write fails whichever version the coordinator has. */
+/* Returns true if the request's preconditions already fail against this node's store, in a way that
+ * no newer version from the coordinator could change. */
 static bool is_hopeless(const struct core *core, const struct commit *commit)
 {
     const struct store_object *current = store_raw_object(core->store, commit->key);
@@ -296,7 +298,8 @@ static bool has_lost_to_companion(const struct core *core, const struct commit *
     return may_still_win(core, commit) && request_has_old_companion(core, &commit->request);
 }
 
-/* Returns true if a voter may have carried out the announced deletion. */
+/* Returns true if a voter may have carried out this deletion in the origin's place. Voters do that
+ * when a deletion was announced to them and then remains unfinished for some time. */
 static bool may_be_resumed(const struct core *core, const struct commit *commit)
 {
     return commit->announced_boot_ms != BOOT_MS_NEVER &&
@@ -481,7 +484,9 @@ void commit_decide_locally(struct core *core, struct commit *commit)
 
 /* ---- Events */
 
-/* Restarts the current step if it involves other nodes than before. */
+/* Computes the commit's list of nodes again after a change of the members or the voters. If the
+ * current step now involves other nodes, it starts over. A proposal whose coordinator was replaced
+ * may or may not have been accepted, so the origin remembers that, and fetches again. */
 static void follow_members(struct core *core, struct commit *commit)
 {
     const struct preference_list before = commit->list;

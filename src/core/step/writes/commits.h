@@ -31,7 +31,8 @@ struct preference_list {
     size_t preferred_count; /* How many of them were chosen by the key. */
 };
 
-/* What differs between the proposals of one write. */
+/* One write can be proposed several times, to different coordinators. These are the only fields
+ * that differ between its proposals. */
 struct stamp {
     uint64_t hlc, precedence;
 };
@@ -55,15 +56,23 @@ struct commit {
 
     enum commit_phase phase;
     struct preference_list list;
-    uint64_t changes, absences; /* The values in `struct commits` from which `list` derives. */
-    bool is_current;            /* This node has merged the coordinator's version of the key. */
-    bool fetched;               /* The last fetch was that of a handover. */
+    /* The counters of the same names in `struct commits` when `list` was computed. If they have
+     * changed since, `list` is outdated. */
+    uint64_t changes, absences;
+    bool is_current; /* This node has merged the coordinator's version of the key. */
+    /* The last fetch asked all nodes that may have writes which a new coordinator lacks
+     * (`commit_begin_handover`). */
+    bool fetched;
 
     uint64_t poll; /* The poll of the voters that it waits for, or 0. */
     boot_ms_t
-        announced_boot_ms;  /* When the voters were first told of a deletion, or BOOT_MS_NEVER. */
-    uint64_t companion_hlc; /* That of the request, before a resumed deletion lowers it. */
-    uint64_t status_hash;   /* Of the companion that the request has seen, or 0. */
+        announced_boot_ms; /* When the voters were first told of a deletion, or BOOT_MS_NEVER. */
+    /* An object and its status are separate keys, and each is the other's *companion*. This is the
+     * version of the companion that the request has seen. A resumed deletion may lower the value in
+     * `request`, so the original is kept here. */
+    uint64_t companion_hlc;
+    /* If the companion is a status, the hash of its body at that version; otherwise 0. */
+    uint64_t status_hash;
     bool is_resumed; /* The request's body is the proposal that another origin has announced. */
 
     /* The current exchange of messages. */
@@ -76,11 +85,13 @@ struct commit {
     uint64_t responder;
 
     struct store_proposal proposal;
-    uint64_t base_precedence;        /* Of the parent of `proposal`. */
-    struct stamp stamps[STAMPS_MAX]; /* Those under which `proposal` was sent, oldest first. */
+    uint64_t base_precedence; /* The precedence of the version that `proposal` follows. */
+    /* The versions under which `proposal` was sent, oldest first. */
+    struct stamp stamps[STAMPS_MAX];
     size_t stamps_count;
     bool lost_coordinator; /* A coordinator was replaced before it gave a verdict on `proposal`. */
-    uint64_t undecided_precedence; /* The highest that such a coordinator was sent, or 0. */
+    /* The highest precedence that was proposed to such a coordinator, or 0. */
+    uint64_t undecided_precedence;
     struct buf body;    /* The body of `proposal`, if finalizers made it differ from the request. */
     struct buf deleted; /* The payload of the reply, if `proposal` is a deletion. */
 
@@ -123,9 +134,10 @@ bool commits_are_needed(struct core *core, const struct core_request *request);
 /* Returns true while a restarted node may lack members or writes that it is about to learn of. */
 bool commits_are_starting(const struct core *core);
 int commits_begin(struct core *core, const struct core_request *request, struct error *error);
-/* Announces a deletion to this node, if it is a voter. */
+/* A deletion is announced to the voters before it is proposed, so that they can finish it if its
+ * origin fails. This records the announcement on this node, if it is a voter itself. */
 void commit_announce_here(struct core *core, const struct commit *commit);
-/* Handles CORE_FETCH. */
+/* Handles CORE_FETCH, a read that first gets the key's newest version from other nodes. */
 void commits_fetch(struct core *core, const struct core_request *request);
 void commits_take_result(struct core *core, const struct wire_commit_result *result);
 /* Repeats at once the requests that wait for `node`. */
@@ -177,10 +189,13 @@ void acks_set_coordinator(struct core *core, uint64_t request, uint64_t node);
 const char *coordinator_key_text(struct bytes key, char text[static WIRE_OBJECT_KEY_BYTES_MAX + 1]);
 /* Returns `key`, or for a status the key of its object, `companion_key`, which may be NULL. */
 const char *coordinator_object_key(const char *key, const char *companion_key);
-/* A status has the list of its object. */
+/* Returns the key's preference list, whose first node is its coordinator. A status gets the list of
+ * its object, so that one node decides the writes of both. */
 struct preference_list coordinator_list(const struct core *core, const char *key,
                                         const char *companion_key);
-/* Returns the first node in the key's order that has not just become live, or 0. */
+/* Returns the key's *incumbent*, or 0: the first live node in the key's order, leaving out those
+ * that have only just become live. It was the coordinator before they arrived, and may still be
+ * accepting writes. */
 uint64_t coordinator_incumbent(const struct core *core, const char *key, const char *companion_key);
 /* Appends the node, unless it is listed or not live, or the list is full. */
 void coordinator_add_node(const struct core *core, struct preference_list *list, uint64_t node);
@@ -188,9 +203,12 @@ void coordinator_add_node(const struct core *core, struct preference_list *list,
 void coordinator_add_voters(const struct core *core, struct preference_list *list);
 /* Returns the node's position as a bit, or 0 if it is not listed. */
 unsigned int coordinator_position(const struct preference_list *list, uint64_t node);
-/* `arrived` is the member that has become live or has restarted, or 0. */
+/* Notes that keys may have new coordinators, so that waiting writes compute their lists again.
+ * `arrived` is the member that has become live or has restarted, or 0. */
 void coordinator_members_changed(struct core *core, uint64_t arrived);
-/* Notices that this process was paused or had to refute an accusation. */
+/* Checks whether this process was paused or had to refute an accusation. Peers may then have
+ * declared it dead and chosen other coordinators, so that is handled like a change of the
+ * members. */
 void coordinator_note_absences(struct core *core);
 /* Returns true if the coordinator of a key may lack writes that its predecessor accepted. */
 bool coordinator_may_be_new(const struct core *core);
@@ -199,9 +217,11 @@ void coordinator_take_result(struct core *core, uint64_t sender,
                              const struct wire_commit_result *result);
 
 /* ---- requests.c: the parts of a write */
-/* Returns true if this node has a version of the companion that the request has not seen. */
+/* Returns true if the request is based on an outdated companion. That is the status of the object
+ * that it writes, or the object of the status that it writes. */
 bool request_has_old_companion(const struct core *core, const struct core_request *request);
-/* Returns true if that is so, or this node's version of the key is not the request's base. */
+/* Returns true if the request has an outdated companion, or if this node's version of the key is
+ * not the one on which the request is based. */
 bool request_is_outdated(const struct core *core, const struct core_request *request);
 /* Translates the request for the store. `ret_write` may point into `body`. */
 int request_prepare(struct core *core, const struct core_request *request,
@@ -217,7 +237,8 @@ void request_follow_up(struct core *core, const struct core_request *request,
 void request_publish(struct core *core, const struct core_request *request,
                      const struct store_change *change, const uint8_t uid[static 16], uint64_t hlc,
                      struct bytes record);
-/* Replies once the requested disks have `record`. The arguments are those of `acks_add`. */
+/* Replies once `record` is on as many disks as the request asks for. That is only this node's disk
+ * if too many replies are already waiting. See `acks_add` for the other arguments. */
 void request_acknowledge(struct core *core, const struct core_request *request, struct buf *payload,
                          const struct buf *record, bool is_decided);
 /* Performs the whole write against this node's store. */

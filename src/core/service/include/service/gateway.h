@@ -25,7 +25,7 @@ struct gateway_report {
     bool is_own;
     struct model_gateway_problem accepted;     /* Of a GatewayClass or a Gateway. */
     struct gateway_listener_report *listeners; /* One for each in `spec`. */
-    struct gateway_parent_report *parents;     /* Likewise. */
+    struct gateway_parent_report *parents;     /* One for each parent of a route in `spec`. */
     struct model_gateway_problem references;   /* The first invalid one of a route. */
     uint32_t ip;                               /* A Gateway's own floating address, or 0. */
     struct model_gateway_problem
