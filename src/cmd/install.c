@@ -83,7 +83,8 @@ static int write_settings(const struct cli_arguments *arguments, const struct bu
     return installation_write(FLAGS, flags->data, flags->size_bytes, 0644, error);
 }
 
-/* An agent that works must not be replaced by one that would refuse its data. */
+/* Fails if this version cannot use the existing data directory, so that an installation does not
+ * replace a working agent with one that would reject its data. */
 static int check_data_dir(const struct cli_arguments *arguments, struct error *error)
 {
     const char *given = cli_value(arguments, "data-dir");

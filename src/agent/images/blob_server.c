@@ -86,7 +86,9 @@ struct blobs {
 
 /* ---- Fetching from the registry */
 
-/* Also records the proof that the peers will ask for. */
+/* Downloads a blob from the registry on behalf of a peer. It uses the same source as a normal pull,
+ * which records a proof that the namespace may read the blob (blob_proofs.h). Peers ask
+ * for that proof before they use a copy instead of contacting the registry. */
 static void fetch_from(struct fetch *fetch, const struct image_source *registry)
 {
     const struct agent *agent = fetch->blobs->agent;

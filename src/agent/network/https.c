@@ -252,7 +252,8 @@ static void watch(struct https_stream *stream)
         (void)uv_poll_start(&stream->poll, events, on_poll);
 }
 
-/* A failed write discards the output, because the server may have responded before it closed. */
+/* Writes pending output to the connection. A failed write discards the output instead of failing
+ * the stream, because the server may have sent a response before it closed the connection. */
 static void send_output(struct https_stream *stream)
 {
     struct error ignored = ERROR_INIT;

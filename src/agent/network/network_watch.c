@@ -99,7 +99,8 @@ static void configure_network(struct network_watch *watch)
         docker_rules_add(watch->agent->options->data_dir);
 }
 
-/* A failure with one peer must not stop the probes of the others. */
+/* Configures the network, and then updates the paths to the peers. Each step runs even if the one
+ * before it has failed, because a failure with one peer must not stop the probes of the others. */
 static void work(void *context)
 {
     struct network_watch *watch = context;

@@ -198,7 +198,8 @@ static uint64_t watch_key(const struct on_demand *state, uint32_t ip, uint16_t p
     return (uint64_t)(model_service_range_contains(state->range, ip) ? ip : 0) << 16 | port;
 }
 
-/* The list of destinations is limited, so other Services must not be able to fill it. */
+/* Returns true if the destination is among the watched ones. The list of active destinations has a
+ * limited size, so traffic to other Services is left out, or it could fill the list. */
 static bool is_watched(void *context, struct active_destination to)
 {
     const struct on_demand *state = context;

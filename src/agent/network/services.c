@@ -47,7 +47,7 @@ struct service_feed {
     size_t slices_count;          /* Of the unfinished refresh. */
     bool working, stopped;
     bool changed;          /* Set if anything changed since the last batch. */
-    bool members_changed;  /* Likewise. */
+    bool members_changed;  /* Set if the members changed since the last batch. */
     uint64_t revision;     /* 1 + the table revision of the last batch; 0 forces a full update. */
     uint64_t api_revision; /* Revision of the API Service in the last batch. */
     uint64_t node_hash; /* Hash of the frontends of the Ingresses and the API in the last batch. */
@@ -138,7 +138,8 @@ static void note_port_conflicts(struct service_feed *feed, const struct podnet_o
                : json_object_del(feed->conflicts, name));
 }
 
-/* A batch may have only the Services that changed, and the conflicts of the others remain. */
+/* Reports the Services whose ports are in use, and schedules a retry. The conflicts are kept
+ * between batches, because a batch may have only the Services that changed. */
 static void report_port_conflicts(struct service_feed *feed)
 {
     buf_auto_t text = BUF_INIT;

@@ -175,7 +175,9 @@ static int write_volume(const struct agent *agent, int pod_fd, const struct pods
     return result < 0 ? error_prefix(error, "volume %s", volume->name) : 0;
 }
 
-/* A volume that fails must not keep the others outdated, least of all the token. */
+/* Writes each of the pod's volumes that consist of generated files, and reports the first error. It
+ * continues after a failure, so that one volume cannot keep the others outdated, in particular the
+ * one with the service account token. */
 static int write_volumes(const struct agent *agent, int pod_fd, const struct podspec *podspec,
                          struct share_usage share, struct error *error)
 {

@@ -528,7 +528,8 @@ static void retire_if_done(struct agent *agent, const char *id, const struct cor
     pods_drop(agent, pod);
 }
 
-/* A container may have failed because its image is damaged. */
+/* Requests a check of the image of each container that has failed, because the cause may be a
+ * damaged image. */
 static void suspect_images(struct agent *agent, const struct pod_status *report,
                            const struct core_pod *pod)
 {

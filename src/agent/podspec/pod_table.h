@@ -15,7 +15,7 @@ enum agent_pod_state {
     AGENT_POD_STOPPING, /* The runtime was asked to remove it, so that is no failure. */
     /* Lost in a reboot or cut off, and its remains are being removed. The core is not notified. */
     AGENT_POD_LEFTOVER,
-    AGENT_POD_RESTARTING, /* Likewise, but the core has since asked to start it. */
+    AGENT_POD_RESTARTING, /* A leftover pod that the core has since asked to start. */
 };
 
 /* A stop that the runtime has not been asked for yet (see `pods_stop`). */

@@ -21,7 +21,7 @@ struct podspec_grant;
 
 struct podspec {
     struct model_pod spec;
-    char object_uid[37]; /* That of the stored Pod object, or "". */
+    char object_uid[37]; /* The UID of the stored Pod object, or "". */
     /* One per container, init containers first. Owned. */
     struct image *images[RUNTIME_CONTAINERS_MAX];
     size_t images_count;

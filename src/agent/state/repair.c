@@ -155,7 +155,8 @@ static bool may_become_empty_object(struct bytes earlier_record, struct bytes cu
     return result;
 }
 
-/* An earlier version or tombstone must not take the place of a lost object. */
+/* Deletes a history entry if the current version of its object was lost. Otherwise an earlier
+ * version or tombstone would take the place of the lost object. */
 static bool drop_history_of_lost(void *context, struct bytes key, struct bytes value)
 {
     const struct repair *repair = context;
