@@ -29,7 +29,8 @@ struct stale {
     size_t count, size_bytes;
 };
 
-/* A value that cannot be decrypted stays as it is, and must not cost the others their key. */
+/* Encrypts an object's values again for a key rotation. A value that cannot be decrypted stays as
+ * it is. The error is ignored, so that the object's other values still get the new key. */
 static bool reseal_object(const struct api *api, const struct store_object *object,
                           struct buf *sealed)
 {

@@ -84,7 +84,9 @@ static void respond_revocation(void *state, struct api_request *request)
                            "hasMajority", (int)have_most_voters_confirmed(core, state)));
 }
 
-/* No node has a credential with a misspelled name, so all of them would confirm its revocation. */
+/* Returns true if this node has a record that the credential was revoked or deleted. Its mere
+ * absence is not enough: no node has a credential with a misspelled name, so all of them would
+ * confirm its revocation. */
 static bool knows_revocation(struct api *api, const char *name, const json_t *own)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];

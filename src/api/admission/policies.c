@@ -99,8 +99,8 @@ static void warn(struct admission_chain *chain, const json_t *binding, const cha
     admission_warn(chain, buf_text(&text));
 }
 
-/* The record is a line of JSON in the agent's log, because a chain may have no request to annotate.
- */
+/* Records a policy's failures and audit annotations. The record is a line of JSON in the agent's
+ * log, because admission can run without an API request to annotate. */
 static void audit(const struct admission_chain *chain, const json_t *binding, json_t *failures,
                   json_t *annotations)
 {

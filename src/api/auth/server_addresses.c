@@ -30,7 +30,9 @@ static void add_pod_owners(const struct core *core, uint64_t node, uint32_t ip, 
             add_server_owner(owners, key.namespace_name);
 }
 
-/* The address in a written EndpointSlice may have passed to another pod. */
+/* Adds the namespaces that can receive a Service's traffic to `owners`. Besides the Service's own,
+ * these are the namespaces of the pods that now have the addresses in a user-written EndpointSlice,
+ * because such an address may have been reassigned to another pod. */
 static void add_service_owners(const struct core *core, const struct service *service,
                                json_t *owners)
 {

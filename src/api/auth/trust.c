@@ -52,7 +52,8 @@ bool api_namespace_has_approved_ports(struct bytes body)
            slice_annotation(body, MODEL_ANNOTATION_HOST_PORTS).size_bytes > 0;
 }
 
-/* A quarantine must not make the namespace forget its tenants. */
+/* Returns the trust settings of a namespace. It reads the Namespace even if that is quarantined,
+ * because a namespace with tenants must not appear unused during a quarantine. */
 struct trust trust_of(struct api *api, const char *namespace_name)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
@@ -162,7 +163,9 @@ const char *trust_find_privilege(struct api *api, const char *namespace_name)
     return key != NULL ? key : trust_find_own_privilege(api, namespace_name);
 }
 
-/* A tenant's write must not cause a search of its whole namespace. */
+/* Invalidates the entries of the cache `api->root_workloads` that a change of the object `key` may
+ * affect. If a namespace is known to have no such workload, only the changed object is checked, so
+ * that a tenant's write does not cause a search of its whole namespace. */
 void trust_on_change(struct api *api, struct bytes key)
 {
     struct model_key parsed;

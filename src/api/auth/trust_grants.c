@@ -62,7 +62,8 @@ static bool roles_grant(const struct grant_search *search, const char *resource,
            rbac_permits(search->api, &any_account, &attrs);
 }
 
-/* An administrator pastes the options, so a name that a shell would interpret is left out. */
+/* Returns `name` for use in a suggested command, or a placeholder if it has characters that a shell
+ * could interpret. An administrator may paste that command into a shell. */
 static const char *printable_grant(const char *name)
 {
     static const char safe[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-";

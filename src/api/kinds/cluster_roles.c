@@ -20,7 +20,7 @@
 #define AGGREGATE_TO GROUP "/aggregate-to-"
 /* The key in `api->rights` of the computed rules, by role name. */
 #define COMPUTED "computed"
-/* Likewise, of the keys of the roles from which those rules come. */
+/* The key in `api->rights` of the store keys of the roles from which the computed rules come. */
 #define SOURCES "sources"
 
 /* ---- Built-in roles */

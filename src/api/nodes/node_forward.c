@@ -22,7 +22,8 @@ struct forward {
     uint64_t node;
     void *peer; /* NULL once the response is complete. */
     struct buf response;
-    uint64_t incarnation; /* That of the member record with the change; 0 if unknown. */
+    /* The incarnation of a member record that contains the change; 0 if unknown. */
+    uint64_t incarnation;
     boot_ms_t until_boot_ms;
 };
 

@@ -182,7 +182,8 @@ static bool is_live(const struct api *api, uint64_t node)
            (member.status == CORE_MEMBER_ALIVE || member.status == CORE_MEMBER_SUSPECT);
 }
 
-/* A quiet tunnel would not notice that its node is gone. */
+/* Runs periodically, and closes the relay if its node is no longer live. A tunnel without traffic
+ * would not otherwise notice that. */
 static void check_liveness(void *state)
 {
     struct relay *relay = state;

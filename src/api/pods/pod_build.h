@@ -11,7 +11,8 @@ struct pod_listing {
     struct list_cursor *cursor;
     list_item add;
     void *context;
-    struct core_member node; /* That of the last pod. Its record is NULL if it is not known. */
+    /* The node of the last pod that was built. Its record is NULL if the node is not known. */
+    struct core_member node;
     char node_name[256];
     bool takes_text;
     uint64_t classes_stamp;            /* Of all PriorityClasses; 0 until it is needed. */

@@ -164,7 +164,7 @@ struct api_request {
     struct buf authorization; /* The Authorization header. */
     struct buf peer_groups;   /* The groups of `on_behalf`, escaped and separated by commas. */
     struct buf on_behalf;     /* The user of a request forwarded by a peer; otherwise empty. */
-    struct buf creators;      /* Those of that user. See auth/creators.h. */
+    struct buf creators;      /* The creators of the user `on_behalf`. See auth/creators.h. */
     struct buf unconfirmed;   /* Not empty if the peer has not confirmed that user's access. */
     struct buf forwarded_for; /* X-Forwarded-For, which the API proxy sets. */
     struct buf audit_id;      /* The Audit-ID of the request's audit records, if it has any. */
@@ -183,7 +183,7 @@ struct api_request {
     bool keep_alive;
     bool fetched;              /* The object has been fetched from its coordinator. */
     bool is_cached;            /* The cache of an unreplicated kind has what the request reads. */
-    bool fetched_definition;   /* Likewise, for the definition of a custom resource. */
+    bool fetched_definition;   /* The definition of the custom resource has been fetched. */
     struct write *write;       /* See write/stages.h; NULL if it is not writing. */
     size_t held_bytes;         /* An estimate of the objects that it holds while it waits. */
     wall_ms_t arrived_wall_ms; /* The time that the server puts into the object of a write. */
@@ -249,7 +249,7 @@ void request_finish_query(struct api_request *request);
 void request_parse_path(struct api_request *request, const char *path, size_t size_bytes);
 /* Returns NULL if the parameter is absent. */
 const char *request_query(const struct api_request *request, const char *name);
-/* Likewise, but returns "" for a missing parameter. */
+/* Returns the value of a query parameter, or "" if it is absent. */
 const char *request_query_text(const struct api_request *request, const char *name);
 /* Adds a parameter, which takes precedence over those of the same name. */
 void request_override_query(struct api_request *request, const char *name, const char *value);

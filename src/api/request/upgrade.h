@@ -16,7 +16,8 @@ bool upgrade_next_offer(const char **offers, struct bytes *ret_protocol);
 /* Returns the first subprotocol of the client that is in `protocols`, or NULL. That list ends with
  * NULL, and "" in it matches a client that offers none. */
 const char *upgrade_find(const struct api_request *request, const char *const *protocols);
-/* Likewise, but responds with an error if it returns NULL, also if the client wants no upgrade. */
+/* Returns the subprotocol that `upgrade_find` chooses. If there is none, or the client has not
+ * requested an upgrade, responds with an error and returns NULL. */
 const char *upgrade_choose(struct api_request *request, const char *const *protocols);
 /* Sends the 101 response. All further input goes to `request->pending.input`. */
 void upgrade_accept(struct api_request *request, const char *protocol);

@@ -188,7 +188,9 @@ static void read_body(struct api_connection *connection)
         end_body(connection);
 }
 
-/* A client that is still sending would see a broken pipe instead of the response. */
+/* Discards the body of a request that has already been denied, and closes the connection after it.
+ * If the connection closed at once, a client that is still sending would see a broken pipe instead
+ * of the response. */
 static void skip_body(struct api_connection *connection)
 {
     size_t used_bytes = 0;

@@ -101,7 +101,9 @@ struct write {
     uint64_t seed;   /* For generated names and UIDs, which must not change once reviewed. */
     json_t *answers; /* By the digest of their question. */
     boot_ms_t answers_deadline_boot_ms;
-    struct buf token;   /* That of a token Secret, whose random signature must not change either. */
+    /* The token generated for a token Secret. Its signature is random, so it is kept here and does
+     * not change during the request. */
+    struct buf token;
     bool has_fetched;   /* The coordinator's copy was requested. */
     bool has_forwarded; /* It was forwarded. If it runs again, that node has not responded. */
     bool is_confirmed;  /* The voters have confirmed the user's access since the last answer. */

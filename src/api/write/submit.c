@@ -202,7 +202,9 @@ static void add_companion(struct write *write, const struct store_object *curren
     request->companion_key = write->companion_key;
 }
 
-/* A write that changes nothing must not make a new version by dropping the mark of a rotation. */
+/* A key rotation adds a mark to each object that it encrypts again, and a client's write lacks that
+ * mark. If the write differs in nothing else, keep the stored body, so that no new version is
+ * created. */
 static void keep_reseal_mark(struct write *write, struct buf *sealed)
 {
     const struct store_object *current = core_get(write->api->host.core, write->key);

@@ -111,7 +111,8 @@ bool model_is_auth_method(const char *text)
     return string_in_list(text, (const char *const[]){"GET", "HEAD", "POST", NULL});
 }
 
-/* The server must not change where the pod's request goes, or where it ends. */
+/* Returns true for a header field that may not be copied from the authentication server's response
+ * to the pod's request. These fields determine where the request goes, or where its body ends. */
 static bool is_reserved_field(const char *name, size_t length)
 {
     static const char *const reserved[] = {"connection", "content-length",    "expect", "host",

@@ -30,7 +30,7 @@ struct model_checker {
      * warnings cannot crowd out errors. */
     size_t errors_kept, warnings_kept;
     size_t errors_count;      /* Errors found in this document. */
-    size_t passed_over_count; /* Those of them that do not stop the `check` functions. */
+    size_t passed_over_count; /* How many of those errors do not stop the `check` functions. */
     size_t values_count;      /* Limited by the kind's `values_max`. */
     size_t named_count;       /* Limited by MODEL_NAMED_ITEMS_MAX. */
     size_t process_bytes;     /* Limited by POD_PROCESSES_BYTES_MAX. */

@@ -30,9 +30,10 @@ enum seal_purpose {
 struct seal_peer {
     uint64_t id;
     uint8_t public_key[SEAL_PUBLIC_KEY_BYTES];
-    uint8_t key_id;  /* The cluster key that the peer used, or that its token was derived from. */
-    bool by_token;   /* The peer has a join token instead of the key. */
-    uint8_t version; /* That of its hello, once the hello is authenticated. Otherwise 0. */
+    uint8_t key_id; /* The cluster key that the peer used, or that its token was derived from. */
+    bool by_token;  /* The peer has a join token instead of the key. */
+    /* The protocol version in the peer's hello, once the hello is authenticated. Otherwise 0. */
+    uint8_t version;
     enum seal_purpose purpose;
     uint64_t token_expires_wall_s; /* 0 unless `by_token` is set. */
 };

@@ -159,8 +159,9 @@ struct model_workload {
 /* Parses a label value as an integer of at most 18 digits. Returns false if it is not one. */
 bool model_number_parse(const char *text, size_t size_bytes, int64_t *ret_number);
 
-/* Returns a stored object as a workload, or NULL if it is missing or cannot be decoded. The result
- * is shared like that of KUBE_OF. */
+/* Returns a stored object as a workload, or NULL if it is missing or cannot be decoded. Each
+ * version is decoded on first use and then shared, so the caller must not free the result. It is
+ * valid for as long as `object->body`, but not beyond the start of the next `core_step`. */
 #define MODEL_WORKLOAD_OF(object)                                                                  \
     ({                                                                                             \
         __auto_type workload_object_ = (object);                                                   \

@@ -21,7 +21,7 @@
 /* A controller removes this finalizer from a PersistentVolumeClaim once no pod uses it. */
 #define MODEL_FINALIZER_PVC_PROTECTION "kubernetes.io/pvc-protection"
 
-/* Likewise for the PersistentVolume of a CSI driver, once its PVC is gone. */
+/* This finalizer is removed from the PersistentVolume of a CSI driver once its PVC is gone. */
 #define MODEL_FINALIZER_PV_PROTECTION "kubernetes.io/pv-protection"
 
 struct model_deletion {

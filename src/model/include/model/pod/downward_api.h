@@ -26,7 +26,8 @@ struct model_value model_downward_value(const struct kube_object_field_selector 
                                         const struct kube_resource_field_selector *amount);
 /* Returns the source of a variable with valueFrom. It may point into `object`, an empty buffer. */
 struct model_value model_env_value(const struct kube_env_var *variable, struct buf *object);
-/* Likewise for an entry of envFrom, which has no key. */
+/* Returns the ConfigMap or Secret that an entry of envFrom names, without a key. The result may
+ * point into `object`, an empty buffer. */
 struct model_value model_env_from_value(const struct kube_env_from_source *from,
                                         struct buf *object);
 bool model_value_is_valid(struct model_value value);

@@ -10,7 +10,8 @@
 
 /* Returns the page size of a resource such as "hugepages-2Mi", or 0 for any other name. */
 uint64_t model_huge_page_bytes(const char *resource);
-/* Likewise for "requests.hugepages-2Mi" or "limits.hugepages-2Mi". */
+/* Returns the page size in "requests.hugepages-2Mi" or "limits.hugepages-2Mi", or 0 for a name of
+ * any other form. */
 uint64_t model_huge_page_bytes_of_amount(const char *amount);
 bool model_is_huge_medium(const char *medium);
 /* Returns the page size of an emptyDir with such a medium. Returns 0 if the pod does not request
