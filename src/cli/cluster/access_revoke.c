@@ -117,7 +117,8 @@ static int await_confirmation(struct client *client, const char *name, json_t **
     }
 }
 
-/* A node without a majority must not advise banning the others, which may be the majority. */
+/* Lists the nodes that have not confirmed a revocation. It advises banning them only if the
+ * responding node has a majority, because otherwise they may be the majority themselves. */
 static void print_unconfirmed(FILE *out, const char *name, const json_t *state)
 {
     buf_auto_t names = BUF_INIT;

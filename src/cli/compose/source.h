@@ -92,7 +92,8 @@ bool source_charge_json(struct compose_source *source, const json_t *json);
 
 /* Returns true if there is a regular file at the path, or was one for the earlier project. */
 bool source_has_file(const struct compose_source *source, const char *name);
-/* Likewise. Either way, the path becomes one of `inputs`. */
+/* Returns the result of `source_has_file`, and adds the path to `inputs` whether or not the file
+ * exists. */
 bool source_find_input(struct compose_source *source, const char *name);
 /* Appends a UTF-8 file to `text`. "-" is the standard input. Errors are reported at `path`. */
 bool source_read(struct compose_source *source, const char *name, const struct model_path *path,

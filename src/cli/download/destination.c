@@ -94,8 +94,10 @@ static bool is_new_directory(const struct destination *destination, const char *
             errno == ENOENT);
 }
 
-/* Returns true if a download of this kind has created the directory, or one between it and the
- * root. The root of a run is the user's project, whatever has created it. */
+/* Returns true if the directory came from a pod: this download has created it, or an earlier
+ * download of the same command (`shoal cp` or `shoal run`) has created it or one of its parents.
+ * The destination's root counts only for `shoal cp`. For `shoal run`, the root is the user's
+ * project, whatever has created it. */
 static bool is_directory_of_pod(const struct destination *destination, const char *path)
 {
     const bool is_copy = destination->options.is_copy;

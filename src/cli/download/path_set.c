@@ -17,7 +17,7 @@
 #include "src/cli/download/file_kinds.h"
 
 #define IDENTITY_BYTES  64
-#define ROUTE_LINKS_MAX 40 /* That of Linux. */
+#define ROUTE_LINKS_MAX 40 /* The number of symbolic links that Linux follows in one path. */
 
 /* An identity is a device and an inode number. It covers all the names that a file has. */
 struct path_set {

@@ -15,7 +15,9 @@ struct survey_request {
     const char *root; /* Absolute, without links, and with a final "/". */
     local_records_environment *environment;
     const char *kubeconfig; /* The value of --kubeconfig, or NULL. */
-    const json_t *sent; /* The keys are the directories that a run has sent, as relative paths. */
+    /* The directories that hold the files of a `shoal run`, such as those that it has uploaded to
+     * its pod. The keys are paths relative to `root`. */
+    const json_t *sent;
     /* Returns true for a directory that came from a pod, whose files must not be read. Its path is
      * relative to the root. */
     bool (*is_downloaded)(void *user, const char *path);

@@ -28,7 +28,8 @@ static void free_compose(const struct project *project)
 
 /* ---- The project */
 
-/* A broken Compose file must not keep the user from reaching pods by their own names. */
+/* Loads the Compose file, and only prints a warning if it has errors. A broken file must not keep
+ * the user from reaching pods by their own names. */
 static void load_if_possible(struct project *project, struct compose_options *loading)
 {
     char *messages = NULL;

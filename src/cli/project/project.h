@@ -32,12 +32,14 @@ const char *project_label(const json_t *object, const char *key);      /* "" if 
 const char *project_annotation(const json_t *object, const char *key); /* Likewise. */
 /* Returns the element of `objects` with the kind and name of `object`, or NULL. */
 json_t *project_find(const json_t *objects, const json_t *object);
-/* Likewise, but compares base names. All must be objects or manifests of one project. */
+/* Returns the element of `objects` with the kind and base name of `object`, or NULL. All must be
+ * objects or manifests of one project. */
 json_t *project_find_counterpart(const json_t *objects, const json_t *object);
 /* Returns true for two workloads with the same base name, which may differ in kind. */
 bool project_is_same_service(const json_t *a, const json_t *b);
 bool project_pod_has_finished(const json_t *pod);
-/* Likewise, but false if the pod was evicted, or given up with its node. */
+/* Returns true if the pod has finished because its containers exited, rather than because it was
+ * evicted or its node was lost. */
 bool project_pod_has_exited(const json_t *pod);
 /* Returns the exit code of a finished pod's first container, or 1 if it has none. */
 int project_exit_code(const json_t *pod);

@@ -26,7 +26,7 @@ struct up_service {
     struct compose_service *compose;
     enum up_stage stage;
     bool must_complete;   /* Another service waits for its Job to succeed. */
-    bool must_succeed;    /* Likewise, or for it to be healthy. */
+    bool must_succeed;    /* Another service waits for this one to succeed or to be healthy. */
     bool gives_exit_code; /* The command waits for it to exit, so no exit is a failure. */
     bool is_one_off;      /* It only provides the pod of `shoal run`, and is not deployed. */
     json_t *live;         /* Its workload in the cluster, or NULL if there is none. */
@@ -53,13 +53,13 @@ struct up_service {
     size_t sound_count_max;        /* Of the new pods that have become ready without a restart. */
     uint64_t ready_since_ms;       /* 0 while its rollout is incomplete. */
     struct buf state;              /* Its worst problem, or else what it is doing. */
-    struct buf hint;               /* That of the problem; may be empty. */
+    struct buf hint;               /* The hint for the problem in `state`; may be empty. */
     struct buf crashed_pod; /* A pod that is down, and whose log may say why; may be empty. */
 };
 
 struct up_progress {
     struct project_wait wait;
-    size_t rows_count; /* Those that are on the terminal. */
+    size_t rows_count; /* The number of rows that are currently on the terminal. */
 };
 
 struct up {

@@ -22,7 +22,7 @@
 /* The pods of a service, without those that are being replaced. */
 struct census {
     size_t count, started_count, ready_count;
-    size_t sound_count; /* Those that have become ready without a restart. */
+    size_t sound_count; /* The pods that have become ready without a restart. */
     bool has_old, has_terminating;
     bool has_surviving; /* An old pod is not being terminated. */
     bool has_old_exit;  /* An old pod has finished, although nothing has stopped it. */

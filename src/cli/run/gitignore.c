@@ -17,7 +17,9 @@
 
 struct rule {
     char *pattern;
-    size_t base_length; /* That of the directory to which the pattern is relative, with its "/". */
+    /* The length of the path of the directory to which the pattern is relative, including its
+     * "/". */
+    size_t base_length;
     bool is_negated, is_anchored, needs_directory;
 };
 

@@ -201,7 +201,8 @@ static int add_port(struct run *run, const char *text, struct error *error)
     return 0;
 }
 
-/* The deadline is the pod's, because that of a Job would include its time in the queue. */
+/* Applies --time and --toleration-seconds to the pod. The deadline is set on the pod rather than on
+ * the Job, because a Job's deadline would include its time in the queue. */
 static int add_times(const struct run *run, struct error *error)
 {
     const char *limit = cli_value(run->arguments, "time");

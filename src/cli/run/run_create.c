@@ -257,7 +257,8 @@ static int create_named_claims(const struct run *run, struct error *error)
     return 0;
 }
 
-/* An earlier workspace is not reused, because its old files would be downloaded as results. */
+/* Creates an object of the run. If an earlier run has left a workspace volume of the same name,
+ * that is removed first. It is not reused, because its old files would be downloaded as results. */
 static int create_own_object(const struct run *run, const json_t *object, struct error *error)
 {
     const struct old_runs runs = old_runs_of(run);

@@ -50,8 +50,11 @@ static void read_sync_entry(const struct watch_rule *rule, const char *path,
     if (entry->exists && !S_ISDIR(entry->status.st_mode) &&
         buf_text(&entry->remote)[entry->remote.size_bytes - 1] == '/')
         buf_append_text(&entry->remote, strrchr(root, '/') + 1);
-    /* The node marks the files that it gets, but not those of an image. Outside a volume, an
-     * unknown file may be a product of the build, which Compose replaces. */
+    /* The receiver marks each file that a sync writes. With TAR_UPDATE_ONLY_OWN, it replaces or
+     * deletes only marked files, which protects those that the service has created. Files that came
+     * with the image have no mark, so the flag is not set for them. Outside a volume, it is set
+     * only for deletions: an unmarked file there may be a product of the build, which Compose would
+     * replace. */
     const bool is_in_image = json_object_get(rule->in_image, path) != NULL;
     entry->flags = !is_in_image && (rule->is_durable || !entry->exists) ? TAR_UPDATE_ONLY_OWN : 0;
 }

@@ -113,14 +113,16 @@ static json_t *table_of(const struct conversion *conversion, const char *kind, c
     return map_at(map_at(conversion->names, is_workload ? WORKLOAD : kind), table);
 }
 
-/* A controller may have copied the project's label to an object that it owns. */
+/* Returns true if the project created the object. An object with an owner does not count, because a
+ * controller may have copied the project's label to it. */
 static bool is_own(const struct conversion *conversion, const json_t *object)
 {
     return string_equal(label_of(object, COMPOSE_LABEL_PROJECT), conversion->project->label) &&
            json_array_size(field_at(object, "metadata.ownerReferences")) == 0;
 }
 
-/* An older client does not know base names, and may have added an empty PVC beside the real one. */
+/* Stores `object` under `key`, unless an older object is already there. An older client does not
+ * know base names, and may have added an empty PVC beside the real one. */
 static void put_oldest(json_t *table, const char *key, json_t *object)
 {
     const json_t *other = json_object_get(table, key);

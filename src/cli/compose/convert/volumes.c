@@ -333,7 +333,8 @@ void volumes_inherit(struct service *service, json_t *value, const struct model_
 
 /* ---- The VOLUMEs of the image */
 
-/* A PVC for one of these would tie the service to a node for nothing. */
+/* Returns true for a path that never holds persistent data. A PVC for such a path would tie the
+ * service to a node for no benefit. */
 static bool is_transient(const char *path)
 {
     static const char *const trees[] = {"/dev", "/proc", "/sys", NULL};

@@ -38,14 +38,16 @@ enum spec_flag {
     SPEC_OPT_OUT = 1 << 10, /* The model keeps false and omits true. */
     SPEC_ALWAYS = 1 << 11,  /* If the field is missing, the model has an empty map or null. */
     SPEC_REPLACE = 1 << 12, /* An override replaces the value instead of merging with it. */
-    SPEC_DRIVER = 1 << 13,  /* Likewise, but only if the override has a different `driver`. */
+    /* Like SPEC_REPLACE, but only if the override has a different `driver`. */
+    SPEC_DRIVER = 1 << 13,
 };
 
 enum spec_support {
     SPEC_INHERITED, /* The same as the enclosing field. */
     SPEC_HONORED,
-    SPEC_WARNED,   /* The field has no effect, and causes a note. */
-    SPEC_HARMLESS, /* Likewise, but the services do not notice, so the note is a detail. */
+    SPEC_WARNED, /* The field has no effect, and causes a note. */
+    /* The field has no effect, but the services do not notice, so its note is only a detail. */
+    SPEC_HARMLESS,
     SPEC_REJECTED,
 };
 

@@ -8,7 +8,8 @@
 struct rebuilt_survey {
     json_t *pods;              /* The project's. */
     json_t *namespace_digests; /* Maps canonical names to digests. */
-    json_t *cluster_digests;   /* Likewise. Empty for a user who may not list them. */
+    /* The same map for the images of the whole cluster. Empty for a user who may not list them. */
+    json_t *cluster_digests;
 };
 
 void rebuilt_survey_fini(struct rebuilt_survey *survey);

@@ -50,7 +50,9 @@ static json_t *networks_in(const json_t *objects)
     return result;
 }
 
-/* Likewise, as the command leaves them. The file supplies what the cluster does not record. */
+/* Returns the networks of each service as they will be after the command. A running service that
+ * the command does not select keeps its current networks. All others get those in the Compose
+ * file. */
 static json_t *resulting_networks(const struct neighbors *neighbors)
 {
     json_t *result = networks_in(neighbors->manifests);

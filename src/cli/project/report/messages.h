@@ -19,8 +19,8 @@ int project_prefix_error(const struct project *project, const json_t *object, st
 
 /* Prints a line such as "service web RESULT". */
 void project_print_line(const struct project *project, const json_t *object, const char *result);
-/* Likewise, but prints nothing for a setting, ConfigMap or Secret, which change with their service.
- */
+/* Calls `project_print_line`, except for a setting, ConfigMap or Secret. Those change together with
+ * their service, and get no line of their own. */
 void project_print(const struct project *project, const json_t *object, const char *result);
 /* Prints "Not checked: WHAT" to stderr. */
 void project_print_unchecked(const struct project *project, const char *what);

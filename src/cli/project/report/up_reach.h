@@ -17,8 +17,9 @@ enum reach_state {
     REACH_OK,
     REACH_TAKEN,       /* Requests go elsewhere or nowhere. */
     REACH_UNCERTIFIED, /* The host has no certificate. */
-    REACH_ORDERING,    /* Likewise, but its order is making progress. */
-    REACH_REFUSED,     /* Requests arrive at the pod, but nothing listens there. */
+    /* The host has no certificate yet, but the order for one is making progress. */
+    REACH_ORDERING,
+    REACH_REFUSED, /* Requests arrive at the pod, but nothing listens there. */
 };
 
 enum reach_probe { REACH_PROBE_UNKNOWN, REACH_PROBE_RESPONDS, REACH_PROBE_REFUSED };

@@ -116,7 +116,7 @@ struct review {
     struct up *up;
     bool sends_only_files;
     json_t *unset;   /* The names of --unset. */
-    json_t *matched; /* Those that have had an effect. */
+    json_t *matched; /* The names in `unset` that have had an effect. */
     json_t *list;    /* For values_list_print(). */
     bool must_ask;
 };
