@@ -107,8 +107,9 @@ static int join_cgroup(const json_t *setup, const char *directory, struct error 
 
 /* ---- The user namespace */
 
-/* A failure that a tenant could provoke, such as reaching a limit, must not yield a root builder.
- */
+/* Returns true if the error means that this host cannot provide a user namespace at all. The
+ * builder may then run as root, so a failure that a tenant could provoke, such as reaching a limit,
+ * must not count. */
 static bool is_permanent(const struct error *error)
 {
     char limit[16];

@@ -53,11 +53,11 @@ struct podnet_peer {
     uint8_t key[PODNET_KEY_BYTES];      /* WireGuard public key; all zeros if none. */
     size_t rank;                        /* The lower rank wins if subnets overlap. */
     bool has_route;                     /* To `node`. */
-    enum podnet_path paths[PATH_KINDS]; /* Those that are open. */
+    enum podnet_path paths[PATH_KINDS]; /* The paths that are open. */
     uint16_t mtu_max[PATH_KINDS];
     struct path_choice choice; /* Names an open path, if there is one. */
     bool has_choice, is_relayed;
-    struct podnet_route route; /* That of the pods, if a path is open. */
+    struct podnet_route route; /* The route to the node's pods, if a path is open. */
     bool dirty;                /* The routes must be created or restored. */
 };
 

@@ -124,7 +124,7 @@ struct managed_container {
     char stop_reason[RUNTIME_MESSAGE_BYTES_MAX]; /* Why the runtime stopped the container, or "". */
     char *termination_message; /* Termination message after a successful exit; may be NULL. */
     char *user;                /* As in its status; may be NULL. */
-    char *resize_error;        /* Likewise. */
+    char *resize_error;        /* As in the container's status; may be NULL. */
 };
 
 enum pod_stage {
@@ -409,7 +409,8 @@ void adopt_lost_shim(void *user);
 /* Loads a stored pod into `runtime->pods`. Returns NULL if its spec cannot be read. */
 struct managed_pod *adopt_read_pod(struct runtime *runtime, const char *pod_id,
                                    struct error *error);
-/* Likewise, but moves an unreadable pod out of the store. */
+/* Loads a stored pod with `adopt_read_pod`. If the pod cannot be read, moves it out of the store
+ * and returns NULL. */
 struct managed_pod *adopt_load_pod(struct runtime *runtime, const char *pod_id);
 int adopt_load(struct runtime *runtime, struct error *error);
 void adopt_first(struct runtime *runtime);

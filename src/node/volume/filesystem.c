@@ -268,7 +268,8 @@ int volume_finish_data(int dir_fd, const char *path)
 
 /* ---- Startup and shutdown */
 
-/* The volumes may have been moved to another path. */
+/* Recreates a volume's data link if it has the wrong target, which happens when the volumes
+ * directory has been moved to another path. */
 static int repair_link(int volumes_fd, int dir_fd, uint64_t id)
 {
     char wanted[PATH_MAX], target[PATH_MAX] = "";

@@ -29,7 +29,9 @@ static bool note_snapshot(void *context, int dir_fd, const char *name)
     return false;
 }
 
-/* A compaction would only duplicate the blocks of a snapshot. */
+/* Tries to get `free_bytes` of free space in a volume's file system by compacting it. While the
+ * file system has a snapshot, this waits instead, because a compaction would only duplicate the
+ * snapshot's blocks. */
 static void reclaim_space(const char *data_dir, uint64_t id, uint64_t free_bytes,
                           const atomic_bool *cancelled)
 {

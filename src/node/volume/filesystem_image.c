@@ -71,7 +71,8 @@ bool volume_fs_is_mounted(const char *data_dir, uint64_t id)
 
 /* ---- Loop devices */
 
-/* An agent in a container has no devtmpfs, in which new devices would appear. */
+/* Opens a device, and creates its device file first if that is missing. An agent in a container has
+ * no devtmpfs, in which the file would appear automatically. */
 static int open_device(const char *path, mode_t type, dev_t device)
 {
     int fd = open(path, O_RDWR | O_CLOEXEC);
@@ -212,7 +213,8 @@ int volume_fs_check_host(const char *data_dir, struct error *error)
     return fd < 0 ? -1 : 0;
 }
 
-/* A sparse image would see I/O errors when the host's disk is full. */
+/* Allocates all blocks of the image in advance. The file system in a sparse image would get I/O
+ * errors when the host's disk is full. */
 static int allocate_image(int image_fd, uint64_t size_bytes, struct error *error)
 {
     return fallocate(image_fd, 0, 0, (off_t)size_bytes) == 0 && fsync(image_fd) == 0

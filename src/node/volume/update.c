@@ -36,7 +36,8 @@ static bool is_of_pvc(const struct replica_update *update, const struct volume_d
 
 /* ---- Indexing the data */
 
-/* An earlier index saves reading files, but would also hide damage to them. */
+/* Returns the replica's earlier index if the replica is partial, and otherwise NULL. The index
+ * saves reading files again, but would also hide damage to them. */
 static struct dirtree_index *open_cache(const struct locked_replica *replica)
 {
     struct dirtree_index *cache = NULL;
@@ -115,7 +116,8 @@ int replica_open_index(const char *data_dir, const char *name, struct error *err
 
 /* ---- Opening */
 
-/* A record that outlived its data must not describe the new, empty directory. */
+/* Creates an empty data directory for the replica. If a record has outlived the earlier data, it is
+ * first marked as partial, so that it does not describe the empty directory as a complete copy. */
 static int create_data(struct locked_replica *replica, uint64_t dedicated_bytes,
                        struct error *error)
 {

@@ -34,9 +34,12 @@ struct image_store {
     int lock_fd, root_fd, blobs_fd, layers_fd, pins_fd, tmp_fd, files_fd, partial_fd;
     pthread_mutex_t loading, slow, fast;
     struct index index;
-    bool has_unsynced_layers;   /* Protected by `slow`. */
-    bool has_damaged_layers;    /* Likewise. A failed sync could not delete them. */
-    struct image_strings swept; /* Likewise. The layers in tmp/ for store_unlock() to delete. */
+    bool has_unsynced_layers; /* Protected by `slow`. */
+    /* Some layers are damaged, and could not be deleted after a failed sync. Protected by
+     * `slow`. */
+    bool has_damaged_layers;
+    /* The layers in tmp/ for store_unlock() to delete. Protected by `slow`. */
+    struct image_strings swept;
     atomic_uint sync_failures_count;
     struct pin *pins; /* Sorted by name. */
     size_t pins_count, pins_capacity;

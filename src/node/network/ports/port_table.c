@@ -76,7 +76,9 @@ static void remove_port_owner(struct port_table *table, size_t at)
     memmove(owner, owner + 1, (--table->count - at) * sizeof(*owner));
 }
 
-/* Otherwise a tenant could reserve every port by creating and deleting Services. */
+/* Releases the least recently used port if a namespace has more than PORT_IDLE_MAX ports reserved
+ * for inactive Services. Otherwise a tenant could reserve every port by creating and deleting
+ * Services. */
 static void limit_idle_ports(struct port_table *table, const char *namespace_name)
 {
     size_t count = 0, oldest = 0;

@@ -22,8 +22,9 @@ struct limit_value {
  * LIMIT_VALUES_MAX, which must be written in order. */
 size_t limits_v1(const struct runtime_container *container, struct limit_value *ret_values);
 size_t limits_v2(const struct runtime_container *container, struct limit_value *ret_values);
-/* Likewise, but only for CPU and memory, and for a cgroup that exists: that of a container, whose
- * earlier limits are replaced, or that of a pod, whose limits never change. */
+/* Converts only the CPU and memory limits, for a cgroup that already exists. That is either a
+ * container's cgroup, whose earlier limits are replaced, or a pod's, whose limits never change.
+ * Returns the number of values, which must be written in order. */
 size_t limits_of_size(const struct runtime_resources *resources, bool is_v2, bool is_container,
                       struct limit_value *ret_values);
 

@@ -8,7 +8,9 @@
 #include "src/node/runtime/cgroup/groups_internal.h"
 #include "src/node/runtime/metrics/memory_usage.h"
 
-/* The kernel would kill the container (v2), or fail after it has dropped its caches (v1). */
+/* Fails if a new memory limit is less than the memory in use that cannot be reclaimed. If that
+ * limit were written, the kernel would kill the container (cgroup v2), or reject the limit after it
+ * has dropped the container's caches (v1). */
 static int check_memory_usage(const struct groups *groups, const char *pod_id, const char *leaf,
                               uint64_t limit_bytes, struct error *error)
 {

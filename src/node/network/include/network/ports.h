@@ -41,7 +41,8 @@ enum podnet_proxy_state { PODNET_PROXY_FAILED, PODNET_PROXY_CLOSED, PODNET_PROXY
 void podnet_note_proxy(struct podnet *podnet, size_t index, enum podnet_proxy_state state);
 /* Returns true if the host, a Service or a pod owned the port at the last review. */
 bool podnet_is_proxy_port_taken(struct podnet *podnet, size_t index);
-/* Likewise for a Service or Shoal. `ret_name` is the Service's namespace, or else no valid name. */
+/* Returns true if a Service or Shoal itself owned the port at the last review. `ret_name` is then
+ * the Service's namespace, or, for Shoal, a string that is not a valid namespace name. */
 bool podnet_find_port_owner(struct podnet *podnet, uint8_t protocol, uint16_t port,
                             char ret_name[static PODNET_NAMESPACE_BYTES]);
 

@@ -13,9 +13,9 @@ struct pool_child;
  * start. */
 struct pool_child *pool_child_start(uv_loop_t *loop, int (*run)(void *context),
                                     void (*done)(void *context, int result), void *context);
-/* Likewise, but executes this program with the argument `role`, and `input_fd` as its standard
- * input. For long work, during which a copy of the caller's memory would grow. Its `run` is NULL.
- */
+/* Like `pool_child_start`, but the child executes this program with the argument `role`, and
+ * `input_fd` as its standard input, instead of calling a function. Use it for long work: a child
+ * that is only forked keeps a copy of each page that the caller changes meanwhile. */
 struct pool_child *pool_child_execute(uv_loop_t *loop, const char *role, int input_fd,
                                       void (*done)(void *context, int result), void *context);
 /* Kills the process without waiting for it. `done` is not called. */

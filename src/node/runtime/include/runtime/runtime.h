@@ -128,7 +128,8 @@ struct runtime_callbacks {
      * waits with that message, and the call is repeated. Optional. */
     int (*prepare_devices)(void *user, const struct runtime_pod *pod, size_t container_index,
                            struct error *error);
-    /* Likewise before any container starts or restarts, for the pod's external volumes. */
+    /* Called before any container starts or restarts, to confirm the pod's external volumes. While
+     * it fails, the container waits with that message, and the call is repeated. Optional. */
     int (*confirm_volumes)(void *user, const struct runtime_pod *pod, struct error *error);
 };
 

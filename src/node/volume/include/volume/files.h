@@ -26,8 +26,10 @@ struct volume_files_request {
     enum volume_files_format format;
     const char *path;  /* Relative to the volume. "" is its root. */
     json_t *selection; /* Its keys are relative to the volume too. */
-    /* The volume stands for a bind mount. Each file that is sent is recorded (os/service_files.h),
-     * and a tree leaves out the node's own directory. */
+    /* Set for a volume that replaces a bind mount of a project's directory. The path of each file
+     * that is sent is then recorded as one that the service has had, so that a downloaded copy is
+     * not later mistaken for a new file of the project (os/service_files.h). A tree omits the
+     * directory that holds this record. */
     bool records;
 };
 
