@@ -26,7 +26,8 @@ static void ask_for_password(struct downstream *client, const char *realm)
                             buf_text(&field));
 }
 
-/* A browser would show its password dialog for a challenge of the Basic scheme. */
+/* Responds with 401. Only a route with a `realm` asks for a password. One that needs an API key
+ * uses the Bearer scheme, because a browser would show its password dialog for the Basic scheme. */
 static void deny(struct downstream *client, const char *realm, bool has_key)
 {
     client->target->keys.wrong_count += has_key;

@@ -49,7 +49,7 @@ struct backend {
     RB_ENTRY(backend) node;
     struct balance_pod **pods; /* Pods that get new requests. */
     size_t pods_count;
-    size_t ready_count; /* Those of them that are not terminating. */
+    size_t ready_count; /* How many of `pods` are not terminating. */
     bool is_silent;
     struct pod **listed; /* All pods, including draining ones. */
     size_t listed_count;

@@ -73,7 +73,8 @@ static bool must_close(const struct downstream *client)
     return client->closes || client->is_1_0 || !client->request_body.done || client->http->stopping;
 }
 
-/* Without these fields, a browser would hide the proxy's error from the script. */
+/* Adds the route's CORS header fields to a response that the proxy has generated. Without them, a
+ * browser would hide the proxy's error from the script that sent the request. */
 static void add_cors_fields(const struct downstream *client, struct buf *response)
 {
     const char *text = buf_text(response);

@@ -111,7 +111,8 @@ const char *holding_failure(const struct target *target)
 
 /* ---- Queues */
 
-/* A replaced process gets no more table updates, so it would wait in vain. */
+/* Returns true if a request may wait for the target to get a pod. A proxy process that is being
+ * replaced holds no requests: it gets no more table updates, so it would never learn of the pod. */
 static bool may_hold(const struct http *http, const struct target *target)
 {
     return (target->is_on_demand || backend_is_silent(target->backend)) && !http->stopping &&
@@ -187,7 +188,9 @@ static bool enqueue(struct downstream *client)
     return true;
 }
 
-/* The last pod of an idle workload may still serve, but could stop in mid-request. */
+/* Only ready pods count. A workload that is being scaled to zero may still have a terminating pod
+ * that accepts requests, but that pod could exit before it has responded. The request should wait
+ * for a new pod instead. */
 bool holding_awaits_start(const struct downstream *client)
 {
     return client->version == client->target && backend_ready_count(client->backend) == 0;

@@ -21,7 +21,7 @@ struct body_spool {
     int fd; /* -1 until the agent has sent it. */
     uint64_t reserve_bytes;
     uint64_t used_bytes, limit_bytes;
-    uint32_t regions_count; /* Those that have ever been used. */
+    uint32_t regions_count; /* The number of regions that have ever been used. */
     uint32_t *free_regions;
     size_t free_count, free_capacity;
 };

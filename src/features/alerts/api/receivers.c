@@ -231,7 +231,8 @@ static void on_tested(void *user, const struct error *error)
         respond_json(request, 200, json_pack("{s:s, s:s}", "kind", "AlertTest", "sender", node));
 }
 
-/* The test comes from the sender, because another node may have a different route. */
+/* Sends a test alert to a receiver. The request is forwarded to the node that sends the real
+ * alerts, because another node may have a different network route to the receiver. */
 static void receivers_test(struct api_request *request)
 {
     struct api *api = request->api;

@@ -37,7 +37,8 @@ static int fail_without_grant(const struct kube_acme_domain *domain, const char 
         domain->name);
 }
 
-/* The key of a wildcard must not be valid for a name that is someone else's. */
+/* Fails if a wildcard certificate would cover a host of another namespace, or a domain that is not
+ * granted to this one. Its private key would let this namespace impersonate that host. */
 static int check_wildcard(const struct services *services, const char *namespace_name,
                           const struct kube_acme_dns01 *dns01, const char *wildcard,
                           struct error *error)
