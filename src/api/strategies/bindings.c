@@ -136,8 +136,11 @@ bool subjects_admit(struct api_request *request, const struct model_object *obje
     }
     if (warning.size_bytes > 0)
         respond_warning(request, buf_text(&warning));
+    /* The binding gives write access, but adds no tenant, as when it names only the namespace's own
+     * service accounts. Still warn that writers can use the namespace's grants, because such an
+     * account's token may be given to an outsider, such as a CI job. */
     if (power == RULES_WRITE && writer.size_bytes == 0 && scope[0] != '\0')
-        trust_warn_of_grants(request, scope); /* A CI job may use an account's token. */
+        trust_warn_of_grants(request, scope);
     return power != RULES_WRITE || writer.size_bytes == 0 ||
            trust_allows_writer(request, scope, buf_text(&writer));
 }

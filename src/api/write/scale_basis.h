@@ -4,7 +4,9 @@
 
 #include "src/api/write/stages.h"
 
-/* A stage that sets the basis of the validated workload (model/object/scale_decision.h). */
+/* A write stage that sets the validated workload's *basis*, which identifies a user's last choice
+ * of a replica count (model/object/scale_decision.h). A write that chooses another count gets a new
+ * basis, so that the autoscaler's earlier decision no longer applies. Other writes keep it. */
 bool scale_basis_record(struct write *write);
 
 #endif

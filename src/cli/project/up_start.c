@@ -220,8 +220,9 @@ static int run(struct start *start, struct error *error)
     }
 }
 
-/* Appends the names of the services that were tried and have failed. Returns true if that or a
- * service that was left as it is fails the command. */
+/* Appends the names of the services that were applied and then failed. Returns true if the command
+ * must fail, which it does for any failed service that up_is_excused() does not exempt. That
+ * includes one that was never applied because another had failed, although it is not listed. */
 static bool list_failed(const struct up *up, struct buf *names)
 {
     bool has_failed = false;

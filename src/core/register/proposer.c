@@ -108,7 +108,9 @@ void operation_finish(struct registers *registers, struct operation *operation,
 
 /* ---- Sending requests */
 
-/* Returns the age that a copy passes on to the new voters, or 0 (5.6). */
+/* When a lease is copied to new voters, returns how long it has been neither written nor extended,
+ * or 0 if that is not passed on. Without this age, the new voters would count from zero, and the
+ * lease of a dead holder would expire late (5.6). */
 static uint64_t copied_age_ms(const struct operation *operation)
 {
     return operation->verb == VERB_COPY && operation->is_extensible &&

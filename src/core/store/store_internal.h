@@ -222,8 +222,10 @@ struct store {
     struct index entries_by_hash;    /* By key hash, key, UID. */
     struct index entries_by_version; /* By version, key, UID. */
     struct index tombstones;         /* Deleted entries by version, key, UID. */
-    uint32_t settled_count; /* Number of old tombstones. They come first in `tombstones`. */
-    uint64_t settled_hash;  /* Sum of the old tombstones' hashes. */
+    /* Number of old tombstones, which have left the digest but still reject the versions that they
+     * deleted (objects/tombstones.c). They come first in `tombstones`. */
+    uint32_t settled_count;
+    uint64_t settled_hash;                        /* Sum of the old tombstones' hashes. */
     uint32_t schema_counts[STORE_SCHEMA_MAX + 1]; /* Entries by the `schema` of their head. */
     struct serial next_serial;
     struct deleted_serials deleted;

@@ -1,4 +1,5 @@
-/* The life of a worker process. */
+/* The code that runs inside a worker process. It receives one request from the parent, confines
+ * itself, runs the task, reports the result and exits. */
 #include <fcntl.h>
 #include <signal.h>
 #include <stdlib.h>

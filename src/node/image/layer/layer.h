@@ -49,7 +49,8 @@ int layer_unpack(int fd, const char *file_digest, int dir_fd,
                  struct image_strings *warnings, struct error *error);
 
 /* Like layer_unpack(), but in this process, for an archive in a build. It may also use xz or bzip2.
- * Appends the implied directories to `implied`. */
+ * Appends to `implied` the NUL-terminated paths of the parent directories that have no entry of
+ * their own in the archive. */
 int layer_unpack_archive(int fd, int dir_fd, struct buf *implied, const struct image_limits *limits,
                          struct error *error);
 

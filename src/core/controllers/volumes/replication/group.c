@@ -129,7 +129,8 @@ static void add_siblings(struct control *control, const struct control_view *vie
 
 /* ---- Workloads */
 
-/* Finds the slots [*ret_first, *ret_end) that mount the PVC and may differ in their other PVCs.
+/* Finds the slots [*ret_first, *ret_end) to search for the PVCs that are mounted together with
+ * `key`. Without volumeClaimTemplates, all slots mount the same PVCs, so the first one is enough.
  * Slots that are scaled down count, so that their volumes keep their replicas. */
 static void find_slots(const struct control_view *view, struct mounter mounter, const char *key,
                        uint32_t *ret_first, uint32_t *ret_end)

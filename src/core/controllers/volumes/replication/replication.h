@@ -293,7 +293,8 @@ bool failover_withhold(const struct reconcile_context *ctx, const struct volume_
 /* Returns what a promotion of the replica for `epoch` would lose. */
 struct model_failover failover_measure(const struct reconcile_context *ctx,
                                        const struct tracked_volume *volume, uint32_t epoch);
-/* Reports the loss of a volume whose replica is being promoted, unless that has been done. */
+/* When this node's replica is being promoted, reports how much data the failover loses, in the log
+ * and in a FailedOver Event. Does nothing if this failover has already been reported. */
 void failover_announce(const struct reconcile_context *ctx, struct tracked_volume *volume);
 
 /* ---- failover/volume_manual_failover.c */

@@ -1,9 +1,10 @@
 /* The records that a node publishes about itself: assignments, declines and node status. Only
  * that node writes them, so the newest (generation, seq) wins (proto/state.md 5).
  *
- * A record is stale if its node is dead, has left, or has completed a later generation. A released
- * assignment is a tombstone: it is not in the digest, and is kept for 120 s to block older copies.
- * Readers see neither. */
+ * A record is stale if its node is dead, has left, or has published all of its assignments again in
+ * a later generation. A restart alone does not make it stale, because the pods keep running. A
+ * released assignment is a tombstone: it is not in the digest, and is kept for 120 s to block older
+ * copies. Readers see neither stale records nor tombstones. */
 #ifndef SHOAL_STORE_ASSIGNMENTS_H
 #define SHOAL_STORE_ASSIGNMENTS_H
 
