@@ -141,7 +141,7 @@ def views(cluster_wide):
         "custom-kinds": ("custom", "example.com/v1"),
         "custom-list": ("custom/backups.example.com", "s3://shop/orders"),
         "custom-object": ("object/Backup.example.com/shop/orders", "Cipher"),
-        "events": ("events", "Scheduled"),
+        "events": ("events", "Started container"),  # Only the latest rows are rendered, and a start is a pod's last Event.
     }
     return namespaced if not cluster_wide else namespaced | {
         "secret": ("object/Secret/shop/database", "The values are hidden"),
