@@ -269,10 +269,12 @@ static bool is_reported_throttled(struct rig *own, void *user)
     return string_has_prefix(rig_pod(own, 1)->containers[0].message, LOG_THROTTLE_MESSAGE);
 }
 
+/* The lines are long, because under the sanitizers a busy host cannot log enough short ones to
+ * reach the limit. */
 START_TEST(a_throttled_container_is_reported)
 {
     struct rig_spec spec;
-    rig_script(&rig, &spec, 1, "exec yes");
+    rig_script(&rig, &spec, 1, "exec yes $(printf %01000d 0)");
     rig_start(&rig, &spec);
     rig_wait(&rig, is_reported_throttled, NULL, "the warning");
     ck_assert_uint_gt(runtime_log_usage(rig.runtime).throttles_count, 0);
