@@ -19,6 +19,9 @@
 #include "src/agent/volumes/volumes_internal.h"
 
 #define LOAD_RETRY_MS 1000
+/* How long a failover waits for the replica's contents to be verified. A disk reads a few GB
+ * meanwhile. */
+#define VERIFY_MS 5000
 
 struct replica_job {
     LIST_ENTRY(replica_job) link;
@@ -163,9 +166,12 @@ static void run(void *context)
         (verb < REPLICA_DROP && pvc_check_owner(job->agent, job->claim_key, job->task.claim_uid,
                                                 job->volume, &job->error) < 0))
         return;
-    if (verb == REPLICA_VERIFY)
-        (void)replica_verify(data_dir, job->volume, uid, closing, &job->replica, &job->error);
-    else if (verb == REPLICA_PROMOTE)
+    if (verb == REPLICA_VERIFY) {
+        /* The report must have the digest that was read from the disk, and not the recorded one. */
+        if (replica_verify(data_dir, job->volume, uid, VERIFY_MS, closing, &job->replica,
+                           &job->error) == 0)
+            return;
+    } else if (verb == REPLICA_PROMOTE)
         promote(job, uid);
     else if (verb == REPLICA_DEMOTE)
         demote(job, uid);

@@ -74,33 +74,37 @@ static int expect_replica(const struct locked_replica *replica, const char *uid,
                      replica->name);
 }
 
-static int check_contents(struct locked_replica *replica, struct error *error)
+/* Leaves `ret_digest` unchanged if there was no time to read everything. */
+static int check_contents(struct locked_replica *replica, uint32_t time_ms_max,
+                          uint64_t *ret_digest, struct error *error)
 {
     struct error failure = ERROR_INIT;
-    uint64_t digest = 0;
-    if (dirtree_digest_within(replica->data_fd, REPLICA_VERIFY_MS, replica->cancelled, &digest,
+    if (dirtree_digest_within(replica->data_fd, time_ms_max, replica->cancelled, ret_digest,
                               &failure) < 0) {
         if (failure.code == ERROR_TIMEOUT)
             return 0;
         *error = failure;
         return error_prefix(error, "cannot verify the replica of volume %s", replica->name);
     }
-    if (digest == replica->record.last.digest)
+    if (*ret_digest == replica->record.last.digest)
         return 0;
     return replica_set_state(replica, REPLICA_DAMAGED, error) < 0 ? -1
                                                                   : replica_check(replica, error);
 }
 
-int replica_verify(const char *data_dir, const char *name, const char *uid,
+int replica_verify(const char *data_dir, const char *name, const char *uid, uint32_t time_ms_max,
                    const atomic_bool *cancelled, struct replica *ret_replica, struct error *error)
 {
+    uint64_t digest = 0;
     struct locked_replica replica = {.data_dir = data_dir, .name = name, .cancelled = cancelled};
     bool is_good = replica_lock(&replica, false, error) == 0 &&
                    expect_replica(&replica, uid, error) == 0 &&
                    replica_settle(&replica, error) == 0 && replica_check(&replica, error) == 0 &&
-                   check_contents(&replica, error) == 0;
-    if (is_good)
+                   check_contents(&replica, time_ms_max, &digest, error) == 0;
+    if (is_good) {
         *ret_replica = replica_record_describe(&replica.record, name);
+        ret_replica->digest = digest;
+    }
     replica_unlock(&replica);
     return is_good ? 0 : -1;
 }
@@ -143,6 +147,8 @@ int replica_equals_volume(const char *data_dir, const struct replica *replica,
 {
     buf_auto_t path = BUF_INIT;
     uint64_t digest = 0;
+    if (replica->digest == 0)
+        return 0;
     volume_data_path(data_dir, replica->volume, &path);
     fd_auto_t fd = open(buf_text(&path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)

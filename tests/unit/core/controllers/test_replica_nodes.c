@@ -718,6 +718,23 @@ START_TEST(only_the_node_that_is_idle_completes_a_replica)
 }
 END_TEST
 
+/* The report at startup has the digest of what was once received, which the disk may have lost. */
+START_TEST(a_failover_publishes_only_a_digest_that_was_verified)
+{
+    struct tracked_volume *volume = add_volume("data", 1);
+    if (_i == 1)
+        replica_start_task(&ctx, volume, REPLICA_VERIFY);
+    struct replica_report report = {.number = volume->replica.task.number,
+                                    .claim_key = volume->claim.key,
+                                    .volume = "",
+                                    .exists = true,
+                                    .data_digest = 7};
+    memcpy(report.claim_uid, volume->claim.binding.claim_uid, 16);
+    replica_take_report(ctx.control, &report);
+    ck_assert_uint_eq(failover_measure(&ctx, volume, 2).promoted.digest, _i == 1 ? 7 : 0);
+}
+END_TEST
+
 /* The administrator has said that node 2 is off, but a move may have completed since. */
 START_TEST(a_volume_without_a_lease_is_taken_only_from_the_node_that_is_off)
 {
@@ -923,6 +940,7 @@ int main(void)
                         ARRAY_LENGTH(witness_examples));
     tcase_add_test(tcase, no_refresh_starts_while_the_driver_would_ask_a_former_node);
     tcase_add_loop_test(tcase, only_the_node_that_is_idle_completes_a_replica, 0, 2);
+    tcase_add_loop_test(tcase, a_failover_publishes_only_a_digest_that_was_verified, 0, 2);
     tcase_add_loop_test(tcase, a_volume_without_a_lease_is_taken_only_from_the_node_that_is_off, 0,
                         2);
     tcase_add_loop_test(tcase, a_cancellation_that_loses_its_write_spares_a_newer_move, 0, 2);

@@ -707,10 +707,10 @@ START_TEST(a_replica_that_is_not_mounted_is_kept)
     volume_fs_close_all("b");
     replica_tidy("b");
     ck_assert(!replica_read("b", "v", &replica));
-    ck_assert_int_eq(replica_verify("b", "v", "u", NULL, &replica, &error), -1);
+    ck_assert_int_eq(replica_verify("b", "v", "u", UINT32_MAX, NULL, &replica, &error), -1);
     error = ERROR_INIT;
     OK(volume_fs_open_all("b", &error));
-    OK(replica_verify("b", "v", "u", NULL, &replica, &error));
+    OK(replica_verify("b", "v", "u", UINT32_MAX, NULL, &replica, &error));
 
     volume_fs_close_all("b");
     shell("rm b/volumes/.filesystems/*/btrfs.img");

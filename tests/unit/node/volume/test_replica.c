@@ -101,7 +101,7 @@ static int transfer(void)
 static struct replica verified(void)
 {
     struct replica replica;
-    OK(replica_verify("b", "v", "u", NULL, &replica, &error));
+    OK(replica_verify("b", "v", "u", UINT32_MAX, NULL, &replica, &error));
     ck_assert_uint_eq(replica.digest, digest_of(REPLICA));
     return replica;
 }
@@ -483,7 +483,7 @@ START_TEST(damage_is_noticed_and_repaired)
     struct replica replica;
     shell(damages[_i / 2]);
     if (_i % 2 == 0) {
-        FAILS(replica_verify("b", "v", "u", NULL, &replica, &error), ERROR_CORRUPT);
+        FAILS(replica_verify("b", "v", "u", UINT32_MAX, NULL, &replica, &error), ERROR_CORRUPT);
         FAILS(promote(), ERROR_CORRUPT);
         ck_assert(replica_read("b", "v", &replica) && replica.is_damaged);
     } else if (_i / 2 == 2) {
@@ -542,6 +542,15 @@ START_TEST(only_an_unchanged_volume_equals_its_replica)
 }
 END_TEST
 
+/* The replica is damaged where verification had no time to look, so only the volume is intact. */
+START_TEST(no_volume_equals_a_replica_that_was_not_read_in_full)
+{
+    shell(damages[2]);
+    OK(replica_verify("b", "v", "u", 0, NULL, &promoted, &error));
+    ck_assert_int_eq(replica_equals_volume("a", &promoted, NULL, &error), 0);
+}
+END_TEST
+
 START_TEST(an_interrupted_demotion_leaves_a_volume_or_a_replica)
 {
     struct replica replica;
@@ -551,7 +560,7 @@ START_TEST(an_interrupted_demotion_leaves_a_volume_or_a_replica)
         ck_assert(interrupt(demote, step));
     }
     ck_assert_int_eq(access(VOLUME, F_OK), -1);
-    OK(replica_verify("a", "v", "u", NULL, &replica, &error));
+    OK(replica_verify("a", "v", "u", UINT32_MAX, NULL, &replica, &error));
     OK(replica_promote("a", "v", "u", 9, NULL, &error));
     ck_assert_uint_eq(digest_of(VOLUME), promoted.digest);
 }
@@ -564,6 +573,7 @@ int main(void)
     tcase_set_timeout(tcase, 120);
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, only_an_unchanged_volume_equals_its_replica);
+    tcase_add_test(tcase, no_volume_equals_a_replica_that_was_not_read_in_full);
     tcase_add_test(tcase, an_interrupted_demotion_leaves_a_volume_or_a_replica);
     tcase_add_test(tcase, an_interrupted_delta_leaves_the_old_or_the_new_data);
     tcase_add_test(tcase, an_interrupted_promotion_keeps_both_copies);

@@ -196,12 +196,12 @@ void replica_take_report(struct control *control, const struct replica_report *r
         TEXT_COPY(binding->volume, report->volume);
     replica->exists = report->exists;
     replica->is_damaged = report->exists && report->is_damaged;
-    replica->data_digest = report->data_digest;
     replica->metadata_digest = report->metadata_digest;
     replica->epoch = report->exists ? report->epoch : 0;
     replica->instant_wall_ms = report->exists ? report->instant_wall_ms : 0;
     if (report->number != 0)
         end_task(replica, report->error);
+    replica->data_digest = replica->is_verified ? report->data_digest : 0;
     if (!replica->exists) {
         replica->knows_age = false;
         replica->idle_id = 0;

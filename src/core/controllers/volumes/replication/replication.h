@@ -50,6 +50,9 @@ struct local_replica {
     bool is_verified; /* It has passed REPLICA_VERIFY, and has not changed since. */
     uint32_t epoch;
     wall_ms_t instant_wall_ms;
+    /* After a failover, the former node gives up its volume if that has these digests. A disk can
+     * damage a replica silently, so `data_digest` is 0 unless REPLICA_VERIFY has just read it all.
+     */
     uint64_t data_digest, metadata_digest;
     uint32_t demoted_epoch;  /* The last failover for which REPLICA_DEMOTE has ended. */
     uint32_t promoted_epoch; /* The epoch for which it became the volume; 0 if it did not. */

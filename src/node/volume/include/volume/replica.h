@@ -36,14 +36,12 @@ bool replica_read(const char *data_dir, const char *name, struct replica *ret_re
 typedef bool (*replica_visit)(void *context, const struct replica *replica);
 void replica_each(const char *data_dir, replica_visit visit, void *context);
 
-/* Time that `replica_verify` spends on the contents of files. A disk reads a few GB meanwhile. */
-#define REPLICA_VERIFY_MS 5000
-
 /* Checks that the replica of the PVC `uid` can be promoted. Finishes a delta that was interrupted,
  * and compares all names and metadata with what was received. Also compares the contents, unless
- * that takes more than REPLICA_VERIFY_MS. Fails with ERROR_NOT_FOUND if there is no such replica,
- * or with ERROR_CORRUPT, which marks it as damaged. */
-int replica_verify(const char *data_dir, const char *name, const char *uid,
+ * that takes more than `time_ms_max`. It then succeeds, but the `digest` of the result is 0,
+ * because the disk may no longer hold what was received. Fails with ERROR_NOT_FOUND if there is no
+ * such replica, or with ERROR_CORRUPT, which marks it as damaged. */
+int replica_verify(const char *data_dir, const char *name, const char *uid, uint32_t time_ms_max,
                    const atomic_bool *cancelled, struct replica *ret_replica, struct error *error);
 /* Durably turns the replica into the volume `name`. Fails like `replica_verify`, but does not read
  * the contents of files, so call that first. Existing data under that name is kept, unmodified, as
@@ -52,8 +50,8 @@ int replica_verify(const char *data_dir, const char *name, const char *uid,
 int replica_promote(const char *data_dir, const char *name, const char *uid, uint32_t epoch,
                     const atomic_bool *cancelled, struct error *error);
 
-/* Returns 1 if the volume `replica->volume` has the digests of `replica`, and 0 if it differs.
- * Reads all of its files, unless their metadata differs. */
+/* Returns 1 if the volume `replica->volume` has the digests of `replica`, and 0 if it differs or
+ * `replica->digest` is 0. Reads all of its files, unless their metadata differs. */
 int replica_equals_volume(const char *data_dir, const struct replica *replica,
                           const atomic_bool *cancelled, struct error *error);
 /* Durably turns such a volume into that replica. `volume_may_demote` must hold. Changes nothing if
