@@ -1,10 +1,13 @@
+# The time limits of the tests are chosen for an optimized build. With sanitizers and without optimization, the same work
+# takes several times as much CPU time, and each start of `shoal` takes almost half a second.
+slowdown = get_option('b_sanitize') == 'none' ? 1 : 3
 # Check's default timeout of 4 s is wall-clock time, which is too short on a busy host.
-test_env = {'CK_DEFAULT_TIMEOUT': '60', 'CK_TIMEOUT_MULTIPLIER': '4', 'PYTHONDONTWRITEBYTECODE': '1',
+test_env = {'CK_DEFAULT_TIMEOUT': '60', 'CK_TIMEOUT_MULTIPLIER': (4 * slowdown).to_string(), 'PYTHONDONTWRITEBYTECODE': '1',
   'ASAN_OPTIONS': 'abort_on_error=1:detect_leaks=1:strict_string_checks=1', 'UBSAN_OPTIONS': 'halt_on_error=1:print_stacktrace=1'}
 # A plain `meson test` runs what needs no privileges and takes little time. See README.md for the suites.
-add_test_setup('unprivileged', is_default: true, env: test_env + {'CK_EXCLUDE_TAGS': 'large'}, timeout_multiplier: 3,
-  exclude_suites: ['integration', 'minimized', 'replay', 'scenario', 'sim'])
-add_test_setup('all', env: test_env, timeout_multiplier: 3)
+add_test_setup('unprivileged', is_default: true, env: test_env + {'CK_EXCLUDE_TAGS': 'large'},
+  timeout_multiplier: 3 * slowdown, exclude_suites: ['integration', 'minimized', 'replay', 'scenario', 'sim'])
+add_test_setup('all', env: test_env, timeout_multiplier: 3 * slowdown)
 
 # There are hundreds of test programs. Their own code is not worth optimizing, and mold links them ten times as fast.
 quick_build_dep = declare_dependency(compile_args: ['-O0', '-U_FORTIFY_SOURCE', '-Wno-string-concatenation'],
