@@ -3,10 +3,13 @@
 # machines.sh, packages.sh and expect.sh.
 
 # debian_fetch EXAMPLE...: downloads and caches the base image's packages and those of the given directories in
-# examples/. This is the only step that needs network access.
+# examples/. This is the only step that needs network access. Concurrent tests share the cache, so they take turns.
 # shellcheck disable=SC2120 # Without an example, it fetches only the base image.
-debian_fetch() {
+debian_fetch() (
     local debian=$SHOAL_CACHE/debian-12.tar example
+    mkdir -p "$SHOAL_CACHE"
+    exec {lock}>>"$SHOAL_CACHE/debian.lock"
+    flock "$lock"
     if [[ ! -e $debian ]]; then
         packages_install mmdebstrap
         quietly "$SHOAL_CACHE/mmdebstrap.log" mmdebstrap --variant=minbase bookworm "$debian.new.tar"
@@ -15,7 +18,7 @@ debian_fetch() {
     for example in "$@"; do
         [[ -e $SHOAL_CACHE/$example ]] || quietly "$SHOAL_CACHE/apt.log" _debian_download "$example"
     done
-}
+)
 
 # _debian_download EXAMPLE: downloads what each stage of its Dockerfile installs, with all dependencies.
 _debian_download() {
