@@ -97,7 +97,7 @@ chore_change_value() {
     expect_equal "the database's pod" "${database:?}" "$(ready_pods db .metadata.uid)"
 }
 
-# recover_from_typo START: deploys a typo, and recovers with that command. The file is fixed, but not deployed.
+# recover_from_typo GUIDE START: deploys a typo, and recovers with that command. The file is fixed, but not deployed.
 recover_from_typo() {
     project_set PGDATABASE postgres
     project_up
@@ -105,13 +105,13 @@ recover_from_typo() {
     expect_fail 1 project_up
     expect_match "the failure" 'database "postgers" does not exist' "$output"
     expect_guests
-    follow getting-started/compose.md "$1"
+    follow "$@"
     user_shell 'shoal rollout status deployment/web'
     expect_in_web_pods 'printenv PGDATABASE' postgres
     project_set PGDATABASE postgres
 }
-chore_roll_back() { recover_from_typo 'shoal rollback'; }
-chore_undo_rollout() { recover_from_typo 'shoal rollout undo'; }
+chore_roll_back() { recover_from_typo getting-started/compose.md 'shoal rollback'; }
+chore_undo_rollout() { recover_from_typo reference/commands.md 'shoal rollout undo deployment web'; }
 
 chore_rotate_secret() {
     local value
