@@ -6,7 +6,7 @@
 
 bool unreadable_matters(const struct view *view)
 {
-    return view->kind->sealed && view_is_plain(view);
+    return view->kind->sealed && (view->table ? view->objects : !view->partial);
 }
 
 json_t *unreadable_status(struct api *api, const struct view *view, json_t *object)

@@ -1,7 +1,7 @@
 /* A Secret that this node cannot decrypt fails every get, list and watch that would return its
  * values, as in Kubernetes. Clients would take a Secret that is left out for a deleted one, and
- * could write back one that lacks values. Tables and metadata still show it, so that it can be
- * found and deleted. */
+ * could write back one that lacks values. Metadata, and Tables without objects, still show it, so
+ * that it can be found and deleted. */
 #ifndef SHOAL_API_RESOURCE_UNREADABLE_H
 #define SHOAL_API_RESOURCE_UNREADABLE_H
 

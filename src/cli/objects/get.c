@@ -45,7 +45,7 @@ struct get {
     const char *label_columns;
     const char *namespace_name; /* NULL for all namespaces. */
     struct buf selectors;       /* Query prefix such as "labelSelector=...&"; may be empty. */
-    bool all_namespaces, headers, many_kinds, managed_fields, labels;
+    bool all_namespaces, headers, many_kinds, managed_fields, labels, sorts;
     struct table table;
     json_t *definitions; /* The columns of the last Table from the agent. */
     json_t *found;       /* Collected objects, for JSON and YAML output. */
@@ -61,6 +61,18 @@ static bool is_output(const struct get *get, const char *name)
     return string_equal(get->output, name);
 }
 
+/* Only the agent knows the columns of a custom resource, and only a Table without objects lists the
+ * Secrets that it cannot decrypt. Sorting may need any field of a Secret. */
+static bool needs_table(const struct get *get, const struct model_kind_info *kind)
+{
+    return (kind->is_custom || (kind->sealed && !get->sorts)) && get->found == NULL;
+}
+
+static const char *row_query(const struct model_kind_info *kind)
+{
+    return kind->sealed ? "includeObject=Metadata" : "includeObject=Object";
+}
+
 static struct columns columns_of(const struct get *get, const struct model_kind_info *kind)
 {
     return (struct columns){
@@ -71,7 +83,7 @@ static struct columns columns_of(const struct get *get, const struct model_kind_
         .labels = get->labels,
         .label_columns = get->label_columns,
         .now_wall_ms = get->cli->io.now_wall_ms(),
-        .definitions = kind->is_custom ? get->definitions : NULL,
+        .definitions = needs_table(get, kind) ? get->definitions : NULL,
     };
 }
 
@@ -80,13 +92,6 @@ static struct columns columns_of(const struct get *get, const struct model_kind_
 static void print_error(struct get *get, const struct error *error)
 {
     get->code = cli_fail(get->cli, error);
-}
-
-/* Only the agent knows the columns of a custom resource, and only a Table lists the Secrets that it
- * cannot decrypt. */
-static bool needs_table(const struct get *get, const struct model_kind_info *kind)
-{
-    return (kind->is_custom || kind->sealed) && get->found == NULL;
 }
 
 /* Returns the object in a row of a Table, with the row's cells. */
@@ -108,7 +113,7 @@ static void collect_rows(struct get *get, const struct resource *resource, json_
     buf_auto_t path = BUF_INIT;
     json_auto_t *table = NULL;
     resource_path(resource->kind, get->namespace_name, resource->name, &path);
-    buf_printf(&path, "?%sincludeObject=Object", buf_text(&get->selectors));
+    buf_printf(&path, "?%s%s", buf_text(&get->selectors), row_query(resource->kind));
     const struct client_request request = {
         .method = "GET", .path = buf_text(&path), .wants_table = true};
     if (client_call(get->client, &request, &table, &error) < 0)
@@ -288,8 +293,9 @@ static int watch(struct get *get, const struct resource *resource, const json_t 
     }
     (void)fflush(get->cli->io.out);
     resource_path(resource->kind, get->namespace_name, NULL, &path);
-    buf_printf(&path, "?%swatch=true%s", buf_text(&get->selectors),
-               needs_table(get, resource->kind) ? "&includeObject=Object" : "");
+    buf_printf(&path, "?%swatch=true", buf_text(&get->selectors));
+    if (needs_table(get, resource->kind))
+        buf_printf(&path, "&%s", row_query(resource->kind));
     const struct client_request request = {
         .method = "GET",
         .path = buf_text(&path),
@@ -392,6 +398,7 @@ static int run_get(struct cli *cli, const struct cli_arguments *arguments)
         .all_namespaces = cli_flag(arguments, "all-namespaces", false),
         .headers = !cli_flag(arguments, "no-headers", false),
         .managed_fields = cli_flag(arguments, "show-managed-fields", false),
+        .sorts = cli_value(arguments, "sort-by") != NULL,
     };
     resource_query(&get.selectors, "labelSelector", cli_value(arguments, "selector"));
     resource_query(&get.selectors, "fieldSelector", cli_value(arguments, "field-selector"));

@@ -80,7 +80,7 @@ void columns_begin(const struct columns *columns, struct table *table)
     for (size_t i = 1; i < json_array_size(columns->definitions); i++)
         if (is_shown(columns, i))
             table_column(table, field_text(json_array_get(columns->definitions, i), "name"));
-    for (size_t i = 0; i < kind->columns_count; i++)
+    for (size_t i = 0; i < kind->columns_count && columns->definitions == NULL; i++)
         if (columns->wide || !kind->columns[i].wide)
             table_column(table, kind->columns[i].name);
     begin_labels(columns, table);
@@ -99,7 +99,7 @@ void columns_row(const struct columns *columns, const json_t *object, struct tab
         buf_append_text(&name, field_text(object, "metadata.name"));
     if (!kind->unnamed)
         table_cell(table, TONE_NONE, "%s", buf_text(&name));
-    for (size_t i = 0; i < kind->columns_count; i++) {
+    for (size_t i = 0; i < kind->columns_count && columns->definitions == NULL; i++) {
         if (!columns->wide && kind->columns[i].wide)
             continue;
         model_column_fill(&kind->columns[i], object, columns->now_wall_ms, &cell);

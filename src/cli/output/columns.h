@@ -18,8 +18,8 @@ struct columns {
     const char *label_columns; /* Label keys to show as columns ("app,tier"), or NULL. */
     bool kinds;                /* Print names as "pod/x", for output with several kinds. */
     wall_ms_t now_wall_ms;
-    /* For a custom resource: the columnDefinitions of the agent's Table. Each object then has its
-     * row's cells in COLUMNS_CELLS. */
+    /* The columnDefinitions of the agent's Table, or NULL for the kind's own columns. Each object
+     * then has its row's cells in COLUMNS_CELLS. */
     const json_t *definitions;
 };
 

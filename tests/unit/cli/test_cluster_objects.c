@@ -224,6 +224,21 @@ START_TEST(a_table_lists_a_secret_that_cannot_be_decrypted)
 }
 END_TEST
 
+START_TEST(a_table_with_objects_has_no_encrypted_value)
+{
+    static const char *const urls[] = {
+        "/api/v1/namespaces/default/secrets?includeObject=Object",
+        "/api/v1/namespaces/default/secrets/db?includeObject=Object"};
+    static const char accept[] = "Accept: application/json;as=Table;v=v1;g=meta.k8s.io\r\n";
+    APPLY(1, "{apiVersion: v1, kind: Secret, metadata: {name: db}, stringData: {a: b}}");
+    EXPECT_MATCH(GET(1, urls[_i], accept), "^HTTP/1.1 200");
+    EXPECT_MATCH(SHOAL(1, "get secrets"), "^NAME +TYPE +DATA +AGE\ndb +Opaque +1 +[0-9a-z]+\n$");
+    EXPECT_MATCH(SHOAL(1, "get secrets --sort-by .type"), "\ndb +Opaque +1 ");
+    nodes[1].rig.data_key = nodes[1].rig.data_key_first = 2;
+    EXPECT_MATCH(GET(1, urls[_i], accept), "^HTTP/1.1 503");
+}
+END_TEST
+
 #define QUOTA(cpu)                                                                                 \
     "{apiVersion: v1, kind: ResourceQuota, metadata: {name: q}, spec: {hard: {requests.cpu: " cpu  \
     "}}}"
@@ -267,5 +282,6 @@ int main(void)
     tcase_add_test(tcase, a_service_account_is_revoked_everywhere_within_two_seconds);
     tcase_add_test(tcase, a_table_lists_a_secret_that_cannot_be_decrypted);
     tcase_add_test(tcase, a_waiting_job_is_reported_when_its_quota_becomes_too_small);
+    tcase_add_loop_test(tcase, a_table_with_objects_has_no_encrypted_value, 0, 2);
     return cluster_main("cli/cluster_objects", tcase);
 }
