@@ -14,6 +14,7 @@
 #include "src/cli/project/clusters/clusters.h"
 #include "src/cli/project/history.h"
 #include "src/cli/project/networks/neighbors.h"
+#include "src/cli/project/networks/route_keys.h"
 #include "src/cli/project/sharing/author.h"
 #include "src/cli/project/sharing/up_values.h"
 #include "src/cli/project/stopping.h"
@@ -390,12 +391,23 @@ static int check_excused(const struct up *up, struct error *error)
     return 0;
 }
 
+/* A rollback has given its routes their latest tokens already. */
+static int record_tokens(const struct up *up, const json_t *objects, struct error *error)
+{
+    json_auto_t *routes = json_array();
+    JSON_ARRAY_FOREACH (manifest, up->project.compose->objects)
+        if (!up->is_rollback && up_is_route(manifest) && up_is_selected(up, manifest))
+            json_array_append(routes, manifest);
+    return route_keys_record(&up->project, routes, objects, error);
+}
+
 int up_deploy(struct up *up, const json_t *objects, const json_t *orphans, const char *cause,
               struct error *error)
 {
     json_auto_t *revisions = NULL;
     bool is_proven = false;
-    if (up_warn_of_removed_values(up, objects, orphans, error) < 0)
+    if (record_tokens(up, objects, error) < 0 ||
+        up_warn_of_removed_values(up, objects, orphans, error) < 0)
         return -1;
     if (up->project.is_dry_run)
         return preview(up, objects, orphans, error);

@@ -1,12 +1,19 @@
 #include "src/cli/project/networks/route_keys.h"
 
+#include <sodium.h>
+#include <string.h>
+
 #include "base/array.h"
+#include "base/ascii.h"
+#include "base/assert.h"
+#include "base/base64.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/text.h"
 #include "compose/project.h"
 #include "model/decode/ingress.h"
 #include "model/encoding/json_field.h"
+#include "src/cli/project/project.h"
 
 #define AUTH_TYPE MODEL_INGRESS_ANNOTATION "auth-type"
 
@@ -80,4 +87,131 @@ bool route_keys_has_token(const json_t *manifest)
 {
     return annotation_of(manifest, COMPOSE_ANNOTATION_AUTH_SECRET) != NULL &&
            !string_equal(json_text(annotation_of(manifest, AUTH_TYPE)), MODEL_AUTH_TYPE_KEYS);
+}
+
+/* ---- The tokens that a route has had
+ *
+ * A Secret for each host and path has a line with the hash of each token, and the latest is last.
+ * It lacks the project's label, so that it outlives the revisions and `shoal down`. */
+
+#define HASH_BYTES 16
+#define LINE_KEYS  "keys\n" /* The route has changed to a group of keys. */
+
+static void append_hash(struct buf *out, const char *text)
+{
+    uint8_t hash[HASH_BYTES];
+    char digits[2 * HASH_BYTES + 1] = "";
+    ASSERT(sodium_init() >= 0);
+    crypto_generichash(hash, sizeof(hash), (const uint8_t *)text, strlen(text), NULL, 0);
+    hex_encode(hash, sizeof(hash), digits);
+    buf_append_text(out, digits);
+}
+
+/* Takes ownership of `name`. */
+static json_t *secret_named(json_t *name)
+{
+    return json_pack("{s:s, s:s, s:{s:o}}", "apiVersion", "v1", "kind", "Secret", "metadata",
+                     "name", name);
+}
+
+/* Appends nothing unless the route has a token whose Secret is among the `objects`. */
+static void append_token_line(struct buf *line, const json_t *route, const json_t *objects)
+{
+    if (!route_keys_has_token(route))
+        return;
+    json_auto_t *name =
+        secret_named(json_incref(annotation_of(route, COMPOSE_ANNOTATION_AUTH_SECRET)));
+    const char *users = field_text(project_find(objects, name), "data.auth");
+    if (users[0] == '\0')
+        return;
+    append_hash(line, users);
+    buf_append_byte(line, '\n');
+}
+
+/* Returns the borrowed record of the route from `records`, to which it is added on first use. */
+static json_t *find_record(const struct project *project, const json_t *route, json_t *records,
+                           struct error *error)
+{
+    buf_auto_t url = BUF_INIT, name = BUF_INIT;
+    json_auto_t *live = NULL;
+    buf_printf(&url, "%s%s", field_text(rule_of(route), "host"), path_of(rule_of(route)));
+    buf_append_text(&name, "route-tokens-");
+    append_hash(&name, buf_text(&url));
+    if (json_object_get(records, buf_text(&name)) != NULL)
+        return json_object_get(records, buf_text(&name));
+    if (resource_get(project->client, &model_kind_secret, project->namespace_name, buf_text(&name),
+                     &live, error) < 0 &&
+        error->code != ERROR_NOT_FOUND)
+        return NULL;
+    *error = ERROR_INIT;
+    json_t *record = secret_named(json_string(buf_text(&name)));
+    json_object_set(field_at(record, "metadata"), "resourceVersion",
+                    field_at(live, "metadata.resourceVersion"));
+    json_object_set(record, "data", field_at(live, "data"));
+    json_object_set_new(records, buf_text(&name), record);
+    return record;
+}
+
+static const char *lines_of(const json_t *record, struct buf *lines)
+{
+    if (field_at(record, "stringData") != NULL)
+        buf_append_text(lines, field_text(record, "stringData.hashes"));
+    else
+        base64_decode(field_text(record, "data.hashes"), lines);
+    return buf_text(lines);
+}
+
+static bool is_last_line(const struct buf *lines, const char *line)
+{
+    return lines->size_bytes >= strlen(line) &&
+           string_equal(buf_text(lines) + lines->size_bytes - strlen(line), line);
+}
+
+/* A route may keep the token that it has, because the `up` that was to replace it may have failed
+ * or skipped it. That one is missing from the record if an earlier version has deployed it. */
+static int update_record(const struct project *project, const json_t *route, const json_t *objects,
+                         json_t *record, struct error *error)
+{
+    buf_auto_t wanted = BUF_INIT, live = BUF_INIT, stored = BUF_INIT, lines = BUF_INIT;
+    append_token_line(&wanted, route, project->compose->objects);
+    append_token_line(&live, find_protected(objects, route), objects);
+    const char *before = lines_of(record, &stored), *line = buf_text(&wanted);
+    buf_printf(&lines, "%s%s", before,
+               strstr(before, buf_text(&live)) == NULL ? buf_text(&live) : "");
+    if (line[0] == '\0') {
+        if (lines.size_bytes > 0 && !is_last_line(&lines, LINE_KEYS))
+            buf_append_text(&lines, LINE_KEYS);
+    } else if (strstr(buf_text(&lines), line) == NULL) {
+        buf_append_text(&lines, line);
+    } else if (!is_last_line(&lines, line) && !string_equal(line, buf_text(&live))) {
+        return error_set(error, ERROR_CONFLICT,
+                         "nothing was changed: the token of %.100s%.100s has been replaced, and "
+                         "your files have an earlier one; use the present token or keys, or a new "
+                         "token; to allow all earlier ones, run: shoal delete secret %s -n %s",
+                         field_text(rule_of(route), "host"), path_of(rule_of(route)),
+                         project_name(record), project->namespace_name);
+    }
+    if (!string_equal(buf_text(&lines), before))
+        json_object_set_new(record, "stringData", json_pack("{s:s}", "hashes", buf_text(&lines)));
+    return 0;
+}
+
+int route_keys_record(const struct project *project, const json_t *routes, const json_t *objects,
+                      struct error *error)
+{
+    json_auto_t *records = json_object();
+    JSON_ARRAY_FOREACH (route, routes) {
+        if (rule_of(route) == NULL || annotation_of(route, COMPOSE_ANNOTATION_AUTH_SECRET) == NULL)
+            continue;
+        json_t *record = find_record(project, route, records, error);
+        if (record == NULL || update_record(project, route, objects, record, error) < 0)
+            return -1;
+    }
+    JSON_OBJECT_FOREACH (name, record, records) {
+        const char *method = field_at(record, "metadata.resourceVersion") != NULL ? "PUT" : "POST";
+        if (field_at(record, "stringData") != NULL &&
+            project_write(project, method, record, "application/json", record, error) < 0)
+            return error_prefix(error, "nothing was changed: cannot record the token of a route");
+    }
+    return 0;
 }

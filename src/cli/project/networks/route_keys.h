@@ -1,9 +1,12 @@
-/* Keeps a rollback, or the reversal of a failed `up`, from restoring a token that has been
- * replaced, or from opening a route that has been protected since. */
+/* Keeps an `up`, its reversal and a rollback from restoring a token that has been replaced. The
+ * last two also do not open a route that has been protected since. */
 #ifndef SHOAL_CLI_PROJECT_NETWORKS_ROUTE_KEYS_H
 #define SHOAL_CLI_PROJECT_NETWORKS_ROUTE_KEYS_H
 
 #include <jansson.h>
+
+struct error;
+struct project;
 
 /* Gives each Ingress among `manifests` the token or keys that its route had last. `states` has
  * arrays of the project's objects: the live ones, and then any earlier ones, newest first. Returns
@@ -11,5 +14,10 @@
 bool route_keys_keep(json_t *manifests, const json_t *states);
 /* Returns true if the manifest's auth-secret names a Secret, and not a group of keys. */
 bool route_keys_has_token(const json_t *manifest);
+/* Records the token or keys of the `routes`, which are manifests of the project. Fails, before it
+ * writes anything, if a route would get a token back that was replaced. `objects` is from
+ * project_list(). */
+int route_keys_record(const struct project *project, const json_t *routes, const json_t *objects,
+                      struct error *error);
 
 #endif
