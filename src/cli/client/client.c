@@ -616,9 +616,10 @@ static void on_signal(uv_signal_t *signal, int number)
 {
     struct client *client = signal->data;
     struct error error = ERROR_INIT;
+    const bool is_first = !client->interrupted;
     client->interrupted = true;
     uv_timer_stop(&client->pause);
-    if (client->request == NULL || client->done)
+    if (client->request == NULL || client->done || (is_first && client->request->outlasts_signal))
         return;
     error_set(&error, ERROR_DENIED, "interrupted");
     drop_stream(client);

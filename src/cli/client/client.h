@@ -40,6 +40,8 @@ struct client_request {
     void *context;
     uint32_t idle_timeout_ms; /* 0 selects CLIENT_IDLE_TIMEOUT_MS. */
     bool is_proxied;          /* An application responds, so its Retry-After is ignored. */
+    /* Only a second signal interrupts it, because the caller must know whether it took effect. */
+    bool outlasts_signal;
 };
 
 struct client_response {

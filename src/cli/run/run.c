@@ -270,7 +270,9 @@ static int note_bound_files(struct run *run, struct error *error)
 static int follow_service(const struct run *run)
 {
     const struct bind_results binds = binds_of(run);
-    return bind_results_end(&binds, run_follow_pod(run, cli_flag(run->arguments, "rm", true)));
+    const int code = run_follow_pod(run, cli_flag(run->arguments, "rm", true));
+    /* A detached run gets here only to be stopped, and has not noted the earlier files. */
+    return cli_flag(run->arguments, "detach", false) ? code : bind_results_end(&binds, code);
 }
 
 /* Sending a directory to a cluster counts as deploying it there. */
@@ -297,11 +299,12 @@ static int submit(struct run *run)
     if (check_cluster(run, &error) < 0 || note_bound_files(run, &error) < 0 ||
         run_create(run, manifest, &run->job, &error) < 0) {
         cli_fail(run->cli, &error);
-        return RUN_CODE_NOT_RUN;
+        return run->client != NULL && client_is_interrupted(run->client) ? RUN_CODE_INTERRUPTED
+                                                                         : RUN_CODE_NOT_RUN;
     }
     const struct workspace workspace = run_workspace(run);
     workspace_remember(&workspace);
-    if (cli_flag(run->arguments, "detach", false))
+    if (cli_flag(run->arguments, "detach", false) && !client_is_interrupted(run->client))
         return leave_running(run);
     return run->is_service ? follow_service(run) : run_follow_job(run);
 }

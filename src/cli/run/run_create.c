@@ -141,7 +141,8 @@ static int post_once(const struct run *run, const json_t *manifest, const char *
     const struct client_request request = {.method = "POST",
                                            .path = buf_text(&path),
                                            .content_type = "application/json",
-                                           .json = manifest};
+                                           .json = manifest,
+                                           .outlasts_signal = true};
     struct client_response response;
     if (client_fetch(run->client, &request, &response, error) < 0)
         return -1;
@@ -283,30 +284,48 @@ static void delete_own_objects(const struct run *run, const json_t *objects, siz
     }
 }
 
-static bool may_have_succeeded(const struct error *error)
+static bool may_have_succeeded(const struct run *run, const struct error *error)
 {
     return error->code == ERROR_UNAVAILABLE || error->code == ERROR_TIMEOUT ||
-           error->code == ERROR_IO;
+           error->code == ERROR_IO ||
+           (error->code == ERROR_DENIED && client_is_interrupted(run->client));
+}
+
+static int check_signals(const struct run *run, struct error *error)
+{
+    return client_is_interrupted(run->client) ? error_set(error, ERROR_DENIED, "interrupted") : 0;
+}
+
+/* From here on, a signal must not end the process, which would leave a Secret or a running Job
+ * behind. If one arrives while the workload is being created, the caller has to stop that. */
+static int create_objects(const struct run *run, const json_t *manifest, json_t **ret_created,
+                          struct error *error)
+{
+    json_auto_t *objects = own_objects(run, true);
+    size_t count = 0;
+    client_catch_signals(run->client);
+    while (check_signals(run, error) == 0 && count < json_array_size(objects) &&
+           create_own_object(run, json_array_get(objects, count), error) == 0)
+        count++;
+    const bool is_prepared = count == json_array_size(objects) && check_signals(run, error) == 0;
+    if (is_prepared && post_manifest(run, manifest, "", ret_created, error) == 0)
+        return 0;
+    if (is_prepared && may_have_succeeded(run, error))
+        return error_prefix(error, "%s %s may have been created, and may run",
+                            kind_of(manifest)->name, buf_text(&run->name));
+    delete_own_objects(run, objects, count);
+    return -1;
 }
 
 int run_create(struct run *run, json_t *manifest, json_t **ret_created, struct error *error)
 {
-    json_auto_t *objects = own_objects(run, true), *secret = run_secret(run, false);
-    size_t count = 0;
+    json_auto_t *secret = run_secret(run, false);
     if (cli_connect(run->cli, run->arguments, &run->client, error) < 0 ||
         record_owner(run, manifest, error) < 0 ||
         validate_and_free_name(run, manifest, error) < 0 || upload_paths(run, error) < 0 ||
-        create_named_claims(run, error) < 0)
+        create_named_claims(run, error) < 0 ||
+        create_objects(run, manifest, ret_created, error) < 0)
         return -1;
-    while (count < json_array_size(objects) &&
-           create_own_object(run, json_array_get(objects, count), error) == 0)
-        count++;
-    const bool is_prepared = count == json_array_size(objects);
-    if (!is_prepared || post_manifest(run, manifest, "", ret_created, error) < 0) {
-        if (!is_prepared || !may_have_succeeded(error))
-            delete_own_objects(run, objects, count);
-        return -1;
-    }
     struct error failure = ERROR_INIT;
     if (secret != NULL &&
         workspace_set_owner(run->client, kind_of(secret), field_text(secret, "metadata.name"),

@@ -127,7 +127,9 @@ int run_follow_pod(const struct run *run, bool deletes)
             return code;
         }
     }
-    if (deletes && own_pod_delete(own, &error) < 0)
+    /* An interrupted pod that is still pending would start later. */
+    if ((deletes || (!has_started && code == RUN_CODE_INTERRUPTED)) &&
+        own_pod_delete(own, &error) < 0)
         cli_fail(own->cli, &error);
     return code;
 }

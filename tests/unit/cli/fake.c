@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <ftw.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -133,6 +134,8 @@ static void end_request(struct connection *connection)
         if (exchange->contains != NULL)
             EXPECT_HAS(buf_text(&connection->body), exchange->contains);
         fake_clock_advance_ms(exchange->takes_ms);
+        if (exchange->interrupts)
+            ck_assert_int_eq(raise(SIGINT), 0);
         put_response(connection, exchange);
     }
     connection->answered = false;

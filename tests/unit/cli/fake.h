@@ -25,6 +25,7 @@ struct fake_exchange {
     bool hang_up;         /* Closes the connection after the response. */
     uint32_t takes_ms;    /* Response delay. */
     bool early;           /* Responds as soon as the request head has arrived. */
+    bool interrupts;      /* The client gets SIGINT while it waits for the response. */
 };
 
 struct fake_run {

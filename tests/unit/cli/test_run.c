@@ -157,6 +157,62 @@ START_TEST(another_job_of_the_same_name_is_left_alone)
 }
 END_TEST
 
+/* The loop covers a run that is followed, and a detached one. */
+START_TEST(a_signal_during_its_creation_stops_the_job)
+{
+    static const struct fake_exchange script[] = {
+        WHO_AM_I,
+        {.status = 201, .body = "{}"},
+        {.status = 201, .body = "{}"},
+        {.request = "POST /apis/batch/v1/namespaces/default/jobs",
+         .status = 201,
+         .body = "{\"metadata\":{\"uid\":\"1\"}}",
+         .interrupts = true},
+        {.request = "PATCH /apis/batch/v1/namespaces/default/jobs/t",
+         .contains = "{\"uid\":\"1\"},\"spec\":{\"suspend\":true}",
+         .status = 200},
+        {.status = 200, .body = "{\"metadata\":{\"uid\":\"1\"}}"},
+        {.status = 200, .body = "{\"items\":[]}"},
+        {.request = "DELETE /apis/batch/v1/namespaces/default/jobs/t?propagationPolicy=Background",
+         .status = 200},
+    };
+    struct fake_run run =
+        FAKE_RUN(script, "run", _i == 0 ? "--detach=false" : "--detach", "--name=t", "i");
+    ck_assert_int_eq(run.code, 130);
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(a_signal_before_its_creation_leaves_nothing)
+{
+    static const struct fake_exchange script[] = {
+        WHO_AM_I,
+        {.status = 201, .body = "{}"},
+        {.status = 201, .body = "{}", .interrupts = true},
+        {.request = "DELETE /api/v1/namespaces/default/persistentvolumeclaims/workspace-t-0",
+         .status = 200},
+    };
+    struct fake_run run = FAKE_RUN(script, "run", "--name=t", "i");
+    ck_assert_int_eq(run.code, 130);
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(a_creation_without_a_response_is_not_called_a_failure)
+{
+    static const struct fake_exchange script[] = {
+        WHO_AM_I,
+        {.status = 201, .body = "{}"},
+        {.status = 201, .body = "{}"},
+        {.status = 504},
+    };
+    struct fake_run run = FAKE_RUN(script, "run", "--name=t", "i");
+    ck_assert_int_eq(run.code, 125);
+    EXPECT_HAS(run.err, "Job t may have been created");
+    fake_run_fini(&run);
+}
+END_TEST
+
 #define JOB                                                                                        \
     "{\"metadata\":{\"name\":\"t\",\"namespace\":\"n\",\"labels\":{\"shoal.dev/run\":\"true\"}},"  \
     "\"spec\":{\"template\":{\"spec\":{\"containers\":[{\"volumeMounts\":[{\"name\":"              \
@@ -283,6 +339,9 @@ int main(void)
     tcase_add_test(tcase, a_name_is_not_taken_from_a_run_with_other_files_than_have_come_back);
     tcase_add_test(tcase, a_name_is_not_taken_from_another_user);
     tcase_add_test(tcase, another_job_of_the_same_name_is_left_alone);
+    tcase_add_loop_test(tcase, a_signal_during_its_creation_stops_the_job, 0, 2);
+    tcase_add_test(tcase, a_signal_before_its_creation_leaves_nothing);
+    tcase_add_test(tcase, a_creation_without_a_response_is_not_called_a_failure);
     tcase_add_loop_test(tcase, the_spellings_of_docker_work, 0, ARRAY_LENGTH(spellings));
     tcase_add_loop_test(tcase, a_missing_result_fails_the_run_and_keeps_it, 0,
                         ARRAY_LENGTH(unfetched));
