@@ -315,7 +315,8 @@ _compose_follows_a_rebuilt_image() {
     local version before
     compose_write rebuilt <<<"{services: {web: {image: '$1', command: sleep 1000, init: true}}}"
     for version in 1 2 3; do
-        printf 'FROM shoal.example/busybox:1\nENV VERSION=%s\n' "$1-$version" >"$MACHINES_DIR/shared/rebuilt/Dockerfile"
+        printf 'FROM shoal.example/busybox:1\nENV VERSION=%s\n%s\n' "$1-$version" "${instruction:-}" \
+            >"$MACHINES_DIR/shared/rebuilt/Dockerfile"
         compose_run rebuilt image build -t "$@" .
         expect_no_match "a dry run" 'web unchanged' "$(compose_run rebuilt up --dry-run)"
         compose_run rebuilt up
@@ -330,6 +331,8 @@ case_up_replaces_a_service_whose_image_was_built_again() {
     given_disposable_cluster
     _compose_follows_a_rebuilt_image shoal.example/rebuilt:1
     _compose_follows_a_rebuilt_image rebuilt -n default
+    compose_run rebuilt down
+    instruction='VOLUME /data' _compose_follows_a_rebuilt_image shoal.example/with-volume:1
 }
 
 # _compose_blob TYPE FILE: adds the file to the OCI layout in the current directory, and prints its descriptor.

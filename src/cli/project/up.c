@@ -184,8 +184,9 @@ int up_prepare(struct up *up, struct error *error)
         up_validate(up, error) < 0 || up_check_external_volumes(up, error) < 0 ||
         origin_check(&up->project, up->arguments, error) < 0 || up_review_values(up, error) < 0 ||
         up_pull(up, error) < 0 || up_build(up, error) < 0 || up_add_image_volumes(up, error) < 0 ||
-        up_upload(up, error) < 0 || conflicts_review_ignored(up, error) < 0 ||
-        up_place(up, error) < 0 || up_record_values(up, error) < 0;
+        up_mark_rebuilt(up, error) < 0 || up_upload(up, error) < 0 ||
+        conflicts_review_ignored(up, error) < 0 || up_place(up, error) < 0 ||
+        up_record_values(up, error) < 0;
     return has_failed ? -1 : 0;
 }
 

@@ -199,6 +199,9 @@ bool up_needs_administrator(const json_t *workload);
 /* up_pull.c: pulls the images that --pull, pull_policy or an earlier up_pull_selected() ask for,
  * and pins them in the workloads. The other services keep what an earlier run has pinned. */
 int up_pull(struct up *up, struct error *error);
+/* Changes the pod templates whose image was built or loaded again under the same name. A later
+ * conversion, as in up_add_image_volumes(), would undo that. */
+int up_mark_rebuilt(struct up *up, struct error *error);
 /* Pulls the images of the selected services, and lists those for the next up_pull(). */
 int up_pull_selected(struct up *up, struct error *error);
 /* Takes the services that this run has deployed off that list. A failure is only a warning. */

@@ -198,14 +198,25 @@ static bool keeps_tag(const struct up_service *service)
 
 int up_pull(struct up *up, struct error *error)
 {
-    struct rebuilt_survey survey = {};
-    int result = read_pulled(up, error);
-    for (size_t i = 0; i < up->services_count && result == 0; i++) {
+    json_auto_t *pods = NULL;
+    if (read_pulled(up, error) < 0)
+        return -1;
+    for (size_t i = 0; i < up->services_count; i++) {
         struct up_service *service = &up->services[i];
-        if (service->stage == UP_SKIPPED || !follows_tag(up, service))
-            continue;
-        result = choose_image(up, service, &survey.pods, error);
-        if (result < 0 || !keeps_tag(service))
+        if (service->stage != UP_SKIPPED && follows_tag(up, service) &&
+            choose_image(up, service, &pods, error) < 0)
+            return -1;
+    }
+    return 0;
+}
+
+int up_mark_rebuilt(struct up *up, struct error *error)
+{
+    struct rebuilt_survey survey = {};
+    int result = 0;
+    for (size_t i = 0; i < up->services_count && result == 0; i++) {
+        const struct up_service *service = &up->services[i];
+        if (service->stage == UP_SKIPPED || !follows_tag(up, service) || !keeps_tag(service))
             continue;
         rebuilt_keep_mark(service);
         if (!must_pull(up, service))

@@ -3,6 +3,7 @@
 #include "model/encoding/json_field.h"
 #include "model/pod/identity.h"
 #include "src/cli/output/output.h"
+#include "src/cli/project/images/rebuilt.h"
 #include "src/cli/project/stopping.h"
 #include "src/cli/project/up.h"
 
@@ -110,6 +111,8 @@ static int apply_unblocked(struct start *start, struct error *error)
         if (service->stage != UP_WAITING || !check_schedule(up, service) ||
             !check_dependencies(up, service, &restarts))
             continue;
+        if (up->is_rollback)
+            rebuilt_warn_if_kept(&up->project, service);
         if (up_apply_service(up, service, restarts, error) < 0)
             return -1;
         if (service->is_replaced)

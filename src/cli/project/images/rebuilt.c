@@ -14,6 +14,7 @@
 #include "model/pod/identity.h"
 #include "model/pod/local_image.h"
 #include "src/cli/images/images.h"
+#include "src/cli/output/output.h"
 
 #define ANNOTATION_IMAGE_DIGEST "compose.shoal.dev/image-digest"
 
@@ -112,10 +113,33 @@ static void set_mark(const struct up_service *service, const char *digest)
             field_at(compose_pod_template(service->compose->workload), "metadata"), mark);
 }
 
+static const char *mark_of(const json_t *workload)
+{
+    return project_annotation(compose_pod_template(workload), ANNOTATION_IMAGE_DIGEST);
+}
+
+static const char *image_named_by(const json_t *workload)
+{
+    return field_text(json_array_get(field_at(compose_pod_spec(workload), "containers"), 0),
+                      "image");
+}
+
+void rebuilt_warn_if_kept(const struct project *project, const struct up_service *service)
+{
+    const json_t *restored = service->compose->workload;
+    if (mark_of(service->live)[0] != '\0' &&
+        !string_equal(mark_of(service->live), mark_of(restored)) &&
+        string_equal(image_named_by(service->live), image_named_by(restored)))
+        output_warning(project->cli,
+                       cli_keep(project->cli,
+                                "the image of service %s is not restored: %.200s has been built or "
+                                "loaded again, and new pods run that version",
+                                service->compose->name, image_named_by(restored)));
+}
+
 void rebuilt_keep_mark(const struct up_service *service)
 {
-    set_mark(service,
-             project_annotation(compose_pod_template(service->live), ANNOTATION_IMAGE_DIGEST));
+    set_mark(service, mark_of(service->live));
 }
 
 int rebuilt_update_mark(const struct project *project, struct rebuilt_survey *survey,

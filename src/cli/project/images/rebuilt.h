@@ -14,6 +14,9 @@ struct rebuilt_survey {
 
 void rebuilt_survey_fini(struct rebuilt_survey *survey);
 
+/* Warns if the service's restored template is from before its image was built again. */
+void rebuilt_warn_if_kept(const struct project *project, const struct up_service *service);
+
 /* These are for a service whose image is a tag, and the same as in its live workload. */
 
 /* Gives the pod template the mark of the live one. Dropping it would replace the pods. */
