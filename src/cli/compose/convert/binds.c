@@ -466,6 +466,18 @@ static bool is_hidden(const struct service *service, const char *outer, const ch
     return false;
 }
 
+/* Returns true if some checkout, which may be this one, may have sent files to the path. */
+static bool may_have_sent_files(const struct conversion *conversion, const char *from)
+{
+    char name[NAME_BYTES_MAX];
+    json_auto_t *holder = find_holder(conversion, from);
+    json_auto_t *subpath = locate_in_claim(conversion, from, json_text(holder), name);
+    const json_t *senders =
+        json_object_get(field_at(conversion->source->deployed, "senders"), name);
+    return json_object_get(senders, json_text(subpath)) != NULL ||
+           json_object_get(senders, COMPOSE_ANY_SUB_PATH) != NULL;
+}
+
 /* `outer` is the container's mount of the directory `from`. */
 static void mount_nested(struct service *service, const char *from, const json_t *outer)
 {
@@ -487,8 +499,10 @@ static void mount_nested(struct service *service, const char *from, const json_t
             continue;
         mount_local(service, other,
                     &(struct mount){.target = json_text(target), .read_only = read_only}, path);
-        /* The node creates mount points in a read-only volume only if it copies files there. */
-        if (is_missing(from) && !json_is_true(json_object_get(conversion->binds, from)))
+        /* The node creates mount points in a read-only volume only if it copies files there. An
+         * empty copy would delete those that were sent. */
+        if (is_missing(from) && !json_is_true(json_object_get(conversion->binds, from)) &&
+            !may_have_sent_files(conversion, from))
             copies_deliver(service, &(struct files){.is_directory = true},
                            field_text(outer, "mountPath"), path);
     }
