@@ -90,15 +90,27 @@ json_t *mounts_local_path(const json_t *workload, const char *target)
 
 /* ---- Moving files between templates */
 
+/* A workload may come from a revision, which any editor can write and no admission has checked. A
+ * volume such as a hostPath must not get from there into the manifest of an administrator. */
+static bool is_ordinary_volume(json_t *volume)
+{
+    JSON_OBJECT_FOREACH (key, unused, volume)
+        if (!STRING_IS_ONE_OF(key, "name", "secret", "configMap", "image", "emptyDir",
+                              "persistentVolumeClaim"))
+            return false;
+    return true;
+}
+
 /* 0.4.0 has not recorded the paths of a workload. */
 bool mounts_correspond(const json_t *live, const json_t *manifest, const char *target,
                        const char *path)
 {
     const json_t *a = mounts_at(live, target), *b = mounts_at(manifest, target);
-    const json_t *volume = mounts_volume_at(live, target);
+    json_t *volume = mounts_volume_at(live, target);
     const char *claim = field_text(volume, "persistentVolumeClaim.claimName");
     json_auto_t *paths = read_entries(live, COMPOSE_ANNOTATION_LOCAL_PATHS);
-    return a != NULL && b != NULL && field_at(volume, "hostPath") == NULL &&
+    return a != NULL && b != NULL && is_ordinary_volume(volume) &&
+           is_ordinary_volume(copied_volume_at(live, target)) &&
            (json_object_size(paths) == 0 ||
             string_equal(json_text(json_object_get(paths, target)), path)) &&
            field_true(a, "readOnly") == field_true(b, "readOnly") &&
