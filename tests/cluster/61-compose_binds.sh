@@ -187,6 +187,29 @@ YAML
     expect_equal "the sender's deletion" .gitkeep "$(_binds_show 'ls -A /data | grep -v shoal-files')"
 }
 
+case_a_rollback_restores_what_a_partial_checkout_has_deleted() {
+    local shared=$MACHINES_DIR/shared all='changed created kept sent' show='cat /data/*'
+    local service='{SLEEPER, deploy: {update_config: {delay: 1s}}, volumes: [./data:/data]}'
+    given_compose_editor
+    compose_write one <<<"{name: one, services: {app: $service}}"
+    compose_write empty <<<"{name: one, services: {app: $service, other: {SLEEPER}}}"
+    compose_write partial <<<"{name: one, services: {app: $service, new: $service}}"
+    mkdir "$shared"/{one,partial}/data
+    echo kept | tee "$shared"/{one,partial}/data/kept >"$shared/one/data/changed"
+    echo sent >"$shared/one/data/sent"
+    _binds up
+    _binds exec app sh -c 'echo changed >/data/changed && echo created >/data/created'
+    _binds_in empty up
+    _binds_in partial up app
+    expect_equal "the files after a partial checkout" 'changed created kept' "$(_binds_show "$show")"
+    _binds rollback
+    expect_equal "the files after a rollback" "$all" "$(_binds_show "$show")"
+    _binds_in partial up new
+    expect_equal "the files after a new service" 'changed created kept' "$(_binds_show "$show")"
+    _binds rollback
+    expect_equal "the files after its rollback" "$all" "$(_binds_show "$show")"
+}
+
 case_a_checkout_without_nested_data_deletes_none() {
     local shared=$MACHINES_DIR/shared
     given_compose_editor

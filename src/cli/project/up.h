@@ -276,7 +276,8 @@ bool up_may_keep_files(const struct up_service *service);
 /* Returns the live workload, or the one that `shoal rm` has deleted, or NULL. */
 const json_t *up_last_workload(const struct up *up, const struct up_service *service);
 /* Records in the existing PVCs of the selected services that this checkout sends their files. Only
- * that checkout can then delete them all. */
+ * that checkout can then delete them all. Calls up_note_other_files() for the skipped services
+ * whose files that changes. */
 int up_record_sender(const struct up *up, struct error *error);
 
 /* up_volumes.c: fails if a path at which the `live` workload writes data would show other storage.

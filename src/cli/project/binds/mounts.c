@@ -90,6 +90,16 @@ json_t *mounts_local_path(const json_t *workload, const char *target)
 
 /* ---- Moving files between templates */
 
+bool mounts_share_directory(const json_t *a, const char *a_target, const json_t *b,
+                            const char *b_target)
+{
+    static const char claim[] = "persistentVolumeClaim.claimName";
+    return json_equal(field_at(mounts_volume_at(a, a_target), claim),
+                      field_at(mounts_volume_at(b, b_target), claim)) &&
+           string_equal(field_text(mounts_at(a, a_target), "subPath"),
+                        field_text(mounts_at(b, b_target), "subPath"));
+}
+
 /* A workload may come from a revision, which any editor can write and no admission has checked. A
  * volume such as a hostPath must not get from there into the manifest of an administrator. */
 static bool is_ordinary_volume(json_t *volume)

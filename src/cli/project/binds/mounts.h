@@ -14,6 +14,9 @@ json_t *mounts_files_at(const json_t *workload, const char *target);
 /* Returns the local path that the workload has recorded for `target`, as a new string, or NULL. */
 json_t *mounts_local_path(const json_t *workload, const char *target);
 
+/* Returns true if the mounts of two workloads are the same directory or file of one PVC. */
+bool mounts_share_directory(const json_t *a, const char *a_target, const json_t *b,
+                            const char *b_target);
 /* Returns true if `live` was deployed with the local `path` at `target`, and stores it as
  * `manifest` would. Only then can one take the other's files. */
 bool mounts_correspond(const json_t *live, const json_t *manifest, const char *target,

@@ -16,6 +16,7 @@
 #include "src/cli/client/patch.h"
 #include "src/cli/images/upload.h"
 #include "src/cli/project/binds/mounts.h"
+#include "src/cli/project/stopping.h"
 #include "src/cli/project/up.h"
 #include "src/cli/project/up_hosts.h"
 
@@ -172,18 +173,29 @@ const json_t *up_last_workload(const struct up *up, const struct up_service *ser
     return service->live;
 }
 
-/* A PVC keeps its files by itself. */
+/* A PVC keeps its files by itself, but a rollback can bring back only those that its revision
+ * names. They are left out if the node would apply them again, and undo later changes. */
+static bool keeps_naming_files(const struct up *up, const struct up_service *service)
+{
+    return service->live != NULL && !service->is_one_off && !up->recreates &&
+           !up_has_other_files(service);
+}
+
 static void keep_missing_copies(const struct up *up, const struct up_service *service)
 {
     json_t *manifest = service->compose->workload;
     const json_t *last = up_last_workload(up, service);
     if (!up_may_keep_files(service))
         return;
-    JSON_OBJECT_FOREACH (target, entry, service->compose->local_mounts)
+    JSON_OBJECT_FOREACH (target, entry, service->compose->local_mounts) {
+        const json_t *volume = mounts_volume_at(manifest, target);
+        const bool takes_files =
+            field_at(volume, "emptyDir") != NULL ||
+            (field_at(volume, "persistentVolumeClaim") != NULL && keeps_naming_files(up, service));
         if (field_true(entry, "isMissing") && mounts_files_at(last, target) != NULL &&
-            field_at(mounts_volume_at(manifest, target), "emptyDir") != NULL &&
-            mounts_correspond(last, manifest, target, field_text(entry, "path")))
+            takes_files && mounts_correspond(last, manifest, target, field_text(entry, "path")))
             (void)mounts_take_files(manifest, last, target);
+    }
 }
 
 int up_upload(struct up *up, struct error *error)
@@ -216,6 +228,66 @@ static int update_senders(const struct up *up, const json_t *pvc, json_t *sent, 
     return project_write(&up->project, "PATCH", pvc, PATCH_MERGE, patch, error);
 }
 
+/* Returns a new value that is equal for mounts with the same files, or NULL if the mount sends none
+ * to a PVC. The names of Secrets and images differ between services. */
+static json_t *contents_at(const json_t *workload, const char *target, const json_t *secrets)
+{
+    const json_t *files = mounts_files_at(workload, target);
+    if (files == NULL ||
+        field_at(mounts_volume_at(workload, target), "persistentVolumeClaim") == NULL)
+        return NULL;
+    json_auto_t *name = json_pack("{s:s, s:s, s:{s:s}}", "apiVersion", "v1", "kind", "Secret",
+                                  "metadata", "name", field_text(files, "secret.secretName"));
+    return json_pack("[s?, O?, O?]", strchr(field_text(files, "image.reference"), '@'),
+                     field_at(files, "secret.items"),
+                     field_at(project_find(secrets, name), "data"));
+}
+
+/* Returns true if `service` sends other files than `live` has to one of its directories. */
+static bool displaces_files(const struct up *up, const struct up_service *service,
+                            const json_t *live, const json_t *objects)
+{
+    const json_t *manifest = service->compose->workload;
+    JSON_OBJECT_FOREACH (target, entry, service->compose->local_mounts)
+        JSON_ARRAY_FOREACH (mount, mounts_list(live)) {
+            const char *other = field_text(mount, "mountPath");
+            json_auto_t *sent = contents_at(manifest, target, up->project.compose->objects);
+            json_auto_t *present = contents_at(live, other, objects);
+            if (!field_true(entry, "isMissing") && sent != NULL && present != NULL &&
+                mounts_share_directory(manifest, target, live, other) && !json_equal(sent, present))
+                return true;
+        }
+    return false;
+}
+
+/* The services that a command skips see the files that the others send to a shared directory. Their
+ * templates do not show that, so the next `up` or rollback would not restore their own. */
+static int note_shared_files(const struct up *up, struct error *error)
+{
+    json_auto_t *objects = NULL, *selected = json_object();
+    for (size_t i = 0; i < up->services_count; i++)
+        if (up->services[i].stage != UP_SKIPPED)
+            json_object_set_new(selected, project_name(up->services[i].compose->workload),
+                                json_true());
+    if (json_object_size(selected) == up->services_count)
+        return 0;
+    if (project_list(&up->project, &objects, error) < 0)
+        return -1;
+    JSON_ARRAY_FOREACH (live, objects) {
+        bool is_displaced = false;
+        /* A rollback must not repeat a command that has ended, and `up` restarts it anyway. */
+        if (!project_kind(live)->has_rollouts || stopping_has_exits(live) ||
+            json_object_get(selected, project_name(live)) != NULL)
+            continue;
+        for (size_t i = 0; i < up->services_count; i++)
+            is_displaced |= up->services[i].stage != UP_SKIPPED &&
+                            displaces_files(up, &up->services[i], live, objects);
+        if (is_displaced && up_note_other_files(&up->project, live, error) < 0)
+            return -1;
+    }
+    return 0;
+}
+
 /* The record is not in the manifests, so that another checkout makes no new revision. */
 int up_record_sender(const struct up *up, struct error *error)
 {
@@ -242,7 +314,7 @@ int up_record_sender(const struct up *up, struct error *error)
         if (sent != NULL && update_senders(up, pvc, sent, error) < 0)
             return -1;
     }
-    return 0;
+    return note_shared_files(up, error);
 }
 
 /* ---- One-off pods */
