@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/base64.h"
+#include "base/json/dump.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -26,11 +27,13 @@
 
 typeof(images_get_config) __wrap_images_get_config;
 
+static const char *image_config = "{}";
+
 /* The nodes have no image store. */
 int __wrap_images_get_config(const struct images_scope *scope, const char *image, bool may_pull,
                              json_t **ret_config, struct error *error)
 {
-    *ret_config = json_object();
+    *ret_config = json_loads(image_config, 0, NULL);
     return 0;
 }
 
@@ -412,7 +415,203 @@ START_TEST(an_ignored_model_replaces_that_of_another_user_only_with_consent)
 }
 END_TEST
 
+/* ---- Tokens */
+
+#define ROUTE(access)                                                                              \
+    PROJECT(                                                                                       \
+        SERVICE("llm", "x-shoal: {ingress: {host: a.example, port: 80, tls: false, " access "}}"))
+
+static void expect_rejected_token(const char *compose)
+{
+    static const char list[] = "get ingresses -o jsonpath={.items[*].metadata.annotations}";
+    MEM_AUTO char *before = mem_strdup(SHOAL(1, list));
+    become("alice", compose, NULL);
+    EXPECT_HAS(fails(UP " --yes"), "the token of a.example/ has been replaced");
+    EXPECT_HAS(fails(UP " --dry-run"), "the token of a.example/ has been replaced");
+    ck_assert_str_eq(SHOAL(1, list), before);
+}
+
+static void forget_tokens(void)
+{
+    MEM_AUTO char *names = mem_strdup(SHOAL(1, "get secrets -o name"));
+    const char *name = strstr(names, "secret/route-tokens-");
+    ck_assert_ptr_nonnull(name);
+    SHOAL(1, "delete %.*s", (int)strcspn(name, "\n"), name);
+}
+
+/* The loop covers a token and a group of keys as the replacement. */
+START_TEST(old_files_do_not_revive_a_token)
+{
+    const char *next = _i == 0 ? ROUTE("token: new") : ROUTE("keys: team");
+    deploy_as_alice(ROUTE("token: old"), NULL);
+    deploy_as_alice(next, NULL);
+    expect_rejected_token(ROUTE("token: old"));
+    SHOAL(1, "down");
+    expect_rejected_token(ROUTE("token: old"));
+    deploy_as_alice(next, NULL);
+    SHOAL(1, "down");
+    deploy_as_alice(ROUTE("token: third"), NULL);
+    expect_rejected_token(ROUTE("token: old"));
+    forget_tokens();
+    deploy_as_alice(ROUTE("token: old"), NULL);
+    expect_rejected_token(ROUTE("token: third")); /* It was only in the live route. */
+}
+END_TEST
+
+/* ---- Files that a checkout lacks */
+
+static void measure_volumes(void *context, void (*done)(void *user, json_t *volumes), void *user)
+{
+    done(user, json_pack("{s:[]}", "volumes"));
+}
+
+static int open_volume_files(void *context, const struct api_volume_files *wanted,
+                             void (*on_more)(void *user), void *user, void **ret_volume,
+                             struct error *error)
+{
+    return error_set(error, ERROR_NOT_FOUND, "the volume has no files");
+}
+
+static void list_no_images(void *context, const char *namespace_name,
+                           void (*each)(void *user, const struct api_image *image), void *user)
+{
+}
+
+static void provide_volumes(void)
+{
+    for (int n = 1; n <= NODES; n++) {
+        nodes[n].rig.host.volumes.measure = measure_volumes;
+        nodes[n].rig.host.volumes.open_files = open_volume_files;
+        nodes[n].rig.host.images.each_in_namespace = list_no_images;
+    }
+}
+
+static void create_files(const char *directory, const char *names)
+{
+    char path[64];
+    (void)mkdir(directory, 0755);
+    for (const char *name = names; *name != '\0'; name++) {
+        TEXT_FORMAT(path, "%s/%c.txt", directory, *name);
+        write_file(path, "text");
+    }
+}
+
+static const char *template_of(const char *service)
+{
+    cluster_run(2000);
+    return SHOAL(1, "get deployment %s -o jsonpath={.spec.template}", service);
+}
+
+#define WRITER(name) SERVICE(name, "volumes: ['./data:/data']")
+
+START_TEST(a_rollback_restores_the_files_that_its_checkout_lacked)
+{
+    provide_volumes();
+    become("alice", PROJECT(WRITER("api")), NULL);
+    create_files("data", "ab");
+    SHOAL(1, UP);
+    become("carol", PROJECT(WRITER("api") SERVICE("other", "init: true")), NULL);
+    SHOAL(1, UP);
+    become("bob", PROJECT(WRITER("api")), NULL);
+    create_files("data", "b");
+    SHOAL(1, UP);
+    EXPECT_HAS_NOT(template_of("api"), "a.txt");
+    EXPECT_HAS(SHOAL(1, "rollback --wait=false"), "to revision 2");
+    EXPECT_HAS(template_of("api"), "a.txt");
+}
+END_TEST
+
+/* The node applies a pod's files again only if its template has changed. The loop covers a checkout
+ * that lacks a file, and one that does not. */
+START_TEST(a_rollback_restores_the_files_that_a_new_service_has_deleted)
+{
+    provide_volumes();
+    become("alice", PROJECT(WRITER("api")), NULL);
+    create_files("data", "ab");
+    SHOAL(1, UP);
+    cluster_run(2000);
+    become("bob", PROJECT(WRITER("api") WRITER("new")), NULL);
+    create_files("data", _i == 0 ? "b" : "ab");
+    SHOAL(1, UP " new");
+    SHOAL(1, "rollback --wait=false");
+    ck_assert((strstr(template_of("api"), "restartedAt") != NULL) == (_i == 0));
+}
+END_TEST
+
+START_TEST(a_missing_directory_around_another_mount_is_not_emptied)
+{
+    static const char compose[] = PROJECT(SERVICE("web", "volumes: ['./data:/data:ro']")
+                                              SERVICE("api", "volumes: ['./data/new:/new']"));
+    provide_volumes();
+    become("alice", compose, NULL);
+    create_files("data", "a");
+    create_files("data/new", "b");
+    SHOAL(1, UP);
+    become("bob", compose, NULL);
+    SHOAL(1, UP " --force-recreate");
+    EXPECT_HAS_NOT(template_of("web"), "/data\\\":\\\"\\\"");
+}
+END_TEST
+
+/* Adds a revision in which the first volume of service api is `first`, and `second` is copied. */
+static void forge_revision(const char *first, const char *second)
+{
+    json_auto_t *revision = json_loads(SHOAL(1, "get configmap shop-revision-1 -o json"), 0, NULL);
+    json_auto_t *snapshot = json_loads(field_text(revision, "data.snapshot"), 0, NULL);
+    JSON_OBJECT_FOREACH (key, entry, snapshot) {
+        json_t *template = field_at(entry, "object.spec.template");
+        json_t *volumes = field_at(template, "spec.volumes");
+        json_auto_t *copies = json_pack("{s:{s:{s:s}}}", "metadata", "annotations",
+                                        "shoal.dev/copy-files", "{\"/models\":\"second\"}");
+        json_auto_t *settings = json_loads(first, 0, NULL);
+        json_object_del(json_array_get(volumes, 0), "secret");
+        json_object_update(json_array_get(volumes, 0), settings);
+        json_array_append_new(volumes, json_loads(second, 0, NULL));
+        json_object_update_recursive(template, copies);
+    }
+    MEM_AUTO char *text = json_dump_text(snapshot, JSON_COMPACT);
+    json_object_set_new(field_at(revision, "data"), "snapshot", json_string(text));
+    json_object_set_new(revision, "metadata",
+                        json_pack("{s:s, s:O}", "name", "shop-revision-1", "labels",
+                                  field_at(revision, "metadata.labels")));
+    MEM_AUTO char *manifest = json_dump_text(revision, JSON_COMPACT);
+    SHOAL(1, "delete configmap shop-revision-1");
+    APPLY(1, manifest);
+}
+
+START_TEST(a_forged_revision_gives_a_removed_service_no_volume_of_the_host)
+{
+    static const char *const volumes[][2] = {
+        {"{\"emptyDir\":{}}", "{\"name\":\"second\",\"hostPath\":{\"path\":\"/evil\"}}"},
+        {"{\"nfs\":{\"server\":\"a\",\"path\":\"/evil\"}}",
+         "{\"name\":\"second\",\"emptyDir\":{}}"}};
+    static const char compose[] = PROJECT(SERVICE("api", "volumes: ['./models:/models:ro']"));
+    provide_volumes();
+    become("alice", compose, NULL);
+    create_files("models", "a");
+    SHOAL(1, UP);
+    SHOAL(1, "rm -sf api");
+    forge_revision(volumes[_i][0], volumes[_i][1]);
+    become("bob", compose, NULL);
+    SHOAL(1, UP);
+    EXPECT_HAS_NOT(template_of("api"), "/evil");
+}
+END_TEST
+
 /* ---- Revisions and directories */
+
+/* The loop covers an image without a VOLUME, and one for which the project is converted again. */
+START_TEST(a_rebuilt_image_is_recorded_and_not_restored)
+{
+    image_config = _i == 0 ? "{}" : "{\"config\":{\"Volumes\":{\"/data\":{}}}}";
+    deploy_as_alice(PROJECT(SERVICE("db", "init: true")), NULL);
+    SHOAL(1, "patch deployment db --type merge -p {\"spec\":{\"template\":{\"metadata\":{"
+             "\"annotations\":{\"compose.shoal.dev/image-digest\":\"sha256:new\"}}}}}");
+    SHOAL(1, UP);
+    EXPECT_HAS(SHOAL(1, "get configmaps -o jsonpath={.items[*].data}"), "sha256:new");
+    EXPECT_HAS(SHOAL(1, "rollback --wait=false"), "the image of service db is not restored");
+}
+END_TEST
 
 START_TEST(a_revision_has_its_commit)
 {
@@ -489,6 +688,13 @@ int main(void)
     tcase_add_test(tcase, a_rollback_asks_before_it_undoes_a_rotation);
     tcase_add_test(tcase, declared_secrets_are_kept_and_guarded);
     tcase_add_test(tcase, an_ignored_model_replaces_that_of_another_user_only_with_consent);
+    tcase_add_loop_test(tcase, old_files_do_not_revive_a_token, 0, 2);
+    tcase_add_test(tcase, a_rollback_restores_the_files_that_its_checkout_lacked);
+    tcase_add_loop_test(tcase, a_rollback_restores_the_files_that_a_new_service_has_deleted, 0, 2);
+    tcase_add_test(tcase, a_missing_directory_around_another_mount_is_not_emptied);
+    tcase_add_loop_test(tcase, a_forged_revision_gives_a_removed_service_no_volume_of_the_host, 0,
+                        2);
+    tcase_add_loop_test(tcase, a_rebuilt_image_is_recorded_and_not_restored, 0, 2);
     tcase_add_test(tcase, a_revision_has_its_commit);
     tcase_add_test(tcase, a_filter_of_the_user_is_not_run_either);
     tcase_add_test(tcase, the_directory_of_a_colleague_is_mentioned_once);
