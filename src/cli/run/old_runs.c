@@ -76,7 +76,8 @@ static bool await_writers(const struct old_runs *runs, const json_t *pvc)
             return false;
         JSON_ARRAY_FOREACH (pod, pods)
             has_writer |= !STRING_IS_ONE_OF(field_text(pod, "status.phase"), "Succeeded", "Failed");
-        if (!has_writer || client_now_ms(runs->client) >= until_ms)
+        if (!has_writer || client_now_ms(runs->client) >= until_ms ||
+            client_is_interrupted(runs->client))
             return !has_writer;
     }
 }
@@ -101,7 +102,7 @@ static int remove_claim(const struct old_runs *runs, const json_t *pvc, bool is_
             return -1;
         if (!string_equal(field_text(live, "metadata.uid"), field_text(pvc, "metadata.uid")))
             return 0;
-        if (client_now_ms(runs->client) >= until_ms)
+        if (client_now_ms(runs->client) >= until_ms || client_is_interrupted(runs->client))
             return error_set(error, ERROR_TIMEOUT, "PVC %s is still being deleted", name_of(pvc));
     }
 }

@@ -284,11 +284,11 @@ static void delete_own_objects(const struct run *run, const json_t *objects, siz
     }
 }
 
-static bool may_have_succeeded(const struct run *run, const struct error *error)
+/* A second signal gives the same code as a rejection by the API, which has created nothing. */
+static bool may_have_succeeded(const struct error *error)
 {
     return error->code == ERROR_UNAVAILABLE || error->code == ERROR_TIMEOUT ||
-           error->code == ERROR_IO ||
-           (error->code == ERROR_DENIED && client_is_interrupted(run->client));
+           error->code == ERROR_IO || string_equal(error->message, "interrupted");
 }
 
 static int check_signals(const struct run *run, struct error *error)
@@ -310,7 +310,7 @@ static int create_objects(const struct run *run, const json_t *manifest, json_t 
     const bool is_prepared = count == json_array_size(objects) && check_signals(run, error) == 0;
     if (is_prepared && post_manifest(run, manifest, "", ret_created, error) == 0)
         return 0;
-    if (is_prepared && may_have_succeeded(run, error))
+    if (is_prepared && may_have_succeeded(error))
         return error_prefix(error, "%s %s may have been created, and may run",
                             kind_of(manifest)->name, buf_text(&run->name));
     delete_own_objects(run, objects, count);

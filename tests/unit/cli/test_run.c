@@ -198,6 +198,44 @@ START_TEST(a_signal_before_its_creation_leaves_nothing)
 }
 END_TEST
 
+START_TEST(a_job_that_is_rejected_after_a_signal_leaves_nothing)
+{
+    static const struct fake_exchange script[] = {
+        WHO_AM_I,
+        {.status = 201, .body = "{}"},
+        {.status = 201, .body = "{}"},
+        {.status = 403, .interrupts = true},
+        {.request = "DELETE /api/v1/namespaces/default/persistentvolumeclaims/workspace-t-0",
+         .status = 200},
+    };
+    struct fake_run run = FAKE_RUN(script, "run", "--name=t", "i");
+    EXPECT_HAS_NOT(run.err, "may have been created");
+    fake_run_fini(&run);
+}
+END_TEST
+
+#define OLD_WORKSPACE(metadata)                                                                    \
+    "{\"metadata\":{\"name\":\"workspace-t-0\",\"uid\":\"1\"," metadata "}}"
+
+/* The loop covers the wait for the deletion of the PVC, and that for its pods. */
+START_TEST(a_signal_ends_the_wait_for_an_earlier_workspace)
+{
+    static const char *const bodies[][2] = {
+        {OLD_WORKSPACE("\"deletionTimestamp\":\"\""), OLD_WORKSPACE("\"deletionTimestamp\":\"\"")},
+        {OLD_WORKSPACE("\"labels\":{\"job-name\":\"t\"}"), "{\"items\":[{}]}"}};
+    const struct fake_exchange script[] = {
+        WHO_AM_I,
+        {.status = 201, .body = "{}"},
+        {.status = 409, .body = "{\"reason\":\"AlreadyExists\"}", .interrupts = true},
+        {.status = 200, .body = bodies[_i][0]},
+        {.status = 200, .body = bodies[_i][1]},
+    };
+    struct fake_run run = FAKE_RUN(script, "run", "--name=t", "i");
+    ck_assert_int_eq(run.code, 130);
+    fake_run_fini(&run);
+}
+END_TEST
+
 START_TEST(a_creation_without_a_response_is_not_called_a_failure)
 {
     static const struct fake_exchange script[] = {
@@ -341,6 +379,8 @@ int main(void)
     tcase_add_test(tcase, another_job_of_the_same_name_is_left_alone);
     tcase_add_loop_test(tcase, a_signal_during_its_creation_stops_the_job, 0, 2);
     tcase_add_test(tcase, a_signal_before_its_creation_leaves_nothing);
+    tcase_add_test(tcase, a_job_that_is_rejected_after_a_signal_leaves_nothing);
+    tcase_add_loop_test(tcase, a_signal_ends_the_wait_for_an_earlier_workspace, 0, 2);
     tcase_add_test(tcase, a_creation_without_a_response_is_not_called_a_failure);
     tcase_add_loop_test(tcase, the_spellings_of_docker_work, 0, ARRAY_LENGTH(spellings));
     tcase_add_loop_test(tcase, a_missing_result_fails_the_run_and_keeps_it, 0,
