@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/base64.h"
+#include "base/bytes.h"
 #include "base/json/dump.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
@@ -538,6 +539,31 @@ START_TEST(a_rollback_restores_the_files_that_a_new_service_has_deleted)
 }
 END_TEST
 
+/* `up` restarts a service that has exited, and its node then applies the files that it names. */
+START_TEST(a_missing_directory_brings_no_earlier_files_back)
+{
+    static const char compose[] = PROJECT(WRITER("api") WRITER("new"));
+    static struct wire_container_status container = {.state = WIRE_CONTAINER_STATE_TERMINATED};
+    static struct core_pod exited = {
+        .state = WIRE_ASSIGNMENT_STATE_SUCCEEDED, .containers = &container, .containers_count = 1};
+    container.name = bytes_of_string("api");
+    for (int n = 1; n <= NODES; n++)
+        nodes[n].rig.pods_become = &exited;
+    provide_volumes();
+    become("alice", PROJECT(WRITER("api")), NULL);
+    create_files("data", "a");
+    SHOAL(1, UP);
+    cluster_run(10000);
+    ck_assert_str_eq(SHOAL(1, "get deployment api -o jsonpath={.status.completedReplicas}"), "1");
+    become("bob", compose, NULL);
+    create_files("data", "b");
+    SHOAL(1, UP " new");
+    become("carol", compose, NULL);
+    SHOAL(1, UP);
+    EXPECT_HAS_NOT(template_of("api"), "a.txt");
+}
+END_TEST
+
 START_TEST(a_missing_directory_around_another_mount_is_not_emptied)
 {
     static const char compose[] = PROJECT(SERVICE("web", "volumes: ['./data:/data:ro']")
@@ -691,6 +717,7 @@ int main(void)
     tcase_add_loop_test(tcase, old_files_do_not_revive_a_token, 0, 2);
     tcase_add_test(tcase, a_rollback_restores_the_files_that_its_checkout_lacked);
     tcase_add_loop_test(tcase, a_rollback_restores_the_files_that_a_new_service_has_deleted, 0, 2);
+    tcase_add_test(tcase, a_missing_directory_brings_no_earlier_files_back);
     tcase_add_test(tcase, a_missing_directory_around_another_mount_is_not_emptied);
     tcase_add_loop_test(tcase, a_forged_revision_gives_a_removed_service_no_volume_of_the_host, 0,
                         2);

@@ -178,7 +178,7 @@ const json_t *up_last_workload(const struct up *up, const struct up_service *ser
 static bool keeps_naming_files(const struct up *up, const struct up_service *service)
 {
     return service->live != NULL && !service->is_one_off && !up->recreates &&
-           !up_has_other_files(service);
+           !stopping_has_exits(service->live) && !up_has_other_files(service);
 }
 
 static void keep_missing_copies(const struct up *up, const struct up_service *service)
