@@ -11,6 +11,7 @@
 #include "src/cli/client/patch.h"
 #include "src/cli/objects/apply.h"
 #include "src/cli/output/output.h"
+#include "src/cli/project/networks/route_keys.h"
 #include "src/cli/project/stopping.h"
 #include "src/cli/project/up.h"
 
@@ -218,7 +219,8 @@ int up_apply_quietly(const struct up *up, json_t *manifest, struct error *error)
 static int apply_and_print(struct up *up, json_t *manifest, struct error *error)
 {
     struct applied applied;
-    if (apply_own(up, manifest, &applied, error) < 0)
+    if ((!up->is_rollback && route_keys_record(&up->project, manifest, error) < 0) ||
+        apply_own(up, manifest, &applied, error) < 0)
         return project_prefix_error(&up->project, manifest, error);
     if (!string_equal(applied.result, "unchanged"))
         up_print_change(up, up_service_of(up, manifest), manifest, applied.result);

@@ -392,13 +392,13 @@ static int check_excused(const struct up *up, struct error *error)
 }
 
 /* A rollback has given its routes their latest tokens already. */
-static int record_tokens(const struct up *up, const json_t *objects, struct error *error)
+static int check_tokens(const struct up *up, const json_t *objects, struct error *error)
 {
-    json_auto_t *routes = json_array();
     JSON_ARRAY_FOREACH (manifest, up->project.compose->objects)
-        if (!up->is_rollback && up_is_route(manifest) && up_is_selected(up, manifest))
-            json_array_append(routes, manifest);
-    return route_keys_record(&up->project, routes, objects, error);
+        if (!up->is_rollback && up_is_selected(up, manifest) &&
+            route_keys_check(&up->project, manifest, objects, error) < 0)
+            return error_prefix(error, "nothing was changed");
+    return 0;
 }
 
 int up_deploy(struct up *up, const json_t *objects, const json_t *orphans, const char *cause,
@@ -406,7 +406,7 @@ int up_deploy(struct up *up, const json_t *objects, const json_t *orphans, const
 {
     json_auto_t *revisions = NULL;
     bool is_proven = false;
-    if (record_tokens(up, objects, error) < 0 ||
+    if (check_tokens(up, objects, error) < 0 ||
         up_warn_of_removed_values(up, objects, orphans, error) < 0)
         return -1;
     if (up->project.is_dry_run)

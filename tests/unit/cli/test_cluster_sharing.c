@@ -459,6 +459,48 @@ START_TEST(old_files_do_not_revive_a_token)
 }
 END_TEST
 
+static int refuse_dial(void *context, const uint8_t pod_uid[static 16], uint16_t port, bool tls,
+                       const struct api_dial_callbacks *callbacks, void **ret_dial,
+                       struct error *error)
+{
+    return error_set(error, ERROR_UNAVAILABLE, "connection refused");
+}
+
+/* The service never listens, so an `up` that waits fails before it changes the route. The loop
+ * covers a token and a group of keys as the replacement. */
+START_TEST(a_failed_up_replaces_no_token)
+{
+    const char *next = _i == 0 ? ROUTE("token: new") : ROUTE("keys: team");
+    for (int n = 1; n <= NODES; n++)
+        nodes[n].rig.host.dial.open_exposed = refuse_dial;
+    deploy_as_alice(ROUTE("token: old"), NULL);
+    become("alice", next, NULL);
+    fails("up --timeout 1s");
+    become("alice", ROUTE("token: third"), NULL);
+    fails("up --timeout 1s");
+    SHOAL(1, UP " --dry-run");
+    SHOAL(1, "down");
+    deploy_as_alice(ROUTE("token: old"), NULL);
+    deploy_as_alice(next, NULL);
+    expect_rejected_token(ROUTE("token: old"));
+}
+END_TEST
+
+#define MODEL(name, token)                                                                         \
+    SERVICE(name, "x-shoal: {ingress: {host: a.example, port: 80, tls: false, model: " name        \
+                  ", token: " token "}}")
+#define MODELS(token) PROJECT(MODEL("one", token) MODEL("two", token))
+
+START_TEST(the_models_of_an_endpoint_share_their_tokens)
+{
+    deploy_as_alice(MODELS("old"), NULL);
+    deploy_as_alice(MODELS("new"), NULL);
+    SHOAL(1, "down");
+    expect_rejected_token(MODELS("old"));
+    deploy_as_alice(MODELS("new"), NULL);
+}
+END_TEST
+
 /* ---- Files that a checkout lacks */
 
 static void measure_volumes(void *context, void (*done)(void *user, json_t *volumes), void *user)
@@ -715,6 +757,8 @@ int main(void)
     tcase_add_test(tcase, declared_secrets_are_kept_and_guarded);
     tcase_add_test(tcase, an_ignored_model_replaces_that_of_another_user_only_with_consent);
     tcase_add_loop_test(tcase, old_files_do_not_revive_a_token, 0, 2);
+    tcase_add_loop_test(tcase, a_failed_up_replaces_no_token, 0, 2);
+    tcase_add_test(tcase, the_models_of_an_endpoint_share_their_tokens);
     tcase_add_test(tcase, a_rollback_restores_the_files_that_its_checkout_lacked);
     tcase_add_loop_test(tcase, a_rollback_restores_the_files_that_a_new_service_has_deleted, 0, 2);
     tcase_add_test(tcase, a_missing_directory_brings_no_earlier_files_back);

@@ -128,8 +128,14 @@ static void append_token_line(struct buf *line, const json_t *route, const json_
     buf_append_byte(line, '\n');
 }
 
-/* Returns the borrowed record of the route from `records`, to which it is added on first use. */
-static json_t *find_record(const struct project *project, const json_t *route, json_t *records,
+static bool is_protected_route(const json_t *manifest)
+{
+    return rule_of(manifest) != NULL &&
+           annotation_of(manifest, COMPOSE_ANNOTATION_AUTH_SECRET) != NULL;
+}
+
+/* Returns a new manifest for the route's record, or NULL on error. Appends its `lines`. */
+static json_t *read_record(const struct project *project, const json_t *route, struct buf *lines,
                            struct error *error)
 {
     buf_auto_t url = BUF_INIT, name = BUF_INIT;
@@ -137,8 +143,6 @@ static json_t *find_record(const struct project *project, const json_t *route, j
     buf_printf(&url, "%s%s", field_text(rule_of(route), "host"), path_of(rule_of(route)));
     buf_append_text(&name, "route-tokens-");
     append_hash(&name, buf_text(&url));
-    if (json_object_get(records, buf_text(&name)) != NULL)
-        return json_object_get(records, buf_text(&name));
     if (resource_get(project->client, &model_kind_secret, project->namespace_name, buf_text(&name),
                      &live, error) < 0 &&
         error->code != ERROR_NOT_FOUND)
@@ -147,18 +151,24 @@ static json_t *find_record(const struct project *project, const json_t *route, j
     json_t *record = secret_named(json_string(buf_text(&name)));
     json_object_set(field_at(record, "metadata"), "resourceVersion",
                     field_at(live, "metadata.resourceVersion"));
-    json_object_set(record, "data", field_at(live, "data"));
-    json_object_set_new(records, buf_text(&name), record);
+    base64_decode(field_text(live, "data.hashes"), lines);
     return record;
 }
 
-static const char *lines_of(const json_t *record, struct buf *lines)
+static int add_line(const struct project *project, json_t *record, struct buf *lines,
+                    const char *line, struct error *error)
 {
-    if (field_at(record, "stringData") != NULL)
-        buf_append_text(lines, field_text(record, "stringData.hashes"));
-    else
-        base64_decode(field_text(record, "data.hashes"), lines);
-    return buf_text(lines);
+    const char *method = field_at(record, "metadata.resourceVersion") != NULL ? "PUT" : "POST";
+    buf_append_text(lines, line);
+    json_object_set_new(record, "stringData", json_pack("{s:s}", "hashes", buf_text(lines)));
+    return project_write(project, method, record, "application/json", record, error) < 0
+               ? error_prefix(error, "cannot record the token of a route")
+               : 0;
+}
+
+static bool has_line(const struct buf *lines, const char *line)
+{
+    return strstr(buf_text(lines), line) != NULL;
 }
 
 static bool is_last_line(const struct buf *lines, const char *line)
@@ -167,51 +177,45 @@ static bool is_last_line(const struct buf *lines, const char *line)
            string_equal(buf_text(lines) + lines->size_bytes - strlen(line), line);
 }
 
-/* A route may keep the token that it has, because the `up` that was to replace it may have failed
- * or skipped it. That one is missing from the record if an earlier version has deployed it. */
-static int update_record(const struct project *project, const json_t *route, const json_t *objects,
-                         json_t *record, struct error *error)
+/* A route may keep the token that it has, because the `up` that has replaced it for another model
+ * may have skipped it. That one is missing from the record if an earlier version has deployed it.
+ */
+int route_keys_check(const struct project *project, const json_t *manifest, const json_t *objects,
+                     struct error *error)
 {
-    buf_auto_t wanted = BUF_INIT, live = BUF_INIT, stored = BUF_INIT, lines = BUF_INIT;
-    append_token_line(&wanted, route, project->compose->objects);
-    append_token_line(&live, find_protected(objects, route), objects);
-    const char *before = lines_of(record, &stored), *line = buf_text(&wanted);
-    buf_printf(&lines, "%s%s", before,
-               strstr(before, buf_text(&live)) == NULL ? buf_text(&live) : "");
-    if (line[0] == '\0') {
-        if (lines.size_bytes > 0 && !is_last_line(&lines, LINE_KEYS))
-            buf_append_text(&lines, LINE_KEYS);
-    } else if (strstr(buf_text(&lines), line) == NULL) {
-        buf_append_text(&lines, line);
-    } else if (!is_last_line(&lines, line) && !string_equal(line, buf_text(&live))) {
-        return error_set(error, ERROR_CONFLICT,
-                         "nothing was changed: the token of %.100s%.100s has been replaced, and "
-                         "your files have an earlier one; use the present token or keys, or a new "
-                         "token; to allow all earlier ones, run: shoal delete secret %s -n %s",
-                         field_text(rule_of(route), "host"), path_of(rule_of(route)),
-                         project_name(record), project->namespace_name);
-    }
-    if (!string_equal(buf_text(&lines), before))
-        json_object_set_new(record, "stringData", json_pack("{s:s}", "hashes", buf_text(&lines)));
-    return 0;
+    buf_auto_t wanted = BUF_INIT, live = BUF_INIT, lines = BUF_INIT;
+    if (!is_protected_route(manifest))
+        return 0;
+    append_token_line(&wanted, manifest, project->compose->objects);
+    append_token_line(&live, find_protected(objects, manifest), objects);
+    json_auto_t *record = read_record(project, manifest, &lines, error);
+    if (record == NULL || (!has_line(&lines, buf_text(&live)) &&
+                           add_line(project, record, &lines, buf_text(&live), error) < 0))
+        return -1;
+    const char *line = buf_text(&wanted);
+    if (!has_line(&lines, line) || is_last_line(&lines, line) ||
+        string_equal(line, buf_text(&live)))
+        return 0;
+    return error_set(error, ERROR_CONFLICT,
+                     "the token of %.100s%.100s has been replaced, and your files have an earlier "
+                     "one; use the present token or keys, or a new token; to allow all earlier "
+                     "ones, run: shoal delete secret %s -n %s",
+                     field_text(rule_of(manifest), "host"), path_of(rule_of(manifest)),
+                     project_name(record), project->namespace_name);
 }
 
-int route_keys_record(const struct project *project, const json_t *routes, const json_t *objects,
-                      struct error *error)
+int route_keys_record(const struct project *project, const json_t *manifest, struct error *error)
 {
-    json_auto_t *records = json_object();
-    JSON_ARRAY_FOREACH (route, routes) {
-        if (rule_of(route) == NULL || annotation_of(route, COMPOSE_ANNOTATION_AUTH_SECRET) == NULL)
-            continue;
-        json_t *record = find_record(project, route, records, error);
-        if (record == NULL || update_record(project, route, objects, record, error) < 0)
-            return -1;
-    }
-    JSON_OBJECT_FOREACH (name, record, records) {
-        const char *method = field_at(record, "metadata.resourceVersion") != NULL ? "PUT" : "POST";
-        if (field_at(record, "stringData") != NULL &&
-            project_write(project, method, record, "application/json", record, error) < 0)
-            return error_prefix(error, "nothing was changed: cannot record the token of a route");
-    }
+    buf_auto_t line = BUF_INIT, lines = BUF_INIT;
+    if (!is_protected_route(manifest))
+        return 0;
+    json_auto_t *record = read_record(project, manifest, &lines, error);
+    if (record == NULL)
+        return -1;
+    append_token_line(&line, manifest, project->compose->objects);
+    if (!has_line(&lines, buf_text(&line)))
+        return add_line(project, record, &lines, buf_text(&line), error);
+    if (line.size_bytes == 0 && lines.size_bytes > 0 && !is_last_line(&lines, LINE_KEYS))
+        return add_line(project, record, &lines, LINE_KEYS, error);
     return 0;
 }

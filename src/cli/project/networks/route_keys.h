@@ -14,10 +14,14 @@ struct project;
 bool route_keys_keep(json_t *manifests, const json_t *states);
 /* Returns true if the manifest's auth-secret names a Secret, and not a group of keys. */
 bool route_keys_has_token(const json_t *manifest);
-/* Records the token or keys of the `routes`, which are manifests of the project. Fails, before it
- * writes anything, if a route would get a token back that was replaced. `objects` is from
- * project_list(). */
-int route_keys_record(const struct project *project, const json_t *routes, const json_t *objects,
-                      struct error *error);
+
+/* These do nothing unless `manifest` is one of the project's routes, and has a token or keys. */
+
+/* Fails if the route would get a token back that was replaced. `objects` is from project_list(). */
+int route_keys_check(const struct project *project, const json_t *manifest, const json_t *objects,
+                     struct error *error);
+/* Marks the route's earlier tokens as replaced. Call it just before the route is applied, because
+ * an `up` that fails earlier has replaced nothing. */
+int route_keys_record(const struct project *project, const json_t *manifest, struct error *error);
 
 #endif
