@@ -69,6 +69,10 @@ static void raise_promise(struct registers *registers, struct record *record, st
 static void promise(struct registers *registers, uint64_t to,
                     const struct wire_register_prepare *prepare, const struct record *record)
 {
+    /* A promise comes from a voter of its epoch, and reports only what the record has (3.2). */
+    ASSERT(votes(registers, prepare->epoch) && !registers->has_lost_votes);
+    ASSERT(!prepare->has_ballot ||
+           (record != NULL && record->promised.counter == prepare->ballot.counter));
     struct wire_register_promise promise = {.operation = prepare->operation,
                                             .epoch = prepare->epoch,
                                             .has_ballot = prepare->has_ballot,
@@ -159,6 +163,8 @@ static bool is_same_value(struct registers *registers, const struct record *reco
 static void confirm(struct registers *registers, uint64_t to,
                     const struct wire_register_accept *accept, uint64_t sequence)
 {
+    /* Only a voter of the ballot's own epoch accepts it (3.1, 3.2). */
+    ASSERT(votes(registers, accept->ballot.counter >> EPOCH_SHIFT) && !registers->has_lost_votes);
     struct wire_register_accepted accepted = {
         .operation = accept->operation, .epoch = accept->epoch, .ballot = accept->ballot};
     buf_auto_t payload = BUF_INIT;

@@ -79,6 +79,7 @@ bool attempt_is_overtaken(const struct operation *operation, const struct wire_r
 void attempt_note_value(struct operation *operation, uint32_t bit,
                         const struct wire_register_promise *promise)
 {
+    ASSERT((operation->responded & bit) != 0 && (operation->uniform & bit) == 0);
     struct ballot accepted = ballot_of(&promise->accepted);
     int order = ballot_compare(&accepted, &operation->best);
     if (order > 0) {
@@ -122,6 +123,7 @@ static uint32_t witnesses_of(const struct operation *operation, uint64_t age_ms)
  * members. Any quorum will do, so this picks the one that proves the most. */
 uint64_t attempt_age_ms(const struct operation *operation)
 {
+    ASSERT(register_quorum_is_met(&operation->quorum, operation->responded));
     uint64_t proven_ms = 0;
     for (size_t i = 0; i < operation->quorum.targets_count; i++) {
         const uint64_t age_ms = min_u64(operation->written_age_ms, operation->extended_ages_ms[i]);

@@ -216,6 +216,7 @@ static enum change change_value(struct operation *operation, const struct wire_r
                                 uint64_t age_ms, uint64_t writer, wall_ms_t wall_ms,
                                 struct wire_register_value *ret_value)
 {
+    ASSERT(seen == NULL || !is_tombstone(seen));
     struct wire_register_value value = {.sequence = seen == NULL ? 1 : seen->sequence + 1,
                                         .writer = writer,
                                         .operation = operation->id,

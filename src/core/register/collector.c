@@ -45,6 +45,8 @@ static bool may_collect(struct registers *registers)
 static void begin(struct registers *registers, int verb, struct bytes key,
                   const struct wire_register_value *value)
 {
+    /* Nothing is freed while the voters change, because a copy could bring it back. */
+    ASSERT(registers->roster.epoch != 0 && registers->roster.next_count == 0);
     if (registers->collector.operations_count >= OPERATIONS_MAX)
         return;
     struct operation *operation =
@@ -78,6 +80,8 @@ void collector_done(struct registers *registers, const struct operation *operati
     ASSERT(wire_register_value_decode(encoded, &registers->arena, &value) == WIRE_OK);
     if (!is_tombstone(&value))
         return; /* The key is in use again. */
+    /* A voter that lacked the tombstone would bring the old value back. */
+    ASSERT(register_quorum_count(operation->responded) == operation->quorum.targets_count);
     struct wire_register_forget forget = {.key = operation->key,
                                           .ballot = ballot_to_wire(&operation->ballot)};
     buf_auto_t payload = BUF_INIT;

@@ -58,6 +58,7 @@ void listing_begin(struct operation *operation)
 
 static size_t index_of(const struct operation *operation, uint64_t target)
 {
+    ASSERT(register_quorum_bit(&operation->quorum, target) != 0);
     size_t at = 0;
     while (operation->quorum.targets[at] != target)
         at++;

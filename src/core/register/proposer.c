@@ -90,6 +90,9 @@ struct operation *operation_find(struct registers *registers, uint64_t id)
 void operation_finish(struct registers *registers, struct operation *operation,
                       enum register_outcome outcome)
 {
+    /* No operation succeeds without a quorum, not even one that changes nothing. */
+    ASSERT(outcome != REGISTER_DONE ||
+           register_quorum_is_met(&operation->quorum, operation->responded));
     size_t at = 0;
     while (registers->operations[at] != operation)
         at++;
@@ -122,6 +125,8 @@ static uint64_t copied_age_ms(const struct operation *operation)
 void operation_send(struct registers *registers, struct operation *operation, uint64_t target,
                     bool with_roster)
 {
+    ASSERT(operation->phase != PHASE_WAITING &&
+           register_quorum_bit(&operation->quorum, target) != 0);
     buf_auto_t payload = BUF_INIT;
     if (with_roster)
         roster_put(&registers->roster, &payload);
@@ -302,6 +307,10 @@ static void accept_value(struct registers *registers, struct operation *operatio
 static void write_value(struct registers *registers, struct operation *operation,
                         const struct wire_register_value *value, uint64_t base_sequence)
 {
+    /* An operation takes effect at most once. It can recognize its value later, and it proposes
+     * again only on top of the value that it first meant to replace (3.4). */
+    ASSERT(value->writer == registers->config.node && value->operation == operation->id);
+    ASSERT(!operation->uncertain || base_sequence == operation->base_sequence);
     buf_auto_t encoded = BUF_INIT;
     wire_register_value_encode(value, &encoded);
     if (encoded.size_bytes > VALUE_BYTES_MAX) {
@@ -331,6 +340,8 @@ static void report_value(struct registers *registers, struct operation *operatio
 /* Applies the operation once a quorum has reported the newest value. */
 static void decide(struct registers *registers, struct operation *operation)
 {
+    /* The quorum consists of promises from one epoch, which is the current one (3.2). */
+    ASSERT(operation->phase == PHASE_PREPARING && operation->epoch == registers->roster.epoch);
     struct wire_register_value decoded, value;
     const struct wire_register_value *seen = attempt_best_value(registers, operation, &decoded);
     if (seen != NULL && is_tombstone(seen))

@@ -110,6 +110,9 @@ struct wire_register_record record_to_wire(const struct record *record, struct w
  * (proto/registers.md 5.6). */
 uint64_t record_extended_age_ms(const struct registers *registers, const struct record *record)
 {
+    /* An age that wrapped around would prove that any lease has expired. */
+    ASSERT(registers->roster_boot_ms <= registers->now.boot_ms &&
+           (record == NULL || record->extended_boot_ms <= registers->now.boot_ms));
     const bool is_copied = record != NULL && record->copied_epoch != 0 &&
                            record->copied_epoch >= registers->roster.copied;
     return registers->now.boot_ms - max_u64(is_copied ? 0 : registers->roster_boot_ms,

@@ -145,6 +145,9 @@ static boot_ms_t holds_until(const struct operation *operation, const struct wir
 void report(struct registers *registers, const struct operation *operation,
             enum register_outcome outcome)
 {
+    /* These two outcomes tell the requester that nothing was changed (proto/registers.md 3.4). */
+    ASSERT(!operation->uncertain ||
+           (outcome != REGISTER_CONFLICT && outcome != REGISTER_UNAVAILABLE));
     char text[TEXT_BYTES] = "";
     MEM_AUTO struct wire_register_record *records = NULL;
     struct register_result result = {.id = operation->request, .outcome = outcome, .text = text};

@@ -258,6 +258,7 @@ static size_t planned_size(const struct roster_plan *plan, size_t current_size)
 
 static void drop_weakest(struct roster_plan *plan)
 {
+    ASSERT(plan->count > 1); /* A roster keeps at least one voter. */
     size_t worst = 0;
     for (size_t i = 1; i < plan->count; i++)
         if (is_fitter(plan, &plan->voters[worst], &plan->voters[i]))

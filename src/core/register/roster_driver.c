@@ -119,6 +119,7 @@ static void enter_roster(struct registers *registers, const struct register_rost
  * of the loss is off the disk. */
 static void resume_voting(struct registers *registers)
 {
+    ASSERT(registers->has_lost_votes);
     registers->has_lost_votes = false;
     registers->roster_boot_ms = registers->now.boot_ms;
     registers->roster_sequence = registers->output->persist(
@@ -127,6 +128,7 @@ static void resume_voting(struct registers *registers)
 
 void roster_adopt(struct registers *registers, const struct register_roster *roster)
 {
+    ASSERT(register_roster_supersedes(roster, &registers->roster));
     const bool replaces_lost_votes = registers->has_lost_votes && registers->fresh_epoch != 0 &&
                                      roster->copied >= registers->fresh_epoch;
     if (roster->origin != registers->roster.origin)
@@ -146,6 +148,7 @@ void roster_adopt(struct registers *registers, const struct register_roster *ros
 
 void roster_bootstrap(struct registers *registers)
 {
+    ASSERT(registers->roster.epoch == 0); /* A node with a roster never creates a second one. */
     struct register_roster roster = {
         .epoch = 1, .voters = {registers->config.node}, .voters_count = 1};
     while (roster.origin == 0)
@@ -256,6 +259,7 @@ static void propose(struct registers *registers, const struct register_roster *r
  * voters. */
 static void propose_voters(struct registers *registers, bool copied)
 {
+    ASSERT(registers->roster.next_count > 0);
     struct register_roster roster = registers->roster;
     if (roster.epoch >= ROSTER_EPOCH_MAX)
         return;
@@ -306,6 +310,8 @@ static void copies_over(struct registers *registers)
     bool failed = driver->failed;
     if (driver->copies > 0)
         return;
+    /* The new voters take over only after every key has been copied to them (4.2). */
+    ASSERT(failed || driver->keys_next == driver->keys_count);
     driver_clear(driver);
     driver->joint_since_boot_ms = joint_since_boot_ms;
     if (!failed)
@@ -315,6 +321,7 @@ static void copies_over(struct registers *registers)
 static void take_keys(struct registers *registers, const struct operation *operation)
 {
     struct driver *driver = &registers->driver;
+    ASSERT(driver->keys_count == 0 && driver->copies == 0);
     size_t count = listing_count(operation->listing);
     struct wire_register_record *records = MEM_NEW_ARRAY(struct wire_register_record, count + 1);
     listing_records(registers, operation->listing, records);
@@ -393,6 +400,7 @@ void driver_done(struct registers *registers, const struct operation *operation,
         if (done)
             take_keys(registers, operation);
     } else if (operation->verb == VERB_COPY && driver->phase == DRIVER_COPYING) {
+        ASSERT(driver->copies > 0);
         driver->copies--;
         driver->failed = driver->failed || !done;
         if (!driver->failed)
