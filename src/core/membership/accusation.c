@@ -31,6 +31,7 @@ static uint32_t add_accusers(struct member_table *table, struct inquiry *inquiry
                              uint64_t from_node, const struct wire_accuse *accuse,
                              struct member_output *output)
 {
+    ASSERT(inquiry != NULL && inquiry->node == accuse->subject);
     uint32_t new_count = 0;
     for (size_t i = 0; i <= accuse->accusers_count; i++) {
         uint64_t accuser = i == 0 ? accuse->accuser : accuse->accusers[i - 1];
@@ -78,6 +79,7 @@ static enum member_verdict against_suspect(struct member_table *table, uint32_t 
  * nodes. */
 static void set_age(struct member_table *table, struct entry *entry, uint32_t age_s)
 {
+    ASSERT(entry->status == MEMBER_DEAD || entry->status == MEMBER_LEFT);
     uint64_t age_ms = (uint64_t)age_s * 1000;
     entry->settled_ms = table->now_ms - min_u64(age_ms, table->now_ms);
 }

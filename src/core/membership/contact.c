@@ -46,6 +46,8 @@ enum contact_step {
  * of nodes causes at most 2,000 packets per second. */
 void contact_open(struct member_table *table, uint32_t slot, uint64_t reported_by)
 {
+    const struct entry *entry = roster_at(&table->roster, slot);
+    ASSERT(entry->status == MEMBER_UNKNOWN || entry->status == MEMBER_DEAD);
     struct inquiry *inquiry = inquiry_open(table, slot, INQUIRY_CONTACT);
     inquiry->reported_by = reported_by;
     uint64_t spread_ms = prng_below(&table->prng, table->contacts_count / 2 + 1);

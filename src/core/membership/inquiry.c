@@ -3,7 +3,18 @@
  * inquiries are in one tree, ordered by due time, and `inquiry_run` calls the next step of each. */
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/state_table.h"
 #include "src/core/membership/table.h"
+
+/* A live member dies only through a suspicion. No inquiry turns back into a probe or a
+ * verification, because a sign of life closes it instead. */
+static const struct state_row inquiry_kinds[] = {
+    [INQUIRY_PROBE] = {"probe", STATE_BIT(INQUIRY_SUSPECT)},
+    [INQUIRY_CONTACT] = {"contact", STATE_BIT(INQUIRY_DEAD)},
+    [INQUIRY_VERIFY] = {"verify", STATE_BIT(INQUIRY_SUSPECT)},
+    [INQUIRY_SUSPECT] = {"suspect", STATE_BIT(INQUIRY_DEAD)},
+    [INQUIRY_DEAD] = {"dead", STATE_BIT(INQUIRY_CONTACT)},
+};
 
 static int inquiry_compare(const struct inquiry *a, const struct inquiry *b)
 {
@@ -28,7 +39,7 @@ struct inquiry *inquiry_open(struct member_table *table, uint32_t slot, enum inq
     inquiry->due_ms = table->now_ms;
     entry_peer(entry)->inquiry = inquiry;
     table->contacts_count += kind == INQUIRY_CONTACT;
-    RB_INSERT(member_inquiries, &table->inquiries, inquiry);
+    ASSERT(RB_INSERT(member_inquiries, &table->inquiries, inquiry) == NULL);
     return inquiry;
 }
 
@@ -49,7 +60,7 @@ void inquiry_due(struct member_table *table, struct inquiry *inquiry, protocol_m
 {
     RB_REMOVE(member_inquiries, &table->inquiries, inquiry);
     inquiry->due_ms = due_ms;
-    RB_INSERT(member_inquiries, &table->inquiries, inquiry);
+    ASSERT(RB_INSERT(member_inquiries, &table->inquiries, inquiry) == NULL);
 }
 
 void inquiry_become(struct member_table *table, struct inquiry *inquiry, enum inquiry_kind kind)
@@ -57,12 +68,13 @@ void inquiry_become(struct member_table *table, struct inquiry *inquiry, enum in
     ASSERT(inquiry->kind != INQUIRY_CONTACT || table->contacts_count > 0);
     table->contacts_count -= inquiry->kind == INQUIRY_CONTACT;
     table->contacts_count += kind == INQUIRY_CONTACT;
-    inquiry->kind = kind;
+    STATE_SET(inquiry_kinds, inquiry->kind, kind);
     inquiry->step = 0;
 }
 
 bool inquiry_accuse(struct inquiry *inquiry, uint64_t accuser, bool refused)
 {
+    ASSERT(accuser != inquiry->node);
     ASSERT(inquiry->accusers_count <= MEMBER_ACCUSERS_MAX);
     uint32_t i = 0;
     while (i < inquiry->accusers_count && inquiry->accusers[i] != accuser)

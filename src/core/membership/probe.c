@@ -241,6 +241,7 @@ void probe_round(struct member_table *table, struct member_output *output)
  * tell, and the score rises by one. */
 static void update_local_health(struct member_table *table, const struct inquiry *inquiry)
 {
+    ASSERT(inquiry->nacks_count <= inquiry->relays_count);
     if (inquiry->relays_count == 0)
         clock_health(table, 1);
     else if (inquiry->nacks_count < inquiry->relays_count)

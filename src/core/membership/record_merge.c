@@ -151,6 +151,7 @@ static enum member_verdict take_newer(struct member_table *table, uint32_t slot,
                                       const struct wire_member *value, bool direct,
                                       uint64_t from_node, bool spread, struct member_output *output)
 {
+    ASSERT(slot != table->roster.self); /* Only this node changes its own record (self.c). */
     struct entry *entry = roster_at(&table->roster, slot);
     /* A record never replaces a newer one. */
     ASSERT(record_compare_age(value, &entry->record->value) >= 0);

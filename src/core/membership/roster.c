@@ -93,6 +93,7 @@ static void index_insert(struct roster *roster, struct slots *slots, enum sortin
                          uint32_t slot)
 {
     size_t at = lower_bound(roster, slots, sorting, &roster->entries[slot].record->value);
+    ASSERT(at == slots->count || slots->items[at] != slot);
     slots_push(slots, slot);
     memmove(&slots->items[at + 1], &slots->items[at],
             (slots->count - 1 - at) * sizeof(*slots->items));

@@ -53,6 +53,7 @@ static void stop_exhausted(struct member_table *table, struct member_output *out
 static void advance(struct member_table *table, struct wire_member value, uint32_t above,
                     struct member_output *output)
 {
+    ASSERT(value.node == member_self(table) && record_compare_age(&value, self_value(table)) == 0);
     uint64_t generation = value.generation;
     uint32_t incarnation = value.incarnation > above ? value.incarnation : above;
     value.incarnation = incarnation + 1;

@@ -148,6 +148,8 @@ void send_record(struct member_table *table, uint32_t slot, uint64_t node,
 void spread_record(struct member_table *table, uint32_t slot, struct member_output *output)
 {
     struct entry *entry = roster_at(&table->roster, slot);
+    /* Gossip about a member that has not responded could keep a phantom alive (contact.c). */
+    ASSERT(entry->status != MEMBER_UNKNOWN && entry->status != MEMBER_DEAD);
     struct buf *buf = send_begin(table);
     wire_put_member(buf, &entry->record->value);
     struct member_output_item *item = output_add(output, MEMBER_BROADCAST, entry_node(entry));

@@ -138,6 +138,7 @@ void suspect_enter(struct member_table *table, struct inquiry *inquiry, enum mem
     /* Only this node's own failed check causes a suspicion, and none does right after a stall. */
     ASSERT(inquiry->kind == INQUIRY_PROBE || inquiry->kind == INQUIRY_VERIFY);
     ASSERT(!clock_is_muted(table));
+    ASSERT(inquiry->pings_count >= 2); /* One lost packet is not enough. */
     size_t live_count = roster_live_count(&table->roster);
     uint32_t accused_before = inquiry->accusers_count;
     if (inquiry->kind != INQUIRY_VERIFY)

@@ -178,6 +178,7 @@ void member_restore(struct member_table *table, const struct wire_member *record
 static void return_from_leave(struct member_table *table)
 {
     struct wire_member own = *self_value(table);
+    ASSERT(own.status == WIRE_MEMBER_STATUS_LEFT);
     own.status = WIRE_MEMBER_STATUS_ALIVE;
     if (own.incarnation < INCARNATION_MAX) {
         own.incarnation++;

@@ -9,6 +9,9 @@ static void emit_changed(struct member_table *table, struct entry *entry,
                          enum member_status status_old, enum member_change change,
                          struct member_output *output)
 {
+    /* The pods of a member that may be running are never replaced. */
+    ASSERT(!entry->evictable || entry->status == MEMBER_DEAD || entry->status == MEMBER_LEFT);
+    ASSERT(!entry->renewed || entry->status == MEMBER_DEAD);
     struct member_output_item *item = output_add(output, MEMBER_CHANGED, entry_node(entry));
     item->status_old = status_old;
     item->status_new = (enum member_status)entry->status;
@@ -75,6 +78,8 @@ void change_alive(struct member_table *table, uint32_t slot, enum member_change 
 {
     ASSERT(slot != table->roster.self);
     struct entry *entry = roster_at(&table->roster, slot);
+    /* A member that has announced its departure returns only with a newer record. */
+    ASSERT(entry->record->value.status == WIRE_MEMBER_STATUS_ALIVE);
     enum member_status status_old = (enum member_status)entry->status;
     bool met_before = entry->first_met;
     inquiry_close(table, slot);
@@ -117,6 +122,7 @@ void change_alive(struct member_table *table, uint32_t slot, enum member_change 
 void change_revived(struct member_table *table, uint32_t slot, struct member_output *output)
 {
     ASSERT(roster_at(&table->roster, slot)->status == MEMBER_DEAD);
+    ASSERT(roster_at(&table->roster, slot)->renewed); /* It has refuted its death. */
     bool restarted = roster_at(&table->roster, slot)->restarted;
     change_alive(table, slot, restarted ? MEMBER_CHANGE_RESTARTED : MEMBER_CHANGE_REFUTED, output);
 }
@@ -152,6 +158,9 @@ void change_dead(struct member_table *table, uint32_t slot, enum member_change c
     struct inquiry *inquiry = entry_inquiry(entry);
     enum member_status status_old = (enum member_status)entry->status;
     ASSERT(inquiry != NULL && (status_old == MEMBER_SUSPECT || status_old == MEMBER_UNKNOWN));
+    /* No node takes a peer's word for the failure of a live member. */
+    ASSERT(status_old != MEMBER_SUSPECT ||
+           (inquiry->own_failed && change != MEMBER_CHANGE_REPORTED));
     if (change != MEMBER_CHANGE_REPORTED)
         inquiry_become(table, inquiry, INQUIRY_DEAD);
     roster_set_status(&table->roster, slot, MEMBER_DEAD);
@@ -188,6 +197,7 @@ void change_evictable(struct member_table *table, uint32_t slot, struct member_o
 {
     struct entry *entry = roster_at(&table->roster, slot);
     ASSERT(entry->status == MEMBER_DEAD);
+    ASSERT(!entry->evictable && entry_inquiry(entry)->kind == INQUIRY_DEAD);
     entry->evictable = true;
     entry->presumed_dead = false;
     table->roster.revision++;
@@ -200,6 +210,8 @@ void change_left(struct member_table *table, uint32_t slot, enum member_change c
 {
     ASSERT(slot != table->roster.self);
     struct entry *entry = roster_at(&table->roster, slot);
+    /* Unless the caller expels it, only a member's own signed record makes it leave. */
+    ASSERT(change != MEMBER_CHANGE_LEFT || entry->record->value.status == WIRE_MEMBER_STATUS_LEFT);
     enum member_status status_old = (enum member_status)entry->status;
     inquiry_close(table, slot);
     entry->evictable = true;

@@ -47,6 +47,7 @@ struct member_link member_link(const struct member_table *table, uint64_t node)
     const struct peer *peer = slot != SLOT_NONE ? table->roster.entries[slot].peer : NULL;
     if (peer == NULL)
         return (struct member_link){.loss_percent = 0};
+    ASSERT(peer->acks_count <= peer->pings_count);
     const uint32_t lost_count = (uint32_t)(peer->pings_count - peer->acks_count);
     /* A single unanswered ping does not count as lost, because its ack may be on its way. */
     const uint32_t awaited_count = peer->unanswered_count == 1;
