@@ -292,6 +292,7 @@ static void runs_remove(struct index *index, size_t position)
 static struct index_at split(struct index *index, struct index_at at)
 {
     struct index_run *run = index->runs[at.run];
+    ASSERT(run->count == RUN_MAX && at.offset <= RUN_MAX);
     bool at_end = at.run + 1 == index->runs_count && at.offset == run->count;
     uint16_t keep = at_end ? RUN_MAX : RUN_MAX / 2;
     runs_add(index, at.run + 1, run_new(run->cells + keep, (uint16_t)(run->count - keep)));

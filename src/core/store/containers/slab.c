@@ -42,6 +42,5 @@ void slab_remove(struct slab *slab, uint32_t id)
     ASSERT(slab->used_count > 0);
     memcpy(slab_at(slab, id), &slab->free_first, sizeof(slab->free_first));
     slab->free_first = id;
-    ASSERT(slab->used_count > 0);
     slab->used_count--;
 }

@@ -2,6 +2,7 @@
  * without decoding the whole record. */
 #include "src/core/store/encoding/brief_cache.h"
 
+#include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "src/core/store/records/records.h"
@@ -14,6 +15,7 @@
 static struct store_assignment_brief read_brief(const struct store *store, uint32_t id)
 {
     const struct record *record = record_at(store, id);
+    ASSERT(record->kind == RECORD_ASSIGNMENT && !record->tombstone);
     struct store_assignment_brief brief = {.pod_uid = record->pod_uid,
                                            .node = node_id(record_node_at(store, record->node)),
                                            .ordinal = record->ordinal,

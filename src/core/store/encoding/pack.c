@@ -231,6 +231,7 @@ void record_pack(struct store *store, struct record *record, struct bytes encode
 
 void record_free_blob(struct store *store, struct record *record)
 {
+    ASSERT(store->records_bytes >= record->blob_bytes);
     store->records_bytes -= record->blob_bytes;
     MEM_GROW(store->old_blobs, store->old_blobs_count, store->old_blobs_capacity);
     store->old_blobs[store->old_blobs_count++] = (struct bytes){record->blob, record->blob_bytes};
@@ -240,6 +241,7 @@ void record_free_blob(struct store *store, struct record *record)
         return;
     struct reference **reference =
         &workload_at(store, record->workload)->references[record->reference];
+    ASSERT(*reference != NULL && (*reference)->users_count > 0);
     record->reference = REFERENCE_NONE;
     if (--(*reference)->users_count > 0)
         return;

@@ -423,6 +423,9 @@ uint32_t entry_add(struct store *store, struct version *head)
 void entry_attach(struct store *store, uint32_t id)
 {
     struct entry *entry = entry_at(store, id);
+    /* A tombstone has no history, and the clock is past every stored version. */
+    ASSERT(!entry->head->deleted || entry->versions_count == 1);
+    ASSERT(entry->head->view.version.hlc <= store->hlc.latest);
     struct entry_probe probe = entry_probe_of(entry);
     entry->settled = probe.deleted && tombstone_is_among_settled(store, &probe);
     index_insert(&store->entries_by_key, &probe, id);
@@ -451,6 +454,7 @@ void entry_detach(struct store *store, uint32_t id)
     else
         index_remove(&store->entries_by_uid, &probe, id);
     entry_uncount(store, entry);
+    ASSERT(store->schema_counts[entry->head->schema] > 0);
     store->schema_counts[entry->head->schema]--;
     if (!probe.deleted)
         budgets_count(store, probe.key, SHARE_OBJECTS, -1);
@@ -459,15 +463,20 @@ void entry_detach(struct store *store, uint32_t id)
 void entry_drop(struct store *store, uint32_t id)
 {
     entry_truncate(store, id, entry_at(store, id)->head);
+    ASSERT(entry_at(store, id)->versions_count == 0);
     slab_remove(&store->entries, id);
 }
 
 void entry_link(struct store *store, uint32_t id, struct version *version)
 {
     struct entry *entry = entry_at(store, id);
+    /* A deleted UID never returns. */
+    ASSERT(entry->head == NULL || !entry->head->deleted || version->deleted);
     struct version **link = &entry->head;
     while (*link != NULL && object_version_compare(*link, version) > 0)
         link = &(*link)->next;
+    /* No version is stored twice. */
+    ASSERT(*link == NULL || object_version_compare(*link, version) < 0);
     version->next = *link;
     *link = version;
     entry->versions_count++;
@@ -482,6 +491,7 @@ void entry_truncate(struct store *store, uint32_t id, struct version *first_drop
     struct version **link = &entry->head;
     while (*link != NULL && *link != first_dropped)
         link = &(*link)->next;
+    ASSERT(*link == first_dropped);
     *link = NULL;
     while (first_dropped != NULL) {
         struct version *next = first_dropped->next;
@@ -498,6 +508,7 @@ void entry_truncate(struct store *store, uint32_t id, struct version *first_drop
 void entry_drop_body(struct store *store, struct version **link)
 {
     struct version *full = *link;
+    ASSERT(!full->retired && !full->deleted);
     struct wire_object object = record_of(full);
     object.body.size_bytes = 0;
     *link = object_version_new(store, &object);

@@ -42,6 +42,7 @@ void budgets_count(struct store *store, const char *key, enum share_kind kind, i
     }
     int64_t *held = store->shares[at].held;
     held[kind] += amount;
+    ASSERT(held[kind] >= 0);
     if (held[SHARE_OBJECTS] != 0 || held[SHARE_BYTES] != 0)
         return;
     mem_free(store->shares[at].namespace_name);

@@ -7,6 +7,8 @@
 
 #include <string.h>
 
+#include "base/array.h"
+#include "base/assert.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "src/core/store/objects/serials.h"
@@ -344,6 +346,21 @@ static bool observe(struct store *store, struct instant now, uint64_t hlc, enum 
     return true;
 }
 
+/* Asserts what readers rely on. `before` and `after` are the key's current versions, or NULL. */
+static void assert_merged(const struct merge *merge, enum store_verdict verdict,
+                          const struct version *before, const struct version *after)
+{
+    const struct version *version = merge->version;
+    /* Merging is idempotent, and a version of a deleted object has no effect. */
+    ASSERT((verdict != STORE_DUPLICATE && verdict != STORE_DEAD) || after == before);
+    /* Only a tombstone removes an object, or takes its key back to an older version. */
+    ASSERT(version->deleted || before == NULL ||
+           (after != NULL && object_version_compare(after, before) >= 0));
+    /* A tombstone wins against every live version of its UID. */
+    ASSERT(!version->deleted || !merge->kept || after == NULL ||
+           !ARRAY_EQUAL(after->view.uid, version->view.uid));
+}
+
 enum store_verdict store_put_object(struct store *store, struct instant now,
                                     const struct wire_object *object, enum store_origin origin,
                                     struct store_change *ret_change)
@@ -383,6 +400,7 @@ enum store_verdict store_put_object(struct store *store, struct instant now,
     if (origin == STORE_REMOTE)
         serials_observe(store, version);
     struct version *after = entry_current(store, key);
+    assert_merged(&merge, verdict, before, after);
     ret_change->key = key;
     ret_change->key_hash = object_key_hash(key, (reissued ? after : version)->view.uid);
     ret_change->before = before != NULL ? &before->view : NULL;

@@ -136,6 +136,7 @@ static struct wire_object next_version(struct store *store, struct instant now,
     object.version =
         (struct wire_version){.hlc = hlc_next(&store->hlc, time_ms), .node = store->config.node};
     if (before != NULL) {
+        ASSERT(object.version.hlc > before->view.version.hlc);
         object.precedence = before->precedence;
         object.has_parent = true;
         object.parent = (struct wire_version){.hlc = before->view.version.hlc,

@@ -67,6 +67,7 @@ static struct bytes encoded(struct store *store, const struct version *version)
 
 void persist_history(struct store *store, struct version *version)
 {
+    ASSERT(!version->retired); /* Nothing would ever delete it from the disk. */
     add(store, EFFECT_TABLE_HISTORY, history_key(store, version), encoded(store, version));
     version->on_disk = ON_DISK_HISTORY;
 }

@@ -98,6 +98,9 @@ struct version *precedence_reissue(struct store *store, const struct version *ve
     object.version =
         (struct wire_version){.hlc = hlc_next(&store->hlc, 0), .node = store->config.node};
     struct version *reissued = object_version_new(store, &object);
+    /* A reissue wins by its clock. With a higher rank, it could undo an edit of its parent. */
+    ASSERT(object_version_compare(reissued, version) > 0);
+    ASSERT(precedence_compare(reissued, version) == 0);
     wire_arena_fini(&arena);
     buf_fini(&encoded);
     return reissued;

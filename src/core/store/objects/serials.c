@@ -180,6 +180,8 @@ static void remove_range(struct store *store, uint32_t id)
 
 static void insert_range(struct store *store, const struct serial_range *range)
 {
+    ASSERT(range->first <= range->last);
+    ASSERT(find_overlap(store, range->epoch, range->first, range->last) == INDEX_NONE);
     uint32_t id = slab_add(&store->deleted.ranges);
     *range_at(store, id) = *range;
     index_insert(&store->deleted.by_end, range, id);
@@ -225,6 +227,7 @@ static void remember_unless_live(struct store *store, const char *key, struct se
 
 void serials_remember(struct store *store, const struct version *tombstone)
 {
+    ASSERT(tombstone->deleted); /* Only a tombstone proves a deletion. */
     remember_unless_live(store, tombstone->view.key, serial_of(tombstone));
     if (!tombstone->whole)
         return;

@@ -25,6 +25,7 @@ static uint64_t item_of(const struct entry *entry)
 
 void entry_count(struct store *store, const struct entry *entry)
 {
+    ASSERT(!entry->settled || entry->head->deleted); /* Every live object is in the digest. */
     if (entry->settled) {
         store->settled_count++;
         store->settled_hash += item_of(entry);
@@ -36,6 +37,7 @@ void entry_count(struct store *store, const struct entry *entry)
 
 void entry_uncount(struct store *store, const struct entry *entry)
 {
+    ASSERT(!entry->settled || store->settled_count > 0);
     if (entry->settled) {
         store->settled_count--;
         store->settled_hash -= item_of(entry);
@@ -85,6 +87,7 @@ bool tombstone_was_dropped(const struct store *store, const struct version *tomb
 static void set_settled(struct store *store, uint32_t id, bool settled)
 {
     struct entry *entry = entry_at(store, id);
+    ASSERT(entry->settled != settled); /* tombstones_settle() would never end. */
     entry_uncount(store, entry);
     entry->settled = settled;
     entry_count(store, entry);
@@ -120,6 +123,7 @@ static bool move_boundary(struct store *store)
 static void drop_oldest(struct store *store)
 {
     uint32_t id = index_get(&store->tombstones, index_first());
+    ASSERT(entry_at(store, id)->settled); /* Dropping a tombstone never changes the digest. */
     struct version *gone = entry_at(store, id)->head;
     struct version *primary = persist_primary(store, gone->view.key);
     serials_remember(store, gone);

@@ -37,6 +37,7 @@ static void expire(struct store *store, const struct timer *due, boot_ms_t now_b
         return;
     }
     struct record *record = record_at(store, timer.record);
+    ASSERT(!record_in_digest(record)); /* This node's clock never affects the digest. */
     if (record->kind == RECORD_DECLINE && !record->tombstone) {
         expire_decline(store, timer.record, now_boot_ms);
         return;

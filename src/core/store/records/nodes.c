@@ -124,6 +124,7 @@ static void drop_status(struct store *store, uint32_t id)
     const struct status *status = node->status;
     store_digest_subtract(store, status->key_hash, status->generation, status->seq);
     store->records_bytes -= intern_key(status).size_bytes;
+    ASSERT(store->statuses_count > 0);
     store->statuses_count--;
     record_reader_forget(store->reader, NUMBER_OF_STATUS | id);
     MEM_GROW(store->old_statuses, store->old_statuses_count, store->old_statuses_capacity);
@@ -134,6 +135,7 @@ static void drop_status(struct store *store, uint32_t id)
 /* Sets the node's status, taking ownership of `status`. */
 static void take_status(struct store *store, struct node *node, const struct status *status)
 {
+    ASSERT(node->status == NULL && status->node == node_id(node));
     node->status = status;
     node_note_newest(node, status->generation, status->seq);
     store->statuses_count++;

@@ -3,6 +3,7 @@
  * newest (generation, seq) wins. The rest of the merge of a status is in status_merge.c. */
 #include "src/core/store/records/incoming.h"
 
+#include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 
@@ -125,6 +126,9 @@ enum store_verdict incoming_keep(struct incoming *incoming, uint32_t id, struct 
 {
     struct store *store = incoming->store;
     bool is_new = id == INDEX_NONE;
+    /* The newest record wins, and only this node writes its own assignments and declines. */
+    ASSERT(is_new || incoming_compare_to(incoming, id) > 0);
+    ASSERT(!incoming_is_own_from_others(incoming) || incoming->key.kind == RECORD_COMPLETE);
     size_t old_bytes = is_new ? 0 : record_at(store, id)->blob_bytes;
     bool fits =
         encoded.size_bytes <= old_bytes || store_bytes_fit(store, encoded.size_bytes - old_bytes);

@@ -303,6 +303,7 @@ static void count_record(struct store *store, const struct record *record, uint3
 void record_attach(struct store *store, uint32_t id)
 {
     struct record *record = record_at(store, id);
+    ASSERT((record->blob == NULL) == (record->kind == RECORD_DECLINE && record->tombstone));
     node_note_newest(record_node_at(store, record->node), record->generation, record->seq);
     struct record_probe probe = record_probe_of(store, record);
     index_insert(&store->records_by_node, &probe, id);
@@ -345,6 +346,7 @@ void record_drop(struct store *store, uint32_t id)
     record_timer_clear(store, &record->timer);
     if (record->workload != SLAB_NONE)
         workload_put(store, record->workload);
+    ASSERT(record_node_at(store, record->node)->more->records_count > 0);
     record_node_at(store, record->node)->more->records_count--;
     slab_remove(&store->records, id);
 }

@@ -8,6 +8,7 @@
  * If the node restarts once more, its newest status lacks that flag again. The last status that had
  * it is then kept and exchanged as a separate record, so that all nodes agree on which generations
  * are obsolete, whichever statuses they happened to see. */
+#include "base/assert.h"
 #include "src/core/store/records/incoming.h"
 
 /* Breaks ties deterministically, so that peers converge even if a faulty node reuses a version. */
@@ -23,6 +24,7 @@ static void keep_as_complete(struct store *store, uint32_t number)
 {
     struct node *node = record_node_at(store, number);
     const struct status *newest = node->status;
+    ASSERT(newest->complete && (node->more == NULL || node->more->complete == SLAB_NONE));
     struct record_probe key = {.kind = RECORD_COMPLETE, .node = newest->node};
     uint32_t id = record_add(store, &key, number);
     struct record *record = record_at(store, id);
@@ -96,6 +98,8 @@ static enum store_verdict merge(struct incoming *incoming, struct bytes encoded)
         return incoming_foreign_own(incoming);
     enum store_verdict verdict =
         order > 0 ? keep_newest(incoming, encoded) : keep_older(incoming, encoded);
+    /* Otherwise assignments that this node has dropped as obsolete could return. */
+    ASSERT(node_floor(store, node) >= floor);
     bool kept = verdict == STORE_NEW || verdict == STORE_REPLACED;
     if (kept && incoming->complete && incoming->generation > floor)
         incoming_drop_older(incoming);

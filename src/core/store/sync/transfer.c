@@ -1,5 +1,6 @@
 /* The position of a transfer, which is an exchange that continues page by page in the order of key
  * hashes (proto/state.md 6.8). The source keeps no state. */
+#include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/minmax.h"
@@ -18,6 +19,7 @@
 void sync_transfer_begin(struct store *store, struct instant now, const struct sync_scope *scope,
                          uint64_t coarse_buckets)
 {
+    ASSERT(store->transfer == NULL);
     if (now.boot_ms < store->transfer_boot_ms)
         return;
     store->transfer = MEM_NEW(struct store_transfer);
