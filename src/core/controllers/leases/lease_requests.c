@@ -67,6 +67,7 @@ static struct control_lease *lease_new(const struct reconcile_context *ctx,
 void leases_new(const struct reconcile_context *ctx, const struct control_workload *workload,
                 struct control_pod *pod, const struct wire_assignment *assignment)
 {
+    ASSERT(pod == NULL || (pod->lease == NULL && pod->run_lease == NULL));
     struct control_lease *own = lease_new(ctx, workload, pod, assignment, false);
     struct control_lease *run =
         workload->runs_parallel ? lease_new(ctx, workload, pod, assignment, true) : NULL;
@@ -96,6 +97,11 @@ void leases_free(struct control *control)
 static void send_request(const struct reconcile_context *ctx, struct control_lease *lease,
                          enum control_lease_verb verb, uint32_t duration_ms)
 {
+    /* A lease has at most one outstanding request. It is released only after its pod has exited,
+     * and is then neither acquired nor extended. */
+    ASSERT(lease->ticket == 0);
+    ASSERT((verb == CONTROL_LEASE_RELEASE) == (lease->pod == NULL));
+    ASSERT(verb != CONTROL_LEASE_EXTEND || lease->ballot.counter != 0);
     buf_auto_t holder = BUF_INIT;
     if (lease->shared)
         buf_append_text(&holder, "job/");
@@ -277,6 +283,7 @@ static void send_next(const struct reconcile_context *ctx, struct control_lease 
 void lease_request_if_due(const struct reconcile_context *ctx, struct control_lease *lease,
                           uint32_t wanted_ms)
 {
+    ASSERT(lease->pod != NULL && wanted_ms >= LEASE_MS_MIN && wanted_ms <= LEASE_MS_MAX);
     if (lease->ticket == 0 && lease->next_request_boot_ms <= ctx->view->now.boot_ms)
         send_next(ctx, lease, wanted_ms);
     if (lease->ticket == 0)
@@ -289,6 +296,7 @@ void lease_detach(struct control *control, struct control_pod *pod)
 {
     if (pod->lease == NULL)
         return;
+    ASSERT(pod->lease->pod == pod && (pod->run_lease == NULL || pod->run_lease->pod == pod));
     if (pod->run_lease != NULL)
         pod->run_lease->pod = NULL;
     pod->lease->pod = NULL;

@@ -1,5 +1,6 @@
 /* The exchanges of messages of a coordinated write: whom the origin asks, and whose responses it
  * needs (proto/commits.md 3). */
+#include "base/assert.h"
 #include "base/state_table.h"
 #include "src/core/step/members/members.h"
 #include "src/core/step/writes/commits.h"
@@ -66,6 +67,7 @@ static void update_waiting(const struct core *core, struct commit *commit)
 void commit_begin_round(struct core *core, struct commit *commit, enum commit_phase phase,
                         unsigned int required, bool needs_quorum)
 {
+    ASSERT(phase >= COMMIT_FETCHING && phase <= COMMIT_REPLICATING && commit->list.count > 0);
     commit_enter(commit, phase);
     commit->round = ++core->commits->last_round;
     commit->required = required;

@@ -140,6 +140,9 @@ static void accept(struct core *core, struct commit *commit, uint64_t holder)
  * first two nodes of the list to have the write, so acks.c need not query them too. */
 static void accept_decided(struct core *core, struct commit *commit, uint64_t holder)
 {
+    /* The origin stores no proposal before a coordinator has accepted it, which may be itself. */
+    ASSERT(commit->list.nodes[0].node == core->node ||
+           (commit->phase == COMMIT_PROPOSING && commit->verdict == WIRE_COMMIT_VERDICT_ACCEPTED));
     accept(core, commit, holder);
     for (size_t i = 0; i < commit->list.count; i++)
         if ((POSITIONS_FIRST_TWO & 1u << i) != 0)
@@ -229,6 +232,9 @@ static void finish_unchanged(struct core *core, struct commit *commit)
 
 static void ask_coordinator(struct core *core, struct commit *commit)
 {
+    /* If the verdict is lost, recognize() finds the proposal only under a recorded version. */
+    ASSERT(commit->stamps_count > 0 &&
+           commit->stamps[commit->stamps_count - 1].hlc == commit->proposal.record.version.hlc);
     if (commit->list.nodes[0].node == core->node)
         accept_decided(core, commit, 0);
     else
@@ -255,6 +261,8 @@ static void propose(struct core *core, struct commit *commit)
     ASSERT(commit->stamps_count < STAMPS_MAX);
     const uint64_t term = majority_is_lost(core) ? 0 : majority_term(core);
     record->precedence = precedence_in_term(commit->base_precedence, term);
+    /* A write without a majority never has a higher precedence than its parent (8). */
+    ASSERT(term != 0 || record->precedence == commit->base_precedence);
     commit->stamps[commit->stamps_count++] =
         (struct stamp){record->version.hlc, record->precedence};
     if (commit_deletes(commit) && !commit->is_resumed && !majority_is_lost(core))
@@ -369,6 +377,7 @@ static void after_fetch(struct core *core, struct commit *commit)
  * meantime. If this node is the coordinator, no other node will check that, so check it here. */
 static void after_announcement(struct core *core, struct commit *commit)
 {
+    ASSERT(commit->phase == COMMIT_ANNOUNCING && commit->waiting == 0);
     if (recognize(core, commit))
         return;
     if (has_lost_to_companion(core, commit))
@@ -472,6 +481,8 @@ void commit_decide_locally(struct core *core, struct commit *commit)
         finish(core, commit, &ERROR_INIT);
         return;
     }
+    /* Only a plain apply is stored without a verdict, and only without a majority (6). */
+    ASSERT(commit->request.commit == CORE_COMMIT_PREFER_COORDINATED && majority_is_lost(core));
     if (commit->phase != COMMIT_REPLICATING && !recognize(core, commit)) {
         if (may_still_win(core, commit) || build(core, commit))
             accept_undecided(core, commit);

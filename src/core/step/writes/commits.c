@@ -113,6 +113,7 @@ struct commits *commits_new(const struct core_config *config, struct instant now
 
 static void commit_free(struct commits *commits, struct commit *commit)
 {
+    ASSERT(commits->body_bytes >= commit->request.body.size_bytes);
     commits->body_bytes -= commit->request.body.size_bytes;
     mem_free(commit->key);
     mem_free(commit->companion_key);
@@ -283,6 +284,7 @@ static struct wire_commit message_of(const struct core *core, const struct commi
 
 void commit_announce_here(struct core *core, const struct commit *commit)
 {
+    ASSERT(commit->phase == COMMIT_ANNOUNCING && commit_deletes(commit));
     const struct wire_commit message = message_of(core, commit);
     if (register_roster_has(registers_roster(core->registers), core->node))
         (void)announcements_add(core, commit->key, commit->companion_key, &message);
@@ -296,6 +298,8 @@ static bool is_impatient(const struct core *core, const struct commit *commit)
 
 static void transmit(struct core *core, struct commit *commit)
 {
+    /* A write that has not begun has no proposal yet, and so must have nobody to send it to. */
+    ASSERT(commit->phase != COMMIT_NEW || commit->waiting == 0);
     struct wire_commit message = message_of(core, commit);
     buf_auto_t payload = BUF_INIT;
     bool follows_pages = false;
