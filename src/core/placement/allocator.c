@@ -285,6 +285,8 @@ bool place_allocator_admit(struct place_allocator *allocator, const uint8_t pod_
     ASSERT(force || allocator->pods <= capacity->pods);
     ASSERT(force || entry->cpu_milli == 0 || allocator->cpu_milli <= capacity->cpu_milli);
     ASSERT(force || entry->memory_bytes == 0 || allocator->memory_bytes <= capacity->memory_bytes);
+    ASSERT(force || entry->ephemeral_bytes == 0 ||
+           allocator->ephemeral_bytes <= capacity->ephemeral_bytes);
     return true;
 }
 
@@ -319,6 +321,11 @@ enum place_resize place_allocator_resize(struct place_allocator *allocator,
         return PLACE_RESIZE_INFEASIBLE;
     if (cannot_grow(allocator, entry, &wanted, &others, reason))
         return PLACE_RESIZE_DEFERRED;
+    /* A resize never raises a total above the capacity. */
+    ASSERT(cpu_milli <= entry->cpu_milli ||
+           others.cpu_milli + cpu_milli <= allocator->capacity.cpu_milli);
+    ASSERT(memory_bytes <= entry->memory_bytes ||
+           others.memory_bytes + memory_bytes <= allocator->capacity.memory_bytes);
     entry->cpu_milli = cpu_milli;
     entry->memory_bytes = memory_bytes;
     allocator->cpu_milli = others.cpu_milli + cpu_milli;

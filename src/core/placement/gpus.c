@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/status/pod_texts.h"
@@ -111,6 +112,7 @@ place_gpu_set_t place_gpus_choose(struct place_gpus gpus, struct place_gpu_need 
         const place_gpu_set_t left = candidates & ~chosen;
         chosen |= choose_one(gpus, need, (left & ~spared) != 0 ? left & ~spared : left);
     }
+    ASSERT((chosen & ~candidates) == 0 && place_gpus_count(chosen) <= count);
     return chosen;
 }
 

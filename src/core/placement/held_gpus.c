@@ -139,6 +139,7 @@ static void take_gpus(struct place_allocator *allocator, struct place_entry *ent
         place_gpus_choose(allocator->gpus, place_entry_gpu_need(entry),
                           suitable_for(allocator, entry) & ~held_gpus_all(allocator) & ~awaited,
                           allocator->spared_gpus, entry->gpus_count);
+    ASSERT((chosen & held_gpus_all(allocator)) == 0); /* No GPU is given out twice. */
     if (place_gpus_count(chosen) < entry->gpus_count)
         return;
     if (entry->gpu_group != 0 && entry->gpu_card == 0)
@@ -192,6 +193,7 @@ void held_gpus_settle(struct place_allocator *allocator)
 void held_gpus_confirm(struct place_allocator *allocator, struct place_entry *entry,
                        place_gpu_set_t gpus)
 {
+    ASSERT(entry->gpus_count > 0 && gpus != 0);
     set_gpus(allocator, entry, gpus);
     entry->gpus = gpus;
     entry->has_started = true;

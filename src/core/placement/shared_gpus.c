@@ -7,6 +7,7 @@
  *
  * A card counts as one used GPU, however many pods are on it. One of its pods carries that count in
  * `devices`, and passes it to another when it leaves. */
+#include "base/assert.h"
 #include "base/hash.h"
 #include "base/text.h"
 #include "model/pod/gpu_sharing.h"
@@ -89,6 +90,7 @@ static struct place_entry *find_on_card(const struct place_allocator *allocator,
 
 void shared_gpus_enter(struct place_allocator *allocator, struct place_entry *entry, uint64_t card)
 {
+    ASSERT(entry->gpu_group != 0 && entry->gpu_card == 0);
     const size_t at = place_allocator_device_index(allocator, MODEL_GPU);
     const struct place_entry *other = find_on_card(allocator, card);
     if (at < PLACE_DEVICES_MAX && other != NULL) {
@@ -104,6 +106,9 @@ bool shared_gpus_join(struct place_allocator *allocator, struct place_entry *ent
     shared_gpus_enter(
         allocator, entry,
         find_card(allocator, entry->namespace_name, entry->gpu_group, place_entry_gpu_need(entry)));
+    /* Nothing isolates the pods on a GPU, so a pod never joins one of another namespace. */
+    ASSERT(entry->gpu_card == 0 ||
+           card_belongs_to(allocator, entry->gpu_card, entry->namespace_name));
     return entry->gpu_card != 0;
 }
 

@@ -207,6 +207,10 @@ static void allot_place(struct place_queue *queue, struct entry *entry, uint32_t
             allotment_amount(queue, allotment, i) - allotment_amount(queue, &before, i);
         queue_row(queue, node, ROW_UNALLOTTED)[i] -= amount;
         queue_row(queue, node, ROW_UNPLANNED)[i] -= is_reservation ? 0 : amount;
+        /* A place is in capacity that is free and not allotted. That is not asserted for extended
+         * resources, because a pod that joins a shared GPU needs no free one. */
+        ASSERT(is_reservation || amount == 0 || i >= COLUMN_EXTENDED ||
+               queue_row(queue, node, ROW_UNALLOTTED)[i] >= 0);
     }
     entry->plan.nodes_hash += is_reservation ? 0 : hash64_pair(queue->nodes[node].id, 1);
 }

@@ -15,6 +15,7 @@
  *
  * Tickets are not replicated. Each node derives them from its own plans, and forgets them when it
  * restarts. */
+#include "base/assert.h"
 #include "base/minmax.h"
 #include "src/core/placement/queue/queue_internal.h"
 
@@ -109,6 +110,7 @@ static void update_ticket(struct place_queue *queue, struct entry *entry)
     struct reservation *reservation = &entry->account->tenant->reservation;
     if (entry->ticket == 0)
         issue_ticket(queue, entry);
+    ASSERT(reservation->account == entry->account); /* A namespace has only one ticket. */
     if (entry->plan.is_behind || entry_is_of_ticket_kind(entry))
         return;
     reservation->is_ahead = true;
