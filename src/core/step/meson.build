@@ -4,12 +4,13 @@ step_options = {
   'c_args': core_args,
 }
 step_lib = static_library('step', files(
-    'controllers.c',
     'cluster_controllers.c',
+    'controllers.c',
     'inbox.c',
+    'lifecycle.c',
     'limits.c',
-    'problems.c',
     'local_pods.c',
+    'problems.c',
     'queries.c',
     'receive.c',
     'step.c',
