@@ -1,34 +1,27 @@
-/* Takes each pod from EFFECT_POD_START to the runtime, and reports its status back to the core.
- * Until its images, configuration and volumes are available, a pod waits here with a reason that
- * users can see. */
+/* Takes each pod from EFFECT_POD_START to the runtime, and stops it. Until its images,
+ * configuration and volumes are available, a pod waits here with a reason that users can see.
+ * runtime_reports.c handles what the runtime reports back. */
 #include "src/agent/pods/pods.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "base/backoff.h"
-#include "base/integer.h"
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/text.h"
 #include "csi/csi.h"
 #include "runtime/health.h"
-#include "runtime/reboot.h"
 #include "shoal/gangs.h"
-#include "shoal/leases.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/hooks.h"
-#include "src/agent/images/images.h"
 #include "src/agent/images/pulls.h"
 #include "src/agent/ingress_proxy/ingress_proxy.h"
-#include "src/agent/network/policies.h"
 #include "src/agent/pods/configs.h"
 #include "src/agent/pods/csi_volumes.h"
 #include "src/agent/pods/pod_images.h"
 #include "src/agent/pods/pod_logs.h"
 #include "src/agent/pods/pods_internal.h"
 #include "src/agent/podspec/devices.h"
-#include "src/agent/podspec/objects.h"
 #include "src/agent/podspec/pod_status.h"
 #include "src/agent/podspec/pod_table.h"
 #include "src/agent/podspec/podspec.h"
@@ -51,7 +44,7 @@
 /* How long a stopped pod waits for its CSI volumes to be unmounted. It allows for one call. */
 #define RELEASE_DELAY_MS_MAX 120000
 
-static bool is_leftover(const struct agent_pod *pod)
+bool pods_is_leftover(const struct agent_pod *pod)
 {
     return pod->state == AGENT_POD_LEFTOVER || pod->state == AGENT_POD_RESTARTING;
 }
@@ -111,8 +104,7 @@ void agent_pods_free(struct agent *agent)
     mem_free(agent->pods);
 }
 
-/* Add a pod to, or remove it from, the start queue. Both are idempotent. */
-static void pods_enqueue(struct agent *agent, struct agent_pod *pod)
+void pods_enqueue(struct agent *agent, struct agent_pod *pod)
 {
     if (!pod->is_queued)
         TAILQ_INSERT_TAIL(&agent->pods->start_queue, pod, in_queue);
@@ -126,8 +118,7 @@ static void pods_dequeue(struct agent *agent, struct agent_pod *pod)
     pod->is_queued = false;
 }
 
-/* Records the address that the runtime reports, for the DNS server. */
-static void pods_set_ip(struct agent *agent, struct agent_pod *pod, uint32_t ip)
+void pods_set_ip(struct agent *agent, struct agent_pod *pod, uint32_t ip)
 {
     if (pod->ip == ip)
         return;
@@ -136,7 +127,7 @@ static void pods_set_ip(struct agent *agent, struct agent_pod *pod, uint32_t ip)
     pod->ip = ip;
 }
 
-static void pods_drop(struct agent *agent, struct agent_pod *pod)
+void pods_drop(struct agent *agent, struct agent_pod *pod)
 {
     pods_set_ip(agent, pod, 0);
     pods_dequeue(agent, pod);
@@ -146,7 +137,7 @@ static void pods_drop(struct agent *agent, struct agent_pod *pod)
     agent_due(agent, WORK_ENDED_PODS);
 }
 
-static void release_inputs(struct agent *agent, const uint8_t uid[static 16])
+void pods_release_inputs(struct agent *agent, const uint8_t uid[static 16])
 {
     char id[RUNTIME_POD_ID_CHARS + 1];
     configs_remove(agent, uid);
@@ -154,10 +145,9 @@ static void release_inputs(struct agent *agent, const uint8_t uid[static 16])
     image_store_unpin_prefix(agent->image_store, id);
 }
 
-/* Releases the pod's image pins, config files, and what features keep for it. */
-static void pods_unpin(struct agent *agent, const uint8_t uid[static 16])
+void pods_unpin(struct agent *agent, const uint8_t uid[static 16])
 {
-    release_inputs(agent, uid);
+    pods_release_inputs(agent, uid);
     HOOKS_CALL(features_agent, pod_forget, agent, uid);
 }
 
@@ -259,7 +249,7 @@ static void on_start_timer(uv_timer_t *timer)
     start_queued(agent);
 }
 
-static void start_soon(struct agent *agent)
+void pods_start_soon(struct agent *agent)
 {
     if (agent->closing || uv_is_active((uv_handle_t *)&agent->pods->start_timer))
         return;
@@ -281,7 +271,7 @@ static void on_gang_timer(uv_timer_t *timer)
         }
         pod->gang = AGENT_GANG_UNCHECKED;
         pods_enqueue(agent, pod);
-        start_soon(agent);
+        pods_start_soon(agent);
     }
     if (!has_waiting)
         uv_timer_stop(timer);
@@ -309,7 +299,7 @@ static void start_queued(struct agent *agent)
             try_later(pod);
     }
     if (agent->pods->starts_cpu_us > 0)
-        start_soon(agent);
+        pods_start_soon(agent);
 }
 
 void pods_start(struct agent *agent, const struct effect *effect)
@@ -324,7 +314,7 @@ void pods_start(struct agent *agent, const struct effect *effect)
     buf_append(&pod->tag, effect->payload.data, effect->payload.size_bytes);
     buf_append(&pod->body, effect->body.data, effect->body.size_bytes);
     pod->reason[0] = pod->message[0] = '\0';
-    if (is_leftover(pod))
+    if (pods_is_leftover(pod))
         agent_pod_set_state(pod, AGENT_POD_RESTARTING);
     else
         pods_enqueue(agent, pod);
@@ -349,9 +339,7 @@ static bool has_csi_mounts(const struct agent *agent, const struct agent_pod *po
     return agent->csi != NULL && csi_has_pod(agent->csi, id);
 }
 
-/* Keeps a pod without processes terminating until its CSI volumes are unmounted, because it keeps
- * its PVCs from being deleted. Returns false if the pod is to be released now. */
-static bool delay_release(struct agent *agent, struct agent_pod *pod)
+bool pods_delay_release(struct agent *agent, struct agent_pod *pod)
 {
     if (pod->release_boot_ms != 0 || !has_csi_mounts(agent, pod))
         return false;
@@ -374,7 +362,7 @@ static void stop_now(struct agent *agent, struct agent_pod *pod, uint32_t grace_
     pod->delayed_stop.since_boot_ms = 0;
     if (runtime_stop_pod(agent->runtime, id, grace_ms, reason, &ERROR_INIT) == 0)
         agent_pod_set_state(pod, AGENT_POD_STOPPING);
-    else if (!delay_release(agent, pod))
+    else if (!pods_delay_release(agent, pod))
         release_now(agent, pod);
 }
 
@@ -419,7 +407,7 @@ void pods_stop(struct agent *agent, const struct effect *effect)
         return;
     if (pod == NULL)
         pod = pods_add(agent, effect->pod_uid);
-    if (is_leftover(pod)) { /* The pod has not run since the host rebooted. */
+    if (pods_is_leftover(pod)) { /* The pod has not run since the host rebooted. */
         agent_pod_set_state(pod, AGENT_POD_LEFTOVER);
         (void)defer_status(agent, pod, WIRE_ASSIGNMENT_STATE_RELEASED, "", "");
     } else if (pod->state == AGENT_POD_STARTED && pod->delayed_stop.since_boot_ms == 0 &&
@@ -469,173 +457,6 @@ void pods_try_waiting(struct agent *agent)
             pod->retry_boot_ms <= now_boot_ms)
             pods_enqueue(agent, pod);
     start_queued(agent);
-}
-
-/* ---- Runtime callbacks */
-
-/* Called when a pod's remains from before the reboot have been removed. Starts the pod if that was
- * requested meanwhile. */
-static void on_leftover_gone(struct agent *agent, struct agent_pod *pod)
-{
-    if (pod->state == AGENT_POD_LEFTOVER) {
-        pods_unpin(agent, pod->uid);
-        pods_drop(agent, pod);
-        return;
-    }
-    agent_pod_set_state(pod, AGENT_POD_WAITING);
-    pods_enqueue(agent, pod);
-}
-
-static void on_gone(struct agent *agent, struct agent_pod *pod, struct event *event)
-{
-    event->pod.refused = pod != NULL && pod->state != AGENT_POD_STOPPING;
-    if (pod != NULL && !event->pod.refused && delay_release(agent, pod)) {
-        pods_set_ip(agent, pod, 0);
-        event->pod.state = WIRE_ASSIGNMENT_STATE_STOPPING;
-        return;
-    }
-    pods_unpin(agent, event->pod.pod_uid);
-    if (pod != NULL)
-        pods_drop(agent, pod);
-}
-
-/* Retries pods that wait for a volume or a device, which a terminated pod may have released. */
-static void retry_blocked_pods(struct agent *agent)
-{
-    struct agent_pod *pod = NULL;
-    while ((pod = pods_next(agent, pod)) != NULL)
-        if (pod->state == AGENT_POD_WAITING &&
-            STRING_IS_ONE_OF(pod->reason, WRITERS_REASON, DEVICES_WAIT_REASON))
-            pods_enqueue(agent, pod);
-    /* Start the pods later, because the runtime keeps a removed pod's ID reserved until this
-     * callback returns. */
-    if (!TAILQ_EMPTY(&agent->pods->start_queue))
-        start_soon(agent);
-}
-
-/* Forgets a pod whose final status the core has. The builds still read the status of their pods,
- * and soon delete them. */
-static void retire_if_done(struct agent *agent, const char *id, const struct core_pod *reported)
-{
-    struct agent_pod *pod = agent_pod_find(agent, reported->pod_uid);
-    if (pod == NULL || pod->state != AGENT_POD_STARTED || pod->delayed_stop.since_boot_ms != 0 ||
-        (reported->state != WIRE_ASSIGNMENT_STATE_SUCCEEDED &&
-         reported->state != WIRE_ASSIGNMENT_STATE_FAILED) ||
-        pod_object_has_build_image(agent, pod->uid))
-        return;
-    runtime_retire_pod(agent->runtime, id);
-    release_inputs(agent, pod->uid);
-    pods_drop(agent, pod);
-}
-
-/* Requests a check of the image of each container that has failed, because the cause may be a
- * damaged image. */
-static void suspect_images(struct agent *agent, const struct pod_status *report,
-                           const struct core_pod *pod)
-{
-    for (size_t i = 0; i < pod->containers_count; i++) {
-        const struct wire_container_status *container = &report->containers[i];
-        if (container->image_id.size_bytes > 0 && !container->ready &&
-            (pod->refused || container->exit_code != 0 || container->last_exit_code != 0))
-            scrub_suspect(agent, report->image_ids[i]);
-    }
-}
-
-void pods_on_status(void *user, const struct runtime_status *status)
-{
-    struct agent *agent = user;
-    struct pod_status report;
-    struct event event = {.kind = EVENT_POD_STATUS};
-    if (agent->closing)
-        return;
-    pod_status_from_runtime(agent, status, &report, &event.pod);
-    struct agent_pod *pod = agent_pod_find(agent, event.pod.pod_uid);
-    if (pod != NULL && is_leftover(pod)) {
-        if (status->gone) {
-            on_leftover_gone(agent, pod);
-            retry_blocked_pods(agent);
-        }
-        return;
-    }
-    if (!status->terminating)
-        suspect_images(agent, &report, &event.pod);
-    bool is_healthy = quarantine_enter_pod(agent, event.pod.pod_uid);
-    if (status->gone)
-        on_gone(agent, pod, &event);
-    else if (pod != NULL && is_healthy)
-        HOOKS_CALL(features_agent, pod_adjust_status, agent, pod, &report, &event.pod);
-    core_leave(agent->core);
-    bool ended = status->gone || status->phase == RUNTIME_PHASE_SUCCEEDED ||
-                 status->phase == RUNTIME_PHASE_FAILED;
-    if (pod != NULL && !status->gone)
-        pods_set_ip(agent, pod, ended ? 0 : load_be32(event.pod.ip + 12));
-    if (!pod_status_can_skip(status, pod, policies_are_active(agent)))
-        agent_step(agent, &event);
-    if (!ended)
-        return;
-    if (status->is_at_rest && is_healthy)
-        retire_if_done(agent, status->id, &event.pod);
-    retry_blocked_pods(agent);
-    agent_due(agent, WORK_ENDED_PODS);
-}
-
-void pods_report_saved(struct agent *agent)
-{
-    for (struct agent_pod *pod = pods_next(agent, NULL), *next; pod != NULL; pod = next) {
-        char id[RUNTIME_POD_ID_CHARS + 1];
-        struct runtime_status status;
-        struct error ignored = ERROR_INIT;
-        next = pods_next(agent, pod);
-        if (!pod->has_saved_files)
-            continue;
-        pod->has_saved_files = false;
-        pod_id_format(pod->uid, id);
-        if (runtime_pod_status(agent->runtime, id, &status, &ignored) == 0)
-            pods_on_status(agent, &status);
-    }
-}
-
-static void report_killed(struct agent *agent, const struct agent_pod *pod)
-{
-    struct event event = {
-        .kind = EVENT_POD_STATUS,
-        .pod = {.state = WIRE_ASSIGNMENT_STATE_RELEASED, .reason = CORE_POD_KILLED}};
-    memcpy(event.pod.pod_uid, pod->uid, sizeof(pod->uid));
-    agent_step(agent, &event);
-}
-
-void pods_on_adopted(void *user, const struct runtime_status *status, bool lost)
-{
-    struct agent *agent = user;
-    struct error error = ERROR_INIT;
-    struct pod_status report;
-    struct event event = {
-        .kind = EVENT_POD_ADOPTED,
-        .payload = {.data = status->tag, .size_bytes = status->tag_bytes},
-    };
-    pod_status_from_runtime(agent, status, &report, &event.pod);
-    struct agent_pod *pod = agent_pod_find(agent, event.pod.pod_uid);
-    if (pod == NULL)
-        pod = pods_add(agent, event.pod.pod_uid);
-    /* The runtime's state is input, and so not a transition. If the last agent stopped the pod, its
-     * removal must not count as a failed start. */
-    pod->state = status->terminating ? AGENT_POD_STOPPING : AGENT_POD_STARTED;
-    bool finished = event.pod.state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
-                    event.pod.state == WIRE_ASSIGNMENT_STATE_FAILED;
-    if (lost && !runtime_follows_reboot(agent->runtime))
-        report_killed(agent, pod);
-    if (lost && !finished) {
-        /* The host rebooted, or the shim has killed the pod. Remove the leftovers; the core decides
-         * whether this node still has the slot. */
-        pod->state = AGENT_POD_LEFTOVER;
-        (void)runtime_stop_pod(agent->runtime, status->id, 0, "the node restarted", &error);
-        agent_warn("pod %s is no longer running", status->id);
-        return;
-    }
-    HOOKS_CALL(features_agent, pod_adjust_status, agent, pod, &report, &event.pod);
-    pods_set_ip(agent, pod, finished ? 0 : load_be32(event.pod.ip + 12));
-    agent_log("adopted pod %s", status->id);
-    agent_step(agent, &event);
 }
 
 void pods_close(struct agent *agent)
