@@ -3,7 +3,6 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <netinet/in.h>
-#include <string.h>
 #include <unistd.h>
 
 #include <openssl/err.h>
@@ -19,10 +18,6 @@
 
 #define READ_BYTES       ((size_t)64 << 10)
 #define SMALL_READ_BYTES ((size_t)8 << 10)
-/* Unsent bytes at which a stream is full; small, because the kernel has its own buffer. */
-#define FULL_BYTES ((size_t)4 << 10)
-/* A memory BIO never shrinks, so it is replaced after it has held more than this many bytes. */
-#define BIO_KEPT_BYTES 2048
 /* How long a finished stream waits for the peer to close. */
 #define LINGER_MS 3000
 /* How long a finished stream waits for a slow reader to drain its output. */
@@ -31,14 +26,7 @@
 /* One buffer serves all reads, because data is consumed immediately. */
 static char read_bytes[READ_BYTES];
 
-static size_t sending_count; /* Streams with unsent bytes. */
-
 static bool uses_small_reads;
-
-size_t stream_sending_count(void)
-{
-    return sending_count;
-}
 
 static void on_closed(uv_handle_t *handle)
 {
@@ -66,146 +54,6 @@ void stream_close(struct stream *stream)
         stream->part->close(stream->part_user);
     else
         uv_close((uv_handle_t *)&stream->tcp, on_closed);
-}
-
-/* ---- Output */
-
-static void on_written(uv_write_t *request, int status)
-{
-    struct stream_write *write = request->data;
-    struct stream *stream = write->stream;
-    stream->unsent_bytes -= write->size_bytes;
-    stream->writes_count--;
-    sending_count -= stream->unsent_bytes == 0;
-    mem_free(write);
-    if (stream->closed)
-        return;
-    /* A write error also shows up in the read callback. */
-    if (stream->was_full && !stream_is_full(stream)) {
-        stream->was_full = false;
-        if (stream->events.drained != NULL)
-            stream->events.drained(stream->events.user);
-    }
-}
-
-/* Writes as much as the kernel accepts, which is usually everything, and queues the rest. */
-static void send_raw(struct stream *stream, const uint8_t *data, size_t size_bytes)
-{
-    uv_buf_t buffer = uv_buf_init((char *)(uintptr_t)data, (unsigned)size_bytes);
-    int sent =
-        stream->unsent_bytes == 0 ? uv_try_write((uv_stream_t *)&stream->tcp, &buffer, 1) : 0;
-    size_t sent_bytes = sent > 0 ? (size_t)sent : 0;
-    if (sent_bytes == size_bytes)
-        return;
-    size_bytes -= sent_bytes;
-    struct stream_write *write = mem_alloc(1, sizeof(*write) + size_bytes);
-    write->stream = stream;
-    write->size_bytes = size_bytes;
-    write->request.data = write;
-    memcpy(write->data, data + sent_bytes, size_bytes);
-    buffer = uv_buf_init((char *)write->data, (unsigned)size_bytes);
-    if (uv_write(&write->request, (uv_stream_t *)&stream->tcp, &buffer, 1, on_written) < 0) {
-        mem_free(write); /* A write error also shows up in the read callback. */
-        return;
-    }
-    sending_count += stream->unsent_bytes == 0;
-    stream->unsent_bytes += size_bytes;
-    stream->writes_count++;
-    stream_note_traffic(sizeof(*write) + size_bytes);
-    stream->was_full = stream->was_full || stream_is_full(stream);
-}
-
-static BIO *bio_new(void)
-{
-    BIO *bio = BIO_new(BIO_s_mem());
-    ASSERT(bio != NULL);
-    return bio;
-}
-
-/* Adds the growth of OpenSSL's heap to the stream's usage. `before_bytes` is the heap's earlier
- * size. */
-static void charge_tls(struct stream *stream, int64_t before_bytes)
-{
-    static bool has_filled_caches;
-    int64_t grown_bytes = tls_memory_bytes() - before_bytes;
-    stream->tls_bytes += grown_bytes;
-    /* The first handshake fills OpenSSL's global caches. Closing its stream would not free them. */
-    if (!has_filled_caches && SSL_is_init_finished(stream->ssl)) {
-        has_filled_caches = true;
-        stream->tls_bytes = TLS_NEW_BYTES;
-    }
-    if (grown_bytes > 0)
-        stream_note_traffic((size_t)grown_bytes);
-}
-
-/* Sends the pending TLS output. */
-static void flush_tls(struct stream *stream)
-{
-    BIO *out = SSL_get_wbio(stream->ssl);
-    char *data;
-    long size_bytes = BIO_get_mem_data(out, &data);
-    if (size_bytes > 0)
-        send_raw(stream, (const uint8_t *)data, (size_t)size_bytes);
-    if (size_bytes > 0 && stream->owner != NULL)
-        stream->owner->sent(stream->owner);
-    (void)BIO_reset(out);
-    if (size_bytes > BIO_KEPT_BYTES)
-        SSL_set0_wbio(stream->ssl, bio_new());
-}
-
-static void write_now(struct stream *stream, struct bytes data)
-{
-    if (stream->closed || data.size_bytes == 0)
-        return;
-    if (stream->part != NULL) {
-        stream_note_traffic(data.size_bytes); /* It may keep all of it. */
-        stream->part->write(stream->part_user, data);
-        return;
-    }
-    if (stream->ssl == NULL) {
-        send_raw(stream, data.data, data.size_bytes);
-        return;
-    }
-    size_t written_bytes;
-    int64_t before_bytes = tls_memory_bytes();
-    ERR_clear_error();
-    (void)SSL_write_ex(stream->ssl, data.data, data.size_bytes, &written_bytes);
-    flush_tls(stream);
-    charge_tls(stream, before_bytes);
-}
-
-void stream_cork(struct stream *stream)
-{
-    if (stream != NULL)
-        stream->is_corked = stream->part == NULL;
-}
-
-void stream_uncork(struct stream *stream)
-{
-    if (stream == NULL || !stream->is_corked)
-        return;
-    stream->is_corked = false;
-    write_now(stream, (struct bytes){stream->corked.data, stream->corked.size_bytes});
-    buf_fini(&stream->corked);
-}
-
-void stream_write(struct stream *stream, struct bytes data)
-{
-    /* The limit keeps the result of `stream_is_full` about right. */
-    if (stream->is_corked && stream->corked.size_bytes + data.size_bytes <= FULL_BYTES) {
-        buf_append_bytes(&stream->corked, data);
-        return;
-    }
-    stream_uncork(stream);
-    write_now(stream, data);
-}
-
-bool stream_is_full(const struct stream *stream)
-{
-    if (stream->part != NULL)
-        return !stream->closed && stream->part->is_full != NULL &&
-               stream->part->is_full(stream->part_user);
-    return stream->unsent_bytes > FULL_BYTES;
 }
 
 static void on_linger(uv_timer_t *timer)
@@ -286,8 +134,8 @@ static bool continue_handshake(struct stream *stream)
     const int64_t before_bytes = tls_memory_bytes();
     ERR_clear_error();
     const int reason = SSL_get_error(stream->ssl, SSL_do_handshake(stream->ssl));
-    flush_tls(stream);
-    charge_tls(stream, before_bytes);
+    stream_flush_tls(stream);
+    stream_charge_tls(stream, before_bytes);
     if (reason == SSL_ERROR_WANT_READ)
         return false;
     if (reason != SSL_ERROR_NONE) {
@@ -307,24 +155,24 @@ static void receive_tls(struct stream *stream, const char *data, size_t size_byt
     (void)BIO_write(SSL_get_rbio(stream->ssl), data, (int)size_bytes);
     size_bytes = BIO_ctrl_pending(SSL_get_rbio(stream->ssl)); /* Also what an interruption left. */
     if (stream->is_handshaking) {
-        charge_tls(stream, before_bytes);
+        stream_charge_tls(stream, before_bytes);
         if (!continue_handshake(stream))
             return;
         before_bytes = tls_memory_bytes();
     }
     ERR_clear_error();
     while (SSL_read_ex(stream->ssl, plain, sizeof(plain), &plain_bytes) == 1) {
-        charge_tls(stream, before_bytes);
+        stream_charge_tls(stream, before_bytes);
         notify_data(stream, plain, plain_bytes);
         if (stream->closed || stream->is_interrupted)
             return;
         before_bytes = tls_memory_bytes();
     }
     int reason = SSL_get_error(stream->ssl, 0);
-    flush_tls(stream); /* Sends handshake messages or an alert. */
+    stream_flush_tls(stream); /* Sends handshake messages or an alert. */
     if (size_bytes > BIO_KEPT_BYTES && BIO_ctrl_pending(SSL_get_rbio(stream->ssl)) == 0)
-        SSL_set0_rbio(stream->ssl, bio_new());
-    charge_tls(stream, before_bytes);
+        SSL_set0_rbio(stream->ssl, stream_bio_new());
+    stream_charge_tls(stream, before_bytes);
     if (reason != SSL_ERROR_WANT_READ && reason != SSL_ERROR_WANT_WRITE)
         notify_end(stream);
 }
@@ -436,7 +284,7 @@ void stream_finish(struct stream *stream)
     }
     if (stream->ssl != NULL && SSL_is_init_finished(stream->ssl)) {
         (void)SSL_shutdown(stream->ssl);
-        flush_tls(stream);
+        stream_flush_tls(stream);
     }
     stream_resume(stream);
     uv_timer_start(&stream->linger, on_linger, FLUSH_MS, 0);
@@ -463,7 +311,7 @@ static struct stream *stream_new(uv_loop_t *loop, const struct stream_events *ev
 
 static void attach_tls(struct stream *stream, SSL *ssl)
 {
-    SSL_set_bio(ssl, bio_new(), bio_new());
+    SSL_set_bio(ssl, stream_bio_new(), stream_bio_new());
     stream->ssl = ssl;
     stream->has_tls = true;
     stream->tls_bytes = TLS_NEW_BYTES;
@@ -485,7 +333,7 @@ void stream_restart(struct stream *stream, SSL *ssl, struct bytes data)
     if (ssl != NULL) {
         const int64_t before_bytes = tls_memory_bytes();
         (void)BIO_write(SSL_get_rbio(ssl), data.data, (int)data.size_bytes);
-        charge_tls(stream, before_bytes);
+        stream_charge_tls(stream, before_bytes);
     }
     stream_interrupt(stream, ssl != NULL ? bytes_of_string("") : data);
 }

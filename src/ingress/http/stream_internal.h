@@ -1,8 +1,9 @@
-/* State shared by stream.c, stream_memory.c and stream_socket.c. */
+/* State shared by stream.c, stream_output.c, stream_memory.c and stream_socket.c. */
 #ifndef SHOAL_INGRESS_HTTP_STREAM_INTERNAL_H
 #define SHOAL_INGRESS_HTTP_STREAM_INTERNAL_H
 
 #include <bsd/sys/queue.h>
+#include <openssl/types.h>
 
 #include "src/ingress/http/stream.h"
 #include "src/ingress/scheduler/read_scheduler.h"
@@ -12,6 +13,8 @@
 #define TLS_STATE_BYTES ((size_t)28 << 10)
 /* About what SSL_new allocates. */
 #define TLS_NEW_BYTES (10 << 10)
+/* A memory BIO never shrinks, so it is replaced after it has held more than this many bytes. */
+#define BIO_KEPT_BYTES 2048
 
 struct stream {
     uv_tcp_t tcp;
@@ -50,6 +53,15 @@ struct stream_write {
     size_t size_bytes;
     uint8_t data[];
 };
+
+/* ---- stream_output.c */
+
+BIO *stream_bio_new(void);
+/* Adds the growth of OpenSSL's heap to the stream's usage. `before_bytes` is the heap's earlier
+ * size. */
+void stream_charge_tls(struct stream *stream, int64_t before_bytes);
+/* Sends the pending TLS output. */
+void stream_flush_tls(struct stream *stream);
 
 /* ---- stream_memory.c */
 
