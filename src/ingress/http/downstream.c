@@ -1,12 +1,10 @@
 /* Handles client connections: reads requests and routes them. */
-#include <stdio.h>
 #include <string.h>
 
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "base/minmax.h"
 #include "base/text.h"
 #include "http1/names.h"
 #include "routing/openai.h"
@@ -73,19 +71,6 @@ static bool must_close(const struct downstream *client)
     return client->closes || client->is_1_0 || !client->request_body.done || client->http->stopping;
 }
 
-/* Adds the route's CORS header fields to a response that the proxy has generated. Without them, a
- * browser would hide the proxy's error from the script that sent the request. */
-static void add_cors_fields(const struct downstream *client, struct buf *response)
-{
-    const char *text = buf_text(response);
-    const size_t head_bytes = (size_t)(strstr(text, "\r\n\r\n") - text) + strlen("\r\n\r\n");
-    buf_auto_t body = BUF_INIT;
-    buf_append(&body, response->data + head_bytes, response->size_bytes - head_bytes);
-    response->size_bytes = head_bytes;
-    (void)http1_edit_fields(response, buf_text(&client->clearance.cors_edits));
-    buf_append_bytes(response, bytes_of_buf(&body));
-}
-
 /* Sends and frees a response of the proxy, and ends the request. Anyone can get such a response, so
  * one that stays unread is charged to the listener, where it displaces no admitted request. */
 static void send_response(struct downstream *client, unsigned status, struct buf *response)
@@ -93,7 +78,7 @@ static void send_response(struct downstream *client, unsigned status, struct buf
     if (client->connection != NULL && client->charge->request == client)
         charge_move(client->charge, budget_listener(client->http->budget), client->charge->address);
     if (client->clearance.cors_edits.size_bytes > 0)
-        add_cors_fields(client, response);
+        response_head_add_cors(client, response);
     client->closes = must_close(client);
     client->status = status;
     stream_write(client->stream, bytes_of_buf(response));
@@ -147,42 +132,6 @@ static void reject(struct downstream *client, unsigned status)
     finish(client);
 }
 
-/* Generates a request ID of the same length as those of ingress-nginx. */
-static const char *next_id(struct http *http, char text[static 33])
-{
-    uint64_t high = hash64_pair(http->ids_seed, ++http->ids_count);
-    snprintf(text, 33, "%016llx%016llx", (unsigned long long)high,
-             (unsigned long long)hash64_pair(high, http->ids_seed));
-    return text;
-}
-
-uint32_t downstream_next_number(struct http *http)
-{
-    if (++http->requests_count == 0)
-        http->requests_count++;
-    return http->requests_count;
-}
-
-static void note_request(struct downstream *client, const struct http1_head *head)
-{
-    client->is_1_0 = head->is_1_0;
-    client->head_only = http1_equals_nocase(head->method, "HEAD");
-    client->idempotent = request_head_is_idempotent(head->method);
-    client->closes = head->closes;
-    client->upgrades = head->upgrades;
-    client->expects_continue = head->expects_continue && client->state != CLIENT_MODEL;
-    client->responded = client->pod_closes = client->was_sent = false;
-    client->held_ms = client->limit_ms = 0;
-    client->status = 0;
-    client->tries = 0;
-    client->request = downstream_next_number(client->http);
-    client->started_ms = now_ms(client);
-    if (client->state != CLIENT_MODEL) /* Otherwise the body has been read. */
-        http1_framing_init(&client->request_body, head);
-    buf_clear(&client->response);
-    client->sent_is_complete = true;
-}
-
 /* Redirects to HTTPS with status 308, which preserves the method, as ingress-nginx does. */
 static void redirect(struct downstream *client, struct bytes host, struct bytes target)
 {
@@ -210,44 +159,6 @@ static void respond_to_preflight(struct downstream *client)
     send_response(client, 204, &response);
 }
 
-/* A client with an affinity cookie stays with its version, unless the canary has been stopped. */
-static bool wants_canary(const struct downstream *client, const struct route *canary,
-                         const struct http1_head *head)
-{
-    const struct target *target = canary->target;
-    if (canary->rules->weight > 0 && !canary->rules->mirrors) {
-        if (backend_has_pod(client->target->backend, client->affinity))
-            return false;
-        if (backend_has_pod(target->backend, client->affinity))
-            return true;
-    }
-    return canary_selects(canary->rules, head, hash64_pair(client->request, client->http->seed));
-}
-
-static struct target *choose_version(struct downstream *client, const struct route *route,
-                                     const struct http1_head *head)
-{
-    const struct route *canary = route->canary;
-    /* Only the main route's access rules are applied, so they must cover those of the canary. */
-    if (canary == NULL || !wants_canary(client, canary, head) ||
-        !access_implies(route->access, canary->access))
-        return route->target;
-    if (!canary->rules->mirrors)
-        return canary->target;
-    if (client->shadow == NULL) {
-        client->shadow = canary->target;
-        client->shadow->references++;
-    }
-    return route->target;
-}
-
-static void await_more_body(struct downstream *client)
-{
-    client->deadline_ms = min_u64(
-        now_ms(client) + client->target->timeout_ms,
-        client->started_ms + exchange_body_ms_max(client->target, client->request_body.data_bytes));
-}
-
 static void begin_scan(struct downstream *client)
 {
     const struct rejection rejection = models_check(client);
@@ -256,7 +167,7 @@ static void begin_scan(struct downstream *client)
         return;
     }
     client->state = CLIENT_MODEL;
-    await_more_body(client);
+    body_await_more(client);
     exchange_invite_body(client);
     downstream_ready(client);
     downstream_resume(client);
@@ -340,19 +251,10 @@ static void follow_route(struct downstream *client, const struct route *route,
     } else if (!filters_begin(client)) {
         downstream_respond(client, 431, "The request headers are too large for this route.");
     } else if (access_control_begin(client, route, head, from)) {
-        exchange_choose(client, choose_version(client, route, head));
+        exchange_choose(client, canary_choose_version(client, route, head));
         if (client->state != CLIENT_LOGIN)
             downstream_admit(client);
     }
-}
-
-/* Returns true if the input starts with the HTTP/2 preface, which no HTTP/1.1 request does. */
-static bool begins_h2(const struct downstream *client)
-{
-    size_t size_bytes =
-        client->input.size_bytes < H2_PREFACE_BYTES ? client->input.size_bytes : H2_PREFACE_BYTES;
-    return client->request == 0 && size_bytes > 1 &&
-           memcmp(client->input.data, H2_PREFACE, size_bytes) == 0;
 }
 
 /* Responds to the request or forwards it. `input` starts with its body. */
@@ -362,7 +264,7 @@ static void route_request(struct downstream *client, const struct http1_head *he
     char address[ADDRESS_TEXT_BYTES_MAX], id[33];
     struct http1_client from;
     forwarding_describe(client, head, address, &from);
-    from.request_id = next_id(http, id);
+    from.request_id = downstream_next_id(http, id);
     buf_auto_t normal = BUF_INIT;
     struct route_request request = {.head = head, .secure = client->secure};
     struct bytes target = routes_normalize(head->target, &normal);
@@ -382,7 +284,7 @@ static void route_request(struct downstream *client, const struct http1_head *he
             return;
         route = endpoint_apply_rules(&endpoint, route, &space);
     }
-    note_request(client, head);
+    downstream_note_request(client, head);
     request_head_write(client, head, from, route, target);
     if (client->state == CLIENT_MODEL)
         models_end(client);
@@ -414,7 +316,7 @@ static void downstream_find_model(struct downstream *client)
         downstream_respond(client, rejection.status, rejection.text);
     } else if (text.size_bytes == 0) {
         downstream_note_progress(client);
-        await_more_body(client);
+        body_await_more(client);
     } else {
         ASSERT(http1_read_request(bytes_of_buf(&text), &head, &status) == HTTP1_COMPLETE);
         /* The pod gets the body as it was scanned, without chunks and trailers. Nothing in a tunnel
@@ -439,7 +341,7 @@ static void downstream_take_request(struct downstream *client)
         return;
     if (stream_is_full(client->stream))
         return; /* Wait until the client reads its responses; `on_drained` then resumes. */
-    if (begins_h2(client)) {
+    if (h2_begins(client)) {
         if (client->input.size_bytes >= H2_PREFACE_BYTES)
             h2_open(client);
         return;

@@ -2,8 +2,6 @@
  * is retried on another pod. If it closes the connection without a response, only an idempotent
  * request is retried, because the pod may have acted on it. */
 
-#include <limits.h>
-
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "http1/purpose.h"
@@ -20,12 +18,6 @@
 /* For a request that cannot be retried, reuse a connection only if it has been idle for at most
  * this long. The pod may be about to close an older one. */
 #define UNSAFE_IDLE_MS_MAX 1000
-/* Time limit for a request body of known size: BODY_MS, plus a second for every
- * BODY_BYTES_PER_SECOND_MIN received. These are the defaults of Apache's mod_reqtimeout. */
-#define BODY_MS                   20000
-#define BODY_BYTES_PER_SECOND_MIN 500
-/* Maximum size of a request that is kept for a retry. */
-#define SENT_BYTES_MAX ((size_t)64 << 10)
 /* Bytes read from the pod at a time for an HTTP/2 client. It is only one frame, because such
  * clients have many responses in flight. */
 #define H2_READ_BYTES ((size_t)16 << 10)
@@ -165,15 +157,6 @@ static void send_input(struct downstream *client)
     exchange_send(client, bytes_of_buf(&input));
 }
 
-/* Frees the copy of the request once it can be neither retried nor mirrored. */
-static void forget_sent(struct downstream *client)
-{
-    if (client->shadow != NULL || (client->idempotent && !client->responded))
-        return;
-    client->sent_is_complete = false;
-    buf_fini(&client->sent);
-}
-
 void exchange_invite_body(struct downstream *client)
 {
     if (client->expects_continue)
@@ -191,40 +174,21 @@ static void send_body(struct downstream *client)
         send_input(client);
 }
 
-/* A pod may leave a body unread for as long as the route allows. Other requests keep the default,
- * so that they are retried if the pod becomes unreachable while its node stays a member. */
-static int unread_ms_max(const struct downstream *client)
-{
-    uint64_t timeout_ms = client->target->timeout_ms;
-    if (client->request_body.body == HTTP1_BODY_NONE || timeout_ms < STREAM_TIMEOUT_MS)
-        return STREAM_TIMEOUT_MS;
-    return timeout_ms < INT_MAX ? (int)timeout_ms : INT_MAX;
-}
-
 static void send_request(struct downstream *client)
 {
     if (client->pod != NULL)
-        stream_set_timeout(client->upstream, unread_ms_max(client));
+        stream_set_timeout(client->upstream, body_unread_ms_max(client));
     client->state = CLIENT_EXCHANGE;
     client->was_sent = true;
     renew_deadline(client);
     struct stream *upstream = client->upstream; /* `send_body` may free the client. */
     stream_cork(upstream);
     stream_write(upstream, (struct bytes){client->sent.data, client->sent.size_bytes});
-    forget_sent(client);
+    retries_forget_sent(client);
     stream_limit_reads(client->upstream, client->stream != client->connection ? H2_READ_BYTES : 0);
     if (!client->unverified)
         send_body(client);
     stream_uncork(upstream);
-}
-
-/* Returns true if the request could be repeated even after all of its body has been sent. */
-static bool is_repeatable(const struct downstream *client)
-{
-    const struct http1_framing *body = &client->request_body;
-    return client->idempotent && client->body == NULL &&
-           (body->done || (body->body == HTTP1_BODY_SIZED &&
-                           client->sent.size_bytes + body->left_bytes <= SENT_BYTES_MAX));
 }
 
 void exchange_connect(struct downstream *client)
@@ -237,8 +201,9 @@ void exchange_connect(struct downstream *client)
     client->outcome = OUTCOME_OPEN;
     client->tries++;
     if (!protocol.h2 && !client->was_sent)
-        client->upstream = pod_take_idle(backends, client->pod, protocol.tls,
-                                         is_repeatable(client) ? UINT64_MAX : UNSAFE_IDLE_MS_MAX);
+        client->upstream =
+            pod_take_idle(backends, client->pod, protocol.tls,
+                          retries_is_repeatable(client) ? UINT64_MAX : UNSAFE_IDLE_MS_MAX);
     client->reused = client->upstream != NULL;
     if (client->reused) {
         stream_set_events(client->upstream, &events);
@@ -314,17 +279,6 @@ void exchange_attach(struct downstream *client, struct stream *channel)
     send_request(client);
 }
 
-/* Keeps a copy of the forwarded data, up to SENT_BYTES_MAX. */
-static void remember(struct downstream *client, struct bytes data)
-{
-    client->sent_is_complete =
-        client->sent_is_complete && client->sent.size_bytes + data.size_bytes <= SENT_BYTES_MAX;
-    if (client->sent_is_complete)
-        buf_append_bytes(&client->sent, data);
-    else
-        buf_fini(&client->sent);
-}
-
 static void abort_request(struct downstream *client, unsigned status, const char *text)
 {
     if (client->responded)
@@ -348,7 +302,7 @@ void exchange_send(struct downstream *client, struct bytes data)
             return;
         }
         renew_deadline(client);
-        remember(client, (struct bytes){data.data, size_bytes});
+        retries_remember(client, (struct bytes){data.data, size_bytes});
         /* The rest belongs to the client's next request. */
         if (data.size_bytes > size_bytes)
             buf_append(&client->input, data.data + size_bytes, data.size_bytes - size_bytes);
@@ -367,7 +321,7 @@ void exchange_send_spooled(struct downstream *client)
         return;
     }
     renew_deadline(client);
-    remember(client, data);
+    retries_remember(client, data);
     downstream_note_progress(client);
     stream_write(client->upstream, data);
     if (spooled_body_unread_bytes(client->body) == 0) {
@@ -477,7 +431,7 @@ static void take_response(struct downstream *client)
     }
     client->responded = true;
     holding_end(client);
-    forget_sent(client);
+    retries_forget_sent(client);
     client->status = head.status;
     /* A model server may send further errors for a request that it could not parse. Another client
      * must not get those. */
@@ -548,12 +502,6 @@ static void on_received(void *user, struct bytes data)
 
 /* ---- Failures */
 
-static bool may_retry(const struct downstream *client)
-{
-    return !client->responded && client->idempotent && client->sent_is_complete &&
-           client->response.size_bytes == 0;
-}
-
 static void try_another(struct downstream *client, bool connect_failed)
 {
     if (connect_failed)
@@ -577,7 +525,7 @@ static void on_ended(void *user)
     } else if (client->responded) {
         client->outcome = OUTCOME_FAILED;
         downstream_free(client);
-    } else if (may_retry(client)) {
+    } else if (retries_may_retry(client)) {
         /* A client can make a healthy pod close a new connection, so that is only a failed
          * response. An idle one may have timed out, and its pod may get the request again. */
         if (client->reused)
@@ -600,22 +548,6 @@ static struct stream_events events_of(struct downstream *client)
                                   .ended = on_ended};
 }
 
-uint64_t exchange_body_ms_max(const struct target *target, uint64_t received_bytes)
-{
-    return (target->timeout_ms < BODY_MS ? target->timeout_ms : BODY_MS) +
-           received_bytes / BODY_BYTES_PER_SECOND_MIN * 1000;
-}
-
-bool exchange_is_too_slow(const struct downstream *client)
-{
-    ASSERT(client->state == CLIENT_EXCHANGE);
-    if (client->request_body.done || client->request_body.body != HTTP1_BODY_SIZED ||
-        client->responded || stream_is_full(client->upstream))
-        return false;
-    return now_ms(client) - client->started_ms - client->held_ms >
-           exchange_body_ms_max(client->target, client->request_body.data_bytes);
-}
-
 /* A pod also leaves the table when a selector changes, and then finishes its requests. A dead node
  * is different only in that it acknowledges nothing. The probes also show the node of a terminating
  * pod that the request is still open (docs/adr/0203). */
@@ -624,7 +556,7 @@ void exchange_check_pod(struct downstream *client)
     if (client->pod == NULL || !pod_is_leaving(client->pod) || stream_probe(client->upstream))
         return;
     /* The silence may be short, so a request that has no alternative keeps its connection. */
-    if (!may_retry(client) || backend_pods_count(client->target->backend) == 0)
+    if (!retries_may_retry(client) || backend_pods_count(client->target->backend) == 0)
         return;
     client->was_sent = false; /* The pod has not rejected the request, so it may be held. */
     try_another(client, true);

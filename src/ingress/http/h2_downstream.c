@@ -337,3 +337,11 @@ void h2_stop(struct http *http)
     LIST_FOREACH_SAFE(h2, &http->h2s, entry, next)
     stop(h2);
 }
+
+bool h2_begins(const struct downstream *client)
+{
+    size_t size_bytes =
+        client->input.size_bytes < H2_PREFACE_BYTES ? client->input.size_bytes : H2_PREFACE_BYTES;
+    return client->request == 0 && size_bytes > 1 &&
+           memcmp(client->input.data, H2_PREFACE, size_bytes) == 0;
+}

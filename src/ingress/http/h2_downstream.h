@@ -10,6 +10,8 @@
 #define H2_PREFACE       "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 #define H2_PREFACE_BYTES (sizeof(H2_PREFACE) - 1)
 
+/* Returns true if the input starts with the HTTP/2 preface, which no HTTP/1.1 request does. */
+bool h2_begins(const struct downstream *client);
 /* Takes over the connection and buffered input of `client`, and frees the client. */
 void h2_open(struct downstream *client);
 /* Closes idle connections and resets unread responses. Call it once a second. */

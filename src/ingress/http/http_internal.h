@@ -406,8 +406,6 @@ struct downstream *downstream_begin(struct http *http, struct stream *stream, st
                                     bool secure, const char *address);
 /* Records that part of the request or response was transferred. */
 void downstream_note_progress(const struct downstream *client);
-/* Returns the next request number, which is never 0 (routing/balance.h). */
-uint32_t downstream_next_number(struct http *http);
 /* Resumes reading from the client, unless too much input is buffered. */
 void downstream_resume(struct downstream *client);
 /* Schedules the reaction to a timeout, because thousands of requests may have the same one. */
@@ -422,6 +420,17 @@ void downstream_respond_with(struct downstream *client, unsigned status, const c
 /* Moves on to the next request after a response, or closes the connection. */
 void downstream_next(struct downstream *client);
 void downstream_free(struct downstream *client);
+
+/* request_start.c */
+/* Generates a request ID of the same length as those of ingress-nginx. */
+const char *downstream_next_id(struct http *http, char text[static 33]);
+void downstream_note_request(struct downstream *client, const struct http1_head *head);
+/* Returns the next request number, which is never 0 (routing/balance.h). */
+uint32_t downstream_next_number(struct http *http);
+
+/* canary_choice.c */
+struct target *canary_choose_version(struct downstream *client, const struct route *route,
+                                     const struct http1_head *head);
 
 /* request_head.c */
 bool request_head_is_idempotent(struct bytes method);
@@ -449,6 +458,9 @@ bool response_head_write(const struct downstream *client, const struct http1_hea
 /* Some servers close the connection after an event stream without announcing that. The next POST
  * could be on its way by then, and cannot be retried. */
 bool response_head_is_event_stream(const struct http1_head *head);
+/* Adds the route's CORS header fields to a response that the proxy has generated. Without them, a
+ * browser would hide the proxy's error from the script that sent the request. */
+void response_head_add_cors(const struct downstream *client, struct buf *response);
 
 /* filters.c */
 /* Writes the response of a route whose filters have a status. `normal` is the normalized target. */
@@ -499,6 +511,23 @@ void subrequest_free(struct subrequest *subrequest); /* Cancels it. Accepts NULL
 /* mirror.c: sends a copy of the client's request to `version` and discards the response. */
 void mirror_request(const struct downstream *client, struct target *version);
 
+/* retries.c */
+/* Returns true if the request could be repeated even after all of its body has been sent. */
+bool retries_is_repeatable(const struct downstream *client);
+bool retries_may_retry(const struct downstream *client);
+/* Keeps a copy of the forwarded data, up to SENT_BYTES_MAX. */
+void retries_remember(struct downstream *client, struct bytes data);
+/* Frees the copy of the request once it can be neither retried nor mirrored. */
+void retries_forget_sent(struct downstream *client);
+
+/* body_timeouts.c */
+/* A pod may leave a body unread for as long as the route allows. Other requests keep the default,
+ * so that they are retried if the pod becomes unreachable while its node stays a member. */
+int body_unread_ms_max(const struct downstream *client);
+void body_await_more(struct downstream *client);
+/* Returns true if the client sends a body of known size so slowly that it only ties up the pod. */
+bool exchange_is_too_slow(const struct downstream *client);
+
 /* exchange.c */
 /* Selects `version`, the route's target or its canary, as the request's destination. Replaces any
  * earlier choice. */
@@ -517,10 +546,6 @@ void exchange_send(struct downstream *client, struct bytes data);
 /* Forwards the next piece of `body`, and schedules the rest. May free the client. */
 void exchange_send_spooled(struct downstream *client);
 void exchange_drained(struct downstream *client);
-/* Returns the time that a client may have taken for this much of a body. */
-uint64_t exchange_body_ms_max(const struct target *target, uint64_t received_bytes);
-/* Returns true if the client sends a body of known size so slowly that it only ties up the pod. */
-bool exchange_is_too_slow(const struct downstream *client);
 /* Repeats the request, if that is safe, when its pod is leaving and unreachable. */
 void exchange_check_pod(struct downstream *client);
 /* Handles an expired deadline. */

@@ -1,4 +1,6 @@
 /* Judges the head of a pod's response, and writes the head that the client gets. */
+#include <string.h>
+
 #include "base/array.h"
 #include "base/bytes.h"
 #include "src/ingress/http/http_internal.h"
@@ -36,4 +38,15 @@ bool response_head_is_event_stream(const struct http1_head *head)
         if (http1_equals_nocase(head->fields[i].name, "content-type"))
             return bytes_have_prefix(head->fields[i].value, "text/event-stream");
     return false;
+}
+
+void response_head_add_cors(const struct downstream *client, struct buf *response)
+{
+    const char *text = buf_text(response);
+    const size_t head_bytes = (size_t)(strstr(text, "\r\n\r\n") - text) + strlen("\r\n\r\n");
+    buf_auto_t body = BUF_INIT;
+    buf_append(&body, response->data + head_bytes, response->size_bytes - head_bytes);
+    response->size_bytes = head_bytes;
+    (void)http1_edit_fields(response, buf_text(&client->clearance.cors_edits));
+    buf_append_bytes(response, bytes_of_buf(&body));
 }
