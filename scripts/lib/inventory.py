@@ -1,7 +1,7 @@
 """Defines the inventory, the text in a static binary that lists the third-party packages that it contains.
 
 The first line is "shoal-inventory VERSION". Each further line is "NAME VERSION PURL", where PURL is a package URL
-(ECMA-427). The text ends with a NUL byte. src/cmd/inventory.c reads it too.
+(ECMA-427). The text ends with a NUL byte. src/cmd/third_party_packages.c reads it too.
 """
 
 import re

@@ -4,8 +4,8 @@
 
 #include "base/array.h"
 #include "src/agent/agent_internal.h"
-#include "src/agent/health.h"
 #include "src/agent/host_info.h"
+#include "src/agent/periodic_checks.h"
 #include "src/agent/state/step.h"
 #include "src/agent/volumes/capture_report.h"
 #include "src/agent/volumes/usage/monitor.h"

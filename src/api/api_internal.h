@@ -16,7 +16,7 @@
 TAILQ_HEAD(watches, watch);
 TAILQ_HEAD(works, work);
 
-/* The time that one activity has used in an event loop iteration. See request/work.c. */
+/* The time that one activity has used in an event loop iteration. See request/time_slices.c. */
 struct budget {
     uint64_t iteration, spent_us;
     uint64_t checked_us; /* When the activity started, or was last charged. */
@@ -26,7 +26,7 @@ struct budget {
 struct credentials {
     struct token_owner *users; /* See auth/authenticate.c. */
     size_t count, capacity;
-    struct keyset ids; /* Of all credentials, even expired ones. See auth/creators.h. */
+    struct keyset ids; /* Of all credentials, even expired ones. See auth/token_creators.h. */
     bool known;        /* False if the table must be reloaded on the next lookup. */
     /* Increases with each change after which the requests in progress must be checked again. */
     uint64_t generation;
@@ -66,13 +66,13 @@ struct api {
     LIST_HEAD(, trace) traces;
     size_t traces_count;
     struct webhooks *webhooks;
-    LIST_HEAD(, creation) creations; /* See admission/controllers.c. */
+    LIST_HEAD(, creation) creations; /* See admission/controller_objects.c. */
     json_t *policy_bindings;         /* See `policies_bindings`. NULL until it is needed. */
     uint64_t policies_fingerprint;
     uint64_t request_seed;   /* Differs between nodes, and counts writes. */
     uint64_t documents_seed; /* Differs between processes. */
     struct credentials credentials;
-    struct issuer *issuer; /* See auth/issuer.h. NULL until needed. */
+    struct issuer *issuer; /* See auth/token_issuer.h. NULL until needed. */
     struct oidc *oidc;
     struct change_log *change_log;
     uint8_t change_log_key[32];   /* Encrypts the Secrets in the log. Never leaves this process. */
@@ -97,7 +97,7 @@ struct api {
     struct lost_pods *lost_pods; /* NULL if there are none; see pods/lost_pods.h. */
     /* For auth/trust.h. By namespace: the key of a workload with root access, or "". */
     json_t *root_workloads;
-    json_t *referenced; /* A cache of auth/references.c; NULL until needed. */
+    json_t *referenced; /* A cache of auth/namespace_references.c; NULL until needed. */
     boot_ms_t trust_survey_boot_ms;
     struct rbac_index *rbac;                           /* See auth/rbac_index.h. */
     struct missing_version *early_pods, *deleted_pods; /* See pods/missing_versions.h. */

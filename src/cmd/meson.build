@@ -3,8 +3,8 @@ cmd_inc = include_directories('.')
 cmd_args = gnu_source + ['-DSHOAL_VERSION="@0@"'.format(meson.project_version())]
 commit = vcs_tag(input: 'commit.c.in', output: 'commit.c', fallback: 'unknown',
   command: [find_program('commit.sh').full_path(), meson.project_source_root()])
-client_sources = files('fetch.c', 'push.c', 'transport.c', 'transport_https.c', 'transport_unix.c')
-inventory = files('inventory.c')
+client_sources = files('login_https.c', 'push.c', 'transport.c', 'transport_https.c', 'transport_unix.c')
+inventory = files('third_party_packages.c')
 inventory_args = []
 if static_exe
   changelogs = meson.get_external_property('changelogs', '')

@@ -10,7 +10,7 @@
 #include "http1/forward.h"
 #include "http1/framing.h"
 #include "routing/routes.h"
-#include "src/api/proxy/links.h"
+#include "src/api/proxy/html_links.h"
 
 static bool same(struct bytes a, struct bytes b)
 {

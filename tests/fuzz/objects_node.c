@@ -31,7 +31,7 @@
 #include "src/agent/network/network_internal.h"
 #include "src/agent/network/policies.h"
 #include "src/agent/network/services.h"
-#include "src/agent/pods/configs.h"
+#include "src/agent/pods/config_volumes.h"
 #include "src/agent/pods/pod_images.h"
 #include "src/agent/pods/pods_internal.h"
 #include "src/agent/podspec/devices_internal.h"

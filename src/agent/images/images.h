@@ -15,7 +15,7 @@ void images_open(struct agent *agent);
 void images_close(struct agent *agent);
 void images_free(struct agent *agent);
 
-/* scrub.c: starts the checks of stored layers that are due. */
+/* layer_scrub.c: starts the checks of stored layers that are due. */
 void scrub_run(struct agent *agent);
 /* Makes the image with this digest due, unless it was checked recently. */
 void scrub_suspect(struct agent *agent, const char *digest);

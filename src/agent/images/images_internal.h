@@ -27,7 +27,7 @@ struct images {
     json_t *gc_unclaimed; /* Maps the stored names without an object to when that was noticed. */
 };
 
-/* Defined in scrub.c. Call `jobs_close` between the last two. */
+/* Defined in layer_scrub.c. Call `jobs_close` between the last two. */
 struct agent;
 void scrub_open(struct agent *agent);
 void scrub_close(struct agent *agent);

@@ -16,10 +16,10 @@
 #include "shoal/finished.h"
 #include "shoal/quarantine.h"
 #include "src/agent/agent_internal.h"
+#include "src/agent/images/digest_ranking.h"
 #include "src/agent/images/images_internal.h"
 #include "src/agent/images/namespace_images.h"
 #include "src/agent/images/prune.h"
-#include "src/agent/images/ranking.h"
 
 #define OBJECTS_INTERVAL_MS 60000
 /* An image keeps its object for this long, because its tag or its workload may be on the way. */

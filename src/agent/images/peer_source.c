@@ -15,8 +15,8 @@
 #include "src/agent/agent_internal.h"
 #include "src/agent/cluster/peer_request.h"
 #include "src/agent/images/blob_proofs.h"
-#include "src/agent/images/ranking.h"
-#include "src/agent/images/stripes.h"
+#include "src/agent/images/digest_ranking.h"
+#include "src/agent/images/striped_download.h"
 
 /* Number of nodes that may fetch a blob from the registry. Three allow for two failures. */
 #define COORDINATORS_MAX 3

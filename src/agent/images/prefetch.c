@@ -13,7 +13,7 @@
 #include "os/space.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/images/images_internal.h"
-#include "src/agent/images/prefetch_list.h"
+#include "src/agent/images/prefetch_successor_scan.h"
 #include "src/agent/images/pulls.h"
 
 /* The timer's interval during a scan or a job, and otherwise. */

@@ -43,7 +43,7 @@ static inline uint64_t now_us(void)
     return now.boot_ms * 1000 + now.sub_us;
 }
 
-/* marks.c */
+/* stale_entries.c */
 void marks_on_demand_name(const char *namespace_name, struct buf *name);
 bool marks_add_service(void *context, const struct service *service);
 void marks_add_on_demand(struct ingress_proxy *ingress_proxy, const char *namespace_name);
@@ -61,7 +61,7 @@ uint32_t object_entries_dns_ip(const struct agent *agent);
 void object_entries_put(struct ingress_proxy *ingress_proxy, const char *object,
                         struct buf *frames);
 
-/* reports.c */
+/* counter_reactions.c */
 /* Returns true if the canary is stopped now. */
 bool reports_check_canary(void *user, const char *ingress, uint64_t requests_count,
                           uint64_t failed_count);

@@ -17,7 +17,7 @@
 #include "src/agent/images/pull_secrets.h"
 #include "src/agent/images/pulls.h"
 #include "src/agent/images/tenant_tags.h"
-#include "src/agent/pods/configs.h"
+#include "src/agent/pods/config_volumes.h"
 #include "src/agent/pods/pod_images.h"
 #include "src/agent/pods/service_account.h"
 #include "src/agent/podspec/pod_table.h"

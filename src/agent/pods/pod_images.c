@@ -25,7 +25,7 @@
 #include "src/agent/images/tenant_tags.h"
 #include "src/agent/network/port_watch.h"
 #include "src/agent/pods/compose_settings.h"
-#include "src/agent/pods/configs.h"
+#include "src/agent/pods/config_volumes.h"
 #include "src/agent/pods/csi_volumes.h"
 #include "src/agent/pods/service_account.h"
 #include "src/agent/pods/service_links.h"

@@ -10,7 +10,7 @@
 #include "model/pod/sizes.h"
 #include "runtime/runtime.h"
 #include "src/agent/agent_internal.h"
-#include "src/agent/pods/configs.h"
+#include "src/agent/pods/config_volumes.h"
 #include "src/agent/pods/pod_images.h"
 #include "src/agent/pods/service_account.h"
 #include "src/agent/pods/service_links.h"

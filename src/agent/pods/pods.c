@@ -16,7 +16,7 @@
 #include "src/agent/hooks.h"
 #include "src/agent/images/pulls.h"
 #include "src/agent/ingress_proxy/ingress_proxy.h"
-#include "src/agent/pods/configs.h"
+#include "src/agent/pods/config_volumes.h"
 #include "src/agent/pods/csi_volumes.h"
 #include "src/agent/pods/pod_images.h"
 #include "src/agent/pods/pod_logs.h"

@@ -14,7 +14,7 @@
 #include "model/pod/downward_api.h"
 #include "runtime/pod.h"
 
-/* Subdirectory of the data directory for ConfigMap files (configs.h). */
+/* Subdirectory of the data directory for ConfigMap files (config_volumes.h). */
 #define PODSPEC_CONFIGS_NAME "configs"
 
 struct podspec_grant;
@@ -53,7 +53,7 @@ struct podspec_place {
     const char *node_name;
     const char *host_ip;
     char dns_ip[16];                /* The gateway and DNS server of this node's pods. */
-    const char *data_dir, *run_dir; /* Locations of the config files (configs.h). */
+    const char *data_dir, *run_dir; /* Locations of the config files (config_volumes.h). */
     uint32_t users_base; /* For a pod with a user namespace; see `runtime_choose_users`. */
     /* Resources for all pods together. The first three are the advertised capacity;
      * `pods_memory_bytes` is based on the host's actual memory. */

@@ -44,7 +44,7 @@ static void build_host_path(const struct volume_context *context, struct runtime
     built->host_path_kind = kinds[context->volume->host_path_type];
 }
 
-/* configs.c writes the files, updates them and removes them. */
+/* config_volumes.c writes the files, updates them and removes them. */
 static void build_files(const struct volume_context *context, struct runtime_volume *built)
 {
     const bool secret = context->volume->secret;

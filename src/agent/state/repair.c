@@ -19,7 +19,7 @@
 #include "disk/salvage.h"
 #include "os/file.h"
 #include "shoal/durability.h"
-#include "src/agent/state/copies.h"
+#include "src/agent/state/second_copies.h"
 #include "volume/volume.h"
 
 /* The reports of all repairs, the latest first. */

@@ -14,8 +14,8 @@
 #include "src/agent/volumes/capture_hooks.h"
 #include "src/agent/volumes/capture_internal.h"
 #include "src/agent/volumes/capture_report.h"
-#include "src/agent/volumes/conversions.h"
-#include "src/agent/volumes/pvc_storage.h"
+#include "src/agent/volumes/filesystem_choice.h"
+#include "src/agent/volumes/filesystem_conversion.h"
 #include "src/agent/volumes/volume_reservation.h"
 #include "src/agent/volumes/volumes_internal.h"
 

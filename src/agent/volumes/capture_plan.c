@@ -10,7 +10,7 @@
 #include "src/agent/agent_internal.h"
 #include "src/agent/volumes/capture_hooks.h"
 #include "src/agent/volumes/capture_internal.h"
-#include "src/agent/volumes/pvc_storage.h"
+#include "src/agent/volumes/filesystem_choice.h"
 
 #define TREES_PER_VOLUME_MAX 2
 /* Limits the threads and the disk bandwidth that one tenant can occupy. */

@@ -16,8 +16,8 @@
 #include "src/agent/snapshots/snapshot_tasks.h"
 #include "src/agent/state/submit.h"
 #include "src/agent/volumes/capture.h"
+#include "src/agent/volumes/filesystem_choice.h"
 #include "src/agent/volumes/pvc.h"
-#include "src/agent/volumes/pvc_storage.h"
 #include "src/agent/volumes/volumes_internal.h"
 #include "volume/captures.h"
 

@@ -23,7 +23,7 @@
 #include "src/agent/podspec/pod_table.h"
 #include "src/agent/state/submit.h"
 #include "src/agent/volumes/pvc.h"
-#include "src/agent/volumes/transfer/volume_send.h"
+#include "src/agent/volumes/transfer/move_send.h"
 #include "src/agent/volumes/volumes_internal.h"
 #include "volume/replica.h"
 #include "volume/snapshots.h"

@@ -20,7 +20,7 @@
 #include "src/agent/state/step.h"
 #include "src/agent/state/submit.h"
 #include "src/agent/volumes/pvc.h"
-#include "src/agent/volumes/transfer/predecessor.h"
+#include "src/agent/volumes/transfer/lost_pvc_search.h"
 #include "src/agent/volumes/usage/redundant_volumes.h"
 #include "src/agent/volumes/volume_facts.h"
 #include "src/agent/volumes/volumes_internal.h"

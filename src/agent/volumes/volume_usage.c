@@ -8,7 +8,7 @@
 #include "os/space.h"
 #include "pool/pool.h"
 #include "src/agent/agent_internal.h"
-#include "src/agent/volumes/transfer/volume_send.h"
+#include "src/agent/volumes/transfer/move_send.h"
 #include "src/agent/volumes/volume_review.h"
 #include "volume/import.h"
 #include "volume/manifest.h"

@@ -48,7 +48,7 @@ void bans_delete(struct api_request *request);
 /* ---- backup.c */
 void backup_handle(struct api_request *request);
 
-/* ---- reseal.c */
+/* ---- data_key_rotation.c */
 /* The next step in rotating the data key. */
 enum reseal_step {
     RESEAL_DONE,
@@ -69,21 +69,21 @@ void credentials_create(struct api_request *request);
 void credentials_add_token(struct api_request *request);
 void credentials_dependents(struct api_request *request);
 void credentials_delete(struct api_request *request);
-void credentials_restore(struct api_request *request); /* See entries.h. */
+void credentials_restore(struct api_request *request); /* See restore_entries.h. */
 void servers_handle(struct api_request *request);
 
 /* ---- revocations.c */
 void revocations_check(struct api_request *request);
 void revocations_local(struct api_request *request);
 
-/* ---- reviews.c */
+/* ---- access_reviews.c */
 void access_review_handle(struct api_request *request);
 void subject_review_handle(struct api_request *request);
 void rules_review_handle(struct api_request *request);
 void self_review_handle(struct api_request *request);
 void token_review_handle(struct api_request *request);
 
-/* ---- trusted.c */
+/* ---- trusted_users.c */
 /* Returns a new array of the trusted namespaces and of all who can write in them. `credentials` are
  * as clients see them. */
 json_t *trusted_list(struct api *api, const json_t *credentials);

@@ -11,7 +11,7 @@
 #include "shoal/authority_keys.h"
 #include "src/api/admin/admin.h"
 #include "src/api/auth/authorize.h"
-#include "src/api/auth/issuer.h"
+#include "src/api/auth/token_issuer.h"
 #include "src/api/kinds/kinds.h"
 #include "src/api/lookup/lookup.h"
 #include "src/api/peers/gather.h"

@@ -6,7 +6,7 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_writer.h"
-#include "src/api/admin/entries.h"
+#include "src/api/admin/restore_entries.h"
 #include "src/api/auth/oidc.h"
 #include "src/api/auth/oidc_claims.h"
 #include "src/api/auth/oidc_users.h"

@@ -27,7 +27,7 @@ struct admission_chain *admit_start(struct api_request *request, unsigned phases
 /* Passes on the warnings, and responds if there is a failure. */
 bool admit_accepts(struct api_request *request, json_t *failure, const json_t *warnings);
 
-/* ---- options.c. The results are new references. */
+/* ---- request_options.c. The results are new references. */
 /* Returns the CreateOptions, UpdateOptions or DeleteOptions of the request. */
 json_t *admit_write_options(struct api_request *request, const char *operation);
 /* Returns the object of a CONNECT request, such as PodExecOptions. */

@@ -5,7 +5,7 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
-#include "src/api/admission/policies.h"
+#include "src/api/admission/policy_evaluation.h"
 #include "src/api/auth/authorize.h"
 #include "src/api/custom/definitions.h"
 #include "src/api/lookup/lookup.h"

@@ -21,7 +21,7 @@
 #include "shoal/majority.h"
 #include "shoal/quarantine.h"
 #include "src/api/auth/authorize.h"
-#include "src/api/auth/references.h"
+#include "src/api/auth/namespace_references.h"
 #include "src/api/auth/trust.h"
 #include "src/api/kinds/service_ports.h"
 #include "src/api/lookup/lookup.h"

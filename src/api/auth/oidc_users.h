@@ -1,6 +1,6 @@
 /* Binds tokens to the users of the identity provider who created them (docs/adr/0221).
  *
- * Such a user counts as a creator (creators.h). The user's first ID derives from the name, so
+ * Such a user counts as a creator (token_creators.h). The user's first ID derives from the name, so
  * nothing is stored until a revocation. That stores a record with a new, random ID. */
 #ifndef SHOAL_API_AUTH_OIDC_USERS_H
 #define SHOAL_API_AUTH_OIDC_USERS_H

@@ -35,7 +35,7 @@ enum access_role {
 #define CREATORS_MAX        8
 #define CREATORS_TEXT_BYTES (CREATORS_MAX * sizeof("0123456789abcdef"))
 
-/* The IDs of credentials, without duplicates. See creators.h. */
+/* The IDs of credentials, without duplicates. See token_creators.h. */
 struct access_creators {
     uint64_t ids[CREATORS_MAX];
     size_t count;

@@ -11,7 +11,7 @@
 #include "shoal/finished.h"
 #include "shoal/kept_ports.h"
 #include "src/api/api_internal.h"
-#include "src/api/auth/references.h"
+#include "src/api/auth/namespace_references.h"
 #include "src/api/auth/trust.h"
 #include "src/api/pods/pod_status.h"
 

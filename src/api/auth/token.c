@@ -2,7 +2,7 @@
 
 #include "api/token_keys.h"
 #include "model/encoding/json_field.h"
-#include "src/api/auth/issuer.h"
+#include "src/api/auth/token_issuer.h"
 #include "src/api/kinds/implicit.h"
 
 static json_t *payload_of(const struct token_claims *claims, const char *issuer)

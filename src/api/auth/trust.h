@@ -101,7 +101,7 @@ bool trust_find_earlier_writer(struct api *api, const char *namespace_name,
 /* `takes_port` finds a host port that no grant would give to a tenant. */
 bool trust_allows_pods(struct api_request *request, const struct model_object *object,
                        bool (*takes_port)(struct api *api, struct bytes body, struct buf *reason));
-/* Checks the namespaces that the cluster would rely on (references.h). */
+/* Checks the namespaces that the cluster would rely on (namespace_references.h). */
 bool trust_allows_references(struct api_request *request, const struct model_object *object,
                              struct bytes before);
 /* The same for the settings of the identity provider. */

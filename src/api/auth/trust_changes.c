@@ -18,7 +18,7 @@
 #include "model/validation/canonical.h"
 #include "shoal/quarantine.h"
 #include "src/api/auth/authorize.h"
-#include "src/api/auth/references.h"
+#include "src/api/auth/namespace_references.h"
 #include "src/api/auth/subjects.h"
 #include "src/api/auth/trust.h"
 #include "src/api/kinds/implicit.h"

@@ -5,11 +5,11 @@
 #include "model/object/scale_decision.h"
 #include "src/api/request/request.h"
 
-/* Resource metrics (metrics/usage.c). */
+/* Resource metrics (metrics/metrics_api.c). */
 #define METRICS_GROUP   MODEL_RESOURCE_METRICS_GROUP
 #define METRICS_VERSION "v1beta1"
 
-/* The resources that only answer questions (admin/reviews.c). All have the version v1. */
+/* The resources that only answer questions (admin/access_reviews.c). All have the version v1. */
 struct review_resource {
     const char *group, *kind, *singular;
     bool namespaced;

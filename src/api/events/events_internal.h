@@ -57,7 +57,7 @@ enum error_code held_put(struct events *events, const struct backend_write *writ
 bool held_is_obsolete(struct events *events, const char *namespace_name,
                       const struct text_entry *entry);
 
-/* ---- exchange.c: requests to other nodes */
+/* ---- peer_queries.c: requests to other nodes */
 #define EVENT_RECORDS_TYPE "application/vnd.shoal.events"
 void event_record_write(const struct text_object *event, struct buf *text);
 struct event_reader {

@@ -15,7 +15,7 @@
 #include "model/encoding/json_writer.h"
 #include "src/api/aggregation/aggregation.h"
 #include "src/api/changes/notes.h"
-#include "src/api/kinds/endpoints.h"
+#include "src/api/kinds/generated_endpoints.h"
 #include "src/api/kinds/kinds.h"
 #include "src/api/lookup/lookup.h"
 #include "src/api/status/status.h"

@@ -11,7 +11,7 @@
 #include "src/api/floating/floating.h"
 #include "src/api/kinds/cluster_roles.h"
 #include "src/api/kinds/implicit.h"
-#include "src/api/kinds/jobs.h"
+#include "src/api/kinds/job_labels.h"
 #include "src/api/leases/leases.h"
 #include "src/api/lookup/lookup.h"
 #include "src/api/pods/mirrors.h"

@@ -82,7 +82,7 @@ struct api_kind {
 };
 const struct api_kind *api_kind(const struct model_kind_info *info);
 
-/* ---- unscheduled.c */
+/* ---- unscheduled_warnings.c */
 #define UNSCHEDULED_REASON_BYTES 512
 /* Explains why a pod of the workload with this status is unscheduled. Returns false if none is. */
 bool unscheduled_reason(const json_t *status, char ret_reason[static UNSCHEDULED_REASON_BYTES]);

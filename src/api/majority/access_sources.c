@@ -9,11 +9,11 @@
 #include "model/encoding/json_slice.h"
 #include "src/api/auth/authorize.h"
 #include "src/api/auth/bearer.h"
-#include "src/api/auth/creators.h"
 #include "src/api/auth/oidc.h"
 #include "src/api/auth/oidc_users.h"
 #include "src/api/auth/rbac.h"
 #include "src/api/auth/sessions.h"
+#include "src/api/auth/token_creators.h"
 #include "src/api/lookup/lookup.h"
 
 /* Does nothing if the name is empty. */

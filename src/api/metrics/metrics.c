@@ -9,7 +9,7 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
-#include "src/api/admission/webhooks.h"
+#include "src/api/admission/webhook_call_order.h"
 #include "src/api/hooks.h"
 #include "src/api/metrics/core_stats.h"
 #include "src/api/metrics/metrics.h"

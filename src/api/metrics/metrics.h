@@ -16,7 +16,7 @@ void metrics_handle(struct api_request *request);
 void metrics_agent_handle(struct api_request *request);
 void metrics_pods_handle(struct api_request *request);
 
-/* ---- state.c */
+/* ---- object_metrics.c */
 /* Responds with `text`, which it empties, followed by the metrics of objects. */
 void metrics_respond_with_state(struct api_request *request, struct buf *text);
 
@@ -24,7 +24,7 @@ void metrics_respond_with_state(struct api_request *request, struct buf *text);
 void requests_list(struct api_request *request);
 void requests_local(struct api_request *request);
 
-/* ---- usage.c: resource usage of this node's pods, or of all pods */
+/* ---- metrics_api.c: resource usage of this node's pods, or of all pods */
 void usage_handle(struct api_request *request);
 void usage_all_handle(struct api_request *request);
 

@@ -32,7 +32,7 @@ struct problem_scan {
     /* The namespaces in which the outage has left a workload without any Ready pod, and the
      * positions of the problems that may be those of its clients. */
     json_t *disrupted_namespaces, *client_problems;
-    /* What the versions of one workload need, by their hashes (needs.c). */
+    /* What the versions of one workload need, by their hashes (missing_dependencies.c). */
     json_t *needs;
     uint8_t needs_workload_uid[16];
 };
@@ -118,12 +118,12 @@ void diagnose_credentials(struct problem_scan *scan);
 void diagnose_rotation(struct problem_scan *scan);
 void diagnose_provider(struct problem_scan *scan);
 
-/* ---- expiry.c */
+/* ---- expiring_ca_and_tokens.c */
 void diagnose_authority(struct problem_scan *scan);
 void diagnose_secret(struct problem_scan *scan, const struct store_object *object,
                      struct finding base);
 
-/* ---- causes.c */
+/* ---- pod_hints.c */
 /* The cause of a pod's problem, as far as it decides what to do. */
 struct pod_cause {
     enum hint hint;        /* Never HINT_NONE. */
@@ -135,13 +135,13 @@ void pod_cause_find(const json_t *pod, wall_ms_t now_wall_ms, struct pod_cause *
 /* Finds the cause for a pod that is on no node, from the reason that `core_why_pending` gives. */
 void pod_cause_of_vacancy(const char *reason, struct pod_cause *ret_cause);
 
-/* ---- needs.c */
+/* ---- missing_dependencies.c */
 /* Reports the objects that a running pod needs, and that are gone or replaced. `base` describes its
  * workload. */
 void diagnose_needs(struct problem_scan *scan, const struct wire_assignment *assignment,
                     struct finding base);
 
-/* ---- failures.c */
+/* ---- repeated_failures.c */
 /* Reports the repeated crashes of the pod's workload, which `base` describes. Returns the key of
  * that problem if it explains why the pod is not Ready, or NULL. The key belongs to the scan. */
 const char *diagnose_crashes(struct problem_scan *scan, const struct wire_assignment *assignment,

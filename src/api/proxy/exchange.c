@@ -12,7 +12,7 @@
 #include "http1/framing.h"
 #include "http1/request.h"
 #include "src/api/peers/peer_request.h"
-#include "src/api/proxy/links.h"
+#include "src/api/proxy/html_links.h"
 #include "src/api/proxy/proxy.h"
 #include "src/api/request/upgrade.h"
 

@@ -88,7 +88,7 @@ struct pending {
     boot_ms_t due_boot_ms;
 };
 
-/* A task that spans several event loop iterations. See work.c. */
+/* A task that spans several event loop iterations. See time_slices.c. */
 struct work {
     TAILQ_ENTRY(work) link;
     void (*run)(void *state);
@@ -164,7 +164,7 @@ struct api_request {
     struct buf authorization; /* The Authorization header. */
     struct buf peer_groups;   /* The groups of `on_behalf`, escaped and separated by commas. */
     struct buf on_behalf;     /* The user of a request forwarded by a peer; otherwise empty. */
-    struct buf creators;      /* The creators of the user `on_behalf`. See auth/creators.h. */
+    struct buf creators;      /* The creators of the user `on_behalf`. See auth/token_creators.h. */
     struct buf unconfirmed;   /* Not empty if the peer has not confirmed that user's access. */
     struct buf forwarded_for; /* X-Forwarded-For, which the API proxy sets. */
     struct buf audit_id;      /* The Audit-ID of the request's audit records, if it has any. */
@@ -222,7 +222,7 @@ void request_drop_pending(struct api_request *request);
 /* Frees the request, or only empties it while callbacks are awaited. */
 void request_free(struct api_request *request);
 
-/* ---- work.c */
+/* ---- time_slices.c */
 /* Returns false once requests have used their time budget for this event loop iteration. */
 bool work_has_budget(struct api *api);
 /* Uses up that budget. */

@@ -23,7 +23,7 @@
 #include "src/api/custom/custom.h"
 #include "src/api/custom/definitions.h"
 #include "src/api/kinds/implicit.h"
-#include "src/api/kinds/jobs.h"
+#include "src/api/kinds/job_labels.h"
 #include "src/api/kinds/kinds.h"
 #include "src/api/lookup/lookup.h"
 #include "src/api/status/status.h"

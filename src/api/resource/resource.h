@@ -26,7 +26,7 @@ void computed_fields_remove(struct api *api, const struct resource_path *path, j
  * proposed write. */
 void computed_fields_add(struct api *api, const struct resource_path *path, json_t *json);
 
-/* ---- view.c */
+/* ---- selectors_and_tables.c */
 struct view {
     const struct model_kind_info *kind;
     struct model_query query;

@@ -21,7 +21,7 @@
 #include "src/api/events/recorder.h"
 #include "src/api/hooks.h"
 #include "src/api/kinds/cluster_roles.h"
-#include "src/api/kinds/endpoints.h"
+#include "src/api/kinds/generated_endpoints.h"
 #include "src/api/kinds/implicit.h"
 #include "src/api/kinds/kinds.h"
 #include "src/api/lookup/lookup.h"

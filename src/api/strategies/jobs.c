@@ -1,12 +1,12 @@
 /* Removes a Job's generated labels and selector from a write. */
 
-#include "src/api/kinds/jobs.h"
 #include "base/array.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
 #include "model/pod/identity.h"
 #include "shoal/quarantine.h"
+#include "src/api/kinds/job_labels.h"
 #include "src/api/request/request.h"
 #include "src/api/strategies/strategies.h"
 #include "src/api/write/stages.h"

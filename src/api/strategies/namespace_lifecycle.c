@@ -9,7 +9,7 @@
 #include "model/encoding/json_slice.h"
 #include "model/object/annotation.h"
 #include "model/object/namespace.h"
-#include "src/api/auth/issuer.h"
+#include "src/api/auth/token_issuer.h"
 #include "src/api/auth/trust.h"
 #include "src/api/lookup/lookup.h"
 #include "src/api/resource/resource.h"

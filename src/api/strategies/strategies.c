@@ -2,7 +2,7 @@
 
 #include "src/api/admission/default_forms.h"
 #include "src/api/admission/plugins.h"
-#include "src/api/admission/policies.h"
+#include "src/api/admission/policy_evaluation.h"
 #include "src/api/admission/port_conflicts.h"
 #include "src/api/auth/authorize.h"
 #include "src/api/custom/custom.h"

@@ -37,7 +37,7 @@ const struct strategy *strategy_of(const struct model_kind_info *kind);
 /* ---- pods.c */
 bool pod_choose(struct api_request *request, const struct resource_path *path, json_t *json);
 
-/* ---- bindings.c */
+/* ---- binding_subjects.c */
 /* The `choose` hook of RoleBindings. Marks one through which a tenant names an account of another
  * namespace, so that it does not change the trust in that. */
 bool subjects_choose(struct api_request *request, const struct resource_path *path, json_t *json);
@@ -49,20 +49,20 @@ bool subjects_admit(struct api_request *request, const struct model_object *obje
 bool compose_revision_mark(struct api_request *request, const struct resource_path *path,
                            struct model_object *object);
 
-/* ---- roles.c */
+/* ---- role_escalation.c */
 bool escalation_allows_binding(struct api_request *request, const struct model_object *object);
 /* Check for privilege escalation through a role ("escalate" verb), a binding ("bind" verb), or a
  * ReplicaSet's pinned images. */
 bool escalation_allows_role(struct api_request *request, const struct model_object *object);
 
-/* ---- secrets.c */
+/* ---- token_secrets.c */
 /* Replaces `object` with `json`, to which a `grant` hook has added something. Validates it again,
  * because the additions count toward its limits. Responds and returns false if it is invalid. */
 bool grant_reload(struct api_request *request, json_t *json, struct model_object *object);
 bool secret_grant(struct api_request *request, const struct resource_path *path,
                   struct model_object *object);
 
-/* ---- storage.c */
+/* ---- csi_differences.c */
 /* Rejects a PersistentVolume that would confine storage to one node while pods share it, and warns
  * if the limit spans several PersistentVolumes. O(PersistentVolumes) if it is new or changes modes.
  */

@@ -4,7 +4,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "model/encoding/json_writer.h"
-#include "src/api/kinds/endpoints.h"
+#include "src/api/kinds/generated_endpoints.h"
 #include "src/api/kinds/kinds.h"
 #include "src/api/lookup/lookup.h"
 #include "src/api/watch/render.h"

@@ -15,7 +15,7 @@
 #include "model/pod/volume_type.h"
 #include "src/api/kinds/kinds.h"
 #include "src/api/lookup/lookup.h"
-#include "src/api/write/second_instance.h"
+#include "src/api/write/same_server_guess.h"
 
 #define CORRUPTS "which corrupts most databases"
 

@@ -14,7 +14,7 @@
 #include "model/object/status_register.h"
 #include "model/pod/mirror.h"
 #include "src/api/auth/authorize.h"
-#include "src/api/auth/creators.h"
+#include "src/api/auth/token_creators.h"
 #include "src/api/auth/trust.h"
 #include "src/api/custom/conversion.h"
 #include "src/api/events/recorder.h"

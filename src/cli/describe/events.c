@@ -10,8 +10,8 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
-#include "src/cli/client/past.h"
 #include "src/cli/client/resource.h"
+#include "src/cli/client/usage_history.h"
 #include "src/cli/output/columns.h"
 
 #define DESCRIBED_COUNT_MAX 20

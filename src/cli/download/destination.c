@@ -18,8 +18,8 @@
 #include "src/cli/download/file_kinds.h"
 #include "src/cli/download/homes.h"
 #include "src/cli/download/links.h"
+#include "src/cli/download/obeyed_files.h"
 #include "src/cli/download/partial.h"
-#include "src/cli/download/survey.h"
 #include "src/cli/output/output.h"
 #include "src/cli/run/gitignore.h"
 

@@ -5,7 +5,7 @@
 #include "src/cli/images/images_build.h"
 #include "src/cli/objects/convert.h"
 #include "src/cli/project/clusters/clusters.h"
-#include "src/cli/project/home.h"
+#include "src/cli/project/namespace_choice.h"
 #include "src/cli/project/up.h"
 
 static const struct cli_option options[] = {

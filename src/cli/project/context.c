@@ -17,7 +17,7 @@
 #include "src/cli/output/output.h"
 #include "src/cli/pods/pod_select.h"
 #include "src/cli/project/clusters/clusters.h"
-#include "src/cli/project/home.h"
+#include "src/cli/project/namespace_choice.h"
 
 #define project_auto_t __attribute__((cleanup(free_compose))) struct project
 

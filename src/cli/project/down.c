@@ -10,10 +10,10 @@
 #include "model/pod/seed_volumes.h"
 #include "src/cli/objects/convert.h"
 #include "src/cli/project/clusters/clusters.h"
-#include "src/cli/project/home.h"
 #include "src/cli/project/images/removal.h"
-#include "src/cli/project/origin.h"
+#include "src/cli/project/namespace_choice.h"
 #include "src/cli/project/report/messages.h"
+#include "src/cli/project/same_name_projects.h"
 #include "src/cli/project/sharing/values.h"
 #include "src/cli/project/stopping.h"
 

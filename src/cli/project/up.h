@@ -154,8 +154,8 @@ int up_check_external_volumes(const struct up *up, struct error *error);
 /* Protects the versions that the recorded `revision` uses from project_history_collect(). */
 int up_reserve_configs(const struct up *up, long revision, struct error *error);
 
-/* up_undone.c: makes the next apply responsible for the fields of the `live` workload's template
- * that an undo has set, or for all of them in a rollback. Does not change the template. */
+/* up_field_ownership.c: makes the next apply responsible for the fields of the `live` workload's
+ * template that an undo has set, or for all of them in a rollback. Does not change the template. */
 int up_reclaim_template(const struct up *up, const json_t *live, struct error *error);
 /* Gives the workload exactly the template of `manifest`. An apply would keep other fields. */
 int up_replace_template(const struct project *project, const json_t *manifest, struct error *error);
@@ -207,8 +207,8 @@ int up_pull_selected(struct up *up, struct error *error);
 /* Takes the services that this run has deployed off that list. A failure is only a warning. */
 void up_forget_pulled(const struct up *up);
 
-/* up_images.c: gives the services a volume for each VOLUME of their images. That may replace all
- * manifests, which are then named and validated again. Call it after up_build(). */
+/* up_image_volumes.c: gives the services a volume for each VOLUME of their images. That may replace
+ * all manifests, which are then named and validated again. Call it after up_build(). */
 int up_add_image_volumes(struct up *up, struct error *error);
 /* Asks before a rollback takes such a volume from a service. */
 int up_check_image_volumes(struct up *up, struct error *error);
@@ -280,8 +280,8 @@ const json_t *up_last_workload(const struct up *up, const struct up_service *ser
  * whose files that changes. */
 int up_record_sender(const struct up *up, struct error *error);
 
-/* up_volumes.c: fails if a path at which the `live` workload writes data would show other storage.
- * `live` may be NULL. */
+/* up_data_guard.c: fails if a path at which the `live` workload writes data would show other
+ * storage. `live` may be NULL. */
 int up_check_storage(const json_t *live, const json_t *manifest, struct error *error);
 /* Fails if a restored revision mounts a PVC of another project that the project does not mount now.
  * `objects` is from project_list(). */

@@ -12,7 +12,7 @@
 #include "model/object/volume_group.h"
 #include "src/cli/images/images.h"
 #include "src/cli/objects/convert.h"
-#include "src/cli/project/up_hosts.h"
+#include "src/cli/project/up_host_paths.h"
 #include "src/cli/volumes/volume_move.h"
 
 struct placing {

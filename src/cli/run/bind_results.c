@@ -14,8 +14,8 @@
 #include "os/service_files.h"
 #include "src/cli/client/resource.h"
 #include "src/cli/objects/convert.h"
-#include "src/cli/run/advice.h"
 #include "src/cli/run/fetch.h"
+#include "src/cli/run/suggested_commands.h"
 #include "tar/members.h"
 
 /* One mount. A single file is fetched into its directory. */

@@ -16,7 +16,7 @@
 #include "src/cli/arguments.h"
 #include "src/cli/download/partial.h"
 #include "src/cli/output/output.h"
-#include "src/cli/run/advice.h"
+#include "src/cli/run/suggested_commands.h"
 #include "src/cli/run/workspace.h"
 
 #define BATCH_BYTES_MAX ((size_t)64 << 10) /* Of the names in one request. */

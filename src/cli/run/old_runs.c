@@ -12,7 +12,7 @@
 #include "model/object/workspace.h"
 #include "src/cli/client/resource.h"
 #include "src/cli/output/output.h"
-#include "src/cli/run/advice.h"
+#include "src/cli/run/suggested_commands.h"
 #include "src/cli/run/workspace.h"
 
 #define REMOVAL_MS      30000 /* Three times the grace period of a run's pods. */

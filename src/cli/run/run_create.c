@@ -16,9 +16,9 @@
 #include "src/cli/client/resource.h"
 #include "src/cli/output/output.h"
 #include "src/cli/project/sharing/author.h"
-#include "src/cli/run/advice.h"
 #include "src/cli/run/old_runs.h"
 #include "src/cli/run/run_internal.h"
+#include "src/cli/run/suggested_commands.h"
 #include "src/cli/run/workspace.h"
 
 /* The StorageClass of workspaces. A node copies files only into volumes on its own disk, which the

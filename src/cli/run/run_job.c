@@ -16,9 +16,9 @@
 #include "src/cli/pods/log_merge.h"
 #include "src/cli/pods/own_pod.h"
 #include "src/cli/project/stopping.h"
-#include "src/cli/run/advice.h"
 #include "src/cli/run/fetch.h"
 #include "src/cli/run/run_internal.h"
+#include "src/cli/run/suggested_commands.h"
 #include "src/cli/run/workspace.h"
 
 #define JOB_POLL_MS   250

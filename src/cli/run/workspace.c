@@ -17,8 +17,8 @@
 #include "model/object/workspace.h"
 #include "model/units/timestamp.h"
 #include "src/cli/client/resource.h"
-#include "src/cli/run/advice.h"
 #include "src/cli/run/fetch.h"
+#include "src/cli/run/suggested_commands.h"
 
 #define RANKS_MAX 64
 /* Follows the hash in MODEL_ANNOTATION_RUN_RETURNED if some of the files were omitted. */

@@ -11,8 +11,8 @@
 #include "model/units/quantity.h"
 #include "model/units/timestamp.h"
 #include "src/cli/client/client.h"
-#include "src/cli/client/past.h"
 #include "src/cli/client/resource.h"
+#include "src/cli/client/usage_history.h"
 #include "src/cli/output/table.h"
 #include "src/cli/status/top_history.h"
 

@@ -7,7 +7,7 @@
 #include "src/cli/cli_internal.h"
 
 /* Prints the minimum, mean, maximum and a sparkline for the "hour" field of a metrics.k8s.io
- * response (api/metrics/usage.c), or for the items of `past_get`. Returns the exit code. */
+ * response (api/metrics/metrics_api.c), or for the items of `past_get`. Returns the exit code. */
 int top_history_print(struct cli *cli, const json_t *points, bool headers);
 
 #endif

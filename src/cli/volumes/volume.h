@@ -44,7 +44,7 @@ int volume_await_adoption(struct client *client, const char *path, uint64_t time
 void volume_await_replicas(struct cli *cli, struct client *client, const json_t *claim,
                            int64_t epoch, uint64_t timeout_ms);
 
-/* ---- volume_snapshot.c */
+/* ---- volume_snapshot_create.c */
 
 /* Waits until a PVC with a dataSource is bound. Fails if its node reports an error. */
 int volume_await_copy(struct client *client, const char *namespace_name, const char *name,

@@ -19,7 +19,7 @@ struct volume_plan {
     json_t *claims;   /* The PVCs to move; an owned array. */
 };
 
-/* ---- volume_plan.c */
+/* ---- volume_move_plan.c */
 
 /* Appends the path of a request for `volume_request`. */
 void volume_request_path(const struct volume_plan *plan, const char *action, const char *name,

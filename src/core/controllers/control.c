@@ -18,7 +18,7 @@
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/slot_history.h"
 #include "src/core/controllers/state/workloads.h"
-#include "src/core/controllers/templates/retention.h"
+#include "src/core/controllers/templates/template_retention.h"
 #include "src/core/controllers/volumes/binding.h"
 #include "src/core/controllers/volumes/csi/csi.h"
 #include "src/core/controllers/volumes/placement_constraints.h"

@@ -151,7 +151,7 @@ static enum member_verdict take_newer(struct member_table *table, uint32_t slot,
                                       const struct wire_member *value, bool direct,
                                       uint64_t from_node, bool spread, struct member_output *output)
 {
-    ASSERT(slot != table->roster.self); /* Only this node changes its own record (self.c). */
+    ASSERT(slot != table->roster.self); /* Only this node changes its own record (own_record.c). */
     struct entry *entry = roster_at(&table->roster, slot);
     /* A record never replaces a newer one. */
     ASSERT(record_compare_age(value, &entry->record->value) >= 0);
@@ -233,7 +233,7 @@ static enum member_verdict take_equal(struct member_table *table, uint32_t slot,
 
 /* Handles an outdated record. If it came from the node that it describes, that node restarted with
  * its clock or disk set back. Replies with the newer record, so that the node raises its generation
- * (self.c). */
+ * (own_record.c). */
 static enum member_verdict take_older(struct member_table *table, uint32_t slot, bool direct,
                                       const struct address *from_address, enum member_via via,
                                       struct member_output *output)

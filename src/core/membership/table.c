@@ -30,13 +30,13 @@
  * The course of a failure
  *
  * 1. In each period of 500 ms, a node probes one member (SWIM 3.1; probe.c). It pings twice, and
- *    then asks three other members to ping the target (relay.c).
+ *    then asks three other members to ping the target (indirect_probe.c).
  * 2. If the target stays silent, the node suspects it and broadcasts an accusation (SWIM 4.2).
  * 3. Each node that receives the accusation pings the member itself. If that *verification* fails
  *    too, it adds its own accusation (accusation.c, suspect.c).
  * 4. Each further accuser shortens the suspicion timeout (Lifeguard 4.2; suspicion_timeout.c).
  *    Pings to the suspect carry the accusation (the buddy system, Lifeguard 4.3; send.c), so a
- *    member that still runs learns of it, and refutes it with a higher incarnation (self.c).
+ *    member that still runs learns of it, and refutes it with a higher incarnation (own_record.c).
  * 5. When a node's timeout expires, it declares the member dead (transition.c). After a short hold
  *    the member becomes *evictable*, and only then may other nodes replace its pods.
  *
@@ -67,7 +67,7 @@
  * - A node that was itself stalled discounts the lost time, and accuses nobody until it has
  *   evidence from after the stall (protocol_time.c).
  * - A crashed agent on a running host is found without a timeout. Its idle connection to a neighbor
- *   closes (watch.c), and the host refuses pings (4.6).
+ *   closes (idle_connection_watch.c), and the host refuses pings (4.6).
  * - Updates are sent at once in packets of their own, and not only piggybacked on pings as in SWIM
  *   4.1 (src/core/gossip). Pings and acks carry a hash of the live members, and two nodes whose
  *   hashes stay different exchange their lists (push_pull.c).
@@ -81,8 +81,8 @@
  * Structure
  *
  * The roster (roster.c) holds one entry for each member. Every check in progress on a member is an
- * *inquiry* (inquiry.c), which is a small state machine with one timer. `member_validate` (view.c)
- * asserts which kind of inquiry each status may have. */
+ * *inquiry* (inquiry.c), which is a small state machine with one timer. `member_validate`
+ * (queries.c) asserts which kind of inquiry each status may have. */
 #include "src/core/membership/table.h"
 #include "base/assert.h"
 #include "base/memory.h"

@@ -290,7 +290,7 @@ void probe_silent_members(struct member_table *table, struct member_output *outp
 /* Returns how many times the member has recently recovered from a suspicion, at most 3. */
 uint32_t entry_flaps(const struct member_table *table, const struct entry *entry);
 
-/* ---- relay.c */
+/* ---- indirect_probe.c */
 enum member_verdict relay_request(struct member_table *table, uint64_t from_node,
                                   const struct address *from_address,
                                   const struct wire_ping_request *request,
@@ -357,7 +357,7 @@ enum member_verdict record_receive(struct member_table *table, uint64_t from_nod
                                    const struct address *from_address, enum member_via via,
                                    const struct wire_member *value, struct member_output *output);
 
-/* ---- self.c */
+/* ---- own_record.c */
 enum member_verdict self_accused(struct member_table *table, uint64_t from_node,
                                  const struct address *from_address,
                                  const struct wire_accuse *accuse, struct member_output *output);
@@ -387,7 +387,7 @@ void exchange_record_arrived(struct member_table *table, uint64_t node,
 void exchange_compare(struct member_table *table, uint32_t slot, uint64_t view,
                       struct member_output *output);
 
-/* ---- watch.c */
+/* ---- idle_connection_watch.c */
 /* Ensures that the next member in the ring is watched. */
 void watch_run(struct member_table *table, struct member_output *output);
 

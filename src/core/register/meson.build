@@ -2,8 +2,8 @@ register_inc = include_directories('include')
 register_lib = static_library('register',
   files(
     'acceptor.c',
-    'attempt.c', 'change.c',
-    'collector.c',
+    'attempt.c', 'change_function.c',
+    'garbage_collection.c',
     'listing.c',
     'proposer.c',
     'records.c',

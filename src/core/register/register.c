@@ -15,8 +15,8 @@
  * 1. Prepare. The proposer sends a new ballot to all voters. An acceptor that has seen no ballot as
  *    high promises to reject lower ones, and returns the value that it accepted last.
  * 2. Accept. Once a quorum has promised, the proposer takes the returned value with the highest
- *    ballot, applies the operation to it (change.c), and sends the result to all voters. The result
- *    is chosen once a quorum has accepted it.
+ *    ballot, applies the operation to it (change_function.c), and sends the result to all voters.
+ *    The result is chosen once a quorum has accepted it.
  *
  * Any two quorums share an acceptor, so the first round of an operation sees every value that was
  * chosen before, and stops every slower proposer with a lower ballot.
@@ -32,7 +32,7 @@
  * - An operation takes effect at most once, however often it is retried.
  * - The sequence numbers and fencing tokens of a key never decrease, even across a deletion.
  * - A holder stops relying on its lease before another node can take it because of its age,
- *   provided that no clock drifts by more than 1% (change.c).
+ *   provided that no clock drifts by more than 1% (change_function.c).
  *
  * DEPARTURES FROM THE PAPER
  *
@@ -49,7 +49,7 @@
  *   has an epoch, which is also the high part of its ballots (4.2, roster_driver.c).
  * - Deletion. Before it frees a register, the paper's collector must reach every proposer. Here any
  *   node is a proposer, and some are usually down. Each acceptor instead keeps one ballot floor for
- *   all the keys that it has freed (6.2, collector.c).
+ *   all the keys that it has freed (6.2, garbage_collection.c).
  * - Leases are not in the paper. Acceptors report how long they have had a value, and the change
  *   function uses that age to decide whether a lease has expired (5.2). A holder can also extend
  *   its lease in one round without a disk write (5.5, attempt.c).

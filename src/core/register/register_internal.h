@@ -191,7 +191,7 @@ struct driver {
     bool failed;
 };
 
-/* ---- collector.c */
+/* ---- garbage_collection.c */
 struct collector {
     boot_ms_t due_boot_ms;
     struct bytes cursor;     /* The last key examined in this pass; owned. Empty between passes. */
@@ -288,7 +288,7 @@ bool records_restore(struct registers *registers, struct bytes payload);
 void records_free(struct registers *registers);
 void records_validate(const struct registers *registers);
 
-/* ---- collector.c */
+/* ---- garbage_collection.c */
 /* Frees the key's tombstone now, or leaves it to a later pass if that is not possible. */
 void collector_collect(struct registers *registers, struct bytes key);
 /* Handles the completion of a `VERB_EXPIRE` or `VERB_COLLECT`. */
@@ -297,7 +297,7 @@ void collector_done(struct registers *registers, const struct operation *operati
 void collector_timer(struct registers *registers);
 boot_ms_t collector_deadline(const struct registers *registers);
 
-/* ---- change.c: computes an operation's effect on the current value */
+/* ---- change_function.c: computes an operation's effect on the current value */
 enum change {
     CHANGE_WRITE,    /* Write `ret_value`. */
     CHANGE_NOTHING,  /* No change is needed. */

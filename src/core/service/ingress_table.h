@@ -30,7 +30,7 @@ struct ingress_record {
     size_t places_count;
     const char *model; /* "" if it gets all requests. */
     bool restricts_access;
-    json_t *dates; /* See claim_dates.c. May be NULL. */
+    json_t *dates; /* See host_claim_dates.c. May be NULL. */
     struct ingress_usage usage;
     size_t body_bytes;
     bool is_valid; /* It is an Ingress, and could be decoded. */

@@ -237,7 +237,7 @@ void services_free_manual(struct manual *manual);
 size_t services_manual_index(const struct services *services, const char *namespace_name,
                              const char *key);
 
-/* ---- policies.c */
+/* ---- policy_cache.c */
 /* Updates a NetworkPolicy. An empty `body` removes it. Returns true if it has changed. */
 bool services_read_policy(struct services *services, const char *key, struct bytes body);
 void services_free_policies(struct services *services);

@@ -15,7 +15,7 @@
 #include "src/core/step/members/members.h"
 #include "src/core/step/members/paths.h"
 #include "src/core/step/records/deletion_scope.h"
-#include "src/core/step/records/features.h"
+#include "src/core/step/records/feature_gates.h"
 #include "src/core/step/records/pod_objects.h"
 #include "src/core/step/records/records.h"
 #include "src/core/step/registers/registers.h"

@@ -147,7 +147,7 @@ struct core {
     /* Private from here on: only one part may use each member (scripts/checks/owners). */
 
     /* ---- cluster/ */
-    boot_ms_t clone_seen_boot_ms; /* When a clone last tried to start (cluster/clones.c), or 0. */
+    boot_ms_t clone_seen_boot_ms; /* When a clone last tried to start (cloned_disks.c), or 0. */
     struct buf devices; /* The capacity that the agent reported, as encoded `wire_resources`. */
     struct evictions evictions;
     struct outdated outdated;

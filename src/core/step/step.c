@@ -30,7 +30,7 @@
 #include "src/core/step/receive.h"
 #include "src/core/step/records/records.h"
 #include "src/core/step/registers/registers.h"
-#include "src/core/step/replication/damage.h"
+#include "src/core/step/replication/damaged_voter.h"
 #include "src/core/step/replication/replication.h"
 #include "src/core/step/trace.h"
 #include "src/core/step/writes/commits.h"

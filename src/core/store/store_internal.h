@@ -159,7 +159,7 @@ struct workload {
     uint8_t uid[16];
     uint64_t newest_seq; /* The newest seq of its assignments, including released ones. */
     uint32_t users_count;
-    uint64_t hashes[WORKLOAD_ORDERS_COUNT]; /* See records/names.c. 0 until it has had a pod. */
+    uint64_t hashes[WORKLOAD_ORDERS_COUNT]; /* See workload_names.c. 0 until it has had a pod. */
     struct reference *references[REFERENCES_MAX];
 };
 

@@ -2,12 +2,12 @@
 parts = {
   'core': files(
     'core/alerts.c',
-    'core/journal.c',
     'core/message.c',
     'core/outbox.c',
+    'core/outbox_storage.c',
+    'core/problem_durations.c',
     'core/receiver.c',
     'core/sender.c',
-    'core/watch.c',
   ),
   'api': files(
     'api/alerter.c',

@@ -16,7 +16,7 @@ parts = {
     'agent/batch.c',
     'agent/catalog.c',
     'agent/configure.c',
-    'agent/confirm.c',
+    'agent/confirm_binding.c',
     'agent/export.c',
     'agent/images.c',
     'agent/operations.c',

@@ -9,7 +9,7 @@
 #include "ingress/limits_reached.h"
 #include "routing/fields.h"
 #include "src/ingress/http/http_internal.h"
-#include "src/ingress/http/logins.h"
+#include "src/ingress/http/password_cache.h"
 
 /* How long a request may wait for its credentials to be verified. */
 #define LOGIN_MS 20000

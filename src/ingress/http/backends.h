@@ -46,7 +46,7 @@ void backend_list_pods(const struct backend *backend, uint32_t request, size_t t
                        uint64_t affinity, uint64_t time_ms, struct buf *ips);
 /* Like `backend_choose`, for the pod with this IP. */
 struct pod *backend_take_pod(struct backend *backend, uint32_t ip, uint32_t request);
-/* Returns where tickets.c keeps the backend's concurrency limit, which is NULL at first. */
+/* Returns where concurrency_tickets.c keeps the backend's limit, which is NULL at first. */
 struct pod_limit **backend_limit(struct backend *backend);
 /* Returns a hash of the pod's address that is the same on every node, and never 0. */
 uint64_t pod_hash(const struct pod *pod);

@@ -37,7 +37,7 @@
 
 TAILQ_HEAD(client_queue, downstream);
 
-/* The requests of one route that had to wait for a pod (holding.c). */
+/* The requests of one route that had to wait for a pod (held_requests.c). */
 struct hold_queue {
     TAILQ_ENTRY(target) entry; /* In `holding.targets` unless both lists are empty. */
     struct client_queue waiting;
@@ -123,7 +123,7 @@ enum client_state {
     CLIENT_TUNNEL
 };
 
-/* The authentication of a request by the server of an auth-url (subrequest.c). */
+/* The authentication of a request by the server of an auth-url (auth_subrequest.c). */
 struct subrequest {
     struct downstream *client; /* Whose request waits; NULL while the subrequest is canceled. */
     struct downstream *sender; /* Sends the subrequest; NULL once that has ended. */
@@ -296,7 +296,7 @@ void target_close_request(struct http *http, struct target *target);
 /* Sends the target's counters to the agent now. */
 void target_report(struct http *http, struct target *target);
 
-/* holding.c */
+/* held_requests.c */
 void holding_init(struct http *http);
 /* Sets `is_on_demand`, `ignores_checks` and `backoff`. */
 void holding_configure(struct http *http, struct target *target, const char *routes_key,
@@ -317,7 +317,7 @@ bool holding_awaits_start(const struct downstream *client);
 void holding_suspend(struct downstream *client); /* Enters CLIENT_HELD. */
 void holding_resume(struct downstream *client);  /* The next step of a released request. */
 
-/* limits/tickets.c */
+/* limits/concurrency_tickets.c */
 void tickets_init(struct http *http);
 void tickets_start(struct http *http);
 void tickets_stop(struct http *http);
@@ -329,7 +329,7 @@ bool ticket_begin(struct downstream *client);
 /* Gives up the request's place in the queue or at its pod, if it has one. */
 void ticket_end(struct downstream *client);
 
-/* selection/affinity.c */
+/* selection/cookie_affinity.c */
 /* Sets or, if `name` is "", removes the target's cookie. */
 void affinity_configure(struct target *target, const char *name, const char *path,
                         const char *attributes);
@@ -473,7 +473,7 @@ bool filters_begin(struct downstream *client);
 /* Ends the request and returns true if it has exceeded the time limit of its route. */
 bool filters_enforce_limit(struct downstream *client);
 
-/* forwarding.c */
+/* real_client.c */
 /* Returns true if a connection from this address starts with a PROXY protocol header. */
 bool forwarding_expects_header(const struct http *http, const char *address);
 /* Applies that header once it is complete in `input`, and moves on to CLIENT_HEAD. May free the
@@ -499,7 +499,7 @@ void access_control_give_up(struct downstream *client);
 /* Releases what `access_control_begin` holds for the request, if anything. */
 void access_control_end(struct downstream *client);
 
-/* subrequest.c */
+/* auth_subrequest.c */
 /* Asks the server of the route's auth-url about the request. Returns false if there is no such
  * server. Otherwise the client is queued with `downstream_ready` once the outcome is known. */
 bool subrequest_begin(struct downstream *client, const struct route *route,

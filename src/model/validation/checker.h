@@ -137,7 +137,7 @@ const struct model_path *
 model_check_pod_path(const struct model_kind_info *info,
                      struct model_path parts[static MODEL_POD_KEYS_MAX + 2]);
 
-/* Reports containers that no node could start (process.c). The object's kind must have
+/* Reports containers that no node could start (execve_limits.c). The object's kind must have
  * pods. */
 void model_check_processes(struct model_checker *checker, const struct model_object *object);
 

@@ -8,13 +8,13 @@ device_lib = static_library('device', files(
     'nvidia_files.c',
     'nvidia_gpus.c',
     'nvidia_smi.c',
+    'physical_gpu_numbers.c',
     'plugin_allocations.c',
     'plugin_messages.c',
     'plugins.c',
     'scan.c',
     'shares.c',
     'table.c',
-    'whole_gpus.c',
   ),
   include_directories: device_inc, dependencies: [base_dep, os_dep, model_dep, grpc_dep, runtime_dep, jansson_dep], c_args: gnu_source)
 device_dep = declare_dependency(link_with: device_lib, include_directories: device_inc, dependencies: [base_dep, runtime_dep, uv_dep, jansson_dep])

@@ -6,10 +6,10 @@
 #include "base/hash.h"
 #include "os/clock.h"
 #include "os/file.h"
+#include "src/node/dirtree/ctime_proof.h"
 #include "src/node/dirtree/extents.h"
 #include "src/node/dirtree/index.h"
 #include "src/node/dirtree/open.h"
-#include "src/node/dirtree/settle.h"
 
 #define SECOND_NS UINT64_C(1000000000)
 /* File times come from a clock that advances only every 10 ms at worst. */

@@ -9,10 +9,10 @@
 #include "base/text.h"
 #include "os/clock.h"
 #include "os/file.h"
+#include "src/node/dirtree/ctime_proof.h"
 #include "src/node/dirtree/mirror_internal.h"
 #include "src/node/dirtree/open.h"
 #include "src/node/dirtree/record.h"
-#include "src/node/dirtree/settle.h"
 #include "src/node/dirtree/update.h"
 #include "src/node/dirtree/walk.h"
 

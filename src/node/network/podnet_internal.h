@@ -187,7 +187,7 @@ static inline uint32_t podnet_gateway_ip(const struct podnet *podnet)
 /* ---- floating_addresses.c */
 int podnet_remove_floating(struct podnet *podnet, struct error *error);
 
-/* ---- gateway.c */
+/* ---- pod_gateway.c */
 /* Creates the device unless it exists, brings it up, and sets `gateway_index`. */
 int podnet_create_bridge(struct podnet *podnet, struct error *error);
 int podnet_create_gateway(struct podnet *podnet, struct error *error);
@@ -348,7 +348,7 @@ int podnet_remove_policies(struct podnet *podnet, struct error *error);
  * policies. Fails while this agent's table is missing. */
 int podnet_isolate_pod(struct podnet *podnet, uint32_t ip, struct error *error);
 
-/* ---- reconcile.c */
+/* ---- repair.c */
 int podnet_open_watch(struct podnet *podnet, struct error *error);
 void podnet_close_watch(struct podnet *podnet);
 int podnet_sync_all(struct podnet *podnet, struct error *error);

@@ -13,7 +13,7 @@
 #include "src/node/repository/chunker.h"
 #include "src/node/repository/format/rfc3339.h"
 #include "src/node/repository/format/tree.h"
-#include "src/node/repository/links.h"
+#include "src/node/repository/hard_links.h"
 
 /* The blob lists of hard-linked files are remembered up to this size, so that each is read once. */
 #define LINK_NOTES_BYTES_MAX ((size_t)32 << 20)

@@ -7,8 +7,8 @@
 #include "base/memory.h"
 #include "dirtree/stream.h"
 #include "src/node/dirtree/record.h"
-#include "src/node/repository/links.h"
-#include "src/node/repository/origin.h"
+#include "src/node/repository/hard_links.h"
+#include "src/node/repository/snapshot_paths.h"
 
 #define PLAN_BYTES ((size_t)4 << 20) /* Planning pauses at this size of metadata. */
 #define DEPTH_MAX  65537             /* What the walker of a backup can reach. */

@@ -195,7 +195,7 @@ LIST_HEAD(runtime_freezes, runtime_freeze);
 
 struct seccomp_cache; /* Each is used by one thread only. */
 
-/* Disk pressure state (storage/eviction.c). */
+/* Disk pressure state (storage/disk_eviction.c). */
 struct eviction {
     bool running;                 /* A disk check is in progress. */
     bool is_low;                  /* Disk pressure has been reported. */
@@ -473,7 +473,7 @@ void runtime_use_link(struct runtime *runtime, const struct link *link);
 void managed_pod_path(const struct managed_pod *pod, char path[static RUNTIME_PATH_BYTES_MAX],
                       const char *rest);
 
-/* storage/eviction.c: monitors disk usage while there are pods or log archives. */
+/* storage/disk_eviction.c: monitors disk usage while there are pods or log archives. */
 void eviction_on_timer(void *user);
 void eviction_begin(struct runtime *runtime);
 

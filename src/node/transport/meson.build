@@ -13,7 +13,7 @@ transport_lib = static_library('transport',
     'token_file.c',
     'tunnel.c',
     'udp.c',
-    'watch.c',
+    'watch_connections.c',
   ),
   include_directories: transport_inc, dependencies: [base_dep, os_dep, pool_dep, seal_dep, resolver_dep, uv_dep, cares_dep], c_args: gnu_source)
 transport_dep = declare_dependency(link_with: transport_lib, include_directories: transport_inc,

@@ -72,7 +72,7 @@ void net_handle_closed(struct net *net);
 /* Fails with ERROR_LIMIT if the connection limit is reached, and `accept_make_room` cannot help. */
 int net_check_capacity(struct net *net, struct error *error);
 
-/* message.c, tunnel.c, watch.c: the handler for each connection purpose. */
+/* message.c, tunnel.c, watch_connections.c: the handler for each connection purpose. */
 extern const struct connection_handler message_handler;
 extern const struct connection_handler tunnel_handler;
 extern const struct connection_handler watch_handler;

@@ -9,7 +9,7 @@
 #include "shoal/quarantine.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/podspec/podspec.h"
-#include "src/agent/scrapes/usage.h"
+#include "src/agent/scrapes/usage_reports.h"
 #include "src/api/server/route.h"
 #include "src/core/controllers/reconcile/reconcile.h"
 #include "src/core/controllers/state/workloads.h"

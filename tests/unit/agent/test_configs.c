@@ -15,7 +15,7 @@
 #include "shoal/durability.h"
 #include "shoal/quarantine.h"
 #include "src/agent/agent_internal.h"
-#include "src/agent/pods/configs.h"
+#include "src/agent/pods/config_volumes.h"
 #include "src/agent/pods/pods_internal.h"
 #include "src/agent/pods/service_account.h"
 #include "src/agent/podspec/objects.h"

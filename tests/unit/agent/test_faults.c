@@ -6,7 +6,7 @@
 #include "model/node_health.h"
 #include "pool/pool.h"
 #include "src/agent/agent_internal.h"
-#include "src/agent/faults.h"
+#include "src/agent/fault_probes.h"
 
 static struct agent_options options = {.data_dir = "/proc"};
 static struct agent agent = {.options = &options, .runtime = (struct runtime *)&options};

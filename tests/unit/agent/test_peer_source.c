@@ -9,8 +9,8 @@
 #include "src/agent/agent_internal.h"
 #include "src/agent/cluster/peer_bridge.h"
 #include "src/agent/images/blob_proofs.h"
+#include "src/agent/images/digest_ranking.h"
 #include "src/agent/images/peer_source.h"
-#include "src/agent/images/ranking.h"
 
 #define BLOB "private"
 #define OK   "HTTP/1.1 200 OK\r\nContent-Length: 7\r\n"

@@ -9,7 +9,7 @@
 #include "src/agent/agent_internal.h"
 #include "src/agent/cluster/peer_request.h"
 #include "src/agent/state/problems.h"
-#include "src/agent/volumes/transfer/predecessor.h"
+#include "src/agent/volumes/transfer/lost_pvc_search.h"
 #include "src/agent/volumes/volume_facts.h"
 #include "volume/replica.h"
 #include "volume/volume.h"

@@ -2,7 +2,7 @@
 #include <check.h>
 
 #include "base/array.h"
-#include "src/agent/images/prefetch_plan.h"
+#include "src/agent/images/prefetch_disk_budget.h"
 
 #define NOW_MS 1000
 #define NONE   PREFETCH_RANK_NONE

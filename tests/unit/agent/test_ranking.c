@@ -1,6 +1,6 @@
 /* Tests that the ranking of nodes is independent of the order in which they were added, and that it
  * changes only for the nodes that join or leave. */
-#include "src/agent/images/ranking.h"
+#include "src/agent/images/digest_ranking.h"
 
 #include <check.h>
 #include <stdio.h>

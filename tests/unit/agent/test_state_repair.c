@@ -10,8 +10,8 @@
 #include "model/kind.h"
 #include "os/file.h"
 #include "shoal/durability.h"
-#include "src/agent/state/copies.h"
 #include "src/agent/state/repair.h"
+#include "src/agent/state/second_copies.h"
 #include "tests/unit/node/disk/disk_fixture.h"
 
 #define PAGE_BYTES 4096

@@ -6,7 +6,7 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
-#include "src/api/proxy/links.h"
+#include "src/api/proxy/html_links.h"
 #include "tests/unit/api/client.h"
 
 #define WEB      PODS "/web/proxy"

@@ -1,5 +1,5 @@
-/* The table in src/api/auth/references.c must judge every kind, and every field that can name
- * another namespace or something in it. */
+/* The table in src/api/auth/namespace_references.c must judge every kind, and every field that can
+ * name another namespace or something in it. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,7 +7,7 @@
 
 #include "base/text.h"
 #include "model/schema/schema.h"
-#include "src/api/auth/references.h"
+#include "src/api/auth/namespace_references.h"
 
 static bool is_listed(const struct model_kind_info *kind, const char *path)
 {
@@ -58,9 +58,9 @@ START_TEST(every_kind_and_reference_is_listed)
 {
     const struct model_kind_info *kind = model_kind_info((enum model_kind)_i);
     buf_auto_t missing = BUF_INIT;
-    ck_assert_msg(is_listed(kind, NULL), "references.c lacks the kind %s", kind->name);
+    ck_assert_msg(is_listed(kind, NULL), "namespace_references.c lacks the kind %s", kind->name);
     find_unlisted(kind, kind->schema, "", &missing);
-    ck_assert_msg(missing.size_bytes == 0, "references.c lacks%s", buf_text(&missing));
+    ck_assert_msg(missing.size_bytes == 0, "namespace_references.c lacks%s", buf_text(&missing));
 }
 END_TEST
 

@@ -18,7 +18,7 @@ void source_copy_name(const char *image, char ret_name[static MODEL_SOURCE_NAME_
 /* Writes the record, with the current time as that of its last use. */
 void source_copy_publish(struct agent *agent, const struct model_source_copy *copy);
 void source_copy_withdraw(struct agent *agent, const struct model_source_copy *copy);
-/* Notes that a pod starts with the copy, because it may end before expiry.c sees its pin. */
+/* Notes that a pod starts with the copy, because it may end before unused_copies.c sees its pin. */
 void source_copy_note_use(struct agent *agent, const char *name);
 
 #endif

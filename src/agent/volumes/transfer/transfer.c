@@ -14,10 +14,10 @@
 #include "model/encoding/json_field.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/cluster/peer_request.h"
+#include "src/agent/volumes/filesystem_choice.h"
 #include "src/agent/volumes/pvc.h"
-#include "src/agent/volumes/pvc_storage.h"
 #include "src/agent/volumes/transfer/fetch.h"
-#include "src/agent/volumes/transfer/volume_receive.h"
+#include "src/agent/volumes/transfer/move_receive.h"
 #include "src/agent/volumes/volume_reservation.h"
 #include "src/agent/volumes/volumes_internal.h"
 

@@ -20,7 +20,7 @@
 #include "src/agent/volumes/capture.h"
 #include "src/agent/volumes/pvc.h"
 #include "src/agent/volumes/transfer/fetch.h"
-#include "src/agent/volumes/transfer/volume_send.h"
+#include "src/agent/volumes/transfer/move_send.h"
 #include "src/agent/volumes/transfer/volume_stream.h"
 #include "volume/sender.h"
 

@@ -9,7 +9,7 @@
 #include "os/file.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/volumes/pvc.h"
-#include "src/agent/volumes/transfer/volume_send.h"
+#include "src/agent/volumes/transfer/move_send.h"
 #include "src/agent/volumes/transfer/volume_stream.h"
 #include "src/agent/volumes/volumes_internal.h"
 #include "volume/files.h"

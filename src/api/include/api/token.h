@@ -14,7 +14,7 @@ struct api;
 #define TOKEN_MIN_S    600
 #define TOKEN_ACCOUNT  "system:serviceaccount:" /* Prefix of NAMESPACE:NAME in `sub`. */
 #define TOKEN_CONFINED "shoal.dev/confined"     /* A JWT claim that is true or absent. */
-#define TOKEN_CREATORS "shoal.dev/creators"     /* A JWT claim; see auth/creators.h. */
+#define TOKEN_CREATORS "shoal.dev/creators"     /* A JWT claim; see auth/token_creators.h. */
 #define TOKEN_EARLY    "shoal.dev/early"        /* A JWT claim that is true or absent. */
 #define TOKEN_NO_KEY   "the cluster has no token signing key yet"
 

@@ -113,20 +113,20 @@ json_t *naming_gpu_group(const struct conversion *conversion, const char *gpu);
 /* Returns the name of the image of a service without `image`, as a new string. */
 json_t *naming_image(const struct conversion *conversion, const char *base);
 
-/* ---- service.c */
+/* ---- workload_kind.c */
 
 void service_convert(struct conversion *conversion, const char *name,
                      struct compose_service *ret_result);
 spec_converter service_dependencies, service_labels, service_workload_labels;
 
-/* ---- schedule.c */
+/* ---- scheduled_service.c */
 
 /* Returns true if the service has a schedule. Reports what conflicts with that. */
 bool schedule_is_set(const struct service *service, const struct model_path *path);
 /* Returns the new spec of a CronJob that runs the service's Job. */
 json_t *schedule_spec(const struct service *service);
 
-/* ---- build.c, pod.c and deploy.c */
+/* ---- build.c, pod.c and resources_placement_updates.c */
 
 spec_converter service_build;
 spec_converter pod_dns_options, pod_dns_search, pod_extra_hosts, pod_grace_period, pod_groups,
@@ -161,7 +161,7 @@ void environment_describe_secret(struct service *service, const char *name, json
 /* Emits the Secret with the values that came from variables. */
 void environment_finish(struct service *service, const struct model_path *path);
 
-/* ---- devices.c and templates.c */
+/* ---- devices.c and swarm_templates.c */
 
 spec_converter devices_convert;
 bool templates_are_in(const char *text);
@@ -200,7 +200,7 @@ void groups_place_providers(const struct conversion *conversion);
 /* Makes the PVCs that services mount together name each other. */
 void groups_annotate(struct conversion *conversion);
 
-/* ---- volumes.c, binds.c and copies.c */
+/* ---- volumes.c, binds.c and file_copies.c */
 
 /* Where and how a volume is mounted. */
 struct mount {
@@ -292,7 +292,7 @@ bool gpu_is_named(json_t *services, const char *name);
 /* Returns the name of the GPU that the service `own` shares with others of `services`, or NULL. */
 const char *gpu_sharing_group(json_t *services, const json_t *own);
 
-/* ---- serving.c */
+/* ---- model_serving.c */
 
 #define SOURCE_DRIVER "source.shoal.dev"
 

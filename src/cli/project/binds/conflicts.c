@@ -18,8 +18,8 @@
 #include "src/cli/project/binds/mounts.h"
 #include "src/cli/project/history.h"
 #include "src/cli/project/sharing/author.h"
-#include "src/cli/run/advice.h"
 #include "src/cli/run/results.h"
+#include "src/cli/run/suggested_commands.h"
 #include "src/cli/volumes/volume_read.h"
 
 #define CONFLICTS_SHOWN_MAX 5 /* Each takes a request to confirm, and three lines. */

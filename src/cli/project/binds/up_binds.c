@@ -18,7 +18,7 @@
 #include "src/cli/project/binds/mounts.h"
 #include "src/cli/project/stopping.h"
 #include "src/cli/project/up.h"
-#include "src/cli/project/up_hosts.h"
+#include "src/cli/project/up_host_paths.h"
 
 /* On the PVC of bind mounts. Maps each subPath to the checkout that has last sent files there, as
  * HOST:DIRECTORY. COMPOSE_ANY_SUB_PATH is a key too if files may have been sent without a record.

@@ -8,7 +8,7 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "src/core/controllers/failover/replacement_waits.h"
+#include "src/core/controllers/failover/silent_node_pod_facts.h"
 #include "src/core/controllers/queue/capacity.h"
 #include "src/core/controllers/queue/vacancies.h"
 #include "src/core/controllers/scheduling/scheduling.h"

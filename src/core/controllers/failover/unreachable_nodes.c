@@ -11,7 +11,7 @@
 #include "controllers/pod_objects.h"
 #include "model/object/owner.h"
 #include "model/pod/mirror.h"
-#include "src/core/controllers/failover/replacement_waits.h"
+#include "src/core/controllers/failover/silent_node_pod_facts.h"
 #include "src/core/controllers/jobs/gang.h"
 #include "src/core/controllers/jobs/gang_attempts.h"
 #include "src/core/controllers/jobs/permits.h"

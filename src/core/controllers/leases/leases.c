@@ -29,11 +29,12 @@
  *
  * - The paper has a single server that grants leases. Here that is a majority of the voters.
  * - The paper uses synchronized clocks, and notes that a bounded drift would be enough. Only that
- *   is assumed here: each side measures a duration on its own clock (core/register/change.c).
+ *   is assumed here: each side measures a duration on its own clock
+ *   (core/register/change_function.c).
  * - The paper recommends short leases, to limit the delay after a failure. Here other nodes wait
- *   for a silent node anyway (failover/silence.c), so a lease lasts as long as that wait
- *   (docs/adr/0307). A shorter one would stop pods during an outage of the voters, and speed up no
- *   failover.
+ *   for a silent node anyway (failover/silent_node_wait_rules.c), so a lease lasts as long as that
+ *   wait (docs/adr/0307). A shorter one would stop pods during an outage of the voters, and speed
+ *   up no failover.
  * - Like the paper's server, a voter keeps extensions only in memory, and assumes a recent one
  *   after a restart (docs/adr/0189).
  *

@@ -60,7 +60,7 @@ bool pod_reserve_again(const struct reconcile_context *ctx, const struct control
 void pod_keep_rank(const struct reconcile_context *ctx, struct control_workload *workload,
                    uint32_t ordinal, uint32_t attempt, struct rank_end ended);
 
-/* ---- connection_draining.c */
+/* ---- delay_stop_for_endpoints.c */
 /* Stops a terminating local pod once its clients have moved elsewhere. */
 void pod_drain(const struct reconcile_context *ctx, struct control_pod *pod,
                struct wire_assignment *assignment);

@@ -8,7 +8,7 @@
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
 #include "model/pod/mirror.h"
-#include "src/core/controllers/failover/replacement_waits.h"
+#include "src/core/controllers/failover/silent_node_pod_facts.h"
 #include "src/core/controllers/pods/lifecycle.h"
 #include "src/core/controllers/pods/phase.h"
 #include "src/core/controllers/pods/pods.h"

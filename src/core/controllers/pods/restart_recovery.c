@@ -7,7 +7,7 @@
 #include "controllers/lease_stops.h"
 #include "model/pod/identity.h"
 #include "src/core/controllers/leases/lease_stops.h"
-#include "src/core/controllers/pods/crashes.h"
+#include "src/core/controllers/pods/crash_records.h"
 #include "src/core/controllers/pods/lifecycle.h"
 #include "src/core/controllers/pods/phase.h"
 #include "src/core/controllers/pods/pods.h"

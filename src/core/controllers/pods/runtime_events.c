@@ -2,7 +2,7 @@
 #include "controllers/control.h"
 #include "src/core/controllers/jobs/job_policy.h"
 #include "src/core/controllers/leases/lease_stops.h"
-#include "src/core/controllers/pods/crashes.h"
+#include "src/core/controllers/pods/crash_records.h"
 #include "src/core/controllers/pods/lifecycle.h"
 #include "src/core/controllers/pods/mirror_objects.h"
 #include "src/core/controllers/pods/phase.h"

@@ -14,7 +14,7 @@
 #include "base/memory.h"
 #include "base/status/error_texts.h"
 #include "src/core/controllers/admission/admission.h"
-#include "src/core/controllers/failover/replacement_waits.h"
+#include "src/core/controllers/failover/silent_node_pod_facts.h"
 #include "src/core/controllers/jobs/gang_attempts.h"
 #include "src/core/controllers/queue/capacity.h"
 #include "src/core/controllers/quotas/quota_meter.h"

@@ -9,7 +9,7 @@
 #include "src/core/controllers/reconcile/reconcile.h"
 #include "src/core/controllers/scheduling/scheduling.h"
 #include "src/core/controllers/state/workloads.h"
-#include "src/core/controllers/templates/retention.h"
+#include "src/core/controllers/templates/template_retention.h"
 #include "src/core/controllers/workloads/workload.h"
 
 struct queued_change {

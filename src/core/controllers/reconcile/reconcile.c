@@ -12,7 +12,7 @@
 #include "model/object/finalizers.h"
 #include "src/core/controllers/admission/admission.h"
 #include "src/core/controllers/autoscaling/autoscaler.h"
-#include "src/core/controllers/failover/replacement_waits.h"
+#include "src/core/controllers/failover/silent_node_pod_facts.h"
 #include "src/core/controllers/failover/unreachable_nodes.h"
 #include "src/core/controllers/gpus/download_first.h"
 #include "src/core/controllers/jobs/job_volumes.h"
@@ -28,7 +28,7 @@
 #include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/workloads.h"
-#include "src/core/controllers/templates/retention.h"
+#include "src/core/controllers/templates/template_retention.h"
 #include "src/core/controllers/templates/templates.h"
 #include "src/core/controllers/workloads/workload.h"
 

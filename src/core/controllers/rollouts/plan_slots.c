@@ -13,7 +13,7 @@
 #include "src/core/controllers/state/progress_records.h"
 #include "src/core/controllers/state/slot_history.h"
 #include "src/core/controllers/state/workloads.h"
-#include "src/core/controllers/templates/retention.h"
+#include "src/core/controllers/templates/template_retention.h"
 
 /* ---- The record */
 

@@ -29,7 +29,7 @@
 #include "model/pod/identity.h"
 #include "placement/preemption.h"
 #include "src/core/controllers/admission/admission.h"
-#include "src/core/controllers/failover/replacement_waits.h"
+#include "src/core/controllers/failover/silent_node_pod_facts.h"
 #include "src/core/controllers/gpus/turns.h"
 #include "src/core/controllers/pods/lifecycle.h"
 #include "src/core/controllers/pods/phase.h"

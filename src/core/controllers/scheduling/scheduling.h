@@ -25,7 +25,7 @@ bool workload_may_overlap(const struct control_workload *workload);
 bool workload_wakes_here(const struct control *control, const struct control_workload *workload,
                          uint32_t ordinal);
 
-/* ---- queue/fair_share.c */
+/* ---- queue/held_resources.c */
 struct quota_meter;
 /* Begins an update of the workload's account in the queue, and charges it with what the workload's
  * pods hold. `own` describes the workload, and this function fills in the members that concern its

@@ -183,7 +183,7 @@ struct control_workload {
     /* ---- Written by templates/ */
     struct model_pairs labels; /* The pod labels from the spec, in one allocation. */
     struct profiles profiles;
-    struct old_template *old_templates; /* A list; see templates/retention.h. */
+    struct old_template *old_templates; /* A list; see templates/template_retention.h. */
     TAILQ_ENTRY(control_workload) with_rules;
     bool has_rules; /* The spec or a pod has required inter-pod rules. */
 

@@ -10,7 +10,7 @@
 #include "base/minmax.h"
 #include "base/status/pod_texts.h"
 #include "src/core/controllers/admission/admission.h"
-#include "src/core/controllers/failover/replacement_waits.h"
+#include "src/core/controllers/failover/silent_node_pod_facts.h"
 #include "src/core/controllers/queue/capacity.h"
 #include "src/core/controllers/queue/missing_configs.h"
 #include "src/core/controllers/queue/vacancies.h"

@@ -3,7 +3,7 @@
 #include "src/core/controllers/admission/admission.h"
 #include "src/core/controllers/state/slot_history.h"
 #include "src/core/controllers/state/workloads.h"
-#include "src/core/controllers/templates/retention.h"
+#include "src/core/controllers/templates/template_retention.h"
 #include "src/core/controllers/templates/templates.h"
 #include "src/core/controllers/workloads/workload.h"
 

@@ -4,7 +4,7 @@
 #include "model/object/scale_decision.h"
 #include "src/core/controllers/admission/admission.h"
 #include "src/core/controllers/state/workloads.h"
-#include "src/core/controllers/templates/retention.h"
+#include "src/core/controllers/templates/template_retention.h"
 #include "src/core/controllers/templates/templates.h"
 
 const struct kube_scale_decision *workload_decision(const struct store *store, const char *key)

@@ -240,8 +240,8 @@ static void take_node(struct place_queue *queue, size_t at, const struct place_n
     differs |= take_shared_gpus(&queue->nodes[at], node);
     differs |= take_gpus(&queue->nodes[at], node);
     for (size_t i = 0; i < queue->columns_count; i++) {
-        /* On a node that lists its GPUs, memory is checked for each GPU (gpus.c). The column for
-         * the node's total is made unlimited, so that it never rejects a pod. */
+        /* On a node that lists its GPUs, memory is checked for each GPU (unequal_gpus.c). The
+         * column for the node's total is made unlimited, so that it never rejects a pod. */
         const bool is_per_gpu =
             node->capacity.gpus_count > 0 && i != 0 && i == queue->gpu_memory_column;
         const int64_t amount = is_per_gpu ? (int64_t)AMOUNT_MAX : capacity.of[i] - allocated.of[i];

@@ -10,7 +10,8 @@
  *
  * THE ALGORITHM
  *
- * A plan walks through the queue in order (order.c, 1), and does this for each pod (`plan_step`):
+ * A plan walks through the queue in order (fair_share_order.c, 1), and does this for each pod
+ * (`plan_step`):
  *
  * 1. If a ResourceQuota does not allow the pod, skip it (quotas.c).
  * 2. If the pod fits on one of its nodes, give it a *place* there, which later pods cannot use. A
@@ -26,7 +27,8 @@
  * - A pod gets a place only in capacity that is free, and that no earlier pod has been allotted.
  * - A plan has at most PLACE_RESERVATIONS_MAX reservations.
  * - Apart from priority, nothing that a tenant can do at will moves its pods ahead of a namespace
- *   with a smaller share. Most special cases in order.c and reservations.c exist for this reason.
+ *   with a smaller share. Most special cases in fair_share_order.c and reservations.c exist for
+ *   this reason.
  * - The plan only predicts. Plans differ while gossip spreads, and because each node derives
  *   tickets from what it has seen itself. The node that has the capacity then goes by its own plan,
  *   and its allocator still checks every pod.

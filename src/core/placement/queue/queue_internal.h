@@ -296,7 +296,7 @@ size_t queue_find_node(const struct place_queue *queue, uint64_t id);
  * changed. Discards the plan if a node differs from the queue's copy. */
 void queue_read_nodes(struct place_queue *queue, const struct place_cluster *cluster);
 
-/* ---- gpus.c */
+/* ---- unequal_gpus.c */
 /* A copy of one row of a node, which can be adjusted to the GPUs that a particular pod can use.
  * `allotted_gpus` are the GPUs that the allotments subtracted from the row have named. */
 struct pod_row {
@@ -353,7 +353,7 @@ void shape_plan_quota(const struct shape *shape, uint32_t placed_count, uint32_t
 /* Returns a limit that the entry would exceed even in an empty namespace, or NULL. */
 const struct counter *entry_exceeded_limit(const struct entry *entry);
 
-/* ---- order.c */
+/* ---- fair_share_order.c */
 /* Orders accounts from the oldest workload to the newest. An offer's account precedes the main
  * account of the same workload. */
 int compare_ages(const struct place_account *a, const struct place_account *b);

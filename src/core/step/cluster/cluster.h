@@ -10,14 +10,14 @@ void flapping_restore(struct core *core, struct bytes key, struct bytes payload)
 /* Call this after `side_settle`. */
 void flapping_settle(struct core *core);
 
-/* ---- temporary.c */
+/* ---- temporary_setting.c */
 void temporary_settle(struct core *core);
 
 /* ---- floating.c */
 void floating_reallocate(struct core *core);
 void floating_take_report(struct core *core, const struct floating_report *report);
 
-/* ---- evictions.c */
+/* ---- budget_evictions.c */
 void evictions_note(struct core *core, const struct eviction *eviction);
 
 /* ---- leave.c */
@@ -25,7 +25,7 @@ void leaving_begin(struct core *core, const struct core_request *request);
 void leaving_tick(struct core *core); /* Runs after each step once leaving has begun. */
 boot_ms_t leaving_deadline(const struct core *core);
 
-/* ---- health.c */
+/* ---- fault_taints.c */
 void node_health_note_problems(struct core *core);
 void node_health_settle(struct core *core);
 
@@ -54,7 +54,7 @@ void bans_settle(struct core *core);
 /* Returns true, and counts the message, if it is a banned node's record and must be dropped. */
 bool bans_should_drop(struct core *core, const struct wire_message *message);
 
-/* ---- outdated.c */
+/* ---- outdated_agents.c */
 /* Returns true if the packet must be dropped, because its sender is too old for the objects. */
 bool outdated_rejects(struct core *core, const struct event *event);
 void outdated_settle(struct core *core);
@@ -64,13 +64,13 @@ boot_ms_t outdated_deadline(const struct core *core);
 /* Applies the removals. O(1) unless a removal or a member has changed, and then O(removals). */
 void removals_settle(struct core *core);
 
-/* ---- clones.c: agents that are about to start as an existing node (proto/gossip.md 4.9)
+/* ---- cloned_disks.c: agents that are about to start as an existing node (proto/gossip.md 4.9)
  */
 void clones_respond(struct core *core, const struct wire_identity_query *query,
                     struct buf *response);
 void clones_tick(struct core *core);
 
-/* ---- resources.c */
+/* ---- extended_resources.c */
 void resources_note_devices(struct core *core, const struct wire_resources *capacity);
 /* Updates the allocator and the member record if the extended resources have changed. */
 void resources_publish(struct core *core);

@@ -12,7 +12,7 @@ struct bans {
     size_t count, capacity;
     bool overflowed;
     bool is_due;          /* The list has changed since `bans_settle`. */
-    uint64_t void_notice; /* A node whose notice must be deleted (cluster/outdated.c), or 0. */
+    uint64_t void_notice; /* A node whose notice must be deleted (outdated_agents.c), or 0. */
 };
 
 /* This node's own history of absences. See cluster/flapping.c. */
@@ -38,7 +38,7 @@ struct evictable_nodes {
     size_t count, capacity;
 };
 
-/* The agents that this node keeps out. See cluster/outdated.c. */
+/* The agents that this node keeps out. See cluster/outdated_agents.c. */
 #define OUTDATED_MAX 8
 struct outdated {
     struct outdated_agent {
@@ -52,7 +52,7 @@ struct outdated {
     size_t count;
 };
 
-/* The pods whose eviction this node has allowed, oldest first. See cluster/evictions.c. */
+/* The pods whose eviction this node has allowed, oldest first. See cluster/budget_evictions.c. */
 struct evictions {
     struct evicted_pod {
         uint8_t pod_uid[16];
@@ -85,7 +85,7 @@ struct leave {
     bool confirmed; /* The voters have confirmed a roster without this node. */
 };
 
-/* See cluster/health.c. */
+/* See cluster/fault_taints.c. */
 struct node_health {
     enum node_fault fault;
     boot_ms_t due_boot_ms; /* When to evacuate; 0 once the node has published that it is healthy. */

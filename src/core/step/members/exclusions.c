@@ -51,8 +51,8 @@ bool ban_is_notice(const struct store_object *ban)
 }
 
 /* Returns true if a stored notice, the ban that an outdated agent has received
- * (cluster/outdated.c), should be deleted. A notice applies to one run of the agent, so it is
- * obsolete if the node is unknown or has another generation. It is also deleted by a node with a
+ * (cluster/outdated_agents.c), should be deleted. A notice applies to one run of the agent, so it
+ * is obsolete if the node is unknown or has another generation. It is also deleted by a node with a
  * newer schema than the subject's, which would be dropping the subject's packets if it were still
  * outdated. A node that is no newer than the subject cannot judge that, and keeps the notice. */
 static bool notice_is_void(const struct core *core, uint64_t node, const struct store_object *ban)

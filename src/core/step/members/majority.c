@@ -19,7 +19,7 @@
 #include "shoal/majority.h"
 #include "src/core/step/members/members.h"
 #include "src/core/step/members/paths.h"
-#include "src/core/step/replication/damage.h"
+#include "src/core/step/replication/damaged_voter.h"
 #include "src/core/step/writes/commits.h"
 #include "store/precedence.h"
 

@@ -17,7 +17,7 @@ bool member_is_counted(const struct core *core, uint64_t node, enum member_statu
  * roster is permanent, whatever its record says. */
 bool member_is_temporary(const struct core *core, const struct wire_member *record);
 /* Returns the counted member with the oldest schema. Ignores agents that are too old for the stored
- * objects, because they are kept out of the cluster (cluster/outdated.c). O(members). */
+ * objects, because they are kept out of the cluster (cluster/outdated_agents.c). O(members). */
 const struct wire_member *members_oldest(const struct core *core);
 /* Returns true once this node has stopped waiting for the members it knew before its restart. */
 bool swim_start_hold_over(const struct core *core);

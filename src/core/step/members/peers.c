@@ -14,8 +14,9 @@
  * reassigned. */
 #define START_HOLD_MS 10000
 
-/* From this many live members on, writers send their records in batches (replication/relay.c). In a
- * smaller cluster, one gossip flush already reaches most members directly. */
+/* From this many live members on, writers send their records in batches
+ * (replication/batch_relay.c). In a smaller cluster, one gossip flush already reaches most members
+ * directly. */
 #define RELAY_MEMBERS_MIN (2 * GOSSIP_FANOUT + 1)
 
 struct address swim_address_of(const struct wire_address *address)

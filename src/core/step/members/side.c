@@ -1,6 +1,6 @@
 /* Decides whether this node is on the smaller side of a partition, and since when it has been on
  * its current side. A node that has lost most peers is probably the one that is disconnected, so
- * the controllers delay its failovers (controllers/failover/silence.c). */
+ * the controllers delay its failovers (controllers/failover/silent_node_wait_rules.c). */
 #include "src/core/step/members/side.h"
 
 #include "base/minmax.h"

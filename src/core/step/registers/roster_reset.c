@@ -17,7 +17,7 @@
 #include "src/core/step/members/majority.h"
 #include "src/core/step/members/members.h"
 #include "src/core/step/registers/voters.h"
-#include "src/core/step/replication/damage.h"
+#include "src/core/step/replication/damaged_voter.h"
 
 /* Longer lists of names do not fit in a node's problem. */
 #define ADVISED_NAMES_BYTES_MAX 63

@@ -8,7 +8,7 @@
 #include "placement/health.h"
 #include "shoal/majority.h"
 #include "src/core/step/members/members.h"
-#include "src/core/step/replication/damage.h"
+#include "src/core/step/replication/damaged_voter.h"
 #include "src/core/step/replication/replication.h"
 
 /* A voter is replaced after being down for this long, which outlasts a reboot. */

@@ -10,7 +10,7 @@
 #include "base/minmax.h"
 #include "src/core/step/members/members.h"
 #include "src/core/step/members/paths.h"
-#include "src/core/step/replication/damage.h"
+#include "src/core/step/replication/damaged_voter.h"
 #include "src/core/step/replication/replication.h"
 
 /* Maximum queries per round about nodes or generations that have records in the store but are

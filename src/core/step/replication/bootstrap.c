@@ -12,7 +12,7 @@
 #include "shoal/durability.h"
 #include "src/core/step/members/members.h"
 #include "src/core/step/problems.h"
-#include "src/core/step/replication/damage.h"
+#include "src/core/step/replication/damaged_voter.h"
 #include "src/core/step/replication/replication.h"
 
 /* How long a join may take before it is reported as a problem. */

@@ -17,7 +17,7 @@
 void broadcast_piggyback(struct core *core, uint64_t node, struct buf *packet);
 void broadcast_flush(struct core *core); /* Sends pending gossip if it is due. */
 
-/* ---- relay.c */
+/* ---- batch_relay.c */
 void relay_flush(struct core *core); /* Sends the batches, hints and queries that are due. */
 /* Sends a batch to the members in its range, if it has one. */
 void relay_forward(struct core *core, const struct wire_batch *batch);
@@ -52,7 +52,7 @@ void rounds_assume_synced(struct core *core);
 void rounds_due(struct core *core);
 boot_ms_t rounds_deadline(const struct core *core);
 
-/* ---- archive.c */
+/* ---- deletion_archive.c */
 /* Decodes the position that a new node keeps in its CORE_UNSYNCHRONIZED_KEY record. */
 void archive_restore_cursor(struct core *core, struct bytes payload);
 void archive_take_digest(struct core *core, uint64_t node, const struct address *address,
@@ -84,7 +84,7 @@ bool digests_should_spare(const struct core *core, uint64_t node, size_t size_by
 void digests_seen(const struct core *core, uint64_t node, boot_ms_t *ret_equal_boot_ms,
                   boot_ms_t *ret_differs_boot_ms);
 
-/* ---- endpoint_withdrawal.c: removing terminating pods from the endpoints on all nodes
+/* ---- endpoint_removal_acks.c: removing terminating pods from the endpoints on all nodes
  */
 /* Implements `control_output.withdraw`. */
 void withdrawals_begin(void *context, const uint8_t pod_uid[static 16], boot_ms_t until_boot_ms);

@@ -52,7 +52,7 @@ struct bootstrap {
     bool is_full;              /* A peer's record was rejected because of a limit. */
 };
 
-/* See replication/damage.c. */
+/* See replication/damaged_voter.c. */
 struct damage {
     bool has_lost_objects;
     bool had_no_peers;    /* According to the repair. */
@@ -80,7 +80,7 @@ struct transfer_pace {
     bool has_stream_failed;
 };
 
-/* See replication/archive.c. */
+/* See replication/deletion_archive.c. */
 struct archive {
     struct wire_archive_cursor cursor; /* The page that was last requested. */
     uint64_t source;                   /* The node whose archive is being copied; 0 if none. */

@@ -11,7 +11,7 @@
 #include "src/core/step/members/members.h"
 #include "src/core/step/members/paths.h"
 #include "src/core/step/problems.h"
-#include "src/core/step/replication/damage.h"
+#include "src/core/step/replication/damaged_voter.h"
 #include "src/core/step/replication/replication.h"
 
 /* The bounds of the time to wait for a page. They are generous, because waiting for a lost page

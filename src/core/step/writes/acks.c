@@ -14,7 +14,7 @@
 #include "shoal/coordinator.h"
 #include "src/core/step/members/members.h"
 #include "src/core/step/members/paths.h"
-#include "src/core/step/replication/damage.h"
+#include "src/core/step/replication/damaged_voter.h"
 #include "src/core/step/replication/replication.h"
 #include "src/core/step/writes/commits.h"
 #include "src/core/step/writes/writes.h"

@@ -6,7 +6,7 @@
 
 #include "base/bytes.h"
 #include "src/core/step/records/records.h"
-#include "src/core/step/replication/damage.h"
+#include "src/core/step/replication/damaged_voter.h"
 #include "src/core/step/writes/commits.h"
 
 /* ---- The preference list */

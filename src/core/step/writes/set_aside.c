@@ -1,4 +1,4 @@
-/* Restores or discards the objects that were set aside (replication/archive.c). */
+/* Restores or discards the objects that were set aside (replication/deletion_archive.c). */
 #include "src/core/step/records/records.h"
 #include "src/core/step/writes/writes.h"
 #include "store/archive.h"

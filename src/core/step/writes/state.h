@@ -11,7 +11,7 @@ struct pending_reply {
     struct bytes payload; /* Owned. */
 };
 
-/* A controller's request (writes/submissions.c). */
+/* A controller's request (writes/controller_requests.c). */
 struct submission {
     uint64_t id;                    /* 0 until it is sent. */
     struct control_request request; /* Its key and body point into `data`. */

@@ -7,7 +7,7 @@
 /* Maximum requests that wait for the disk. */
 #define REPLIES_MAX 4096
 
-/* ---- submissions.c */
+/* ---- controller_requests.c */
 #define SUBMISSION_ID_BASE ((uint64_t)INT64_MAX) /* Their request IDs are above it. */
 void submissions_send(struct core *core);
 /* Takes the controllers' replies out of the step's effects, which start at index `first`. */
@@ -30,7 +30,7 @@ void pod_deletions_settle(struct core *core, size_t first);
 boot_ms_t pod_deletions_deadline(const struct core *core);
 void pod_deletions_fini(struct core *core);
 
-/* ---- deferred.c: writes based on a version that has not arrived yet */
+/* ---- deferred_writes.c: writes based on a version that has not arrived yet */
 /* Defers the request if it depends on a version that has not arrived, and then returns true.
  * `current` is the stored object, or NULL. */
 bool deferred_take(struct core *core, const struct core_request *request,

@@ -54,7 +54,7 @@ void record_attach(struct store *store, uint32_t id);
 /* Frees a detached record. Call `record_node_release` afterward. */
 void record_drop(struct store *store, uint32_t id);
 
-/* ---- names.c */
+/* ---- workload_names.c */
 
 /* A pod's name starts with its workload's name. If that was truncated, at least this many bytes
  * remain. */

@@ -13,7 +13,7 @@
 #include "model/encoding/json_writer.h"
 #include "model/object/backup_entry.h"
 #include "model/validation/name.h"
-#include "src/api/admin/entries.h"
+#include "src/api/admin/restore_entries.h"
 #include "src/api/hooks.h"
 #include "src/api/lookup/lookup.h"
 #include "src/api/problems/scan.h"

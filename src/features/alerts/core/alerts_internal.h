@@ -18,7 +18,7 @@ struct alert_text {
     char *key, *reason, *severity, *namespace_name, *summary, *hint;
 };
 
-/* ---- watch.c */
+/* ---- problem_durations.c */
 
 /* A problem that exists, or did so less than its hold time ago. */
 struct sighting {
@@ -80,7 +80,7 @@ struct outbox {
     struct alert_tree alerts;
     wall_ms_t delivered_wall_ms, failing_wall_ms;
     char error[ALERTS_ERROR_BYTES];
-    json_t *supersedes; /* See journal.c. */
+    json_t *supersedes; /* See outbox_storage.c. */
     bool is_dirty;      /* It differs from the stored journal. */
 };
 
@@ -99,7 +99,7 @@ bool outbox_set_error(struct outbox *outbox, const char *error);
 void outbox_update(struct outbox *outbox, struct watch *watch, struct instant now);
 void outbox_fini(struct outbox *outbox);
 
-/* ---- journal.c */
+/* ---- outbox_storage.c */
 uint64_t receiver_id(const struct store_object *receiver);
 const char *journal_key(uint64_t receiver, uint64_t node, char text[static ALERTS_KEY_BYTES]);
 /* Returns false for any other key. */

@@ -38,7 +38,7 @@ struct backups {
     char swept[MODEL_KEY_TEXT_BYTES_MAX]; /* The record that was last checked for a PVC. */
     LIST_HEAD(, batch) batches;           /* The running tasks. */
     boot_ms_t resume_boot_ms;             /* No batch starts before this time. */
-    /* confirm.c: the task whose turn it is or NULL, and the voters' last reply. */
+    /* confirm_binding.c: the task whose turn it is or NULL, and the voters' last reply. */
     const struct inquiry *inquiry;
     bool reads_binding;
     struct model_binding binding;

@@ -11,7 +11,7 @@
 #include "base/text.h"
 #include "seal/random.h"
 #include "src/agent/agent_internal.h"
-#include "src/features/backups/agent/confirm.h"
+#include "src/features/backups/agent/confirm_binding.h"
 #include "src/features/backups/agent/export.h"
 #include "src/features/backups/agent/images.h"
 #include "src/features/backups/model/retention.h"

@@ -13,7 +13,7 @@
 #include "model/object/backup_entry.h"
 #include "model/object/volume.h"
 #include "shoal/volume_moves.h"
-#include "src/api/admin/entries.h"
+#include "src/api/admin/restore_entries.h"
 #include "src/api/changes/changes.h"
 #include "src/api/hooks.h"
 #include "src/api/lookup/lookup.h"

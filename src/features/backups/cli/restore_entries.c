@@ -20,7 +20,7 @@ struct entries {
     size_t restored_credentials_count;
 };
 
-/* Appends a result as in api/admin/entries.h, or nothing if the entry is of no interest. */
+/* Appends a result as in api/admin/restore_entries.h, or nothing if the entry is of no interest. */
 typedef int entry_restore_fn(struct entries *entries, const json_t *entry, struct buf *result,
                              struct error *error);
 

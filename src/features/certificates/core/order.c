@@ -17,7 +17,7 @@
 #include "model/validation/name.h"
 #include "service/ingress.h"
 #include "src/core/step/core_internal.h"
-#include "src/features/certificates/core/schedule.h"
+#include "src/features/certificates/core/acme_renewal_times.h"
 
 /* ---- Values */
 

@@ -12,8 +12,8 @@
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/units/timestamp.h"
+#include "src/features/certificates/core/dns01_records.h"
 #include "src/features/certificates/core/planner.h"
-#include "src/features/certificates/core/records.h"
 #include "store/quarantine.h"
 
 /* The longest wait, which bounds the effect of a clock change. */

@@ -2,8 +2,8 @@
 #ifndef SHOAL_CERTIFICATES_CORE_PLANNER_H
 #define SHOAL_CERTIFICATES_CORE_PLANNER_H
 
-#include "src/features/certificates/core/demand.h"
-#include "src/features/certificates/core/schedule.h"
+#include "src/features/certificates/core/acme_renewal_times.h"
+#include "src/features/certificates/core/requested_hosts.h"
 
 struct stored {
     char key[MODEL_KEY_TEXT_BYTES_MAX];

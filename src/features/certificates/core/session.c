@@ -8,7 +8,7 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_writer.h"
-#include "src/features/certificates/core/schedule.h"
+#include "src/features/certificates/core/acme_renewal_times.h"
 
 #define PROBLEM_PREFIX "urn:ietf:params:acme:error:"
 /* A CA may reject any nonce, and sends a new one with the error (RFC 8555 6.5). */

@@ -16,7 +16,7 @@
 #include "model/object/owner.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/jobs.h"
-#include "src/agent/network/outbound.h"
+#include "src/agent/network/outbound_checks.h"
 #include "src/agent/podspec/objects.h"
 #include "src/agent/state/submit.h"
 #include "src/agent/volumes/remote_servers.h"

@@ -20,7 +20,7 @@
 #include "os/file.h"
 #include "src/node/runtime/child/setup.h"
 #include "src/node/runtime/child/sys.h"
-#include "src/node/runtime/policy/telling_line.h"
+#include "src/node/runtime/policy/error_line.h"
 
 /* For a hook without a timeout, which could otherwise keep its pod's devices forever. */
 #define HOOK_MS_DEFAULT   60000

@@ -13,7 +13,7 @@
 #include "os/file.h"
 #include "runtime/listening.h"
 #include "src/node/runtime/exec/action_internal.h"
-#include "src/node/runtime/policy/telling_line.h"
+#include "src/node/runtime/policy/error_line.h"
 #include "src/node/runtime/shim/protocol.h"
 
 /* The shim kills a command at its timeout. One that is stuck in the kernel does not exit even then,

@@ -1,5 +1,5 @@
 /* Tests renewal times, backoff, Retry-After and token buckets. */
-#include "src/features/certificates/core/schedule.h"
+#include "src/features/certificates/core/acme_renewal_times.h"
 
 #include <check.h>
 

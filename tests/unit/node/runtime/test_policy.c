@@ -16,6 +16,7 @@
 #include "src/node/runtime/policy/backoff.h"
 #include "src/node/runtime/policy/capabilities.h"
 #include "src/node/runtime/policy/connection_use.h"
+#include "src/node/runtime/policy/error_line.h"
 #include "src/node/runtime/policy/evict.h"
 #include "src/node/runtime/policy/id_ranges.h"
 #include "src/node/runtime/policy/passwd.h"
@@ -23,7 +24,6 @@
 #include "src/node/runtime/policy/probe_count.h"
 #include "src/node/runtime/policy/requests.h"
 #include "src/node/runtime/policy/resolv_conf.h"
-#include "src/node/runtime/policy/telling_line.h"
 
 /* ---- backoff */
 

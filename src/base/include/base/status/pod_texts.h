@@ -1,5 +1,5 @@
 /* Parts of the messages about a pod on which other code acts, mostly to choose the hint for a
- * problem (api/problems/causes.c). A status has only a reason and a message, and Kubernetes'
+ * problem (api/problems/pod_hints.c). A status has only a reason and a message, and Kubernetes'
  * reasons are not specific enough. The writer and the reader of a message share these constants,
  * so that rewording it cannot break the reader. Nodes and clients of different versions must agree
  * on them. */

@@ -22,7 +22,7 @@
 #define PLAN_BYTES_MAX        ((size_t)64 << 20)
 #define PLATFORM              "linux/" ARCHITECTURE
 
-/* ---- source.c: a directory that COPY reads from. Paths cannot escape it. */
+/* ---- context_files.c: a directory that COPY reads from. Paths cannot escape it. */
 
 struct source {
     int fd;

@@ -99,7 +99,7 @@ int download(struct build *build, const char *url, const char *checksum, int fd,
 int copy_step(const struct inputs *inputs, const struct tree *tree, int root_fd,
               struct error *error);
 
-/* ---- stubs.c: mount points that the runtime creates for a RUN step. */
+/* ---- mount_stubs.c: mount points that the runtime creates for a RUN step. */
 
 /* Lists the mount points and their parents that the layers lack. */
 int stubs_find(const struct build *build, const struct step *step, const struct tree *tree,
