@@ -11,7 +11,7 @@
 #include "base/memory.h"
 #include "base/tree.h"
 #include "ingress/feed.h"
-#include "src/ingress/http/h2_pod.h"
+#include "src/ingress/http2/h2_pod.h"
 #include "tls/policy.h"
 
 /* How long an idle connection is pooled. Typical servers time out after 2 to 75 s. */

@@ -9,8 +9,8 @@
 #include "http1/names.h"
 #include "routing/openai.h"
 #include "src/ingress/http/api_dispatch.h"
-#include "src/ingress/http/h2_downstream.h"
 #include "src/ingress/http/http_internal.h"
+#include "src/ingress/http2/h2_downstream.h"
 
 /* Time limit for receiving a request head, so that slow clients cannot hold connections. */
 #define HEAD_MS 10000

@@ -8,8 +8,8 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "src/ingress/http/h2_downstream.h"
 #include "src/ingress/http/http_internal.h"
+#include "src/ingress/http2/h2_downstream.h"
 #include "src/ingress/scheduler/read_scheduler.h"
 
 #define BACKLOG  4096

@@ -4,9 +4,9 @@
 #include <stdio.h>
 
 #include "ingress/limits_reached.h"
-#include "src/ingress/http/h2_downstream.h"
-#include "src/ingress/http/h2_pod.h"
 #include "src/ingress/http/http_internal.h"
+#include "src/ingress/http2/h2_downstream.h"
+#include "src/ingress/http2/h2_pod.h"
 
 /* The state budget allows about 15,000 TLS connections. Both budgets are well below the process's
  * memory limit. */

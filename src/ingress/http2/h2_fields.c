@@ -1,4 +1,4 @@
-#include "src/ingress/http/h2_fields.h"
+#include "src/ingress/http2/h2_fields.h"
 
 #include "base/assert.h"
 

@@ -4,7 +4,7 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
-#include "src/ingress/http/h2_internal.h"
+#include "src/ingress/http2/h2_internal.h"
 
 /* The body waits in blocks of up to this size, so that a full window is never copied at once. With
  * its NUL, a full block has no unused capacity. */

@@ -1,4 +1,4 @@
-#include "src/ingress/http/h2_pod.h"
+#include "src/ingress/http2/h2_pod.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -13,7 +13,7 @@
 #include "http1/framing.h"
 #include "http1/request.h"
 #include "src/ingress/heaps/h2_heap.h"
-#include "src/ingress/http/h2_fields.h"
+#include "src/ingress/http2/h2_fields.h"
 #include "src/ingress/scheduler/read_scheduler.h"
 
 /* Request body bytes that are buffered before the client is paused. */

@@ -1,10 +1,10 @@
 /* State shared by the files that serve HTTP/2 clients. */
-#ifndef SHOAL_INGRESS_HTTP_H2_INTERNAL_H
-#define SHOAL_INGRESS_HTTP_H2_INTERNAL_H
+#ifndef SHOAL_INGRESS_HTTP2_H2_INTERNAL_H
+#define SHOAL_INGRESS_HTTP2_H2_INTERNAL_H
 
 #include "src/ingress/heaps/h2_heap.h"
-#include "src/ingress/http/h2_downstream.h"
-#include "src/ingress/http/h2_fields.h"
+#include "src/ingress/http2/h2_downstream.h"
+#include "src/ingress/http2/h2_fields.h"
 
 struct h2_request {
     LIST_ENTRY(h2_request) entry;

@@ -1,7 +1,7 @@
 /* HTTP/2 connections to pods, such as gRPC servers. One connection per pod carries all requests.
  * Each request is presented to the proxy as a virtual HTTP/1.1 connection. */
-#ifndef SHOAL_INGRESS_HTTP_H2_POD_H
-#define SHOAL_INGRESS_HTTP_H2_POD_H
+#ifndef SHOAL_INGRESS_HTTP2_H2_POD_H
+#define SHOAL_INGRESS_HTTP2_H2_POD_H
 
 #include "src/ingress/http/stream.h"
 

@@ -5,7 +5,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
-#include "src/ingress/http/h2_internal.h"
+#include "src/ingress/http2/h2_internal.h"
 #include "src/ingress/scheduler/read_scheduler.h"
 
 /* Maximum concurrent requests per connection; a common limit that is enough for browsers. */

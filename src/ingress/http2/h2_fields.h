@@ -1,6 +1,6 @@
 /* Converts HTTP/1.1 heads to HTTP/2 header fields (RFC 9113 8.2, 8.3). */
-#ifndef SHOAL_INGRESS_HTTP_H2_FIELDS_H
-#define SHOAL_INGRESS_HTTP_H2_FIELDS_H
+#ifndef SHOAL_INGRESS_HTTP2_H2_FIELDS_H
+#define SHOAL_INGRESS_HTTP2_H2_FIELDS_H
 
 #include <string.h>
 

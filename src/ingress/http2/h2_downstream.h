@@ -1,8 +1,8 @@
 /* HTTP/2 clients (RFC 9113). Each request is translated into a virtual HTTP/1.1 connection
  * (`stream_part`), so that the rest of the proxy handles one kind of client and one strict parser
  * sees all heads. */
-#ifndef SHOAL_INGRESS_HTTP_H2_DOWNSTREAM_H
-#define SHOAL_INGRESS_HTTP_H2_DOWNSTREAM_H
+#ifndef SHOAL_INGRESS_HTTP2_H2_DOWNSTREAM_H
+#define SHOAL_INGRESS_HTTP2_H2_DOWNSTREAM_H
 
 #include "src/ingress/http/http_internal.h"
 

@@ -3,7 +3,7 @@
 
 #include "base/array.h"
 #include "base/bytes.h"
-#include "src/ingress/http/h2_internal.h"
+#include "src/ingress/http2/h2_internal.h"
 
 /* Response bytes that are buffered before the pod is paused. */
 #define OUT_BYTES_MAX ((size_t)8 << 10)
