@@ -72,6 +72,8 @@ void priorities_changed(struct control *control, boot_ms_t boot_ms);
 bool preempt_for(const struct reconcile_context *ctx, struct control_workload *workload,
                  const struct version *version, struct candidates *candidates, uint32_t ordinal,
                  boot_ms_t since_boot_ms);
+
+/* ---- victims.c */
 /* Returns true if the slot's pod of the current template would fit on this node without the local
  * pod `old_uid`, but not beside it. O(pods of this node). */
 bool preemption_is_only_obstacle(const struct reconcile_context *ctx,
@@ -82,6 +84,8 @@ bool preemption_is_only_obstacle(const struct reconcile_context *ctx,
 bool preemption_would_fit(const struct reconcile_context *ctx,
                           const struct control_workload *workload,
                           const struct place_demand *demand);
+
+/* ---- displacement.c */
 /* Returns true if the pod is no longer waiting for preempted pods to exit. The first call stops
  * those pods. */
 bool preempt_victims(const struct reconcile_context *ctx, struct control_workload *workload,
