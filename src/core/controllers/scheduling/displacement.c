@@ -39,7 +39,7 @@ static bool stop_victims(struct preemptor *preemptor, const struct control_membe
     const struct reconcile_context *ctx = preemptor->ctx;
     struct place_cost price;
     buf_auto_t reason = BUF_INIT;
-    if (!choose_victims(preemptor, self, &price))
+    if (!preemptor_choose_victims(preemptor, self, &price))
         return false;
     buf_printf(&reason, "preempted by %s, which has a higher priority", preemptor->workload->key);
     for (size_t i = 0; i < preemptor->count; i++) {

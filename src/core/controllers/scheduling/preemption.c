@@ -108,7 +108,8 @@ static uint64_t cheapest_node(struct preemptor *preemptor, struct candidates *ca
         const struct place_room room =
             room_on_node(ctx->control, ctx->view, workload, preemptor->spec, ordinal, node);
         if (has_declined || is_off_limits(preemptor, node) || room.is_reserved ||
-            room.is_fetching || !choose_victims(preemptor, member_of(ctx->view, node), &price))
+            room.is_fetching ||
+            !preemptor_choose_victims(preemptor, member_of(ctx->view, node), &price))
             continue;
         price.downloads_count =
             2 * (uint32_t)preemptor->spec->sources_count - preferences.nodes[i].sources_count;
@@ -170,7 +171,8 @@ static bool is_earlier_preemptor(void *context, const uint8_t *uid, uint32_t ord
     earlier.patience = YIELD_AFTER_TURN;
     return (earlier.takes_only_idle ||
             ctx->view->now.boot_ms >= wait_end_of_preemption(ctx->view, workload, ordinal)) &&
-           choose_victims(&earlier, member_of(ctx->view, ctx->control->config.node), &price) &&
+           preemptor_choose_victims(&earlier, member_of(ctx->view, ctx->control->config.node),
+                                    &price) &&
            victims_help_here(&earlier);
 }
 

@@ -236,8 +236,8 @@ static void mark_protected(struct preemptor *preemptor, uint64_t node)
     }
 }
 
-bool choose_victims(struct preemptor *preemptor, const struct control_member *member,
-                    struct place_cost *ret_cost)
+bool preemptor_choose_victims(struct preemptor *preemptor, const struct control_member *member,
+                              struct place_cost *ret_cost)
 {
     uint64_t capacity[PLACE_AMOUNTS_MAX] = {0};
     preemptor->count = 0;

@@ -57,8 +57,8 @@ enum obstacle { OBSTACLE_NONE, OBSTACLE_ON_NODE, OBSTACLE_ELSEWHERE };
  * make room on a different node. */
 enum obstacle mark_obstacles(struct preemptor *preemptor, const struct control_member *node);
 /* Marks the victims among the node's pods. Returns false if preemption would not help. */
-bool choose_victims(struct preemptor *preemptor, const struct control_member *member,
-                    struct place_cost *ret_cost);
+bool preemptor_choose_victims(struct preemptor *preemptor, const struct control_member *member,
+                              struct place_cost *ret_cost);
 /* Returns true if the node is under pressure, or reserved for a higher priority. */
 bool is_off_limits(const struct preemptor *preemptor, uint64_t node);
 
