@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "src/core/controllers/queue/capacity.h"
+#include "src/core/controllers/queue/vacancies.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/volumes/binding_changes.h"

@@ -2,6 +2,7 @@
 
 #include "base/bytes.h"
 #include "src/core/controllers/admission/admission.h"
+#include "src/core/controllers/queue/vacancies.h"
 #include "src/core/controllers/scheduling/candidates.h"
 #include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/members.h"
@@ -169,7 +170,7 @@ static bool fits_nowhere(const struct pending_pass *pass, struct candidates *can
                          const struct vacancy *vacancy)
 {
     if (vacancy->entry != 0)
-        return vacancy->room_boot_ms == BOOT_MS_NEVER;
+        return vacancy->room == ROOM_LACKING;
     candidates =
         candidates_of_template(pass->ctx, pass->workload, candidates, vacancy->template_hash);
     if (candidates == NULL)

@@ -69,7 +69,7 @@ static bool holds_only_place(const struct surplus_check *check, const struct pod
     for (uint32_t i = 0; i < check->workload->slots_count; i++)
         if (slots[i].count > slots[i].running)
             return false;
-    return vacancy->room_boot_ms == BOOT_MS_NEVER &&
+    return vacancy->room == ROOM_LACKING &&
            preemption_is_only_obstacle(check->ctx, check->workload, check->ordinal, own->pod_uid);
 }
 

@@ -442,7 +442,7 @@ bool room_explain(const struct control *control, const struct control_view *view
         room = (struct place_room){.ahead = holder->uid, .is_reserved = true};
     if (room.places_count > 0) {
         snprintf(ret_reason, PLACE_REASON_BYTES, "not all pods of the Job have room");
-        return workload->is_gang && vacancy != NULL && vacancy->room_boot_ms == BOOT_MS_NEVER;
+        return workload->is_gang && vacancy != NULL && vacancy->room == ROOM_LACKING;
     }
     const struct place_node node = read_node(&reader, (size_t)(member - view->members));
     if (room.lacks_quota)

@@ -138,22 +138,24 @@ static void add_vacancy(const struct reconcile_context *ctx, struct control_work
         return;
     const struct vacancy *known = vacancy_find(workload, vacancy.ordinal, vacancy.template_hash);
     vacancy.previous_node = known != NULL ? known->previous_node : 0;
-    vacancy.since_boot_ms = BOOT_MS_NEVER;
     vacancy.may_preempt = true; /* Unless the queue finds otherwise. */
-    if (examine_vacancy(ctx, workload, slot, action, &vacancy)) {
-        const bool is_new = known == NULL || known->since_boot_ms == BOOT_MS_NEVER ||
-                            known->overlaps != vacancy.overlaps;
-        vacancy.since_boot_ms = is_new ? ctx->view->now.boot_ms : known->since_boot_ms;
-        vacancy.room_boot_ms = is_new ? 0 : known->room_boot_ms;
-        list->has_new |= is_new;
-    } else if (vacancy.previous_node == 0) {
-        return;
+    vacancy.is_blocked = !examine_vacancy(ctx, workload, slot, action, &vacancy);
+    if (vacancy.is_blocked) {
+        if (vacancy.previous_node == 0)
+            return;
+    } else if (known == NULL || known->is_blocked || known->overlaps != vacancy.overlaps) {
+        vacancy.since_boot_ms = ctx->view->now.boot_ms;
+        list->has_new = true;
+    } else {
+        vacancy.since_boot_ms = known->since_boot_ms;
+        vacancy.room = known->room;
+        vacancy.room_boot_ms = known->room_boot_ms;
     }
     /* `vacancy_find` uses a binary search, so vacancies must be appended in the order of their
      * slots. */
     ASSERT(workload_has_slot(workload, vacancy.ordinal) && vacancy.template_hash != 0);
     ASSERT(list->count == 0 || list->items[list->count - 1].ordinal <= vacancy.ordinal);
-    ASSERT(!action->waits || vacancy.since_boot_ms == BOOT_MS_NEVER);
+    ASSERT(!action->waits || vacancy.is_blocked);
     MEM_GROW(list->items, list->count, list->capacity);
     list->items[list->count++] = vacancy;
 }

@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "src/core/controllers/admission/admission.h"
+#include "src/core/controllers/queue/vacancies.h"
 #include "src/core/controllers/quotas/quota_meter.h"
 #include "src/core/controllers/scheduling/candidates.h"
 #include "src/core/controllers/scheduling/scheduling.h"

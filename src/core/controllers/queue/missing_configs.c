@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "src/core/controllers/queue/vacancies.h"
 
 static bool awaits_configs(const struct control_workload *workload)
 {

@@ -17,6 +17,7 @@
 #include "src/core/controllers/failover/silent_node_pod_facts.h"
 #include "src/core/controllers/jobs/gang_attempts.h"
 #include "src/core/controllers/queue/capacity.h"
+#include "src/core/controllers/queue/vacancies.h"
 #include "src/core/controllers/quotas/quota_meter.h"
 #include "src/core/controllers/scheduling/scheduling.h"
 #include "src/core/controllers/state/members.h"
@@ -313,10 +314,13 @@ static void add_vacancies(struct queue_pass *pass, bool are_old)
 /* Records whether the vacancy has a place and, if it had been waiting, when it got one. */
 static void note_room(const struct reconcile_context *ctx, struct vacancy *vacancy, bool has_room)
 {
-    if (!has_room)
-        vacancy->room_boot_ms = BOOT_MS_NEVER;
-    else if (vacancy->room_boot_ms == BOOT_MS_NEVER)
+    ASSERT(has_room || vacancy_is_due(vacancy));
+    if (!has_room) {
+        vacancy->room = ROOM_LACKING;
+    } else if (vacancy->room == ROOM_LACKING) {
+        vacancy->room = ROOM_GAINED;
         vacancy->room_boot_ms = ctx->view->now.boot_ms;
+    }
 }
 
 /* Records in each vacancy whether the plan has a place for it. The places of an entry go to its
@@ -343,7 +347,7 @@ static void take_outcomes(const struct queue_pass *pass)
         /* The pod has just got a place. The workload that freed the capacity may not have been
          * reconciled yet, so the plan may still use its namespace's old share. Let it catch up
          * before this pod is placed (`awaits_queue_order`). */
-        if (has_room && vacancy->room_boot_ms == BOOT_MS_NEVER)
+        if (has_room && vacancy->room == ROOM_LACKING)
             workload_set_contended(workload, true);
         note_room(ctx, vacancy, has_room);
         /* The place may be on a node that never takes the pod, so try again when this node frees
@@ -384,7 +388,7 @@ static void report_excess(const struct queue_pass *pass)
     struct control_workload *workload = pass->workload;
     struct place_room room = {.exceeds_quota = false};
     if (workload->controller->runs_to_completion && pass->meter->count > 0 && pass->count > 0 &&
-        pass->order[0]->room_boot_ms == BOOT_MS_NEVER && coordinates(ctx, workload->uid))
+        pass->order[0]->room == ROOM_LACKING && coordinates(ctx, workload->uid))
         room = room_on_node(ctx->control, ctx->view, workload, workload->spec,
                             pass->order[0]->ordinal, ctx->control->config.node);
     if (room.exceeds_quota && !workload->exceeds_quota)
@@ -432,7 +436,7 @@ void queue_update(const struct reconcile_context *ctx, struct control_workload *
     place_account_commit(&workload->account);
     take_outcomes(&pass);
     report_excess(&pass);
-    if (workload->is_gang && pass.count > 0 && order[pass.count - 1]->room_boot_ms == BOOT_MS_NEVER)
+    if (workload->is_gang && pass.count > 0 && order[pass.count - 1]->room == ROOM_LACKING)
         yield_kept_places(&pass);
     queue_schedule(ctx->control, ctx->view->now.boot_ms);
 }

@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "src/core/controllers/queue/capacity.h"
+#include "src/core/controllers/queue/vacancies.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/workloads.h"
 
@@ -142,7 +143,7 @@ bool control_awaits_turn(const struct control *control, const struct control_vie
             continue;
         /* Each missing pod must be in the queue, and still lack a place. A pod that has a place and
          * stays missing has some other problem. */
-        if (vacancy->entry == 0 || vacancy->room_boot_ms != BOOT_MS_NEVER ||
+        if (vacancy->entry == 0 || vacancy->room != ROOM_LACKING ||
             (vacancy->entry != entry &&
              !(yielding_is_unused(&workload->yielding)
                    ? place_account_will_fit(workload->account, vacancy->entry)

@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "src/core/controllers/gpus/turns.h"
 #include "src/core/controllers/pods/lifecycle.h"
+#include "src/core/controllers/queue/vacancies.h"
 #include "src/core/controllers/quotas/quota_meter.h"
 #include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/members.h"
@@ -153,7 +154,7 @@ static const struct vacancy *first_waiting(const struct control_workload *worklo
 {
     for (uint32_t i = 0; i < workload->vacancies_count; i++) {
         const struct vacancy *vacancy = &workload->vacancies[i];
-        if (vacancy->entry != 0 && vacancy->room_boot_ms == BOOT_MS_NEVER &&
+        if (vacancy->entry != 0 && vacancy->room == ROOM_LACKING &&
             vacancy->template_hash == workload->template_hash)
             return vacancy;
     }

@@ -1,9 +1,9 @@
 /* Offers vacancies to other nodes (proto/placement.md 3).
  *
  * When many pods are created at once, nodes that each decided alone would not know of each other's
- * choices, and could not spread the pods evenly. One node, the *proposer* (placement.c), therefore
- * chooses for all of them. It counts each unanswered offer as a replica and as load on its node, so
- * every choice takes the earlier ones into account.
+ * choices, and could not spread the pods evenly. One node, the *proposer* (vacancy_state.c),
+ * therefore chooses for all of them. It counts each unanswered offer as a replica and as load on
+ * its node, so every choice takes the earlier ones into account.
  *
  * The proposer offers a vacancy to the least loaded of the first TOP_CANDIDATES nodes of its
  * preference list, among those that differ only in their hash score. The receiver admits the pod or
@@ -16,6 +16,7 @@
 #include "src/core/controllers/pods/lifecycle.h"
 #include "src/core/controllers/queue/vacancies.h"
 #include "src/core/controllers/scheduling/scheduling.h"
+#include "src/core/controllers/scheduling/vacancy_state.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/workloads.h"
 
@@ -186,7 +187,7 @@ static void forget_answered(const struct reconcile_context *ctx, struct control_
             continue;
         const struct vacancy *vacancy = vacancy_find(workload, i, workload->template_hash);
         if (vacancy == NULL || slot_declined(ctx, workload, i, workload->offers[i].node) ||
-            (vacancy->room_boot_ms == BOOT_MS_NEVER && !offer_is_outstanding(ctx, workload, i)))
+            (vacancy->room == ROOM_LACKING && !offer_is_outstanding(ctx, workload, i)))
             workload_set_offer(workload, i, (struct control_offer){.node = 0});
         has_offers |= workload->offers[i].node != 0;
     }
@@ -198,9 +199,10 @@ static void forget_answered(const struct reconcile_context *ctx, struct control_
 static void prepare_offer(const struct reconcile_context *ctx, struct control_workload *workload,
                           const struct vacancy *vacancy, struct offer_batch *batch)
 {
-    /* proto/placement.md 3: only the proposer offers, and only a pod that has a place (20). */
-    ASSERT(vacancy->is_proposed_here && vacancy->room_boot_ms != BOOT_MS_NEVER);
-    ASSERT(!workload->controller->per_node);
+    /* proto/placement.md 3: only a pod of the current template is offered, and only if it has a
+     * place (20). */
+    ASSERT(!vacancy->is_blocked && vacancy->room != ROOM_LACKING);
+    ASSERT(vacancy->template_hash == workload->template_hash && !workload->controller->per_node);
     const uint64_t self = ctx->control->config.node;
     const uint32_t ordinal = vacancy->ordinal;
     if (batch->chosen == NULL) {
@@ -234,7 +236,7 @@ static void prepare_offer(const struct reconcile_context *ctx, struct control_wo
 }
 
 void offers_send(const struct reconcile_context *ctx, struct control_workload *workload,
-                 struct candidates *candidates)
+                 struct candidates *candidates, const struct vacancy_status *statuses)
 {
     struct offer_batch batch = {.candidates = candidates};
     const uint64_t self = ctx->control->config.node;
@@ -245,7 +247,8 @@ void offers_send(const struct reconcile_context *ctx, struct control_workload *w
     for (uint32_t n = 0; n < workload->vacancies_count; n++) {
         const uint32_t i = (first + n) % workload->vacancies_count;
         const struct vacancy *vacancy = &workload->vacancies[i];
-        if (!vacancy->is_proposed_here || offer_is_outstanding(ctx, workload, vacancy->ordinal))
+        if (statuses[i].state != VACANCY_OFFERING ||
+            offer_is_outstanding(ctx, workload, vacancy->ordinal))
             continue;
         if (workload_must_pause(ctx, workload, run_bytes)) {
             workload->next_offered = (uint16_t)i;

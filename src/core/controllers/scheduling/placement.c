@@ -16,20 +16,23 @@
  * the worse assignment then stops its pod (proto/placement.md 6).
  *
  * If no node has room, the vacancy waits in the queue (queue/queue.c), and may preempt
- * (preemption.c). Once the queue has a place for it, it gets a proposer again. */
+ * (preemption.c). Once the queue has a place for it, it gets a proposer again.
+ *
+ * vacancy_state.c decides which of these applies to a vacancy, and until when. This file collects
+ * the facts for that decision, and acts on it. */
 #include "base/assert.h"
+#include "base/memory.h"
 #include "base/minmax.h"
 #include "src/core/controllers/admission/admission.h"
 #include "src/core/controllers/pods/lifecycle.h"
+#include "src/core/controllers/queue/vacancies.h"
 #include "src/core/controllers/scheduling/scheduling.h"
+#include "src/core/controllers/scheduling/vacancy_state.h"
 #include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
 #include "src/core/controllers/workloads/workload.h"
-
-/* How long the node of an old pod offers its replacement, before other nodes take it in turn. */
-#define REPLACEMENT_SPAN_MS 3000
 
 /* Sorting a long preference list on every node is expensive, and most nodes never get their turn. A
  * node that is at least this many turns away from its own only sets a timer to check again. By
@@ -39,68 +42,16 @@
  * search compares many nodes. */
 #define PREEMPTORS_MAX 16
 
-/* Returns true if the vacancy is of the current template, and this node has never seen a pod in its
- * slot. */
-static bool is_first_pod(const struct control_workload *workload, const struct vacancy *vacancy)
-{
-    return vacancy->template_hash == workload->template_hash &&
-           !workload->slots[vacancy->ordinal].was_assigned;
-}
+/* ---- The state of a vacancy */
 
-/* Returns when the vacancy may be filled at the earliest. */
+/* Returns when the vacancy may be filled at the earliest. A template whose pods appear to crash
+ * their nodes must back off first (failover/node_death_backoff.c). */
 static boot_ms_t open_time(const struct control_view *view, const struct control_workload *workload,
                            const struct vacancy *vacancy)
 {
     return vacancy->template_hash == workload->template_hash
                ? max_u64(vacancy->since_boot_ms, deaths_pause_end(workload, view->now.boot_ms))
                : vacancy->since_boot_ms;
-}
-
-/* Returns when a vacancy that has never waited is left to the nodes of its preference list. */
-static boot_ms_t handover_time(const struct control_view *view,
-                               const struct control_workload *workload,
-                               const struct vacancy *vacancy)
-{
-    /* A blocked vacancy has no time, and the sums below would overflow. */
-    ASSERT(vacancy->since_boot_ms != BOOT_MS_NEVER);
-    const boot_ms_t boot_ms =
-        max_u64(open_time(view, workload, vacancy), workload->heal_since_boot_ms);
-    if (workload->controller->per_node)
-        return boot_ms;
-    if (vacancy->previous_node != 0)
-        return boot_ms + stretched_ms(view, REPLACEMENT_SPAN_MS + FIRST_PLACEMENT_WAIT_MS);
-    /* A node that joined while the slot was empty believes that it never had a pod, and so waits
-     * for an offer. The others wait too, or they would overtake it when an edit lets the slot be
-     * filled. */
-    const bool is_offered =
-        vacancy->template_hash == workload->template_hash &&
-        (is_first_pod(workload, vacancy) ||
-         workload->slots[vacancy->ordinal].is_empty_since_edit) &&
-        view->now.wall_ms < workload->written_wall_ms + stretched_ms(view, OFFER_SPAN_MS);
-    return boot_ms + (is_offered ? stretched_ms(view, FIRST_PLACEMENT_WAIT_MS) : 0);
-}
-
-/* Returns when the workload's writer begins to offer a vacancy that has waited for room; or 0. */
-static boot_ms_t dequeue_time(const struct control_view *view,
-                              const struct control_workload *workload,
-                              const struct vacancy *vacancy)
-{
-    if (vacancy->room_boot_ms == 0 || vacancy->is_optional || workload->controller->per_node ||
-        vacancy->template_hash != workload->template_hash)
-        return 0;
-    return max_u64(vacancy->room_boot_ms, vacancy->previous_node != 0
-                                              ? handover_time(view, workload, vacancy)
-                                              : open_time(view, workload, vacancy));
-}
-
-/* Returns when the first node in the preference list may take the vacancy. */
-static boot_ms_t first_turn_time(const struct control_view *view,
-                                 const struct control_workload *workload,
-                                 const struct vacancy *vacancy)
-{
-    const boot_ms_t boot_ms = dequeue_time(view, workload, vacancy);
-    return max_u64(handover_time(view, workload, vacancy),
-                   boot_ms != 0 ? boot_ms + stretched_ms(view, FIRST_PLACEMENT_WAIT_MS) : 0);
 }
 
 /* Returns true if this node offers the workload's pods when they get a place after waiting in the
@@ -115,16 +66,6 @@ static bool proposes_for_queue(const struct reconcile_context *ctx,
                                        : coordinates(ctx, workload->uid));
 }
 
-/* Returns true during the REPLACEMENT_SPAN_MS after `begin_boot_ms`. Also schedules the workload
- * for the beginning or the end of that time, whichever is next. */
-static bool is_in_span(const struct reconcile_context *ctx, struct control_workload *workload,
-                       boot_ms_t begin_boot_ms)
-{
-    return workload_reached_or_schedule(ctx, workload, begin_boot_ms) &&
-           !workload_reached_or_schedule(
-               ctx, workload, begin_boot_ms + stretched_ms(ctx->view, REPLACEMENT_SPAN_MS));
-}
-
 /* Returns true if the slot's local pod wants to move to any other node, as when it violates an
  * inter-pod rule. A pod that is being rebalanced does not, because it has already been offered to
  * one particular node. */
@@ -135,38 +76,41 @@ static bool moves_anywhere(const struct reconcile_context *ctx, const struct slo
     return pod != NULL && pod->offered_boot_ms == 0;
 }
 
-/* Returns true if this node should offer the vacancy now (proto/placement.md 3). A slot's first
- * pod, and a pod that has waited in the queue, are offered by the node that accepted the write. A
- * planned replacement is offered by the node of the old pod. A pod that was lost with its node has
- * no proposer unless it has to wait in the queue, and a DaemonSet's pod never has one. */
-static bool is_proposer(const struct reconcile_context *ctx, struct control_workload *workload,
-                        const struct slot_assignments *slot, const struct vacancy *vacancy)
+static struct vacancy_facts facts_of(const struct reconcile_context *ctx,
+                                     const struct control_workload *workload,
+                                     const struct slot_assignments *slot,
+                                     const struct vacancy *vacancy)
 {
-    const boot_ms_t dequeue_boot_ms = dequeue_time(ctx->view, workload, vacancy);
-    if (workload->controller->per_node || vacancy->room_boot_ms == BOOT_MS_NEVER)
-        return false;
-    if (dequeue_boot_ms != 0 && proposes_for_queue(ctx, workload) &&
-        is_in_span(ctx, workload, dequeue_boot_ms))
-        return true;
-    if (vacancy->previous_node != ctx->control->config.node)
-        return is_first_pod(workload, vacancy) &&
-               (dequeue_boot_ms == 0 || workload->writer == ctx->control->config.node) &&
-               !workload_reached_or_schedule(ctx, workload, workload->submitted_until_boot_ms);
-    return vacancy->is_optional
-               ? moves_anywhere(ctx, slot)
-               : is_in_span(ctx, workload, open_time(ctx->view, workload, vacancy));
+    const struct control_view *view = ctx->view;
+    const uint64_t self = ctx->control->config.node;
+    const struct control_slot *known = &workload->slots[vacancy->ordinal];
+    return (struct vacancy_facts){
+        .open_boot_ms = open_time(view, workload, vacancy),
+        .heal_since_boot_ms = workload->heal_since_boot_ms,
+        .can_be_offered =
+            !workload->controller->per_node && vacancy->template_hash == workload->template_hash,
+        .is_first_pod = !known->was_assigned,
+        .is_empty_since_edit = known->is_empty_since_edit,
+        .is_write_recent =
+            view->now.wall_ms < workload->written_wall_ms + stretched_ms(view, OFFER_SPAN_MS),
+        .submitted_until_boot_ms = workload->submitted_until_boot_ms,
+        .is_writer = workload->writer == self,
+        .has_old_pod = vacancy->previous_node == self,
+        .moves_anywhere = moves_anywhere(ctx, slot),
+        /* Finding the coordinator takes a pass over all nodes, so it is done only when needed. */
+        .proposes_for_queue = vacancy->room == ROOM_GAINED && proposes_for_queue(ctx, workload),
+    };
 }
 
+/* ---- Turns */
+
 /* Assigns the vacancy to this node if its turn in the sorted list has come, and otherwise schedules
- * the workload for that time. Returns true if it has assigned the pod. */
+ * the workload for that time. The first turn was at `begin_boot_ms`. Returns true if it has
+ * assigned the pod. */
 static bool take_in_turn(const struct reconcile_context *ctx, struct control_workload *workload,
-                         const struct vacancy *vacancy, const struct preferences *preferences)
+                         const struct vacancy *vacancy, boot_ms_t begin_boot_ms,
+                         const struct preferences *preferences)
 {
-    /* A node takes a vacancy in turn only once it has caught up with the cluster (`may_heal`), and
-     * not while it is offering that vacancy itself (proto/placement.md 4). A voluntary move is left
-     * to its proposer (3). */
-    ASSERT(ctx->view->may_heal && !ctx->view->leaving);
-    ASSERT(!vacancy->is_proposed_here && !vacancy->is_optional);
     struct control *control = ctx->control;
     uint32_t rank = 0;
     while (rank < preferences->count && preferences->nodes[rank].node != control->config.node)
@@ -188,9 +132,9 @@ static bool take_in_turn(const struct reconcile_context *ctx, struct control_wor
         workload_schedule(control, workload, preferences->retry_boot_ms);
         return false;
     }
-    const boot_ms_t at_boot_ms = first_turn_time(ctx->view, workload, vacancy) +
-                                 stretched_ms(ctx->view, (boot_ms_t)rank * SUCCESSOR_STEP_MS +
-                                                             (crowded ? SUCCESSOR_CROWDED_MS : 0));
+    const boot_ms_t at_boot_ms =
+        begin_boot_ms + stretched_ms(ctx->view, (boot_ms_t)rank * SUCCESSOR_STEP_MS +
+                                                    (crowded ? SUCCESSOR_CROWDED_MS : 0));
     if (!workload_reached_or_schedule(ctx, workload, at_boot_ms))
         return false;
     /* The first nodes of the list are the most likely to take the slot too, so they are sent the
@@ -209,15 +153,15 @@ static bool take_in_turn(const struct reconcile_context *ctx, struct control_wor
 /* Builds the vacancy's preference list once this node's turn is near, and takes the vacancy in that
  * turn. Nodes act in the order of the list, so no leader is needed to choose one. */
 static void await_turn(const struct reconcile_context *ctx, struct control_workload *workload,
-                       struct candidates *candidates, const struct vacancy *vacancy)
+                       struct candidates *candidates, const struct vacancy *vacancy,
+                       boot_ms_t begin_boot_ms)
 {
-    ASSERT(vacancy_is_due(vacancy) && vacancy->room_boot_ms != BOOT_MS_NEVER);
+    /* A node takes a vacancy in turn only once it has caught up with the cluster
+     * (proto/placement.md 4). A voluntary move is left to its proposer (3). */
+    ASSERT(ctx->view->may_heal && !ctx->view->leaving && begin_boot_ms <= ctx->view->now.boot_ms);
+    ASSERT(vacancy_is_due(vacancy) && vacancy->room != ROOM_LACKING);
     struct control *control = ctx->control;
     const uint32_t ordinal = vacancy->ordinal;
-    const boot_ms_t begin_boot_ms = first_turn_time(ctx->view, workload, vacancy);
-    /* No node may fill the slot yet, so do not build the preference list. */
-    if (!workload_reached_or_schedule(ctx, workload, begin_boot_ms))
-        return;
     candidates = candidates_of_template(ctx, workload, candidates, vacancy->template_hash);
     if (candidates == NULL)
         return;
@@ -233,9 +177,37 @@ static void await_turn(const struct reconcile_context *ctx, struct control_workl
         return;
     }
     preference_list_sort(&preferences, workload, ordinal);
-    if (take_in_turn(ctx, workload, vacancy, &preferences))
+    if (take_in_turn(ctx, workload, vacancy, begin_boot_ms, &preferences))
         candidates_add_replica(candidates, control->config.node);
 }
+
+/* Waits for this node's turn for each vacancy that goes to its preference list unless an offer
+ * fills it first. If the work budget runs out, the next reconciliation continues at the same
+ * vacancy, so that the last ones of a large workload are reached too. */
+static void await_turns(const struct reconcile_context *ctx, struct control_workload *workload,
+                        struct candidates *candidates, const struct vacancy_status *statuses)
+{
+    const size_t run_bytes = ctx->control->run_bytes;
+    const uint32_t first = workload->next_healed;
+    workload->next_healed = 0;
+    for (uint32_t n = 0; n < workload->vacancies_count; n++) {
+        const uint32_t i = (first + n) % workload->vacancies_count;
+        const struct vacancy_status status = statuses[i];
+        if (status.state != VACANCY_WILL_OFFER && status.state != VACANCY_DEFERRED &&
+            status.state != VACANCY_OPEN)
+            continue;
+        if (workload_must_pause(ctx, workload, run_bytes)) {
+            workload->next_healed = (uint16_t)i;
+            return;
+        }
+        if (status.state == VACANCY_OPEN)
+            await_turn(ctx, workload, candidates, &workload->vacancies[i], status.deadline_boot_ms);
+        else
+            workload_schedule(ctx->control, workload, status.deadline_boot_ms);
+    }
+}
+
+/* ---- One pass over a workload's vacancies */
 
 /* Lets the vacancies of the current template, or else those of old templates, search for victims.
  * It stops at the first one that finds any or has to wait, because a preemption changes which node
@@ -282,8 +254,7 @@ static bool awaits_queue_order(const struct reconcile_context *ctx,
         return true;
     workload_set_contended(workload, deaths_pause_end(workload, now_boot_ms) > now_boot_ms);
     for (uint32_t i = 0; i < workload->vacancies_count && is_contended; i++)
-        if (workload->vacancies[i].entry != 0 &&
-            workload->vacancies[i].room_boot_ms != BOOT_MS_NEVER)
+        if (workload->vacancies[i].entry != 0 && workload->vacancies[i].room != ROOM_LACKING)
             return !workload_reached_or_schedule(ctx, workload, now_boot_ms + 1);
     return false;
 }
@@ -293,31 +264,21 @@ void placement_run(const struct reconcile_context *ctx, struct control_workload 
 {
     if (ctx->view->leaving || awaits_queue_order(ctx, workload))
         return;
+    MEM_AUTO struct vacancy_status *statuses =
+        MEM_NEW_ARRAY(struct vacancy_status, workload->vacancies_count);
     for (uint32_t i = 0; i < workload->vacancies_count; i++) {
-        struct vacancy *vacancy = &workload->vacancies[i];
-        vacancy->is_proposed_here = vacancy->since_boot_ms != BOOT_MS_NEVER &&
-                                    is_proposer(ctx, workload, &slots[vacancy->ordinal], vacancy);
+        const struct vacancy *vacancy = &workload->vacancies[i];
+        const struct vacancy_facts facts =
+            facts_of(ctx, workload, &slots[vacancy->ordinal], vacancy);
+        statuses[i] = vacancy_status_of(ctx->view, vacancy, &facts);
+        /* The other deadlines concern the turns, and `await_turns` schedules them. */
+        if (statuses[i].state == VACANCY_WILL_OFFER || statuses[i].state == VACANCY_OFFERING)
+            workload_schedule(ctx->control, workload, statuses[i].deadline_boot_ms);
     }
-    offers_send(ctx, workload, candidates);
+    offers_send(ctx, workload, candidates, statuses);
     if (!ctx->view->may_heal)
         return;
-    const size_t run_bytes = ctx->control->run_bytes;
-    /* If the work budget runs out, the next reconciliation continues at the same vacancy, so that
-     * the last ones of a large workload are reached too. */
-    const uint32_t first = workload->next_healed;
-    workload->next_healed = 0;
-    for (uint32_t n = 0; n < workload->vacancies_count; n++) {
-        const uint32_t i = (first + n) % workload->vacancies_count;
-        const struct vacancy *vacancy = &workload->vacancies[i];
-        if (!vacancy_is_due(vacancy) || vacancy->is_proposed_here ||
-            vacancy->room_boot_ms == BOOT_MS_NEVER)
-            continue;
-        if (workload_must_pause(ctx, workload, run_bytes)) {
-            workload->next_healed = (uint16_t)i;
-            break;
-        }
-        await_turn(ctx, workload, candidates, vacancy);
-    }
+    await_turns(ctx, workload, candidates, statuses);
     preempt_first(ctx, workload, candidates, false);
     preempt_first(ctx, workload, candidates, true);
 }

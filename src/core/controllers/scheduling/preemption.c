@@ -212,8 +212,7 @@ static bool is_time_to_preempt(const struct reconcile_context *ctx,
                                boot_ms_t since_boot_ms)
 {
     const bool is_requested = workload->yielding.requested_wall_ms != 0;
-    return since_boot_ms != BOOT_MS_NEVER &&
-           workload_reached_or_schedule(ctx, workload,
+    return workload_reached_or_schedule(ctx, workload,
                                         since_boot_ms + (is_requested ? 0 : PREEMPT_DELAY_MS)) &&
            (workload_reached_or_schedule(ctx, workload,
                                          wait_end_of_preemption(ctx->view, workload, ordinal)) ||

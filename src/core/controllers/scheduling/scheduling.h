@@ -50,9 +50,11 @@ void placement_run(const struct reconcile_context *ctx, struct control_workload 
                    struct candidates *candidates, const struct slot_assignments *slots);
 
 /* ---- offers.c */
-/* Offers each vacancy that has `is_proposed_here` to one node at a time, which may be this one. */
+struct vacancy_status;
+/* Offers each vacancy in the state VACANCY_OFFERING to one node at a time, which may be this one.
+ * `statuses` has an element for each of the workload's vacancies. */
 void offers_send(const struct reconcile_context *ctx, struct control_workload *workload,
-                 struct candidates *candidates);
+                 struct candidates *candidates, const struct vacancy_status *statuses);
 /* Offers a slot to one node for rebalancing. The node accepts only if it stays below the mean
  * load, or if the move improves the spread. */
 void offer_to(const struct reconcile_context *ctx, struct control_workload *workload,

@@ -10,6 +10,7 @@
 #include "model/pod/identity.h"
 #include "src/core/controllers/failover/silent_node_pod_facts.h"
 #include "src/core/controllers/queue/capacity.h"
+#include "src/core/controllers/queue/vacancies.h"
 #include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/workloads.h"
@@ -80,8 +81,7 @@ static bool has_unready_sibling(const struct preemptor *preemptor)
     const uint64_t hash = preemptor->spec->template_hash;
     for (uint32_t i = 0; i < workload->vacancies_count; i++) {
         const struct vacancy *vacancy = &workload->vacancies[i];
-        if (vacancy->template_hash == hash && vacancy->entry != 0 &&
-            vacancy->room_boot_ms != BOOT_MS_NEVER)
+        if (vacancy->template_hash == hash && vacancy->entry != 0 && vacancy->room != ROOM_LACKING)
             return true;
     }
     STORE_BRIEFS_FOREACH (pod, preemptor->ctx->view->store, .workload_uid = workload->uid)

@@ -37,28 +37,6 @@ struct slot_history {
     bool was_available;     /* A pod of this template has been available in the slot. */
 };
 
-/* A pod that a slot lacks. */
-struct vacancy {
-    uint64_t template_hash;
-    boot_ms_t since_boot_ms; /* BOOT_MS_NEVER while the pod may not be created yet. */
-    uint64_t previous_node;  /* The live node of the pod that it replaces as planned; or 0. */
-    /* When it got a place after waiting in the queue; BOOT_MS_NEVER while it waits, and 0 if it
-     * never has. */
-    boot_ms_t room_boot_ms;
-    uint32_t ordinal;
-    uint8_t entry;    /* Its entry in the workload's `account`; 0 if it is not in the queue. */
-    bool may_preempt; /* No pod of its shape is ahead of it. */
-    bool is_old;      /* It is the `old_template` of the slot's action. */
-    bool is_optional; /* It would replace a pod that may stay, so only that pod's node offers it. */
-    bool overlaps;    /* It has stopped waiting for a deleted pod, which is still terminating. */
-    bool is_proposed_here;
-};
-
-static inline bool vacancy_is_due(const struct vacancy *vacancy)
-{
-    return vacancy->since_boot_ms != BOOT_MS_NEVER && !vacancy->is_optional;
-}
-
 struct control_offer {
     boot_ms_t offered_boot_ms;
     uint64_t node; /* Recipient of the last offer; 0 if none is outstanding. */
@@ -205,7 +183,7 @@ struct control_workload {
     bool has_ended; /* The Pod has a final phase, and never runs again. */
 
     /* ---- Written by queue/: the missing pods */
-    struct vacancy *vacancies; /* As of the last reconciliation, by ordinal. */
+    struct vacancy *vacancies; /* As of the last reconciliation; see queue/vacancies.h. */
     uint32_t vacancies_count;
     bool old_pods_first; /* Its vacancies of old templates precede its others in the queue. */
     bool exceeds_quota;  /* The Job cannot start unless a ResourceQuota is raised. */

@@ -245,7 +245,7 @@ static void describe_vacancy(const struct control *control, const struct control
     room_describe_obstacle(control, workload, why);
     const struct vacancy *vacancy = vacancy_find(workload, slot->ordinal, template_hash);
     if (has_version && workload->has_devices && workload_is_rolling(workload) && vacancy != NULL &&
-        vacancy->previous_node != 0 && vacancy->room_boot_ms == BOOT_MS_NEVER &&
+        vacancy->previous_node != 0 && vacancy->room == ROOM_LACKING &&
         workload->controller->chooses_slots && !version.spec->strategy.recreate)
         buf_append_text(why,
                         "; to update without spare devices, set spec.strategy.type to Recreate");

@@ -42,7 +42,7 @@ static void add_pending(const struct control *control, const struct control_view
             !controller_wants(workload->controller, workload_view->spec, i))
             continue;
         const struct vacancy *vacancy = vacancy_find(workload, i, workload->template_hash);
-        const bool is_queued = vacancy != NULL && vacancy->room_boot_ms == BOOT_MS_NEVER &&
+        const bool is_queued = vacancy != NULL && vacancy->room == ROOM_LACKING &&
                                workload->controller->runs_to_completion;
         json_array_append_new(
             pending,

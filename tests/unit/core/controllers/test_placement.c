@@ -6,6 +6,7 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "src/core/controllers/queue/vacancies.h"
 #include "src/core/controllers/scheduling/candidates.h"
 #include "src/core/controllers/scheduling/scheduling.h"
 #include "src/core/controllers/state/workloads.h"
