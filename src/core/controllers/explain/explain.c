@@ -1,5 +1,7 @@
 /* Explains where a slot's pod is or why it has none: each node's verdict in preference order, and
- * what happens next. It uses only replicated state, so every node gives the same explanation. */
+ * what happens next. It uses replicated state, so every node gives the same explanation. The
+ * exception is a pod that has a node but has not started. Only that node knows all that the pod
+ * waits for (pods/start_conditions.c), and the others show the message of its assignment. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,6 +11,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "src/core/controllers/failover/silent_node_pod_facts.h"
+#include "src/core/controllers/pods/start_conditions.h"
 #include "src/core/controllers/queue/capacity.h"
 #include "src/core/controllers/queue/vacancies.h"
 #include "src/core/controllers/scheduling/scheduling.h"
@@ -43,6 +46,7 @@ static int compare_verdicts(const void *left, const void *right)
 struct explanation {
     const struct reconcile_context *ctx;
     const struct control_workload *workload;
+    const struct workload_view *workload_view;
     const struct model_workload *spec;
     struct wire_slot slot;
     struct pod_info pod_info;
@@ -166,11 +170,15 @@ static void describe_next(const struct explanation *explanation, struct buf *tex
     const struct control_view *view = explanation->ctx->view;
     const struct pod_info *pod_info = &explanation->pod_info;
     const struct verdict *next = next_of(explanation);
+    const char *awaited = start_awaited(explanation->ctx, explanation->workload,
+                                        explanation->workload_view, pod_info);
     bool any_fits = false;
     for (size_t i = 0; i < explanation->count; i++)
         any_fits = any_fits || explanation->verdicts[i].rank != SIZE_MAX;
-    if (pod_info->present &&
-        (state_is_finished(pod_info->state) || explanation->workload->controller->per_node)) {
+    if (awaited != NULL) {
+        buf_printf(text, "the pod starts when %s", awaited);
+    } else if (pod_info->present && (state_is_finished(pod_info->state) ||
+                                     explanation->workload->controller->per_node)) {
         buf_append_text(text, state_is_finished(pod_info->state)
                                   ? "nothing: the pod has finished"
                                   : "nothing: each node has its own pod");
@@ -252,8 +260,8 @@ static json_t *show_slot(const struct reconcile_context *ctx,
 }
 
 static void explain_slot(const struct reconcile_context *ctx,
-                         const struct control_workload *workload, const struct pod_info *pod_info,
-                         uint32_t ordinal, json_t *slot)
+                         const struct control_workload *workload, const struct workload_view *view,
+                         const struct pod_info *pod_info, uint32_t ordinal, json_t *slot)
 {
     const uint64_t hash =
         pod_info->template_hash != 0 ? pod_info->template_hash : workload->template_hash;
@@ -263,6 +271,7 @@ static void explain_slot(const struct reconcile_context *ctx,
         return;
     struct explanation explanation = {.ctx = ctx,
                                       .workload = workload,
+                                      .workload_view = view,
                                       .spec = version.spec,
                                       .slot = workload_slot(workload, ordinal),
                                       .pod_info = *pod_info};
@@ -286,7 +295,8 @@ static json_t *show_idle(uint32_t ordinal, const char *why)
 
 static json_t *show_pending(const struct reconcile_context *ctx,
                             const struct control_workload *workload,
-                            const struct pending_pod *pending, bool has_nodes)
+                            const struct workload_view *view, const struct pending_pod *pending,
+                            bool has_nodes)
 {
     char why[512];
     const struct model_mirror *mirror = &pending->mirror;
@@ -295,8 +305,8 @@ static json_t *show_pending(const struct reconcile_context *ctx,
         ordinal, control_why(ctx->control, ctx->view, mirror->pod_uid, 0, why, sizeof(why)));
     json_object_set_new(slot, "pod", json_string(model_key_name(pending->key)));
     if (has_nodes && !workload->controller->per_node)
-        explain_slot(ctx, workload, &(struct pod_info){.template_hash = mirror->template_hash},
-                     ordinal, slot);
+        explain_slot(ctx, workload, view,
+                     &(struct pod_info){.template_hash = mirror->template_hash}, ordinal, slot);
     return slot;
 }
 
@@ -325,7 +335,7 @@ static json_t *list_slots(const struct reconcile_context *ctx,
                     : NULL;
             if (pending != NULL && healthy == 0)
                 json_array_append_new(
-                    slots, show_pending(ctx, workload, pending, json_array_size(slots) == 0));
+                    slots, show_pending(ctx, workload, view, pending, json_array_size(slots) == 0));
             if (view->slots[i].scaled_down || (pending != NULL && !pod_info->present) ||
                 (is_healthy(pod_info) || idle != NULL) != (healthy == 1))
                 continue;
@@ -333,7 +343,7 @@ static json_t *list_slots(const struct reconcile_context *ctx,
                                ? show_idle(i, idle)
                                : show_slot(ctx, workload, pod_info, view->nodes != NULL ? 0 : i);
             if (json_array_size(slots) == 0 && idle == NULL)
-                explain_slot(ctx, workload, pod_info, view->nodes != NULL ? 0 : i, slot);
+                explain_slot(ctx, workload, view, pod_info, view->nodes != NULL ? 0 : i, slot);
             json_array_append_new(slots, slot);
         }
     return slots;
@@ -355,7 +365,7 @@ json_t *control_explain(struct control *control, const struct control_view *view
     workload_view_init(control, view, workload, version.spec, &workload_view);
     uint32_t ordinal = pod != NULL ? pod->slot.ordinal : 0;
     if (pending != NULL) {
-        slots = json_pack("[o]", show_pending(&ctx, workload, pending, true));
+        slots = json_pack("[o]", show_pending(&ctx, workload, &workload_view, pending, true));
     } else if (pod == NULL) {
         slots = list_slots(&ctx, workload, &workload_view);
     } else {
@@ -366,10 +376,11 @@ json_t *control_explain(struct control *control, const struct control_view *view
             .awaited = store_assignment_is_awaited(view->store, pod->node, pod->pod_uid),
             .state = pod->state,
             .template_hash = pod->template_hash,
+            .attempt = pod->attempt,
             .node = pod->node};
         ARRAY_COPY(pod_info.pod_uid, pod->pod_uid);
         json_t *slot = show_slot(&ctx, workload, &pod_info, ordinal);
-        explain_slot(&ctx, workload, &pod_info, ordinal, slot);
+        explain_slot(&ctx, workload, &workload_view, &pod_info, ordinal, slot);
         slots = json_pack("[o]", slot);
     }
     workload_view_fini(&workload_view);

@@ -121,14 +121,14 @@ static void nominate(const struct reconcile_context *ctx, struct control_pod *po
     (void)pod_publish(ctx, &assignment, NULL, 0);
 }
 
-bool files_allow_start(const struct reconcile_context *ctx, struct control_pod *pod)
+void files_prepare_start(const struct reconcile_context *ctx, struct control_pod *pod)
 {
     const enum wire_files files = files_of(ctx, pod);
     version_auto_t version = {.spec = NULL};
     /* There is nothing to change while the files are being checked, while a nominated pod still
      * lacks them, or if they are present and the pod has its resources. */
     if (files == WIRE_FILES_UNCHECKED || pod->files.is_nominated == (files == WIRE_FILES_MISSING))
-        return files == WIRE_FILES_PRESENT;
+        return;
     if (!version_of(ctx->view, pod->workload, pod_assignment(ctx, pod), &version)) {
         pod_stop(ctx, pod, "the pod's template is no longer in the history");
     } else if (files == WIRE_FILES_MISSING) {
@@ -138,7 +138,10 @@ bool files_allow_start(const struct reconcile_context *ctx, struct control_pod *
         pod_stop(ctx, pod, "the node has the pod's files, but no room for it");
     } else {
         pod->files.is_nominated = false;
-        return true;
     }
-    return false;
+}
+
+bool files_allow_start(const struct reconcile_context *ctx, const struct control_pod *pod)
+{
+    return files_of(ctx, pod) == WIRE_FILES_PRESENT && !pod->files.is_nominated;
 }

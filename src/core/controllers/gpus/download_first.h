@@ -17,9 +17,11 @@
  * new template that is to replace a running pod. */
 void files_follow(const struct reconcile_context *ctx, struct control_pod *pod,
                   const struct pod_use *use);
-/* Returns true if the pod has its files and its resources. If files are missing, it nominates the
- * pod. Once they have arrived, it reserves the resources again. If those are no longer available,
- * it stops the pod, which may free `pod`, and the slot returns to the queue. */
-bool files_allow_start(const struct reconcile_context *ctx, struct control_pod *pod);
+/* Nominates an assigned pod whose files are missing. Once they have arrived, it reserves the pod's
+ * resources again. If those are no longer available, it stops and frees the pod, and the slot
+ * returns to the queue. */
+void files_prepare_start(const struct reconcile_context *ctx, struct control_pod *pod);
+/* Returns true if the pod has its files and its resources. */
+bool files_allow_start(const struct reconcile_context *ctx, const struct control_pod *pod);
 
 #endif

@@ -78,31 +78,28 @@ bool ranks_stop_ended(const struct reconcile_context *ctx, struct control_worklo
 }
 
 /* Returns false if the pod is waiting for its PVCs, or has just been stopped because of them. If
- * the pod's version is no longer stored, it returns true and leaves that case to `pod_start`. */
+ * the pod's version is no longer stored, it returns true and leaves that case to START_TEMPLATE. */
 static bool rank_has_volumes(const struct reconcile_context *ctx, struct control_pod *pod)
 {
     version_auto_t version = {.spec = NULL};
     return !version_of(ctx->view, pod->workload, pod_assignment(ctx, pod), &version) ||
-           volumes_ready(ctx, pod->workload, pod, version.spec);
+           volumes_prepare(ctx, pod->workload, pod, version.spec);
 }
 
-bool ranks_allow_start(const struct reconcile_context *ctx, const struct workload_view *view,
-                       struct control_pod *pod)
+void ranks_join_attempt(const struct reconcile_context *ctx, const struct workload_view *view,
+                        struct control_pod *pod)
 {
     const struct gang_attempts *gang = &view->progress.gang;
     const struct wire_assignment *now = pod_assignment(ctx, pod);
-    if (!gang->applies || now == NULL)
-        return true;
-    if (gang_is_running(gang, view->now.boot_ms))
-        return now->attempt == gang->begun;
-    if (now->attempt > gang->begun)
-        return gang->is_joined;
+    if (!gang->applies || now == NULL || gang_is_running(gang, view->now.boot_ms) ||
+        now->attempt > gang->begun)
+        return;
     if (!ctx->view->may_heal) {
         workload_schedule(ctx->control, pod->workload, view->now.boot_ms + CATCH_UP_MS);
-        return false;
+        return;
     }
     if (!rank_has_volumes(ctx, pod))
-        return false;
+        return;
     now = pod_assignment(ctx, pod);
     struct wire_assignment assignment = *now;
     assignment.attempt = gang->begun + 1;
@@ -111,7 +108,15 @@ bool ranks_allow_start(const struct reconcile_context *ctx, const struct workloa
      * wraps around. Publishing then would never end. */
     if (assignment.attempt != now->attempt)
         (void)pod_publish(ctx, &assignment, NULL, 0);
-    return false;
+}
+
+bool ranks_allow_start(const struct workload_view *view, const struct pod_info *pod)
+{
+    const struct gang_attempts *gang = &view->progress.gang;
+    if (!gang->applies)
+        return true;
+    return gang_is_running(gang, view->now.boot_ms) ? pod->attempt == gang->begun
+                                                    : pod->attempt > gang->begun && gang->is_joined;
 }
 
 const char *control_gang_wait(const struct store *store, const uint8_t pod_uid[static 16])

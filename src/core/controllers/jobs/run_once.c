@@ -84,11 +84,11 @@ static void use_permit(const struct reconcile_context *ctx, struct control_pod *
     pod_await_disk(ctx->control, pod, pod_publish(ctx, &assignment, NULL, 0));
 }
 
-bool once_may_start(const struct reconcile_context *ctx, struct control_workload *workload,
-                    struct control_pod *pod)
+void once_prepare_start(const struct reconcile_context *ctx, struct control_pod *pod)
 {
+    struct control_workload *workload = pod->workload;
     if (!workload->runs_once || pod->once.is_permitted)
-        return true;
+        return;
     permit_auto_t permit = permit_read(ctx->view->store, workload, pod->ordinal);
     bool is_ours = permit.holder == ctx->control->config.node;
     if (is_ours && permit.is_recorded && permit.next == 0 && !permit.is_used)
@@ -96,7 +96,11 @@ bool once_may_start(const struct reconcile_context *ctx, struct control_workload
     else if (member_of(ctx->view, permit.holder) == NULL)
         explain_wait(ctx, pod, permit.holder);
     requeue_after(ctx, workload, RETRY_MS);
-    return false;
+}
+
+bool once_allows_start(const struct control_pod *pod)
+{
+    return !pod->workload->runs_once || (pod->once.is_permitted && pod->sequence == 0);
 }
 
 /* ---- The holder of the permit */

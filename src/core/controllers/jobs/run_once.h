@@ -55,9 +55,11 @@ void once_reconcile(const struct reconcile_context *ctx, struct control_workload
 void once_restrict_actions(const struct reconcile_context *ctx,
                            const struct control_workload *workload,
                            const struct slot_assignments *slots, struct slot_action *actions);
-/* Returns true if the pod may start now. Otherwise schedules the workload for a retry. */
-bool once_may_start(const struct reconcile_context *ctx, struct control_workload *workload,
-                    struct control_pod *pod);
+/* Uses the slot's permit for an assigned pod that needs it, if this node holds it. Schedules the
+ * workload for a retry. */
+void once_prepare_start(const struct reconcile_context *ctx, struct control_pod *pod);
+/* Returns true if the pod needs no permit, or its use of the permit is on disk. */
+bool once_allows_start(const struct control_pod *pod);
 /* Returns true if the slot waits for its pod on the unreachable `node`. */
 bool once_awaits(const struct control_view *view, const struct control_workload *workload,
                  uint32_t ordinal, uint64_t node);

@@ -12,10 +12,13 @@ void failed_pods_clean_up(const struct reconcile_context *ctx, struct control_wo
 /* Stops the ranks of attempts that are over. Returns true if that made `view` outdated. */
 bool ranks_stop_ended(const struct reconcile_context *ctx, struct control_workload *workload,
                       const struct workload_view *view);
-/* Makes a pod that could start now join the next attempt of its gang. Returns true if the pod may
- * start, because all ranks have joined or the workload is not a gang. */
-bool ranks_allow_start(const struct reconcile_context *ctx, const struct workload_view *view,
-                       struct control_pod *pod);
+/* Makes a gang's pod that could start now join the next attempt, once it has its volumes. Stops and
+ * frees the pod if they are bound to another node. */
+void ranks_join_attempt(const struct reconcile_context *ctx, const struct workload_view *view,
+                        struct control_pod *pod);
+/* Returns true if `view` shows that the pod and all other ranks have joined an attempt, or if the
+ * workload is not a gang. */
+bool ranks_allow_start(const struct workload_view *view, const struct pod_info *pod);
 
 /* ---- readiness.c */
 /* Sets the assignment's readiness from that of the pod's containers and readiness gates. */
@@ -27,8 +30,10 @@ void readiness_key_changed(struct control *control, const char *key, boot_ms_t n
 void readiness_reconcile(const struct reconcile_context *ctx, struct control_workload *workload);
 
 /* ---- start.c */
-void pod_start(const struct reconcile_context *ctx, struct control_workload *workload,
-               struct control_pod *pod);
+struct version;
+/* Starts a pod that meets all conditions of pods/start_conditions.h. `stored` is its version. */
+void pod_start(const struct reconcile_context *ctx, struct control_pod *pod,
+               const struct version *stored);
 /* Publishes a local pod's assignment as that of slot 0 and the current version of `workload`, a
  * standalone Pod. The containers keep running. */
 void pod_rebind(const struct reconcile_context *ctx, struct control_pod *pod,

@@ -16,49 +16,33 @@
 #include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
-#include "src/core/controllers/volumes/binding.h"
-#include "src/core/controllers/volumes/placement_constraints.h"
 #include "src/core/controllers/workloads/workload.h"
 
 /* The work budget that publishing and starting one pod uses; see RUN_BYTES_MAX. */
 #define START_BYTES 8192
 
-/* Gives `version` the images that a client has written to the pod's mirror. `body` holds the
- * result. */
-static void apply_images(const struct store *store, struct wire_assignment *assignment,
-                         struct version *version, struct buf *body)
+/* Returns `body` with the images that a client has written to the pod's mirror. `edited` holds the
+ * result if there are any. */
+static struct bytes apply_images(const struct store *store, struct wire_assignment *assignment,
+                                 struct bytes body, struct buf *edited)
 {
     const struct store_object *object = store_object_by_uid(store, assignment->pod_uid);
     struct model_mirror mirror;
     if (object == NULL || !model_pod_mirror_read(object->body, &mirror) || mirror.images_hash == 0)
-        return;
-    model_pod_mirror_images(object->body, version->body, body);
-    version->body = bytes_of_buf(body);
+        return body;
+    model_pod_mirror_images(object->body, body, edited);
     assignment->images_hash = mirror.images_hash;
+    return bytes_of_buf(edited);
 }
 
-void pod_start(const struct reconcile_context *ctx, struct control_workload *workload,
-               struct control_pod *pod)
+void pod_start(const struct reconcile_context *ctx, struct control_pod *pod,
+               const struct version *stored)
 {
     /* proto/placement.md 2: a pod starts only with a reservation. */
-    ASSERT(pod->workload == workload && pod->state == POD_ASSIGNED);
+    ASSERT(pod->state == POD_ASSIGNED && stored->spec != NULL);
     ASSERT(place_allocator_holds(&ctx->control->allocator, pod->uid) && !pod->files.is_nominated);
-    const struct wire_assignment *now = pod_assignment(ctx, pod);
-    version_auto_t version = {.spec = NULL};
-    if (now == NULL || store_object_by_uid(ctx->view->store, workload->uid) == NULL)
-        return; /* Retried when the workload object arrives. */
-    if (!version_of(ctx->view, workload, now, &version) ||
-        !admission_allows_start(ctx->view->store, workload, now, version.body)) {
-        pod_stop(ctx, pod, "the pod's template is no longer in the history");
-        return;
-    }
-    if (!volumes_ready(ctx, workload, pod, version.spec))
-        return;
-    workload_recheck_lease(ctx->view, workload, version.spec, pod->ordinal);
-    if (!lease_allows(ctx, pod) || !once_may_start(ctx, workload, pod))
-        return;
-    now = pod_assignment(ctx, pod);
-    struct wire_assignment assignment = *now;
+    struct control_workload *workload = pod->workload;
+    struct wire_assignment assignment = *pod_assignment(ctx, pod);
     assignment.state = WIRE_ASSIGNMENT_STATE_STARTING;
     assignment.lease_stops = lease_stops_inherit(ctx->control, &assignment);
     assignment.files = WIRE_FILES_PRESENT;
@@ -70,25 +54,25 @@ void pod_start(const struct reconcile_context *ctx, struct control_workload *wor
     if (workload->controller->standalone)
         phase_inherit(ctx->view->store, &assignment);
     buf_auto_t edited = BUF_INIT, resized = BUF_INIT;
-    apply_images(ctx->view->store, &assignment, &version, &edited);
-    version.body = resize_apply(&assignment, version.body, &resized);
+    struct bytes body = apply_images(ctx->view->store, &assignment, stored->body, &edited);
+    body = resize_apply(&assignment, body, &resized);
     pod_set_state(pod, POD_STARTED);
     pod->is_new = false;
-    pod->needs_object = assignment.mutation != 0 &&
-                        model_deletion_of(model_admitted_template(version.body)).has_finalizers;
+    pod->needs_object =
+        assignment.mutation != 0 && model_deletion_of(model_admitted_template(body)).has_finalizers;
     admission_note_start(workload, &assignment);
     buf_auto_t tag = BUF_INIT;
     buf_auto_t key = BUF_INIT;
-    buf_printf(&key, "%s/%.*s", version.spec->namespace_name, BYTES_ARGS(assignment.pod_name));
+    buf_printf(&key, "%s/%.*s", stored->spec->namespace_name, BYTES_ARGS(assignment.pod_name));
     wire_assignment_encode(&assignment, &tag);
     buf_auto_t name = BUF_INIT, own = BUF_INIT;
     buf_append(&name, assignment.pod_name.data, assignment.pod_name.size_bytes);
     const struct model_pod_identity place = {.name = buf_text(&name), .ordinal = pod->ordinal};
-    ctx->control->run_bytes += START_BYTES + parse_cost_bytes(version.body);
+    ctx->control->run_bytes += START_BYTES + parse_cost_bytes(body);
     const struct model_pod_origin origin = {workload->uid, assignment.template_hash};
-    bool individual = model_pod_individualize(version.body, &origin, &place, &own);
+    bool individual = model_pod_individualize(body, &origin, &place, &own);
     effects_pod_start(ctx->output->effects, pod->uid, buf_text(&key), bytes_of_buf(&tag),
-                      individual ? bytes_of_buf(&own) : version.body);
+                      individual ? bytes_of_buf(&own) : body);
     pod->limit_boot_ms = BOOT_MS_NEVER;
     lease_limit_pod(ctx, pod);
     pod_publish(ctx, &assignment, NULL, 0);

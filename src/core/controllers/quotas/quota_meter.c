@@ -20,6 +20,17 @@
 /* The cost of visiting one pod; see RUN_BYTES_MAX. */
 #define POD_BYTES 64
 
+bool quota_has_limits(const struct store *store, const struct control_workload *workload)
+{
+    struct model_key key;
+    if (model_key_parse(workload->key, &key))
+        STORE_OBJECTS_FOREACH (object, store,
+                               MODEL_KEY_PREFIX(&model_kind_resourcequota, key.namespace_name))
+            if (KUBE_OF(resource_quota, object)->spec->hard.count > 0)
+                return true;
+    return false;
+}
+
 struct quota_meter quota_meter_of(const struct reconcile_context *ctx,
                                   const struct control_workload *workload)
 {

@@ -31,6 +31,9 @@ struct quota_meter {
     } templates[QUOTA_METER_TEMPLATES];
 };
 
+/* Returns true if the workload's meter would have a limit. Unlike a meter, it uses no work budget.
+ */
+bool quota_has_limits(const struct store *store, const struct control_workload *workload);
 /* Finds the limits of the workload's namespace. They have no usage, and nothing is wanted yet. */
 struct quota_meter quota_meter_of(const struct reconcile_context *ctx,
                                   const struct control_workload *workload);

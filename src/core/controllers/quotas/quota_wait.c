@@ -54,28 +54,41 @@ static bool precedes_start(void *context, const struct control_workload *owner,
                : memcmp(other->pod_uid, own->pod->uid, sizeof(own->pod->uid)) < 0;
 }
 
-bool quota_allows_start(const struct reconcile_context *ctx, struct control_pod *pod)
+/* Returns true if the pod is a Job's, and a quota of its namespace has a limit. A pod that starts
+ * again after a restart of its node (`control_resume`) is not checked again. */
+static bool needs_final_check(const struct reconcile_context *ctx, const struct control_pod *pod)
 {
     const struct wire_assignment *assignment = pod_assignment(ctx, pod);
+    return pod->workload->controller->runs_to_completion && assignment != NULL &&
+           !bytes_equal_string(assignment->reason, "Restarting") &&
+           quota_has_limits(ctx->view->store, pod->workload);
+}
+
+static boot_ms_t final_check_time(const struct control_view *view, const struct control_pod *pod)
+{
+    return pod->intent_until_boot_ms + stretched_ms(view, ROUND_MS);
+}
+
+void quota_prepare_start(const struct reconcile_context *ctx, struct control_pod *pod)
+{
     char reason[PLACE_REASON_BYTES];
-    /* A pod that starts again after a restart of its node (`control_resume`) is not checked
-     * again. */
-    if (!pod->workload->controller->runs_to_completion || assignment == NULL ||
-        bytes_equal_string(assignment->reason, "Restarting"))
-        return true;
+    if (!needs_final_check(ctx, pod))
+        return;
+    const struct wire_assignment *assignment = pod_assignment(ctx, pod);
     struct contender own = {pod, assignment->created_wall_ms};
     quota_meter_auto_t meter = quota_meter_of(ctx, pod->workload);
-    if (meter.count == 0)
-        return true;
-    if (!workload_reached_or_schedule(
-            ctx, pod->workload, pod->intent_until_boot_ms + stretched_ms(ctx->view, ROUND_MS)))
-        return false;
+    if (!workload_reached_or_schedule(ctx, pod->workload, final_check_time(ctx->view, pod)))
+        return;
     quota_meter_want_pod(&meter, assignment, (struct bytes){.data = NULL});
     quota_meter_add_namespace(&meter, precedes_start, &own);
-    if (quota_meter_allows(&meter, reason, sizeof(reason)))
-        return true;
-    pod_stop(ctx, pod, reason);
-    return false;
+    if (!quota_meter_allows(&meter, reason, sizeof(reason)))
+        pod_stop(ctx, pod, reason);
+}
+
+bool quota_allows_start(const struct reconcile_context *ctx, const struct control_pod *pod)
+{
+    return ctx->view->now.boot_ms >= final_check_time(ctx->view, pod) ||
+           !needs_final_check(ctx, pod);
 }
 
 static bool is_other_pod(void *context, const struct control_workload *owner,

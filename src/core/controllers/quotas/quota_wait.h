@@ -11,10 +11,12 @@ struct reconcile_context;
 struct control_pod;
 struct control_workload;
 
-/* Returns true if the quotas let an assigned pod start. Two nodes can give the last of a quota to
- * two Jobs at the same time. A Job's pod therefore waits briefly for the other assignment to
- * arrive, and checks again. If it is the later one and does not fit, this function stops it. */
-bool quota_allows_start(const struct reconcile_context *ctx, struct control_pod *pod);
+/* Checks the quotas again for an assigned pod. Two nodes can give the last of a quota to two Jobs
+ * at the same time. A Job's pod therefore waits briefly for the other assignment to arrive. If it
+ * is the later one and does not fit, this function then stops and frees it. */
+void quota_prepare_start(const struct reconcile_context *ctx, struct control_pod *pod);
+/* Returns true if the pod needs no such wait, or it is over. */
+bool quota_allows_start(const struct reconcile_context *ctx, const struct control_pod *pod);
 /* Returns true if the pod may get the sizes of the Pod `resized`. Otherwise writes the reason, and
  * schedules the pod's workload for another attempt. */
 bool quota_allows_resize(const struct reconcile_context *ctx, const struct control_pod *pod,

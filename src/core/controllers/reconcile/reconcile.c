@@ -14,17 +14,16 @@
 #include "src/core/controllers/autoscaling/autoscaler.h"
 #include "src/core/controllers/failover/silent_node_pod_facts.h"
 #include "src/core/controllers/failover/unreachable_nodes.h"
-#include "src/core/controllers/gpus/download_first.h"
 #include "src/core/controllers/jobs/job_volumes.h"
 #include "src/core/controllers/pods/lifecycle.h"
 #include "src/core/controllers/pods/mirror_objects.h"
 #include "src/core/controllers/pods/pending_objects.h"
 #include "src/core/controllers/pods/pods.h"
+#include "src/core/controllers/pods/start_conditions.h"
 #include "src/core/controllers/quotas/quota_wait.h"
 #include "src/core/controllers/rollouts/planner.h"
 #include "src/core/controllers/rollouts/revision_status.h"
 #include "src/core/controllers/scheduling/scheduling.h"
-#include "src/core/controllers/state/disk_wait.h"
 #include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/workloads.h"
@@ -55,85 +54,6 @@ static void stop_unwanted(const struct reconcile_context *ctx,
 #define SLOT_BYTES 16
 /* Matching one workload's affinity rules costs `attempt_bytes` divided by this. */
 #define RULES_SHARE 2
-
-/* ---- Starting pods */
-
-/* Returns true if this node has released an unstarted pod since the view was built. */
-static bool released_own_pod(const struct reconcile_context *ctx, const struct workload_view *view)
-{
-    for (uint32_t i = 0; i < view->slots_count; i++) {
-        const struct pod_info *own = &view->slots[i].own;
-        if (own->present && own->state == WIRE_ASSIGNMENT_STATE_INTENT &&
-            store_assignment(ctx->view->store, own->node, own->pod_uid) == NULL)
-            return true;
-    }
-    return false;
-}
-
-/* Returns the pod if it is local, has not started, and its time to start has come. */
-static struct control_pod *pod_due_to_start(const struct reconcile_context *ctx,
-                                            struct control_workload *workload,
-                                            const struct workload_view *view,
-                                            const struct pod_info *info)
-{
-    if (info->node != ctx->control->config.node || info->state != WIRE_ASSIGNMENT_STATE_INTENT)
-        return NULL;
-    struct control_pod *pod = pod_find(ctx->control, info->pod_uid);
-    if (pod == NULL || pod->state != POD_ASSIGNED || pod->workload != workload)
-        return NULL;
-    if (workload->controller->may_start != NULL && !workload->controller->may_start(view))
-        return NULL; /* The controller schedules the next attempt. */
-    return workload_reached_or_schedule(ctx, workload, pod->intent_until_boot_ms) ? pod : NULL;
-}
-
-/* Returns true if this node no longer matches a pod that has waited for its start, for example
- * after a change of labels. Capacity does not matter, because the pod has a reservation. */
-static bool has_lost_eligibility(const struct reconcile_context *ctx, const struct control_pod *pod)
-{
-    const struct control_member *self = member_of(ctx->view, ctx->control->config.node);
-    version_auto_t version = {.spec = NULL};
-    if (!pod->is_new || self == NULL ||
-        !version_of(ctx->view, pod->workload, pod_assignment(ctx, pod), &version))
-        return false;
-    const enum place_verdict verdict = place_eligible(version.spec, self->record);
-    return verdict != PLACE_ELIGIBLE && verdict != PLACE_TOO_SMALL;
-}
-
-static void release_if_unable(const struct reconcile_context *ctx, struct control_pod *pod)
-{
-    if (pod->sequence != 0 && disk_is_stuck(ctx)) {
-        decline_pod(ctx, pod, bytes_of_string(DISK_STUCK_REASON), DECLINE_HOLD_MS);
-        pod_stop(ctx, pod, "cannot write the pod's assignment to disk");
-    } else if (pod->sequence != 0) {
-        workload_schedule(ctx->control, pod->workload, ctx->view->disk_late_boot_ms);
-    } else if (has_lost_eligibility(ctx, pod)) {
-        pod_stop(ctx, pod, "the node no longer matches the pod");
-    }
-}
-
-/* Releases the slots that this node cannot keep, and then starts the pods that are due. */
-static void start_due_pods(const struct reconcile_context *ctx, struct control_workload *workload,
-                           const struct workload_view *view)
-{
-    const struct slot_assignments *slots = view->slots + view->first;
-    const size_t run_bytes = ctx->control->run_bytes;
-    struct control_pod *pod = NULL;
-    for (uint32_t i = 0; i < workload->slots_count; i++)
-        for (const struct pod_info *info = slots[i].pods; info != NULL; info = info->next)
-            if ((pod = pod_due_to_start(ctx, workload, view, info)) != NULL)
-                release_if_unable(ctx, pod);
-    /* A gang must not count an assignment that this node has just released. The release has
-     * scheduled another reconciliation. */
-    if (workload->controller->may_start != NULL && released_own_pod(ctx, view))
-        return;
-    for (uint32_t i = 0; i < workload->slots_count; i++)
-        for (const struct pod_info *info = slots[i].pods; info != NULL; info = info->next)
-            if ((pod = pod_due_to_start(ctx, workload, view, info)) != NULL && pod->sequence == 0 &&
-                !workload_must_pause(ctx, workload, run_bytes) && files_allow_start(ctx, pod) &&
-                quota_allows_start(ctx, pod) && preempt_victims(ctx, workload, pod) &&
-                lease_allows(ctx, pod) && ranks_allow_start(ctx, view, pod))
-                pod_start(ctx, workload, pod);
-}
 
 /* ---- Demand */
 
@@ -336,7 +256,7 @@ static void reconcile_slots(const struct reconcile_context *ctx, struct control_
     /* Stop and start the local pods. */
     surplus_stop(ctx, workload, slots, actions);
     evictions_reconcile(ctx, workload, slots, actions);
-    start_due_pods(ctx, workload, &view);
+    pods_start_due(ctx, workload, &view);
     /* A workload with Pending pods is not settled: a change of the membership can give it another
      * coordinator, so it must be reconciled after one. */
     workload_set_settled(

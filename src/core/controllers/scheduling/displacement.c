@@ -84,13 +84,13 @@ static bool clear_node(const struct reconcile_context *ctx, struct control_pod *
     return false;
 }
 
-bool preempt_victims(const struct reconcile_context *ctx, struct control_workload *workload,
-                     struct control_pod *pod)
+void preempt_victims(const struct reconcile_context *ctx, struct control_pod *pod)
 {
+    struct control_workload *workload = pod->workload;
     const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
     if (!pod->preempts || clear_node(ctx, pod)) {
         pod->preempts = false;
-        return true;
+        return;
     }
     /* Requests are waiting for a model, so wake it as soon as a victim frees its resources. */
     workload->awaits_capacity |= workload->yielding.is_model;
@@ -103,5 +103,4 @@ bool preempt_victims(const struct reconcile_context *ctx, struct control_workloa
         workload_schedule(ctx->control, workload, now_boot_ms + POLL_MS);
     else
         pod_stop(ctx, pod, "the preempted pods did not terminate in time");
-    return false;
 }

@@ -88,10 +88,9 @@ bool preemption_would_fit(const struct reconcile_context *ctx,
                           const struct place_demand *demand);
 
 /* ---- displacement.c */
-/* Returns true if the pod is no longer waiting for preempted pods to exit. The first call stops
- * those pods. */
-bool preempt_victims(const struct reconcile_context *ctx, struct control_workload *workload,
-                     struct control_pod *pod);
+/* Stops the victims of an assigned pod that has `preempts`, and clears that flag once they are
+ * gone. Stops and frees the pod if they take too long. */
+void preempt_victims(const struct reconcile_context *ctx, struct control_pod *pod);
 
 /* ---- gpus/yielding.c */
 /* Returns true if the workload's pods can take devices from the models of their tenant without

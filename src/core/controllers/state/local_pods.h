@@ -68,8 +68,10 @@ struct control_pod {
     boot_ms_t offered_boot_ms;
     /* Earliest time to move the pod; 0 if it need not move (scheduling/affinity_violations.c). */
     boot_ms_t moves_after_boot_ms;
-    bool preempts; /* The pod starts once its preemption victims are gone (scheduling/preemption.c).
-                    */
+    /* At the last attempt to start the pod, one of its volumes was not usable yet. */
+    bool awaits_volumes;
+    /* The pod starts once its preemption victims are gone (scheduling/displacement.c). */
+    bool preempts;
     bool has_victims; /* They have been told to stop. */
     /* When the preempted pods must have exited; 0 until the pod is due to start. */
     boot_ms_t preempts_until_boot_ms;

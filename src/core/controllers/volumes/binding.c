@@ -505,8 +505,8 @@ static void retry_binding(const struct binder *binder)
     pod_stop(binder->ctx, pod, reason);
 }
 
-bool volumes_ready(const struct reconcile_context *ctx, struct control_workload *workload,
-                   struct control_pod *pod, const struct model_workload *spec)
+bool volumes_prepare(const struct reconcile_context *ctx, struct control_workload *workload,
+                     struct control_pod *pod, const struct model_workload *spec)
 {
     struct binder binder = {.ctx = ctx, .waiter_uid = workload->uid, .pod = pod};
     const struct control_member *self = member_of(ctx->view, ctx->control->config.node);

@@ -11,10 +11,10 @@ struct control_workload;
 struct control_pod;
 struct reconcile_context;
 
-/* Returns true if all of the pod's PVCs are bound and usable on this node. Otherwise starts binding
- * them and schedules a retry, or stops the pod if a PVC is bound to another node. */
-bool volumes_ready(const struct reconcile_context *ctx, struct control_workload *workload,
-                   struct control_pod *pod, const struct model_workload *spec);
+/* Binds and attaches the pod's PVCs. Returns true if all are usable on this node. Otherwise
+ * schedules a retry, or stops and frees the pod if a PVC is bound to another node. */
+bool volumes_prepare(const struct reconcile_context *ctx, struct control_workload *workload,
+                     struct control_pod *pod, const struct model_workload *spec);
 /* Takes the register of an existing volume for a PVC without a pod. That is `wanted`, unless this
  * node has begun to take another one. Returns the volume once it belongs to the PVC. Otherwise
  * returns NULL, and sets when to call again. */

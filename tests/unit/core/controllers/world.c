@@ -255,6 +255,11 @@ static struct control_view view_of(const struct world *world, struct world_node 
                                  .context = (void *)(uintptr_t)world};
 }
 
+struct control_view world_view(struct world *world, size_t at)
+{
+    return view_of(world, &world->nodes[at]);
+}
+
 /* ---- lifecycle */
 
 static void node_start(struct world_node *node, const struct wire_resources *capacity)
@@ -530,7 +535,7 @@ void world_apply_quota(struct world *world, size_t at, uint32_t pods)
                "{\"apiVersion\":\"v1\",\"kind\":\"ResourceQuota\",\"metadata\":{\"name\":\"q\"},"
                "\"spec\":{\"hard\":{\"pods\":\"%u\"}}}",
                pods);
-    write_object(world, at, "resourcequotas/default/q", 97, &text, uid);
+    write_object(world, at, "resourcequotas/default/q", 96, &text, uid);
     buf_fini(&text);
 }
 

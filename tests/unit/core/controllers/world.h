@@ -175,6 +175,8 @@ void world_pod_waits(struct world *world, size_t index, const uint8_t pod_uid[st
 /* Reports that the pod's container has exited now. */
 void world_pod_exited(struct world *world, size_t index, const uint8_t pod_uid[static 16],
                       int exit_code);
+/* Returns the view with which the controllers of node `at` would run now. */
+struct control_view world_view(struct world *world, size_t at);
 /* Returns the status of the most recently applied workload at node `at`, as a new reference. */
 json_t *world_status(struct world *world, size_t at);
 struct wire_resources world_allocated(const struct world *world, size_t index);
