@@ -1,6 +1,7 @@
 /* Gives up the pods of this node while it flaps (docs/adr/0306). A pod leaves once the node's
  * absences add up to the time that other nodes would have waited for it in one piece, and only if
  * it can run elsewhere. */
+#include "base/assert.h"
 #include "base/minmax.h"
 #include "src/core/controllers/failover/silence.h"
 #include "src/core/controllers/pods/lifecycle.h"
@@ -44,6 +45,7 @@ static bool has_waited(const struct control_view *view, const struct pod_info *i
     uint64_t exposed_ms = age_ms - min_u64(age_ms, view->flapping.present_ms);
     exposed_ms -=
         min_u64(exposed_ms - min_u64(exposed_ms, view->flapping.last_ms), view->flapping.calm_ms);
+    ASSERT(exposed_ms <= age_ms);
     cost.age_ms = age_ms - min_u64(age_ms, view->flapping.episode_ms);
     return min_u64(view->flapping.absent_ms, exposed_ms) >= silence_wait_ms(cost);
 }

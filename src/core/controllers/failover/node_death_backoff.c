@@ -5,6 +5,7 @@
  * An assignment records how many nodes died in a row, each soon after starting a pod of the
  * workload. If its own node dies soon, too, the next assignment records one more. Simultaneous
  * deaths count once, and a single death causes no pause. A new template resets the count. */
+#include "base/assert.h"
 #include "base/backoff.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
@@ -70,6 +71,7 @@ boot_ms_t deaths_pause_end(const struct control_workload *workload, boot_ms_t no
     uint64_t ms = pause_ms(deaths_known(workload, now_boot_ms));
     if (ms > workload->deaths.pause_ms_max)
         ms = workload->deaths.pause_ms_max;
+    ASSERT(ms <= PAUSE_MS_MAX); /* A workload is never abandoned. */
     return workload->deaths.noted_boot_ms + ms;
 }
 

@@ -3,6 +3,7 @@
  * failover/silent_node_wait_rules.c has the rule. */
 #include "src/core/controllers/failover/silent_node_pod_facts.h"
 
+#include "base/assert.h"
 #include "base/minmax.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/workloads.h"
@@ -36,6 +37,8 @@ static boot_ms_t wait_end_of_other_side(const struct control_view *view,
                                         const struct control_workload *workload,
                                         enum silence_action action)
 {
+    /* A spare replica never waits for pods that this node has not seen. */
+    ASSERT(action == SILENCE_RESTART || action == SILENCE_PREEMPT);
     const struct control_node others = silence_of_others(view, view->side_since_boot_ms);
     const struct silence_cost cost = {.action = action,
                                       .toleration_s = workload->toleration_s,

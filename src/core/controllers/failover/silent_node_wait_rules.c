@@ -79,17 +79,17 @@ uint64_t silence_wait_ms(struct silence_cost cost)
 
 struct control_node silence_of_others(const struct control_view *view, boot_ms_t since_boot_ms)
 {
+    ASSERT(since_boot_ms <= view->now.boot_ms);
     return (struct control_node){.presence = CONTROL_NODE_UNREACHABLE,
                                  .since_boot_ms = since_boot_ms,
                                  .waited_ms = view->now.boot_ms - since_boot_ms};
 }
 
-boot_ms_t silence_deadline(const struct control_view *view, const struct control_node *node,
-                           struct silence_cost cost)
+/* Returns the deadline for a node that may still be alive. */
+static boot_ms_t end_of_wait(const struct control_view *view, const struct control_node *node,
+                             struct silence_cost cost)
 {
     const uint64_t wait_ms = silence_wait_ms(cost);
-    if (node->presence == CONTROL_NODE_REMOVED || node->presence == CONTROL_NODE_FORGOTTEN)
-        return 0;
     if (wait_ms == UINT64_MAX)
         return BOOT_MS_NEVER;
     /* A node that has lost most of its peers is more likely cut off than the last survivor, so it
@@ -108,4 +108,16 @@ boot_ms_t silence_deadline(const struct control_view *view, const struct control
      * The result is at least 1, because 0 means that the node is known to be gone. */
     const boot_ms_t total_ms = view->now.boot_ms + wait_ms;
     return total_ms > node->waited_ms ? total_ms - node->waited_ms : 1;
+}
+
+boot_ms_t silence_deadline(const struct control_view *view, const struct control_node *node,
+                           struct silence_cost cost)
+{
+    if (node->presence == CONTROL_NODE_REMOVED || node->presence == CONTROL_NODE_FORGOTTEN)
+        return 0;
+    const boot_ms_t boot_ms = end_of_wait(view, node, cost);
+    /* A wait never proves that the node is gone, and in a minority it permits only a spare. */
+    ASSERT(boot_ms != 0);
+    ASSERT(!view->is_minority || cost.action == SILENCE_START_SPARE || boot_ms == BOOT_MS_NEVER);
+    return boot_ms;
 }

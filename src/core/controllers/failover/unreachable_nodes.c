@@ -7,6 +7,7 @@
  * recorded for all nodes, so that the pod's node stops it if it returns. */
 #include "src/core/controllers/failover/unreachable_nodes.h"
 
+#include "base/assert.h"
 #include "base/text.h"
 #include "controllers/pod_objects.h"
 #include "model/object/owner.h"
@@ -164,6 +165,7 @@ static bool is_awaited(const struct reconcile_context *ctx, struct control_workl
 static void update_wait(const struct reconcile_context *ctx, struct control_workload *workload,
                         const struct store_assignment_brief *pod)
 {
+    ASSERT(!workload->controller->per_node);
     const bool awaited = is_awaited(ctx, workload, pod);
     ctx->output->await_assignment(ctx->output->context, pod->node, pod->pod_uid, awaited);
     workload->awaits_node |= awaited;
@@ -261,9 +263,10 @@ static void update_presumed(const struct reconcile_context *ctx, struct control_
                               .slot = scope.slot, .is_stale = is_stale) {
             if (!is_stale && !pod->awaited)
                 continue;
-            const enum store_presumption presumption =
-                presume(ctx, workload, pod,
-                        pod->node == scope.lost_node ? STORE_PRESUMED_NOTHING : pod->presumption);
+            const enum store_presumption before =
+                pod->node == scope.lost_node ? STORE_PRESUMED_NOTHING : pod->presumption;
+            const enum store_presumption presumption = presume(ctx, workload, pod, before);
+            ASSERT(presumption >= before && presumption != STORE_PRESUMED_NOTHING);
             if (presumption != pod->presumption)
                 ctx->output->presume(ctx->output->context, workload->uid, pod, presumption);
         }

@@ -3,6 +3,7 @@
 
 #include "src/core/controllers/scheduling/candidates.h"
 #include "base/array.h"
+#include "base/assert.h"
 #include "base/bisect.h"
 #include "base/hash.h"
 #include "base/memory.h"
@@ -187,6 +188,7 @@ void candidates_find(const struct reconcile_context *ctx, const struct control_w
     candidates->preferred_count = candidates->count;
     if (candidates->count < ctx->view->members_count)
         add_members(ctx->view, spec, true, candidates);
+    ASSERT(candidates->count <= ctx->view->members_count); /* No node is in both parts. */
     count_copies(ctx->view->store, spec, candidates);
     STORE_BRIEFS_FOREACH (assignment, ctx->view->store, .workload_uid = workload->uid)
         count_replica(&replicas, assignment);
@@ -200,6 +202,7 @@ void candidates_count_in_zone(struct candidates *candidates, uint64_t node, bool
     if (index == SIZE_MAX)
         return;
     uint32_t *replicas = &candidates->zone_replicas[candidates->zones[index]];
+    ASSERT(counts || *replicas >= candidates->nodes[index].replicas);
     if (counts)
         *replicas += candidates->nodes[index].replicas;
     else
@@ -248,6 +251,7 @@ bool candidate_is_as_liked(const struct candidates *candidates, const struct pla
 
 struct place_candidate candidate_at(const struct candidates *candidates, size_t index)
 {
+    ASSERT(index < candidates->count);
     struct place_candidate candidate = candidates->nodes[index];
     candidate.zone_replicas = candidates->zone_replicas[candidates->zones[index]];
     int64_t points = affinity_points(&candidates->affinity, candidates->members[index]);

@@ -36,7 +36,9 @@ static void displace(const struct preemptor *preemptor, struct control_pod *pod,
  * nothing, if no choice of victims makes room now. */
 static bool stop_victims(struct preemptor *preemptor, const struct control_member *self)
 {
+    /* Pods are stopped only by their own node, and only for a pod that already has its slot. */
     const struct reconcile_context *ctx = preemptor->ctx;
+    ASSERT(self->node == ctx->control->config.node && preemptor->pod_uid != NULL);
     struct place_cost price;
     buf_auto_t reason = BUF_INIT;
     if (!preemptor_choose_victims(preemptor, self, &price))
@@ -45,6 +47,7 @@ static bool stop_victims(struct preemptor *preemptor, const struct control_membe
     for (size_t i = 0; i < preemptor->count; i++) {
         const struct place_occupant *occupant = &preemptor->occupants[i];
         ASSERT(!is_preemptor(preemptor, occupant->pod_uid));
+        ASSERT(!occupant->is_victim || occupant->priority != INT32_MAX); /* That exempts a pod. */
         struct control_pod *victim =
             occupant->is_victim ? pod_find(ctx->control, occupant->pod_uid) : NULL;
         if (victim != NULL && pod_is_finished(victim))
@@ -59,6 +62,7 @@ static bool stop_victims(struct preemptor *preemptor, const struct control_membe
  * that was done before. */
 static bool clear_node(const struct reconcile_context *ctx, struct control_pod *pod)
 {
+    ASSERT(pod->preempts && pod->state == POD_ASSIGNED);
     const struct control_member *self = member_of(ctx->view, ctx->control->config.node);
     const struct wire_assignment *assignment = pod_assignment(ctx, pod);
     const bool fits = place_allocator_is_clear(&ctx->control->allocator, pod->uid);

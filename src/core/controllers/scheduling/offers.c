@@ -273,6 +273,7 @@ void offers_send(const struct reconcile_context *ctx, struct control_workload *w
 void offer_to(const struct reconcile_context *ctx, struct control_workload *workload,
               uint32_t ordinal, uint64_t node)
 {
+    ASSERT(node != ctx->control->config.node && member_of(ctx->view, node) != NULL);
     struct wire_offer offer = {.slot = workload_slot(workload, ordinal),
                                .workload_key = bytes_of_string(workload->key),
                                .object_generation = workload->generation,

@@ -13,6 +13,7 @@
  *    too. It then chooses the victims again, from its current pods, and stops them
  *    (displacement.c).
  * 4. The pod starts once they have terminated. Their workloads replace them like any lost pod. */
+#include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/status/pod_texts.h"
@@ -88,6 +89,9 @@ static bool takes_out_of_turn(struct preemptor *preemptor, uint32_t ordinal, uin
 static uint64_t cheapest_node(struct preemptor *preemptor, struct candidates *candidates,
                               uint32_t ordinal)
 {
+    /* Nodes are compared only for a pod that has none yet, and only by a node that has caught up.
+     */
+    ASSERT(preemptor->pod_uid == NULL && preemptor->ctx->view->may_heal);
     const struct reconcile_context *ctx = preemptor->ctx;
     const struct control_workload *workload = preemptor->workload;
     const struct wire_slot slot =
@@ -211,6 +215,7 @@ static bool is_time_to_preempt(const struct reconcile_context *ctx,
                                struct control_workload *workload, uint32_t ordinal,
                                boot_ms_t since_boot_ms)
 {
+    ASSERT(since_boot_ms != BOOT_MS_NEVER);
     const bool is_requested = workload->yielding.requested_wall_ms != 0;
     return workload_reached_or_schedule(ctx, workload,
                                         since_boot_ms + (is_requested ? 0 : PREEMPT_DELAY_MS)) &&

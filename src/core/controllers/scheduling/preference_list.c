@@ -126,6 +126,7 @@ void preference_list_sort(struct preferences *preferences, const struct control_
     const size_t preferred_count = preferences->preferred_count;
     if (preferences->count == 0)
         return;
+    ASSERT(preferred_count <= preferences->count);
     place_sort_preference_list(workload->uid, ordinal, preferences->nodes, preferred_count);
     place_sort_preference_list(workload->uid, ordinal, preferences->nodes + preferred_count,
                                preferences->count - preferred_count);

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/assert.h"
 #include "base/backoff.h"
 #include "base/bytes.h"
 #include "base/memory.h"
@@ -84,6 +85,7 @@ static void note_members(const struct reconcile_context *ctx)
             note_newcomer(ctx, state.node, 0);
         else if (old != NULL && old->silent_wall_ms != 0)
             note_newcomer(ctx, state.node, old->silent_wall_ms);
+        ASSERT(count == 0 || states[count - 1].node < state.node);
         states[count++] = state;
     }
     mem_free(balance->known);
@@ -268,6 +270,7 @@ void pod_mark_moves(const struct reconcile_context *ctx, const struct control_po
 
 void balance_offer(const struct reconcile_context *ctx, struct control_pod *pod, uint64_t node)
 {
+    ASSERT(pod_is_active(pod) && pod->offered_boot_ms == 0); /* A pod has one move at a time. */
     pod->offered_boot_ms = ctx->view->now.boot_ms;
     pod_mark_moves(ctx, pod, true, node);
     offer_to(ctx, pod->workload, pod->ordinal, node);
@@ -360,6 +363,7 @@ bool balance_accepts(const struct reconcile_context *ctx, const struct control_w
 bool balance_timed_out(const struct reconcile_context *ctx, struct control_workload *workload,
                        struct control_pod *pod, bool has_replacement)
 {
+    ASSERT(pod->offered_boot_ms != 0);
     uint32_t attempts_count = workload->respread.attempts_count;
     uint64_t ready_ms = backoff_ms(attempts_count > 1 ? attempts_count : 1, READY_MS, UINT64_MAX);
     return workload_reached_or_schedule(

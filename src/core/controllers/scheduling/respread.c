@@ -2,6 +2,7 @@
  * other nodes were full, tainted or not selected, and a rolling update replaces each pod in place.
  * A node offers one pod at a time to a node that has at least two replicas fewer. Each such move
  * lowers the sum of the squared replica counts, so the moves come to an end. */
+#include "base/assert.h"
 #include "base/backoff.h"
 #include "src/core/controllers/scheduling/scheduling.h"
 #include "src/core/controllers/state/local_pods.h"
@@ -62,6 +63,7 @@ void respread_check(const struct reconcile_context *ctx, struct control_workload
             now_boot_ms + backoff_ms(state->attempts_count + 1, DELAY_MS, UINT64_MAX);
     if (now_boot_ms >= state->due_boot_ms) {
         struct control_pod *pod = youngest_pod(ctx, workload);
+        ASSERT(pod != NULL && state->attempts_count <= DOUBLINGS_MAX);
         /* A node in a minority postpones replacing the pods of unreachable nodes, so the capacity
          * that those need may look free. */
         const uint64_t target =

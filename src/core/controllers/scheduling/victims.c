@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/assert.h"
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/text.h"
@@ -59,6 +60,7 @@ bool is_preemptor(const struct preemptor *preemptor, const uint8_t pod_uid[stati
 static void note_obstacle(struct preemptor *preemptor, const struct control_workload *owner,
                           const struct wire_assignment *pod, enum yield_time time)
 {
+    ASSERT(time != YIELD_NOW && owner != preemptor->workload);
     struct yield_obstacle *obstacle = &preemptor->obstacle;
     const bool is_running = pod->turn_end_wall_ms > preemptor->ctx->view->now.wall_ms;
     const wall_ms_t end_wall_ms = is_running ? pod->turn_end_wall_ms : UINT64_MAX;
