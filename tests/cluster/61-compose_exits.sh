@@ -125,6 +125,7 @@ YAML
 
 case_the_settings_of_exec_need_the_right_to_create_pods() {
     local token
+    discard_cluster # If an earlier case has used privileges in this namespace, no tenant may write there.
     given_disposable_cluster
     compose_write one <<<"services: {web: {SLEEPER, user: '1000'}}"
     compose_run one up
