@@ -81,7 +81,7 @@ for name in a b c d e; do places="$places $(cat "/run/$name.address"):$port"; do
 for pod in $(field pods '{.items[*].metadata.name}'); do
     # shellcheck disable=SC2016,SC2086 # The pod's shell expands the variables, and word splitting is intended.
     lost=$(shoal exec "$pod" -- sh -c 'for place; do
-        [ "$(printf "GET /big HTTP/1.0\r\n\r\n" | nc -w 20 ${place/:/ } | tail -c 100000 | tr -dc "\000" | wc -c)" = 100000 ] || echo "$place"
+        timeout 20 wget -qO /big "http://$place/big" && cmp -s /big /www/big || echo "$place"
     done' sh $places) ||
         fail "exec in $pod"
     [ -z "$lost" ] || fail "$pod does not reach $lost"
@@ -97,5 +97,5 @@ tunnels=$(inside a /opt/ip -d link show type wireguard)
 [ -n "$tunnels" ] || fail "there is no WireGuard device"
 inside a /opt/ip route show proto 83 | grep -q "/24 via $(cat /run/b.address) dev eth0" || fail "no direct route to b"
 inside a /opt/ip route show proto 83 | grep "via $(cat /run/d.address) dev eth0" && fail "a direct route to d"
-grep "do not work" /run/*.log && fail "an agent says so"
+grep -e "do not work" -e PodNetworkFailure /run/*.log && fail "an agent says so"
 say "all is well"

@@ -190,7 +190,8 @@ int podnet_restrict_link(const char *link, struct error *error)
             0)
             continue;
         if (!string_equal(settings[i].family, "ipv6") || error->errnum != ENOENT)
-            return -1; /* Only a missing IPv6 setting is tolerated. */
+            return -1;
+        *error = ERROR_INIT; /* A kernel without IPv6 lacks the setting, which is no failure. */
     }
     return 0;
 }
