@@ -80,7 +80,7 @@ void flapping_reconcile(const struct reconcile_context *ctx, struct control_pod 
     volume_constraints(view, workload->spec, pod->ordinal, &volumes);
     if (volumes.node != 0) {
         if (may_leave_with_volume(ctx, info, &volumes))
-            pod_evict(ctx, pod, CAUSE_TAINT, REASON);
+            pod_evict(ctx, pod, DISRUPTION_TAINT, REASON);
         return;
     }
     const bool is_due = silence_wait_ms(cost) > 0 && has_waited(view, info, cost) &&
@@ -92,5 +92,5 @@ void flapping_reconcile(const struct reconcile_context *ctx, struct control_pod 
     if (workload->on_silence == SILENCE_START_SPARE && (is_due || slot->running > 1))
         pod_mark_moves(ctx, pod, true, 0);
     else if (is_due)
-        pod_evict(ctx, pod, CAUSE_TAINT, REASON);
+        pod_evict(ctx, pod, DISRUPTION_TAINT, REASON);
 }

@@ -35,7 +35,7 @@ void lease_stops_observe(struct control *control, const struct wire_assignment *
      * with a count above 0. It may yet lose its slot to another pod, which must then continue the
      * count. */
     const bool is_stopped =
-        bytes_equal_string(assignment->disruption, CAUSE_LEASE) ||
+        bytes_equal_string(assignment->disruption, DISRUPTION_LEASE) ||
         (assignment->state == WIRE_ASSIGNMENT_STATE_INTENT && assignment->lease_stops > 0);
     if (!is_stopped && stops->noted_count == 0)
         return;
@@ -66,7 +66,7 @@ void lease_stops_record(const struct reconcile_context *ctx, struct wire_assignm
     const char *name =
         strchr(model_pod_key(assignment->workload_key, assignment->pod_name, key), '/') + 1;
     assignment->lease_stops += assignment->lease_stops < UINT32_MAX;
-    assignment->disruption = bytes_of_string(CAUSE_LEASE);
+    assignment->disruption = bytes_of_string(DISRUPTION_LEASE);
     lease_stops_observe(ctx->control, assignment);
     effects_warn(ctx->output->effects, "stopped pod %s for its lease: %s", name, reason);
     if (ctx->view->now.boot_ms >= stops->reported_until_boot_ms)

@@ -51,7 +51,7 @@ static void check_toleration(const struct reconcile_context *ctx, struct control
     if (seconds > TOLERATION_S_MAX)
         pod->tainted_boot_ms = 0;
     else if (has_been_tainted_for(ctx, pod, &pod->tainted_boot_ms, (uint64_t)seconds * 1000))
-        pod_expel(ctx, pod, CAUSE_TAINT, "the pod no longer tolerates a taint of its node");
+        pod_expel(ctx, pod, DISRUPTION_TAINT, "the pod no longer tolerates a taint of its node");
 }
 
 static bool is_leaving(const struct wire_member *member)
@@ -104,7 +104,7 @@ static void depart(const struct reconcile_context *ctx, struct control_pod *pod,
             has_been_tainted_for(ctx, pod, &pod->untolerated_boot_ms,
                                  departure.has_replacement ? UNREADY_MS
                                                            : stretched_ms(ctx->view, UNPLACED_MS)))
-            pod_evict(ctx, pod, CAUSE_TAINT, "the pod does not tolerate a taint of its node");
+            pod_evict(ctx, pod, DISRUPTION_TAINT, "the pod does not tolerate a taint of its node");
     } else if (!pod->workload->controller->runs_to_completion && pod->offered_boot_ms == 0 &&
                (!is_ready || (!waits && departure.has_turn))) {
         pod_stop(ctx, pod,
@@ -163,7 +163,7 @@ static void evacuate(const struct reconcile_context *ctx, struct control_pod *po
     } else {
         if (volumes.node == self->node && place_health_of(self).fault >= NODE_DISK_STUCK)
             pod->grace_ms = min_u64(pod->grace_ms, UNWRITABLE_GRACE_MS);
-        pod_evict(ctx, pod, CAUSE_TAINT, "the node is not ready");
+        pod_evict(ctx, pod, DISRUPTION_TAINT, "the node is not ready");
     }
 }
 

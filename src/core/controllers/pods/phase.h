@@ -6,11 +6,11 @@
 #include "src/core/controllers/status/pod_record.h"
 
 /* The reasons of Kubernetes' DisruptionTarget condition. */
-#define CAUSE_EVICTION   "EvictionByEvictionAPI"
-#define CAUSE_PREEMPTION "PreemptionByScheduler"
-#define CAUSE_TAINT      "DeletionByTaintManager"
-#define CAUSE_NODE       "TerminationByKubelet"
-#define CAUSE_LEASE      "LeaseNotRenewed"
+#define DISRUPTION_EVICTION   "EvictionByEvictionAPI"
+#define DISRUPTION_PREEMPTION "PreemptionByScheduler"
+#define DISRUPTION_TAINT      "DeletionByTaintManager"
+#define DISRUPTION_NODE       "TerminationByKubelet"
+#define DISRUPTION_LEASE      "LeaseNotRenewed"
 
 /* Advances the assignment's phase to what `status`, a report of the runtime, implies. */
 void phase_advance(struct wire_assignment *assignment, const struct wire_assignment *status);

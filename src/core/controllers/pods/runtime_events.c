@@ -103,7 +103,7 @@ void control_stop_all(struct control *control, const struct control_view *view,
     const struct reconcile_context ctx = {.control = control, .view = view, .output = output};
     WORKLOADS_FOREACH (workload, control, "")
         WORKLOAD_PODS_FOREACH (pod, workload)
-            pod_evict(&ctx, pod, CAUSE_EVICTION, "the node is leaving the cluster");
+            pod_evict(&ctx, pod, DISRUPTION_EVICTION, "the node is leaving the cluster");
 }
 
 struct control_stopping control_stop_unfinished(struct control *control,
@@ -114,7 +114,7 @@ struct control_stopping control_stop_unfinished(struct control *control,
     struct control_stopping stopping = {.pods_count = 0};
     PODS_FOREACH (pod, control)
         if (pod_is_active(pod))
-            pod_evict(&ctx, pod, CAUSE_NODE, "the node is shutting down");
+            pod_evict(&ctx, pod, DISRUPTION_NODE, "the node is shutting down");
     PODS_FOREACH (pod, control) /* A pod that had not started is already gone. */
         if (pod_is_stopping(pod)) {
             stopping.pods_count++;
@@ -136,7 +136,7 @@ bool control_evict(struct control *control, const struct control_view *view,
     else if (evict->grace_ms > 0)
         pod->grace_ms = evict->grace_ms;
     if (evict->evicts)
-        pod_evict(&ctx, pod, CAUSE_EVICTION, reason);
+        pod_evict(&ctx, pod, DISRUPTION_EVICTION, reason);
     else
         pod_disrupt(&ctx, pod, reason);
     return true;

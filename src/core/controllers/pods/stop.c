@@ -86,7 +86,7 @@ void pod_stop(const struct reconcile_context *ctx, struct control_pod *pod, cons
         assignment.reason = bytes_of_string(pod->disrupted ? REASON_DISRUPTED : "Stopping");
         assignment.message = bytes_of_string(reason);
         if (assignment.wants_move && !pod->disrupted)
-            assignment.disruption = bytes_of_string(CAUSE_EVICTION);
+            assignment.disruption = bytes_of_string(DISRUPTION_EVICTION);
     }
     pod_drain(ctx, pod, &assignment);
 }

@@ -24,12 +24,12 @@ static void displace(const struct preemptor *preemptor, struct control_pod *pod,
     const struct reconcile_context *ctx = preemptor->ctx;
     if (pod->workload->yielding.is_model) {
         pod->turn.has_yielded = pod->workload->yielding.has_yielded = true;
-        pod_evict(ctx, pod, CAUSE_PREEMPTION, "yielded its devices to another workload");
+        pod_evict(ctx, pod, DISRUPTION_PREEMPTION, "yielded its devices to another workload");
         return;
     }
     if (preemptor->workload->yielding.is_model)
         turn_cut_short(ctx, pod);
-    pod_expel(ctx, pod, CAUSE_PREEMPTION, reason);
+    pod_expel(ctx, pod, DISRUPTION_PREEMPTION, reason);
 }
 
 /* Chooses the victims among this node's current pods, and stops them. Returns false, and stops
