@@ -5,6 +5,7 @@
 #define SHOAL_QUOTAS_H
 
 #include "base/limit.h"
+#include "base/status/cause.h"
 #include "shoal/core.h"
 
 bool core_has_quota(const struct core *core, const char *namespace_name);
@@ -19,9 +20,9 @@ bool core_quota_has_open_charge(const struct core *core, const char *namespace_n
  * exist without being stored. */
 
 /* Checks a write of the canonical `body`. Appends to `rejection` why it is forbidden, if it is.
- * Returns true if it raises a usage. */
+ * `ret_cause` is CAUSE_NONE if it is not. Returns true if it raises a usage. */
 bool core_quota_check(struct core *core, const json_t *implicit, const char *key, struct bytes body,
-                      struct buf *rejection);
+                      struct buf *rejection, enum cause *ret_cause);
 /* Returns a new map from the quota's resources to their usage in thousandths, or NULL if the
  * namespace is too large to check. */
 json_t *core_quota_usage(struct core *core, const json_t *implicit, json_t *quota);

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/share.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "model/object/upload_part.h"
 #include "src/agent/agent_internal.h"
@@ -60,10 +61,10 @@ static int admit(struct agent *agent, const char *namespace_name, struct error *
     LIST_FOREACH (upload, &agent->uploads, entry)
         share_count(&share, string_equal(upload->namespace_name, namespace_name));
     if (!share_allows(SHARED_UPLOADS, share, 1))
-        return error_set(error, ERROR_LIMIT,
-                         "namespace %s " MODEL_UPLOAD_BUSY
-                         " %d archives on node %s; try again later",
-                         namespace_name, (int)share.own, agent->name);
+        return error_set_cause(
+            error, ERROR_LIMIT, CAUSE_UPLOADS_BUSY,
+            "namespace %s is already loading %d archives on node %s; try again later",
+            namespace_name, (int)share.own, agent->name);
     return 0;
 }
 

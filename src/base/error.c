@@ -8,17 +8,36 @@
 
 #include "base/array.h"
 #include "base/assert.h"
+#include "base/status/cause.h"
 
-int error_set(struct error *error, enum error_code code, const char *format, ...)
+__attribute__((format(printf, 4, 0))) static void fill(struct error *error, enum error_code code,
+                                                       enum cause cause, const char *format,
+                                                       va_list arguments)
 {
     ASSERT(error != NULL);
     ASSERT(code != ERROR_NONE);
+    vsnprintf(error->message, sizeof(error->message), format, arguments);
+    error->code = code;
+    error->cause = cause;
+    error->errnum = 0;
+}
+
+int error_set(struct error *error, enum error_code code, const char *format, ...)
+{
     va_list arguments;
     va_start(arguments, format);
-    vsnprintf(error->message, sizeof(error->message), format, arguments);
+    fill(error, code, CAUSE_NONE, format, arguments);
     va_end(arguments);
-    error->code = code;
-    error->errnum = 0;
+    return -1;
+}
+
+int error_set_cause(struct error *error, enum error_code code, enum cause cause, const char *format,
+                    ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    fill(error, code, cause, format, arguments);
+    va_end(arguments);
     return -1;
 }
 
@@ -47,6 +66,7 @@ int error_set_errno(struct error *error, int errnum, const char *format, ...)
         snprintf(error->message + used_bytes, sizeof(error->message) - used_bytes, ": %s",
                  strerror(errnum));
     error->code = code_of_errno(errnum);
+    error->cause = CAUSE_NONE;
     error->errnum = errnum;
     return -1;
 }

@@ -5,6 +5,7 @@ base_lib = static_library('base', files(
     'arena.c',
     'base64.c',
     'buf.c',
+    'cause.c',
     'cidr.c',
     'error.c',
     'hash.c',

@@ -96,7 +96,7 @@ static void load_done(void *user, const char *references, const struct error *er
     if (request == NULL)
         return;
     if (error != NULL) {
-        respond_error(request, error->code, error->message);
+        respond_with_error(request, error);
         return;
     }
     respond_json(request, 201,
@@ -110,7 +110,7 @@ static void load_end(void *state)
     struct api_request *request = load->request;
     struct api *api = request->api;
     if (load->handle == NULL) {
-        respond_error(request, load->error.code, load->error.message);
+        respond_with_error(request, &load->error);
         return;
     }
     load_resume(load);
@@ -146,7 +146,7 @@ static void on_removed(void *user, const char *names, uint64_t freed_bytes,
     if (request == NULL)
         return;
     if (error != NULL)
-        respond_error(request, error->code, error->message);
+        respond_with_error(request, error);
     else
         respond_json(request, 200,
                      json_pack("{s:s, s:s, s:o, s:I}", "kind", "ImageRemoval", "node",
@@ -232,7 +232,7 @@ void images_pull(struct api_request *request)
     pulling->request = request;
     if (api->host.images->pull(api->host.context, images_namespace(request), string_or_empty(image),
                                on_pulling, request, &pulling->pull, &error) < 0)
-        respond_error(request, error.code, error.message);
+        respond_with_error(request, &error);
     else
         respond_begin(request, 200, "application/json");
 }

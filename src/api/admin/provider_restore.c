@@ -40,7 +40,7 @@ static void restore_provider(struct api_request *request, bool is_recorded)
     const struct store_object *current = core_get(core, key);
     const bool exists = current != NULL;
     if (check_provider_entry(key, field_at(entry, "value"), &error) < 0)
-        respond_error(request, error.code, error.message);
+        respond_with_error(request, &error);
     else if (exists && (!is_settings || bytes_equal(current->body, bytes_of_buf(&body))))
         entry_respond(request, "unchanged");
     else if (is_settings && !is_recorded && entry_is_known(request, MODEL_ENTRY_PROVIDER, entry))

@@ -93,7 +93,7 @@ void entry_defer_node(struct api_request *request)
     if (!model_key_set(&node, MODEL_KIND_NODE, "", request->name))
         error_set(&error, ERROR_INVALID, "the name of the node is invalid");
     if (error.code != ERROR_NONE || model_node_check_edits(field_at(body, "value"), &error) < 0) {
-        respond_error(request, error.code, error.message);
+        respond_with_error(request, &error);
         return;
     }
     TEXT_FORMAT(key, MODEL_BACKUP_NODE_PREFIX "%s", node.name);

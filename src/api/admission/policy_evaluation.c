@@ -62,7 +62,7 @@ static bool may_apply(struct api *api, const struct model_admission_request *req
 /* ---- Outcomes */
 
 static void deny(struct progress *progress, const json_t *binding, const char *reason,
-                 const char *prefix, const char *message)
+                 bool names_binding, const char *prefix, const char *message)
 {
     static const struct {
         const char *reason;
@@ -77,7 +77,7 @@ static void deny(struct progress *progress, const json_t *binding, const char *r
     progress->reason = codes[i].reason;
     buf_printf(&progress->denial, "ValidatingAdmissionPolicy '%s'",
                field_text(binding, "spec.policyName"));
-    if (strstr(prefix, "policy") == NULL)
+    if (names_binding)
         buf_printf(&progress->denial, " with binding '%s'", field_text(binding, "name"));
     buf_printf(&progress->denial, " denied request: %s%s", prefix, message);
 }
@@ -87,7 +87,7 @@ static void misconfigured(struct progress *progress, const json_t *binding, bool
                           const char *message)
 {
     if (!string_equal(field_text(binding, "policy.failurePolicy"), "Ignore"))
-        deny(progress, binding, "",
+        deny(progress, binding, "", !is_policy,
              is_policy ? "failed to configure policy: " : "failed to configure binding: ", message);
 }
 
@@ -126,7 +126,7 @@ static void evaluate(struct admission_chain *chain, const json_t *binding,
     const struct model_policy_result result = model_policy_evaluate(input);
     JSON_ARRAY_FOREACH (failure, result.failures) {
         if (field_true(failure, "denies") || model_binding_has_action(spec, "Deny"))
-            deny(chain->state, binding, field_text(failure, "reason"), "",
+            deny(chain->state, binding, field_text(failure, "reason"), true, "",
                  field_text(failure, "message"));
         else if (model_binding_has_action(spec, "Warn"))
             warn(chain, binding, field_text(failure, "message"));
@@ -192,7 +192,7 @@ static void find_next_param(struct admission_chain *chain, const json_t *binding
     /* A selector does not show whether it has found all parameters. */
     if (problem == NULL && progress->is_listed &&
         (progress->params_count == 0 || path.name == NULL) && admission_fails_closed(chain))
-        deny(progress, binding, "", "failed to configure binding: ",
+        deny(progress, binding, "", true, "failed to configure binding: ",
              "a damaged state file may have lost its params; ask an administrator to run `shoal "
              "status`");
     else if (problem == NULL && progress->is_listed && progress->params_count == 0 &&

@@ -337,7 +337,7 @@ void oidc_put(struct api_request *request)
         error_set(&error, ERROR_INVALID, "the settings exceed %zu KiB",
                   OIDC_DOCUMENT_BYTES_MAX >> 10);
     if (error.code != ERROR_NONE || oidc_settings_check(settings, &error) < 0) {
-        respond_error(request, error.code, error.message);
+        respond_with_error(request, &error);
         return;
     }
     model_json_write(settings, &body);

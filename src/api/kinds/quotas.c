@@ -2,6 +2,7 @@
 #include "model/admission/quota.h"
 
 #include "base/json_foreach.h"
+#include "base/status/cause.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "shoal/quotas.h"
@@ -33,19 +34,21 @@ bool quotas_allow(struct api_request *request, const char *key, const struct mod
     const struct bytes body = {(const uint8_t *)object->canonical, object->size_bytes};
     struct api *api = request->api;
     buf_auto_t rejection = BUF_INIT;
+    enum cause cause = CAUSE_NONE;
     if (!info->namespaced || !core_has_quota(api->host.core, object->key.namespace_name))
         return true;
     json_auto_t *implicit = list_implicit(api, object->key.namespace_name);
-    if (core_quota_check(api->host.core, implicit, key, body, &rejection))
+    if (core_quota_check(api->host.core, implicit, key, body, &rejection, &cause))
         request->write->core_request.charges_quota = !request->write->core_request.dry_run;
     /* The steps of a pipeline come here too, but only the pipeline has an earlier version. */
     if (rejection.size_bytes == 0 && info == request->write->path.kind)
         core_quota_check_jobs(api->host.core, key, body, &rejection);
-    bool allowed = rejection.size_bytes == 0;
-    if (!allowed)
-        respond_failure(request, 403, "Forbidden", NULL, "%s \"%s\" is forbidden: %s", info->plural,
-                        object->key.name, buf_text(&rejection));
-    return allowed;
+    if (rejection.size_bytes == 0)
+        return true;
+    respond_cause(request, cause != CAUSE_NONE ? cause : CAUSE_QUOTA_TOO_SMALL);
+    respond_failure(request, 403, "Forbidden", NULL, "%s \"%s\" is forbidden: %s", info->plural,
+                    object->key.name, buf_text(&rejection));
+    return false;
 }
 
 json_t *quota_status(struct api *api, const struct store_object *object)

@@ -103,5 +103,5 @@ void node_forward(struct api_request *request, uint64_t node)
     peer_target_auto_t target = relay_target(request);
     const struct peer_request outgoing = {.target = &target, .client = request};
     if (peer_request_send(request->api, node, &outgoing, &callbacks, &forward->peer, &error) < 0)
-        respond_error(request, error.code, error.message);
+        respond_with_error(request, &error);
 }

@@ -157,7 +157,7 @@ static void remove_member(struct api_request *request, const struct core_member 
     /* A client shows what the removal loses before it takes over the vote. */
     if (!(is_off && core_request->dry_run) &&
         core_require_majority(request->api->host.core, &error) < 0)
-        respond_error(request, error.code, error.message);
+        respond_with_error(request, &error);
     else if ((json_array_size(causes) > 0 && !request_strict_flag(request, "keepVolumes")) ||
              (field_find(causes, "reason", MODEL_CAUSE_PINNED) != NULL && !is_off))
         respond_failure(request, 409, "Conflict", NULL,

@@ -79,7 +79,7 @@ static bool change_node(struct write *write)
     struct error error = ERROR_INIT;
     if (!write_is_apply(request) && !changes_only_cordon(write->current, write->document) &&
         core_require_majority(host->core, &error) < 0) {
-        respond_error(request, error.code, error.message);
+        respond_with_error(request, &error);
         return false;
     }
     if (!confirm_cordon(request, write->current, write->document))

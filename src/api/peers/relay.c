@@ -161,7 +161,7 @@ static void begin(struct api_request *request, uint64_t node, const char *who,
     peer_target_auto_t target = relay_target(request);
     const struct peer_request outgoing = {.target = &target, .client = request};
     if (peer_request_send(request->api, node, &outgoing, &callbacks, &relay->peer, &error) < 0)
-        respond_error(request, error.code, error.message);
+        respond_with_error(request, &error);
 }
 
 void relay(struct api_request *request, uint64_t node, const char *who)

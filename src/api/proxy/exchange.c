@@ -7,7 +7,6 @@
 #include "api/host/https.h"
 #include "base/array.h"
 #include "base/bytes.h"
-#include "base/status/error_texts.h"
 #include "http1/forward.h"
 #include "http1/framing.h"
 #include "http1/request.h"
@@ -115,7 +114,14 @@ static void fail(struct exchange *exchange, const char *message)
         respond_raw_end(exchange->request);
     else
         respond_failure(exchange->request, 503, "ServiceUnavailable", NULL,
-                        ERROR_TEXT_PROXY_FAILED ": %s", message);
+                        "error trying to reach service: %s", message);
+}
+
+static void fail_with(struct exchange *exchange, const struct error *error)
+{
+    if (exchange->stage == STAGE_HEAD)
+        respond_cause(exchange->request, error->cause);
+    fail(exchange, error->message);
 }
 
 static void finish(struct exchange *exchange)
@@ -286,8 +292,10 @@ static void on_ended(void *user, const struct error *error)
     exchange->dial = NULL;
     if (error == NULL && exchange->stage == STAGE_BODY && exchange->body.body == HTTP1_BODY_TO_END)
         finish(exchange);
+    else if (error != NULL)
+        fail_with(exchange, error);
     else
-        fail(exchange, error != NULL ? error->message : "the pod closed the connection");
+        fail(exchange, "the pod closed the connection");
 }
 
 /* ---- Starting */
@@ -328,7 +336,7 @@ void proxy_exchange(struct api_request *request, const struct proxy_target *targ
                                      .pod_host = buf_text(&exchange->pod_host)};
     if (host->dial->open_exposed(host->context, target->pod_uid, target->port, target->tls,
                                  &callbacks, &exchange->dial, &error) < 0) {
-        fail(exchange, error.message);
+        fail_with(exchange, &error);
         return;
     }
     format_head(request, buf_text(&exchange->pod_host), &head);
@@ -348,7 +356,7 @@ void proxy_exchange_extension(struct api_request *request, const struct api_http
                                           .pause = host->https->pause,
                                           .close = host->https->close};
     if (host->https->open(host->context, target, &callbacks, &exchange->dial, &error) < 0)
-        fail(exchange, error.message);
+        fail_with(exchange, &error);
     else
         send_request(exchange, head);
 }

@@ -1,6 +1,7 @@
 /* Serves gets of single objects. */
 
 #include "base/bytes.h"
+#include "base/status/cause.h"
 #include "model/custom/definition.h"
 #include "model/object/harm.h"
 #include "shoal/majority.h"
@@ -60,8 +61,10 @@ static void send_found(struct api_request *request, const struct view *view, str
 
 void read_warn_if_behind(struct api_request *request)
 {
-    if (core_is_behind(request->api->host.core))
-        respond_warning(request, MODEL_WARNING_BEHIND);
+    if (!core_is_behind(request->api->host.core))
+        return;
+    respond_cause(request, CAUSE_NODE_BEHIND);
+    respond_warning(request, MODEL_WARNING_BEHIND);
 }
 
 void get_handle(struct api_request *request, const struct resource_path *path)

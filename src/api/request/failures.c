@@ -5,6 +5,7 @@
 
 #include "base/array.h"
 #include "base/bytes.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "src/api/request/failures.h"
@@ -178,6 +179,18 @@ void respond_error(struct api_request *request, enum error_code code, const char
             return;
         }
     respond_failure(request, 500, "InternalError", NULL, "%s", message);
+}
+
+void respond_cause(struct api_request *request, enum cause cause)
+{
+    if (cause_name(cause) != NULL)
+        respond_header(request, CAUSE_HEADER, cause_name(cause));
+}
+
+void respond_with_error(struct api_request *request, const struct error *error)
+{
+    respond_cause(request, error->cause);
+    respond_error(request, error->code, error->message);
 }
 
 json_t *delete_status(json_t *object)

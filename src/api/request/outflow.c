@@ -49,7 +49,7 @@ void outflow_begin(struct api_request *request, struct outflow_source source, vo
                    const struct error *error)
 {
     if (error != NULL && error->code != ERROR_NONE) {
-        respond_error(request, error->code, error->message);
+        respond_with_error(request, error);
         return;
     }
     struct outflow *outflow = request_suspend(

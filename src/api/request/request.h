@@ -6,6 +6,7 @@
 #ifndef SHOAL_API_REQUEST_REQUEST_H
 #define SHOAL_API_REQUEST_REQUEST_H
 
+#include "base/status/cause.h"
 #include "http1/framing.h"
 #include "http1/names.h"
 #include "model/load.h"
@@ -286,6 +287,11 @@ void respond_failure(struct api_request *request, int status, const char *reason
                      const char *format, ...) __attribute__((format(printf, 5, 6)));
 void respond_success(struct api_request *request); /* A Status with no details. */
 void respond_error(struct api_request *request, enum error_code code, const char *message);
+/* The same for an error that has been filled. It passes the cause on to the client. */
+void respond_with_error(struct api_request *request, const struct error *error);
+/* Tells the client what the response means, unless `cause` is CAUSE_NONE. Call it before the status
+ * is set. */
+void respond_cause(struct api_request *request, enum cause cause);
 /* Responds with 404 in Kubernetes' wording: `deployments.apps "web" not found`. */
 void respond_not_found(struct api_request *request, const struct model_kind_info *kind,
                        const char *name);

@@ -33,7 +33,7 @@ static void on_added(void *user, const struct error *error)
 {
     struct api_request *request = request_resume(user);
     if (request != NULL && error != NULL)
-        respond_error(request, error->code, error->message);
+        respond_with_error(request, error);
     else if (request != NULL)
         respond_json(request, 200, json_incref(((struct addition *)request->pending.state)->pod));
 }

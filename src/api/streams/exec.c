@@ -9,6 +9,7 @@
 #include "base/json/dump.h"
 #include "base/json/parse.h"
 #include "base/memory.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "src/api/auth/authorize.h"
@@ -60,10 +61,15 @@ static json_t *status_of(int exit_code, const struct error *error)
 {
     char code[16];
     TEXT_FORMAT(code, "%d", exit_code);
+    /* The response's headers have been sent by now, so the cause is in the Status. */
     if (error != NULL)
-        return json_pack("{s:{}, s:s, s:o, s:s, s:i}", "metadata", "status", "Failure", "message",
-                         present_text(bytes_of_string(error->message)), "reason", "InternalError",
-                         "code", 500);
+        return json_pack(
+            "{s:{}, s:s, s:o, s:s, s:o*, s:i}", "metadata", "status", "Failure", "message",
+            present_text(bytes_of_string(error->message)), "reason", "InternalError", "details",
+            cause_name(error->cause) != NULL
+                ? json_pack("{s:[{s:s}]}", "causes", "reason", cause_name(error->cause))
+                : NULL,
+            "code", 500);
     if (exit_code == 0)
         return json_pack("{s:{}, s:s}", "metadata", "status", "Success");
     return json_pack("{s:{}, s:s, s:s+, s:s, s:{s:[{s:s, s:s}]}}", "metadata", "status", "Failure",

@@ -236,7 +236,7 @@ static void serve_local(struct api_request *request, const struct wire_assignmen
              error.code == ERROR_NOT_FOUND) /* 404 means that the pod is gone. */
         respond_failure(request, 400, "BadRequest", NULL, "%s", error.message);
     else
-        respond_error(request, error.code, error.message);
+        respond_with_error(request, &error);
 }
 
 void logs_serve_archive(struct api_request *request, const char *namespace_name,
@@ -249,7 +249,7 @@ void logs_serve_archive(struct api_request *request, const char *namespace_name,
         return;
     if (api->host.logs->open_archive(api->host.context, namespace_name, archive, &options,
                                      &begin(request)->log, &error) < 0)
-        respond_error(request, error.code, error.message);
+        respond_with_error(request, &error);
 }
 
 /* ---- Finding the pod's node */

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "api/host/volumes.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "model/encoding/json_search.h"
 #include "model/object/volume.h"
@@ -43,7 +44,9 @@ static uint64_t find_files_node(struct api_request *request, const char *pvc, co
         respond_not_found(request, &model_kind_persistentvolumeclaim, name);
     else if (bound == NULL || !MODEL_BINDING_OF(bound, &binding) || binding.is_external ||
              binding.node == 0)
-        respond_error(request, ERROR_UNSUPPORTED, MODEL_VOLUME_NEEDS_POD);
+        respond_with_error(request, &(struct error){.code = ERROR_UNSUPPORTED,
+                                                    .cause = CAUSE_VOLUME_NEEDS_POD,
+                                                    .message = MODEL_VOLUME_NEEDS_POD});
     else
         return binding.node;
     return 0;

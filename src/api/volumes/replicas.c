@@ -233,7 +233,7 @@ static void respond_result(struct api_request *request, json_t *json, const stru
     if (json != NULL)
         respond_json(request, 200, json);
     else
-        respond_error(request, error->code, error->message);
+        respond_with_error(request, error);
 }
 
 /* Lets features describe each PVC of the plan, because a backup may be newer than the replica. */
@@ -291,7 +291,7 @@ void volumes_failover(struct api_request *request)
         respond_error(request, ERROR_INVALID, "the body must be the plan of a failover");
     else if (!request->client.from_peer &&
              core_require_majority(request->api->host.core, &error) < 0)
-        respond_error(request, error.code, error.message);
+        respond_with_error(request, &error);
     else if (node != relay_self(request->api) && request->client.from_peer)
         respond_error(request, ERROR_UNAVAILABLE, "the membership is changing; try again");
     else if (node != relay_self(request->api))

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "model/admission/pod_security.h"
 #include "model/decode/workload.h"
@@ -233,6 +234,18 @@ static bool takes_foreign_port(struct api *api, struct bytes body, struct buf *r
     return exposure_is_gained(api, bytes_of_string("{}"), body, reason);
 }
 
+/* Returns what the client can change in a pod that violates the namespace's rules. If it must
+ * change two things, it learns of the second when it tries again. */
+static enum cause cause_of_violations(const struct model_pod_security *enforced,
+                                      const struct model_issues *issues)
+{
+    for (size_t i = 0; i < issues->count; i++)
+        if (string_has_suffix(issues->items[i].path, ".hostUsers"))
+            return CAUSE_NEEDS_USER_NAMESPACE;
+    return enforced->level == MODEL_POD_SECURITY_RESTRICTED ? CAUSE_NEEDS_RESTRICTED_POD
+                                                            : CAUSE_NONE;
+}
+
 bool admission_allows_privileges(struct api_request *request, const struct model_object *object)
 {
     const struct bytes body = model_object_body(object);
@@ -240,10 +253,12 @@ bool admission_allows_privileges(struct api_request *request, const struct model
         model_pod_security_of(namespace_body(request->api, object->key.namespace_name), "enforce");
     struct model_issues issues = {.items = NULL};
     bool allowed = model_pod_security_check(body, &enforced, false, &issues) == 0;
-    if (allowed)
+    if (allowed) {
         respond_warnings(request, &issues);
-    else
+    } else {
+        respond_cause(request, cause_of_violations(&enforced, &issues));
         respond_issues(request, 403, "Forbidden", &issues);
+    }
     model_issues_fini(&issues);
     return allowed && trust_allows_pods(request, object, takes_foreign_port);
 }

@@ -143,7 +143,7 @@ static void finish(struct collection *collection)
     if (collection->denial != NULL)
         (void)admit_accepts(collection->request, collection->denial, NULL);
     else if (collection->error.code != ERROR_NONE)
-        respond_error(collection->request, collection->error.code, collection->error.message);
+        respond_with_error(collection->request, &collection->error);
     else
         respond_list(collection);
 }

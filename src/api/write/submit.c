@@ -234,7 +234,7 @@ static bool seal_body(struct write *write)
     write->text = sealed;
     request->body = bytes_of_buf(&write->text);
     if (result < 0)
-        respond_error(write->request, error.code, error.message);
+        respond_with_error(write->request, &error);
     return result >= 0;
 }
 

@@ -1,7 +1,7 @@
 /* Create, replace and patch: turns the request into the document that enters the pipeline. */
 #include <string.h>
 
-#include "base/status/error_texts.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -94,8 +94,9 @@ static bool has_needed_version(struct write *write)
         field_text(write->document, "metadata.resourceVersion")[0] != '\0' ||
         write_shown(write) == NULL)
         return true;
-    respond_invalid_field(write->request, path->kind->plural, path->name, ERROR_TEXT_VERSION_FIELD,
-                          "must be specified for an update");
+    respond_cause(write->request, CAUSE_VERSION_REQUIRED);
+    respond_invalid_field(write->request, path->kind->plural, path->name,
+                          "metadata.resourceVersion", "must be specified for an update");
     return false;
 }
 

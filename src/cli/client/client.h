@@ -9,6 +9,7 @@
 
 #include "base/buf.h"
 #include "base/error.h"
+#include "base/status/cause.h"
 #include "cli/transport.h"
 
 /* Idle timeout. It must exceed the agent's own 30 s limit for a write. */
@@ -46,9 +47,10 @@ struct client_request {
 
 struct client_response {
     int status;
-    char result[32]; /* The Shoal-Result header. */
-    struct buf body; /* Empty if `on_body` consumed it. */
-    char **warnings; /* Text of each Warning header. */
+    char result[32];  /* The Shoal-Result header. */
+    enum cause cause; /* From the header CAUSE_HEADER. */
+    struct buf body;  /* Empty if `on_body` consumed it. */
+    char **warnings;  /* Text of each Warning header. */
     size_t warnings_count;
 };
 

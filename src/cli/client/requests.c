@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 #include "base/json/parse.h"
 #include "base/memory.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "http1/response.h"
 #include "model/encoding/json_writer.h"
@@ -44,7 +45,8 @@ static void take_response(struct client *client, struct client_response *respons
 {
     const struct http1_response *http = &client->http;
     const char *result = http1_response_header(http, "Shoal-Result", 0);
-    *response = (struct client_response){.status = http->status};
+    *response = (struct client_response){
+        .status = http->status, .cause = cause_parse(http1_response_header(http, CAUSE_HEADER, 0))};
     TEXT_COPY(response->result, string_or_empty(result));
     response->body = client->body;
     client->body = (struct buf){.limit_bytes = RESPONSE_BODY_BYTES_MAX};
@@ -52,9 +54,9 @@ static void take_response(struct client *client, struct client_response *respons
     const char *warning = NULL;
     while ((warning = http1_response_header(http, "Warning", response->warnings_count)) != NULL)
         response->warnings[response->warnings_count++] = warning_text(warning);
-    for (size_t i = 0; i < response->warnings_count && !client->was_behind; i++) {
-        client->was_behind = string_equal(response->warnings[i], MODEL_WARNING_BEHIND);
-        if (client->was_behind && client->on_behind != NULL)
+    if (response->cause == CAUSE_NODE_BEHIND && !client->was_behind) {
+        client->was_behind = true;
+        if (client->on_behind != NULL)
             client->on_behind(client->on_behind_context);
     }
 }
@@ -207,7 +209,7 @@ int client_response_check(const struct client_response *response, struct error *
                   "the token has expired or was revoked; get a new one with `shoal "
                   "kubeconfig`");
     else if (message != NULL)
-        error_set(error, code, "%s", message);
+        error_set_cause(error, code, response->cause, "%s", message);
     else
         error_set(error, code, "the agent responded with HTTP status %d and no message",
                   response->status);

@@ -12,7 +12,7 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/minmax.h"
-#include "base/status/error_texts.h"
+#include "base/status/cause.h"
 #include "model/encoding/json_field.h"
 #include "model/object/upload_part.h"
 #include "model/units/display.h"
@@ -269,8 +269,7 @@ static int ship(struct shipment shipment, const json_t *included, struct error *
     const struct images_scope *scope = shipment.scope;
     const uint64_t until_ms = client_now_ms(scope->client) + BUSY_MS_MAX;
     while (ship_once(shipment, included, error) < 0) {
-        if (strstr(error->message, MODEL_UPLOAD_BUSY) == NULL ||
-            client_now_ms(scope->client) >= until_ms)
+        if (error->cause != CAUSE_UPLOADS_BUSY || client_now_ms(scope->client) >= until_ms)
             return -1;
         *error = ERROR_INIT;
         output_progress(scope->cli, "%s: waiting for other uploads", shipment.files->request->path);
@@ -311,10 +310,12 @@ static int ship_delta(struct shipment shipment, const json_t *layers, uint64_t *
     return ship(shipment, layers, error);
 }
 
-/* Clears the error if more data would help. It would not after a quota or a full disk. */
+/* Clears the error if more data may help. A node rejects an archive as invalid if it omits data
+ * that the node lacks, whereas a quota or a full disk has another code. This does not rely on a
+ * cause, because uploads to a node of 0.4.0 would then fail. */
 static bool needs_more_data(struct error *error)
 {
-    if (strstr(error->message, ERROR_TEXT_MISSING) == NULL)
+    if (error->code != ERROR_INVALID)
         return false;
     *error = ERROR_INIT;
     return true;

@@ -10,6 +10,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/object/workspace.h"
@@ -114,7 +115,7 @@ static int copy_from_volume(struct files *files, struct cp_source *source, int *
                                          buf_text(&source->pvc)};
     if (volume_read_files(&volume, buf_text(&source->path), NULL, unpack, files, error) == 0)
         return 0;
-    const bool needs_pod = strstr(error->message, MODEL_VOLUME_NEEDS_POD) != NULL;
+    const bool needs_pod = error->cause == CAUSE_VOLUME_NEEDS_POD;
     /* A container also follows links, and needs no right to create pods. */
     if (source->may_use_pod &&
         (needs_pod || error->code == ERROR_INVALID || error->code == ERROR_DENIED)) {

@@ -5,7 +5,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
-#include "base/status/error_texts.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "compose/project.h"
 #include "dockerfile/ignore.h"
@@ -241,7 +241,7 @@ int cp_source_start_reader(struct cp_source *source, struct own_pod *reader, str
 {
     MEM_AUTO char *path = mem_strdup(buf_text(&source->path));
     if (own_pod_create(reader, reader_manifest(source, false), error) < 0 &&
-        (strstr(error->message, ERROR_TEXT_RESTRICTED) == NULL ||
+        (error->cause != CAUSE_NEEDS_RESTRICTED_POD ||
          own_pod_create(reader, reader_manifest(source, true), error) < 0))
         return error_prefix(error, "cannot create a pod that reads the volume");
     if (own_pod_await_start(reader, READER_START_MS, error) < 0)

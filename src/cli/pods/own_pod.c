@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "model/admission/pod_security.h"
 #include "model/encoding/json_field.h"
@@ -19,7 +20,7 @@ int own_pod_create(struct own_pod *pod, json_t *manifest, struct error *error)
     resource_path(&model_kind_pod, pod->namespace_name, NULL, &path);
     int result =
         client_call_json(pod->client, "POST", buf_text(&path), json_incref(owned), &created, error);
-    if (result < 0 && strstr(error->message, MODEL_USER_NAMESPACES_LABEL) != NULL) {
+    if (result < 0 && error->cause == CAUSE_NEEDS_USER_NAMESPACE) {
         json_object_set_new(json_object_get(owned, "spec"), "hostUsers", json_false());
         result = client_call_json(pod->client, "POST", buf_text(&path), json_incref(owned),
                                   &created, error);

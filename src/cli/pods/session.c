@@ -14,6 +14,7 @@
 #include "base/bytes.h"
 #include "base/json/parse.h"
 #include "base/percent.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "src/cli/client/resource.h"
@@ -132,7 +133,8 @@ static void take_status(struct session *session)
     else if (string_equal(field_text(cause, "reason"), "ExitCode"))
         session->code = atoi(field_text(cause, "message"));
     else if (session->failure != NULL)
-        error_set(session->failure, ERROR_INVALID, "%s", field_text(status, "message"));
+        error_set_cause(session->failure, ERROR_INVALID, cause_parse(field_text(cause, "reason")),
+                        "%s", field_text(status, "message"));
     else
         fprintf(session->cli->io.err, "shoal: %s\r\n", field_text(status, "message"));
 }

@@ -8,7 +8,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
-#include "base/status/error_texts.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "model/admission/pod_security.h"
 #include "model/encoding/json_field.h"
@@ -160,25 +160,13 @@ static struct old_runs old_runs_of(const struct run *run)
                              run->owner};
 }
 
-/* Returns true if a quota lacks room for an object of a kind that finished runs still have. */
-static bool is_crowded_out(const struct error *error)
-{
-    static const char *const resources[] = {
-        "persistentvolumeclaims=", "requests.storage=", "count/jobs.batch=", "secrets="};
-    for (size_t i = 0; i < ARRAY_LENGTH(resources); i++)
-        if (strstr(error->message, ERROR_TEXT_QUOTA_EXCEEDED) != NULL &&
-            strstr(error->message, resources[i]) != NULL)
-            return true;
-    return false;
-}
-
 /* `ret_created` may be NULL. */
 static int post_manifest(const struct run *run, const json_t *manifest, const char *query,
                          json_t **ret_created, struct error *error)
 {
     const struct old_runs runs = old_runs_of(run);
     while (post_once(run, manifest, query, ret_created, error) < 0) {
-        if (!is_crowded_out(error) ||
+        if (error->cause != CAUSE_QUOTA_OF_LEFTOVERS ||
             !old_runs_remove_oldest(&runs, kind_of(manifest)->owns_volume_data))
             return -1;
         *error = ERROR_INIT;
@@ -190,7 +178,7 @@ static int validate_run(const struct run *run, const json_t *manifest, struct er
 {
     if (post_manifest(run, manifest, "?dryRun=All", NULL, error) == 0)
         return 0;
-    if (strstr(error->message, MODEL_USER_NAMESPACES_LABEL) == NULL)
+    if (error->cause != CAUSE_NEEDS_USER_NAMESPACE)
         return -1;
     /* The namespace requires user namespaces, so retry with one. */
     *error = ERROR_INIT;

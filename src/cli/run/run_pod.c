@@ -5,7 +5,7 @@
 
 #include "base/json_foreach.h"
 #include "base/json_text.h"
-#include "base/status/error_texts.h"
+#include "base/status/cause.h"
 #include "base/status/pod_texts.h"
 #include "base/text.h"
 #include "cli/run.h"
@@ -30,7 +30,7 @@ int run_attach(const struct run *run, const char *pod, struct error *error)
     if (session_attach(run->cli, run->client, buf_text(&path), run->input, run->terminal, error) ==
         0)
         return 0;
-    if (strstr(error->message, ERROR_TEXT_NOT_RUNNING) == NULL)
+    if (error->cause != CAUSE_NOT_RUNNING)
         return -1;
     *error = ERROR_INIT;
     return 1;

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/percent.h"
+#include "base/status/cause.h"
 #include "model/object/workspace.h"
 #include "os/file.h"
 #include "os/platform.h"
@@ -88,7 +89,7 @@ int volume_read_files(const struct volume_source *source, const char *path, cons
 
 bool volume_read_is_unused(const struct error *error)
 {
-    return error->code == ERROR_NOT_FOUND || strstr(error->message, MODEL_VOLUME_NEEDS_POD) != NULL;
+    return error->code == ERROR_NOT_FOUND || error->cause == CAUSE_VOLUME_NEEDS_POD;
 }
 
 /* ---- Single files */

@@ -269,10 +269,10 @@ void core_quota_check_jobs(const struct core *core, const char *key, struct byte
 }
 
 bool core_quota_check(struct core *core, const json_t *implicit, const char *key, struct bytes body,
-                      struct buf *rejection)
+                      struct buf *rejection, enum cause *ret_cause)
 {
     struct control_view view = control_view_of(core);
-    return control_quota_check(core->control, &view, implicit, key, body, rejection);
+    return control_quota_check(core->control, &view, implicit, key, body, rejection, ret_cause);
 }
 
 static struct bytes assignment_body(void *context, const struct wire_assignment *assignment)

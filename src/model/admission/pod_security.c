@@ -8,7 +8,6 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
-#include "base/status/error_texts.h"
 #include "base/text.h"
 #include "model/admission/grants.h"
 #include "model/decode/priority.h"
@@ -141,7 +140,7 @@ static void violate(struct walk *walk, enum rule rule, const struct model_path *
                          buf_text(&level), rules[rule].name, rules[rule].fix);
     else
         model_check_report(walk->checker, path, MODEL_REASON_FORBIDDEN,
-                           ERROR_TEXT_POD_SECURITY "%s\": %s; %s", buf_text(&level),
+                           "violates PodSecurity \"%s\": %s; %s", buf_text(&level),
                            rules[rule].name, rules[rule].fix);
 }
 

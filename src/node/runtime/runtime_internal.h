@@ -16,6 +16,7 @@
 #include <bsd/sys/tree.h>
 #include <uv.h>
 
+#include "base/status/cause.h"
 #include "runtime/runtime.h"
 #include "src/node/runtime/cgroup/groups.h"
 #include "src/node/runtime/common/arena.h"
@@ -422,6 +423,7 @@ struct action_result {
     bool is_inconclusive; /* It failed because the shim or the response's parser did. */
     int exit_code;        /* Exec only; -1 if the command did not complete. */
     int http_status;      /* HTTP only; 0 if there was no final response. */
+    enum cause cause;     /* Of `message`. */
     char message[RUNTIME_MESSAGE_BYTES_MAX];
 };
 typedef void action_done_fn(void *user, const struct action_result *result);

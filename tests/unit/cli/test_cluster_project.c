@@ -6,6 +6,7 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "tests/unit/cli/cluster.h"
 #include "tests/unit/cli/fake.h"
@@ -54,8 +55,9 @@ static void on_pod_effect(const struct effect *effect)
 static int dial(void *context, const uint8_t pod_uid[static 16], uint16_t port, bool tls,
                 const struct api_dial_callbacks *callbacks, void **ret_dial, struct error *error)
 {
-    return error_set(error, ERROR_UNAVAILABLE, "%s",
-                     cluster_boot_ms < listens_boot_ms ? "connection refused" : "no response");
+    return error_set_cause(
+        error, ERROR_UNAVAILABLE,
+        cluster_boot_ms < listens_boot_ms ? CAUSE_CONNECTION_REFUSED : CAUSE_NONE, "no response");
 }
 
 static int pull(void *context, const char *namespace_name, const char *image,

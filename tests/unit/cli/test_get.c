@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/status/cause.h"
 #include "model/object/harm.h"
 #include "tests/unit/cli/fake.h"
 #include "tests/unit/cli/objects.h"
@@ -32,7 +33,7 @@ END_TEST
 
 START_TEST(test_get_from_a_node_that_is_behind)
 {
-    static const char warning[] = "Warning: 299 - \"" MODEL_WARNING_BEHIND "\"\r\n";
+    static const char warning[] = CAUSE_HEADER ": NodeBehind\r\n";
     static const struct fake_exchange script[] = {
         {.status = 200, .headers = warning, .body = LIST(KILLED)},
         {.status = 200, .headers = warning, .body = LIST("")}};

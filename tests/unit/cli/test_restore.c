@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/status/cause.h"
 #include "tests/unit/cli/fake.h"
 
 #define NAMESPACE  "/api/v1/namespaces/shop"
@@ -158,12 +159,14 @@ START_TEST(a_job_that_can_never_fit_its_quota_is_restored_as_suspended)
         {.request = "GET /version", .status = 200, .body = "{}"},
         {.request = "GET " NAMESPACE, .status = 200, .body = "{}"},
         {.request = "GET /apis/batch/v1/namespaces/shop/jobs/migrate", .status = 404, .body = "{}"},
-        {.status = 403, .body = "{\"kind\":\"Status\",\"message\":\"the Job could never start\"}"},
+        {.status = 403,
+         .headers = CAUSE_HEADER ": QuotaTooSmall\r\n",
+         .body = "{\"kind\":\"Status\",\"message\":\"zu klein\"}"},
         {.contains = "\"suspend\":true", .status = 201, .body = "{}"},
     };
     struct fake_run run = FAKE_RUN(script, "restore", "file", "-n", "shop", "job/migrate");
     ck_assert_int_eq(run.code, 0);
-    EXPECT_HAS(run.err, "as suspended: the Job could never start");
+    EXPECT_HAS(run.err, "as suspended: zu klein");
     fake_run_fini(&run);
 }
 END_TEST

@@ -4,6 +4,7 @@
 #include <fcntl.h>
 
 #include "base/memory.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "model/object/workspace.h"
 #include "os/file.h"
@@ -67,7 +68,8 @@ static int open_volume_root(struct agent *agent, const char *pvc, struct error *
     if (pvc_find(agent, pvc, &bound) &&
         !volume_find(agent->options->data_dir, bound.binding.volume, &path) &&
         (bound.binding.is_external || pvc_find_volume(agent, bound.binding.volume) != NULL))
-        return error_set(error, ERROR_UNSUPPORTED, MODEL_VOLUME_NEEDS_POD);
+        return error_set_cause(error, ERROR_UNSUPPORTED, CAUSE_VOLUME_NEEDS_POD,
+                               MODEL_VOLUME_NEEDS_POD);
     if (volume_send_check(agent, pvc, 0, 0, &binding, error) < 0)
         return -1;
     const int fd = open(buf_text(&path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);

@@ -8,6 +8,8 @@
 #ifndef SHOAL_BASE_ERROR_H
 #define SHOAL_BASE_ERROR_H
 
+#include <stdint.h>
+
 #define ERROR_MESSAGE_BYTES_MAX 1024
 
 /* The message for a write with an outdated resourceVersion. Kubernetes clients match on this text.
@@ -32,9 +34,14 @@ enum error_code {
     ERROR_INTERNAL,
 };
 
+/* See base/status/cause.h. It is not included, so that a new cause does not recompile every file.
+ */
+enum cause : uint16_t;
+
 struct error {
     enum error_code code;
-    int errnum; /* errno of the failed call, or 0. */
+    enum cause cause; /* Refines `code` for the few callers that need more; usually CAUSE_NONE. */
+    int errnum;       /* errno of the failed call, or 0. */
     char message[ERROR_MESSAGE_BYTES_MAX];
 };
 
@@ -47,6 +54,10 @@ struct error {
 /* Fills `error`, which must not be NULL, and returns -1 for use in `return error_set(...)`. */
 int error_set(struct error *error, enum error_code code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+
+/* Like `error_set`, but with a cause. */
+int error_set_cause(struct error *error, enum error_code code, enum cause cause, const char *format,
+                    ...) __attribute__((format(printf, 4, 5)));
 
 /* Like `error_set`, but appends ": " and the description of `errnum`. ENOSPC and EDQUOT become
  * ERROR_NO_SPACE, ENOENT becomes ERROR_NOT_FOUND, and all others ERROR_IO. */

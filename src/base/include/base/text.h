@@ -23,6 +23,12 @@ static inline bool string_has_prefix(const char *string, const char *prefix)
     return strncmp(string, prefix, strlen(prefix)) == 0;
 }
 
+static inline bool string_has_suffix(const char *text, const char *suffix)
+{
+    const size_t text_bytes = strlen(text), suffix_bytes = strlen(suffix);
+    return text_bytes >= suffix_bytes && string_equal(text + text_bytes - suffix_bytes, suffix);
+}
+
 /* Returns true if the NULL-terminated `list` contains `string`. */
 static inline bool string_in_list(const char *string, const char *const *list)
 {

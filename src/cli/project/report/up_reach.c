@@ -6,6 +6,7 @@
 #include "base/json/parse.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/status/cause.h"
 #include "base/status/error_texts.h"
 #include "base/text.h"
 #include "model/decode/ingress.h"
@@ -227,13 +228,9 @@ static bool discard_body(void *context, struct bytes data)
 static enum reach_probe judge_response(const struct client_response *response)
 {
     json_auto_t *body = json_parse_buf(&response->body);
-    const char *message = field_text(body, "message");
     if (!string_equal(field_text(body, "kind"), "Status"))
         return REACH_PROBE_RESPONDS;
-    return strstr(message, ERROR_TEXT_PROXY_FAILED) != NULL &&
-                   strcasestr(message, "connection refused") != NULL
-               ? REACH_PROBE_REFUSED
-               : REACH_PROBE_UNKNOWN;
+    return response->cause == CAUSE_CONNECTION_REFUSED ? REACH_PROBE_REFUSED : REACH_PROBE_UNKNOWN;
 }
 
 /* OPTIONS has no side effects. */

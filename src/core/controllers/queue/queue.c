@@ -12,7 +12,6 @@
 #include "base/compare.h"
 #include "base/integer.h"
 #include "base/memory.h"
-#include "base/status/error_texts.h"
 #include "src/core/controllers/admission/admission.h"
 #include "src/core/controllers/failover/silent_node_pod_facts.h"
 #include "src/core/controllers/jobs/gang_attempts.h"
@@ -392,10 +391,10 @@ static void report_excess(const struct queue_pass *pass)
         room = room_on_node(ctx->control, ctx->view, workload, workload->spec,
                             pass->order[0]->ordinal, ctx->control->config.node);
     if (room.exceeds_quota && !workload->exceeds_quota)
-        effects_object_event(ctx->output->effects, workload->key, true, "FailedCreate",
-                             "Error creating: " ERROR_TEXT_QUOTA_EXCEEDED
-                             ": %s: the Job needs more %s than the whole quota allows",
-                             room.quota_name, room.quota_resource);
+        effects_object_event(
+            ctx->output->effects, workload->key, true, "FailedCreate",
+            "Error creating: exceeded quota: %s: the Job needs more %s than the whole quota allows",
+            room.quota_name, room.quota_resource);
     workload->exceeds_quota = room.exceeds_quota;
 }
 

@@ -1,7 +1,6 @@
 /* Rejects a Job that could not start even if its namespace ran nothing else. Other Jobs wait for
  * their quota, but waiting would not help this one, and its user should learn that at once. */
 #include "base/json_foreach.h"
-#include "base/status/error_texts.h"
 #include "controllers/priority.h"
 #include "controllers/quota_usage.h"
 #include "model/admission/quota.h"
@@ -40,7 +39,7 @@ static void explain(const struct kube_resource_quota *quota, const char *resourc
 {
     char text[MODEL_QUANTITY_TEXT_BYTES_MAX];
     const bool has_scopes = quota->spec->scopes.count > 0 || quota->spec->scope_selector->is_set;
-    buf_printf(rejection, ERROR_TEXT_QUOTA_EXCEEDED ": %s: " ERROR_TEXT_QUOTA_NEVER ", because ",
+    buf_printf(rejection, "exceeded quota: %s: the Job could never start, because ",
                quota->metadata->name);
     if (need.pods_count > 1)
         buf_printf(rejection, "its %u pods must start together and need", need.pods_count);

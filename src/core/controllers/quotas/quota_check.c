@@ -3,7 +3,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
-#include "base/status/error_texts.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "controllers/priority.h"
 #include "controllers/quota_usage.h"
@@ -25,6 +25,7 @@ struct quota_check {
 
     json_t *before, *after; /* The usage of `quotas`, or NULL until it is needed. */
     struct buf reason;      /* Why the current quota rejects the write. */
+    enum cause cause;       /* Of `reason`. */
     bool raises_usage;
 };
 
@@ -71,6 +72,15 @@ static void reject_unspecified(struct quota_check *check, const struct kube_reso
     }
 }
 
+/* Returns true for a resource that a Job still holds after it has finished, so that a client can
+ * make room by deleting old Jobs. */
+static bool is_held_by_leftovers(const char *resource)
+{
+    return string_has_suffix(resource, "persistentvolumeclaims") ||
+           string_has_suffix(resource, "requests.storage") ||
+           string_has_suffix(resource, "secrets") || string_equal(resource, "count/jobs.batch");
+}
+
 static void reject_excess(struct quota_check *check, const struct kube_resource_quota *quota,
                           const json_t *before, const json_t *after)
 {
@@ -82,6 +92,8 @@ static void reject_excess(struct quota_check *check, const struct kube_resource_
         check->raises_usage = check->raises_usage || then > now;
         if (then <= model_amount_milli(hard.value) || then <= now)
             continue;
+        if (is_held_by_leftovers(resource))
+            check->cause = CAUSE_QUOTA_OF_LEFTOVERS;
         buf_printf(&check->reason, "%srequested: %s=%s, used: %s, limited: %s",
                    check->reason.size_bytes > 0 ? "; " : "", resource,
                    model_quota_format(resource, then - now, more_text),
@@ -109,23 +121,29 @@ static void check_quota(struct quota_check *check, size_t index, struct buf *rej
         reject_excess(check, quota, json_array_get(check->before, index),
                       json_array_get(check->after, index));
     if (check->reason.size_bytes > 0)
-        buf_printf(rejection, "%s: %s: %s",
-                   unspecified ? ERROR_TEXT_QUOTA_FAILED : ERROR_TEXT_QUOTA_EXCEEDED,
+        buf_printf(rejection, "%s: %s: %s", unspecified ? "failed quota" : "exceeded quota",
                    quota->metadata->name, buf_text(&check->reason));
 }
 
 bool control_quota_check(const struct control *control, const struct control_view *view,
                          const json_t *implicit, const char *key, struct bytes body,
-                         struct buf *rejection)
+                         struct buf *rejection, enum cause *ret_cause)
 {
-    struct quota_check check = {
-        .control = control, .view = view, .implicit = implicit, .key = key, .body = body};
+    struct quota_check check = {.control = control,
+                                .view = view,
+                                .implicit = implicit,
+                                .key = key,
+                                .body = body,
+                                .cause = CAUSE_QUOTA_EXCEEDED};
+    *ret_cause = CAUSE_NONE;
     if (!model_key_parse(key, &check.parsed))
         return false;
     check.quotas = control_quotas_of(view->store, check.parsed.namespace_name);
     check.json = model_body_parse(body);
     for (size_t i = 0; i < check.quotas.count && check.reason.size_bytes == 0; i++)
         check_quota(&check, i, rejection);
+    if (check.reason.size_bytes > 0)
+        *ret_cause = check.cause;
     buf_fini(&check.reason);
     json_decref(check.json);
     mem_free(check.quotas.items);

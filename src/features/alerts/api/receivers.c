@@ -150,7 +150,7 @@ static void receivers_put(struct api_request *request)
     json_auto_t *document = model_body_parse(bytes_of_buf(&request->body));
     if (encode(document, &body, &error) < 0 || check_room(host->core, key, &error) < 0 ||
         vault_seal(host, key, bytes_of_buf(&body), &sealed, &error) < 0)
-        respond_error(request, error.code, error.message);
+        respond_with_error(request, &error);
     else
         pending_submit(request,
                        &(struct core_request){.verb = CORE_APPLY,
@@ -188,13 +188,13 @@ static void restore_receiver(struct api_request *request, bool is_recorded)
     const bool exists = current != NULL;
     if (encode(document, &body, &error) < 0 ||
         vault_seal(host, key, bytes_of_buf(&body), &sealed, &error) < 0)
-        respond_error(request, error.code, error.message);
+        respond_with_error(request, &error);
     else if (exists && bytes_equal(current->body, bytes_of_buf(&sealed)))
         entry_respond(request, "unchanged");
     else if (!is_recorded && entry_is_known(request, MODEL_ENTRY_RECEIVER, entry))
         entry_respond(request, "omitted: this cluster has removed or changed it since");
     else if (check_room(host->core, key, &error) < 0)
-        respond_error(request, error.code, error.message);
+        respond_with_error(request, &error);
     else if (exists && !field_true(entry, "overwrite"))
         entry_respond(request, "skipped: it exists and differs; --overwrite replaces it");
     else if (!is_recorded && !field_true(entry, "dryRun"))

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/json/list.h"
-#include "base/status/error_texts.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "model/admission/grants.h"
 #include "model/encoding/json_field.h"
@@ -127,7 +127,7 @@ static int create_once(const struct restore *restore, const struct backup_object
 {
     if (write_once(restore, object, json, false, dry_run, ret_changed, error) == 0)
         return 0;
-    if (strstr(error->message, ERROR_TEXT_QUOTA_NEVER) == NULL)
+    if (error->cause != CAUSE_QUOTA_TOO_SMALL)
         return -1;
     json_object_set_new(json_object_get(json, "spec"), "suspend", json_true());
     if (write_once(restore, object, json, false, dry_run, ret_changed, &ERROR_INIT) < 0)
@@ -209,7 +209,7 @@ int restore_write(const struct restore *restore, const struct backup_object *obj
     /* A version can conflict with a change of the status, so it is sent only if it is required. */
     if (!kind->is_custom && !kind->defines_resource) {
         int result = write_once(restore, object, json, true, dry_run, ret_changed, error);
-        if (result == 0 || strstr(error->message, ERROR_TEXT_VERSION_FIELD) == NULL)
+        if (result == 0 || error->cause != CAUSE_VERSION_REQUIRED)
             return result;
     }
     json_object_set(metadata, "resourceVersion", field_at(current, "metadata.resourceVersion"));

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "base/status/error_texts.h"
+#include "base/status/cause.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/build_pod.h"
 #include "src/cli/client/resource.h"
@@ -73,7 +73,7 @@ static int create(struct own_pod *pod, json_t *manifest, struct error *error)
 {
     if (own_pod_create(pod, json_incref(manifest), error) == 0)
         return 0;
-    if (strstr(error->message, ERROR_TEXT_RESTRICTED) != NULL) {
+    if (error->cause == CAUSE_NEEDS_RESTRICTED_POD) {
         fprintf(pod->cli->io.err,
                 "Namespace %s enforces the restricted Pod Security Standard, so RUN needs a "
                 "USER other than root.\n",
@@ -82,10 +82,10 @@ static int create(struct own_pod *pod, json_t *manifest, struct error *error)
         if (own_pod_create(pod, json_incref(manifest), error) == 0)
             return 0;
     }
-    const struct error cause = *error;
-    const bool is_quota = strstr(cause.message, ERROR_TEXT_QUOTA_EXCEEDED) != NULL ||
-                          strstr(cause.message, ERROR_TEXT_QUOTA_FAILED) != NULL;
-    return error_set(error, cause.code, "cannot create the build's pod: %s%s", cause.message,
+    const struct error failure = *error;
+    const bool is_quota =
+        failure.cause == CAUSE_QUOTA_EXCEEDED || failure.cause == CAUSE_QUOTA_OF_LEFTOVERS;
+    return error_set(error, failure.code, "cannot create the build's pod: %s%s", failure.message,
                      is_quota ? "; `shoal build` sets its limits with --cpus, --memory and --disk"
                               : "");
 }

@@ -12,9 +12,6 @@
 #include "image/reference.h"
 #include "image/store.h"
 
-/* Part of the error message when `bytes_left` is used up. */
-#define LAYER_OVER_BUDGET "the image unpacks to more than"
-
 struct layer_info {
     char diff_id[IMAGE_DIGEST_BYTES_MAX]; /* Digest of the uncompressed tar. */
     uint64_t size_bytes;                  /* Sum of the file sizes. */

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "dirtree/dirtree.h"
 #include "src/node/image/files.h"
@@ -68,8 +69,9 @@ static int check_size(struct unpack *unpack, struct archive_entry *entry, uint64
         return error_set(error, ERROR_LIMIT, "it is larger than %llu bytes",
                          (unsigned long long)unpack->limits->file_bytes_max);
     if ((uint64_t)size > *unpack->bytes_left)
-        return error_set(error, ERROR_LIMIT, LAYER_OVER_BUDGET " %llu bytes",
-                         (unsigned long long)unpack->limits->unpacked_bytes_max);
+        return error_set_cause(error, ERROR_LIMIT, CAUSE_IMAGE_TOO_LARGE,
+                               "the image unpacks to more than %llu bytes",
+                               (unsigned long long)unpack->limits->unpacked_bytes_max);
     *unpack->bytes_left -= (uint64_t)size;
     unpack->info.size_bytes += (uint64_t)size;
     *ret_size_bytes = (uint64_t)size;

@@ -9,7 +9,6 @@
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/minmax.h"
-#include "base/status/error_texts.h"
 #include "base/text.h"
 #include "image/digest.h"
 #include "os/file.h"
@@ -227,7 +226,7 @@ static int add_range(struct bundle *bundle, struct copy *copy, json_t *range, in
         if (cancelled != NULL && atomic_load(cancelled))
             return error_set(error, ERROR_UNAVAILABLE, "the load was canceled");
         if ((size = pread(fd, piece, min_u64((uint64_t)left, DELTA_PIECE_BYTES), offset)) <= 0)
-            return error_set(error, ERROR_CORRUPT, "a range of delta.json" ERROR_TEXT_MISSING);
+            return error_set(error, ERROR_CORRUPT, "a range of delta.json is missing");
         if (copy_add(bundle, copy, piece, (size_t)size, error) < 0)
             return -1;
     }

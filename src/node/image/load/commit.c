@@ -10,7 +10,7 @@
 
 #include "base/array.h"
 #include "base/memory.h"
-#include "base/status/error_texts.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "image/digest.h"
 #include "os/space.h"
@@ -66,8 +66,7 @@ static int open_blob(const struct commit *commit, const struct plan_layer *layer
         return fd;
     fd_close(fd);
     return error_set(error, ERROR_CORRUPT,
-                     "the archive is truncated or incomplete: the layer" ERROR_TEXT_MISSING
-                     ", and this node "
+                     "the archive is truncated or incomplete: the layer is missing, and this node "
                      "does not have it");
 }
 
@@ -90,7 +89,7 @@ static int unpack_layer(struct commit *commit, const struct plan_layer *layer,
     if (unpacked_create(commit->dir_fd, name, &source, commit->options, &commit->bytes_left,
                         ret_info, commit->warnings, error) == 0)
         return bundle_check_space(commit->bundle, 0, error);
-    if (commit->is_limited_by_disk && strstr(error->message, LAYER_OVER_BUDGET) != NULL)
+    if (commit->is_limited_by_disk && error->cause == CAUSE_IMAGE_TOO_LARGE)
         error_set_errno(error, ENOSPC, "the image " SPACE_TOO_LITTLE);
     return -1;
 }
@@ -152,7 +151,7 @@ static int prepare_layer(struct commit *commit, const struct plan_layer *layer, 
     if (layer->file == NULL && commit->bundle->own_blobs != NULL &&
         json_object_get(commit->bundle->own_blobs, layer->digest) == NULL)
         return error_set(error, ERROR_CORRUPT,
-                         "the archive is truncated or incomplete: layer %s" ERROR_TEXT_MISSING,
+                         "the archive is truncated or incomplete: layer %s is missing",
                          layer->digest);
     hold_pair(commit, layer->digest, layer->diff_id);
     if (find_layer(commit, layer->diff_id) != NULL)

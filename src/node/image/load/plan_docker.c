@@ -2,7 +2,6 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "base/status/error_texts.h"
 #include "base/text.h"
 #include "image/digest.h"
 #include "os/file.h"
@@ -36,8 +35,8 @@ static int find_file(const struct planner *planner, const char *name, const char
     const struct bundle_file *file = bundle_find(planner->bundle, name);
     if (file == NULL)
         return error_set(error, ERROR_CORRUPT,
-                         "the archive is truncated or incomplete: %s \"%s\"" ERROR_TEXT_MISSING,
-                         what, text_quote(name, quoted));
+                         "the archive is truncated or incomplete: %s \"%s\" is missing", what,
+                         text_quote(name, quoted));
     *ret_file = file;
     return 0;
 }

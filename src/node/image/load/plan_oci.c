@@ -4,7 +4,6 @@
 
 #include "base/array.h"
 #include "base/memory.h"
-#include "base/status/error_texts.h"
 #include "base/text.h"
 #include "src/node/image/format/manifest.h"
 #include "src/node/image/format/platform.h"
@@ -21,7 +20,7 @@ static int find_blob(const struct planner *planner, const struct descriptor *des
     const struct bundle_file *file = bundle_find_blob(planner->bundle, descriptor->digest);
     if (file == NULL)
         return error_set(error, ERROR_CORRUPT,
-                         "the archive is truncated or incomplete: %s %s" ERROR_TEXT_MISSING, what,
+                         "the archive is truncated or incomplete: %s %s is missing", what,
                          descriptor->digest);
     if (!string_equal(file->digest, descriptor->digest))
         return error_set(error, ERROR_CORRUPT, "digest mismatch: %s %s hashes to %s", what,

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/status/cause.h"
 #include "base/status/port_list.h"
 #include "base/text.h"
 #include "base/utf8.h"
@@ -51,6 +52,7 @@ static void finish(struct action_run *run, bool success, int exit_code, const ch
     struct action_result result = {.success = success,
                                    .exit_code = exit_code,
                                    .http_status = run->http_status,
+                                   .cause = run->cause,
                                    .is_inconclusive = run->is_inconclusive};
     action_done_fn *done = run->done;
     void *user = run->user;
@@ -244,6 +246,8 @@ static void on_exec_reply(void *user, const struct shim_message *reply, const st
     if (error != NULL && error->code == ERROR_UNAVAILABLE) {
         finish_without_shim(run);
     } else if (error != NULL) {
+        /* The container can exit while the call is on its way. The shim then does not find it. */
+        run->cause = error->code == ERROR_NOT_FOUND ? CAUSE_NOT_RUNNING : CAUSE_NONE;
         action_finish(run, false, error->message);
     } else if (run->timeout_ms > 0) { /* The command has started. Its exit arrives as an event. */
         deadline_set(&runtime_of(run)->deadlines, &run->deadline,

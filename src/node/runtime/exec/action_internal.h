@@ -2,6 +2,7 @@
 #ifndef SHOAL_RUNTIME_EXEC_ACTION_INTERNAL_H
 #define SHOAL_RUNTIME_EXEC_ACTION_INTERNAL_H
 
+#include "base/status/cause.h"
 #include "runtime/exec.h"
 #include "src/node/runtime/launch/launch.h"
 #include "src/node/runtime/runtime_internal.h"
@@ -32,6 +33,7 @@ struct action_run {
     struct socket_run *socket; /* May be NULL. */
     int http_status;           /* For `struct action_result`. */
     bool is_inconclusive;      /* Likewise. */
+    enum cause cause;          /* Likewise. */
     struct error failure;      /* A start error that has not been reported yet. */
     enum runtime_copy copy;    /* Used only by exec sessions. */
     /* `streams.wanted` is set for interactive sessions (session.c). */

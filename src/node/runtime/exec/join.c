@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <stdio.h>
 
-#include "base/status/error_texts.h"
 #include "base/text.h"
 #include "src/node/runtime/cgroup/groups_internal.h"
 #include "src/node/runtime/child/setup.h"
@@ -31,7 +30,7 @@ int runtime_join_container(struct runtime *runtime, const char *pod_id, struct a
     const struct managed_container *container = pod->containers[0];
     const char *name = container_spec(container)->name;
     if (container->stage != CONTAINER_RUN || managed_pod_is_terminating(pod))
-        return error_set(error, ERROR_CONFLICT, "pod %s" ERROR_TEXT_NOT_RUNNING, pod->spec.name);
+        return error_set(error, ERROR_CONFLICT, "pod %s is not running", pod->spec.name);
     int netns_fd = netns_open(pod->pause_pid, pod_id, error);
     if (netns_fd < 0)
         return -1;

@@ -10,6 +10,7 @@
 #include "base/integer.h"
 #include "base/memory.h"
 #include "base/share.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "src/node/runtime/common/netns.h"
 #include "src/node/runtime/lifecycle/open_requests.h"
@@ -46,8 +47,9 @@ void runtime_dial_close(struct runtime_dial *dial)
 /* Frees the dial, and explains `status` in `error`. */
 static int dial_fail(struct runtime_dial *dial, int status, struct error *error)
 {
-    error_set(error, ERROR_UNAVAILABLE, "cannot forward to port %u of the pod: %s", dial->port,
-              uv_strerror(status));
+    error_set_cause(error, ERROR_UNAVAILABLE,
+                    status == UV_ECONNREFUSED ? CAUSE_CONNECTION_REFUSED : CAUSE_NONE,
+                    "cannot forward to port %u of the pod: %s", dial->port, uv_strerror(status));
     dial_free(dial);
     return -1;
 }

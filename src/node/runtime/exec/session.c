@@ -11,7 +11,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/share.h"
-#include "base/status/error_texts.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "os/file.h"
 #include "runtime/exec.h"
@@ -143,7 +143,7 @@ static void on_process_exited(void *user, const struct action_result *result)
     exec->run = NULL;
     exec->exit_code = result->exit_code;
     if (result->exit_code < 0)
-        error_set(&exec->error, ERROR_INVALID, "%s", result->message);
+        error_set_cause(&exec->error, ERROR_INVALID, result->cause, "%s", result->message);
     check_exit(exec);
 }
 
@@ -363,8 +363,9 @@ static int find_running(struct runtime *runtime, const char *pod_id, const char 
     if (choose_container(pod, name, &index, error) < 0)
         return -1;
     if (pod->containers[index]->stage != CONTAINER_RUN)
-        return error_set(error, ERROR_CONFLICT, "container %s of pod %s" ERROR_TEXT_NOT_RUNNING,
-                         pod->spec.containers[index].name, pod->spec.name);
+        return error_set_cause(error, ERROR_CONFLICT, CAUSE_NOT_RUNNING,
+                               "container %s of pod %s is not running",
+                               pod->spec.containers[index].name, pod->spec.name);
     if (!has_session_slot(pod))
         return error_set(error, ERROR_LIMIT,
                          "the namespace has too many exec and attach sessions on this node");

@@ -6,7 +6,6 @@
 #include <unistd.h>
 
 #include "base/memory.h"
-#include "base/status/error_texts.h"
 #include "os/file.h"
 #include "src/node/runtime/common/unix_socket.h"
 #include "src/node/runtime/shim/protocol.h"
@@ -338,7 +337,7 @@ void attach_begin(struct shim *shim, const struct shim_message *call)
         reply_error(shim, call->id, ERROR_INVALID, "malformed request to the shim");
     else if (instance == NULL || instance->process.pid == 0 || !instance->process.ready ||
              instance->attempt != call->attempt)
-        reply_error(shim, call->id, ERROR_NOT_FOUND, "the container" ERROR_TEXT_NOT_RUNNING);
+        reply_error(shim, call->id, ERROR_NOT_FOUND, "the container is not running");
     else if (shim->attachments_count >= SHIM_EXECS_MAX)
         reply_error(shim, call->id, ERROR_LIMIT, "too many attach sessions on this node");
     else

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/bytes.h"
+#include "base/status/cause.h"
 #include "shoal/coordinator.h"
 #include "tests/unit/core/step/cluster.h"
 
@@ -78,12 +79,16 @@ START_TEST(an_implicit_object_counts_once)
     ck_assert(!core_has_quota(core, "default"));
     cluster_write(&c, 0, CORE_APPLY, "resourcequotas/default/q", QUOTA, CORE_ACK_LOCAL, 0);
     ck_assert(core_has_quota(core, "default"));
-    ck_assert(core_quota_check(core, NULL, "configmaps/default/a", body, &rejection));
-    ck_assert(!core_quota_check(core, implicit, "configmaps/default/root", body, &rejection));
+    enum cause cause;
+    ck_assert(core_quota_check(core, NULL, "configmaps/default/a", body, &rejection, &cause));
+    ck_assert_int_eq(cause, CAUSE_NONE);
+    ck_assert(
+        !core_quota_check(core, implicit, "configmaps/default/root", body, &rejection, &cause));
     ck_assert_str_eq(buf_text(&rejection), "");
-    ck_assert(core_quota_check(core, implicit, "configmaps/default/a", body, &rejection));
+    ck_assert(core_quota_check(core, implicit, "configmaps/default/a", body, &rejection, &cause));
     ck_assert_str_eq(buf_text(&rejection),
                      "exceeded quota: q: requested: configmaps=1, used: 1, limited: 1");
+    ck_assert_int_eq(cause, CAUSE_QUOTA_EXCEEDED);
     buf_fini(&rejection);
     json_decref(implicit);
 }

@@ -2,13 +2,14 @@
 #ifndef SHOAL_CONTROLLERS_QUOTA_USAGE_H
 #define SHOAL_CONTROLLERS_QUOTA_USAGE_H
 
+#include "base/status/cause.h"
 #include "controllers/control.h"
 
 /* These implement `core_quota_check`, `core_quota_check_jobs` and `core_quota_usage`
  * (shoal/quotas.h). */
 bool control_quota_check(const struct control *control, const struct control_view *view,
                          const json_t *implicit, const char *key, struct bytes body,
-                         struct buf *rejection);
+                         struct buf *rejection, enum cause *ret_cause);
 void control_quota_check_jobs(const struct store *store, const char *key, struct bytes body,
                               struct buf *rejection);
 json_t *control_quota_status(const struct control *control, const struct control_view *view,

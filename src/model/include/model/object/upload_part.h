@@ -4,7 +4,4 @@
 
 /* An image that is loaded into a namespace under this name goes only to the node's build cache. */
 #define MODEL_UPLOAD_PART_IMAGE "localhost/files:upload-part"
-/* Part of the error of a node that has no capacity for another load yet. */
-#define MODEL_UPLOAD_BUSY "is already loading"
-
 #endif
