@@ -18,6 +18,20 @@ static const char *const names[] = {
     [CAUSE_VOLUME_NEEDS_POD] = "VolumeNeedsPod",
     [CAUSE_NOT_RUNNING] = "NotRunning",
     [CAUSE_CONNECTION_REFUSED] = "ConnectionRefused",
+    [CAUSE_SHORTAGE] = "Shortage",
+    [CAUSE_HOST_PORT] = "HostPort",
+    [CAUSE_ANTI_AFFINITY] = "AntiAffinity",
+    [CAUSE_CONSTRAINTS] = "Constraints",
+    [CAUSE_CORDONED] = "Cordoned",
+    [CAUSE_TAINTED] = "Tainted",
+    [CAUSE_DRIVER_UNREGISTERED] = "DriverUnregistered",
+    [CAUSE_SECRET_MISSING] = "SecretMissing",
+    [CAUSE_CONFIGMAP_MISSING] = "ConfigmapMissing",
+    [CAUSE_CLAIM_MISSING] = "ClaimMissing",
+    [CAUSE_CLAIM_DELETING] = "ClaimDeleting",
+    [CAUSE_CLAIM_UNMATCHED] = "ClaimUnmatched",
+    [CAUSE_CLAIM_PROVISIONING] = "ClaimProvisioning",
+    [CAUSE_CLAIM_BUSY] = "ClaimBusy",
 };
 
 const char *cause_name(enum cause cause)

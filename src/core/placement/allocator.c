@@ -30,6 +30,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "model/admission/pod_security.h"
 #include "model/pod/gpu_sharing.h"
@@ -130,7 +131,7 @@ static uint64_t devices_used(const struct place_allocator *allocator, size_t at)
 /* Returns true if one of the pod's extended resources is short, and writes why to `reason`. A pod
  * that can join a shared GPU needs no free one. */
 static bool lacks_devices(const struct place_allocator *allocator,
-                          const struct model_workload *workload, char *reason)
+                          const struct model_workload *workload, struct place_reason *reason)
 {
     const struct model_requests *requests = &workload->requests;
     const bool joins = held_gpus_can_share(allocator, workload);
@@ -191,20 +192,19 @@ static const struct model_host_port *taken_port(const struct place_allocator *al
 }
 
 bool place_allocator_fits(const struct place_allocator *allocator,
-                          const struct model_workload *workload,
-                          char reason[static PLACE_REASON_BYTES])
+                          const struct model_workload *workload, struct place_reason *reason)
 {
     const struct model_requests *requests = &workload->requests;
     const struct wire_resources *capacity = &allocator->capacity;
     model_privileges_t rejected = workload->privileges & allocator->forbidden;
     if (rejected != 0) {
-        snprintf(reason, PLACE_REASON_BYTES, "the node forbids %s (agent --forbid)",
-                 model_privilege_name(rejected));
+        place_reason_set(reason, CAUSE_OTHER, "the node forbids %s (agent --forbid)",
+                         model_privilege_name(rejected));
         return false;
     }
     if (workload->user_namespace && allocator->userns_problem[0] != '\0') {
-        snprintf(reason, PLACE_REASON_BYTES, "cannot use hostUsers: false: %.130s",
-                 allocator->userns_problem);
+        place_reason_set(reason, CAUSE_OTHER, "cannot use hostUsers: false: %.130s",
+                         allocator->userns_problem);
         return false;
     }
     if (is_short_of("pods", AMOUNT_COUNT, 1, allocator->pods, capacity->pods, reason) ||
@@ -221,7 +221,7 @@ bool place_allocator_fits(const struct place_allocator *allocator,
         taken_port(allocator, NULL, string_or_empty(workload->namespace_name), workload->host_ports,
                    workload->host_ports_count);
     if (port != NULL)
-        snprintf(reason, PLACE_REASON_BYTES, PLACE_HOST_PORT_PREFIX " %u is in use", port->port);
+        place_reason_set(reason, CAUSE_HOST_PORT, "host port %u is in use", port->port);
     return port == NULL;
 }
 
@@ -269,9 +269,9 @@ static void reserve(struct place_allocator *allocator, struct place_entry *entry
 
 bool place_allocator_admit(struct place_allocator *allocator, const uint8_t pod_uid[static 16],
                            const struct model_workload *workload, bool force,
-                           char reason[static PLACE_REASON_BYTES])
+                           struct place_reason *reason)
 {
-    reason[0] = '\0';
+    *reason = (struct place_reason){.cause = CAUSE_NONE};
     if (find(allocator, pod_uid) != NULL)
         return true;
     if (!place_allocator_fits(allocator, workload, reason) && !force)
@@ -294,7 +294,7 @@ bool place_allocator_admit(struct place_allocator *allocator, const uint8_t pod_
  * `others`. A resource that stays the same or shrinks is not checked. */
 static bool cannot_grow(const struct place_allocator *allocator, const struct place_entry *entry,
                         const struct wire_resources *wanted, const struct wire_resources *others,
-                        char *reason)
+                        struct place_reason *reason)
 {
     const struct wire_resources *capacity = &allocator->capacity;
     return (wanted->cpu_milli > entry->cpu_milli &&
@@ -307,8 +307,7 @@ static bool cannot_grow(const struct place_allocator *allocator, const struct pl
 
 enum place_resize place_allocator_resize(struct place_allocator *allocator,
                                          const uint8_t pod_uid[static 16], uint64_t cpu_milli,
-                                         uint64_t memory_bytes,
-                                         char reason[static PLACE_REASON_BYTES])
+                                         uint64_t memory_bytes, struct place_reason *reason)
 {
     struct place_entry *entry = find(allocator, pod_uid);
     ASSERT(entry != NULL);
@@ -316,7 +315,7 @@ enum place_resize place_allocator_resize(struct place_allocator *allocator,
     const struct wire_resources others = {.cpu_milli = allocator->cpu_milli - entry->cpu_milli,
                                           .memory_bytes =
                                               allocator->memory_bytes - entry->memory_bytes};
-    reason[0] = '\0';
+    *reason = (struct place_reason){.cause = CAUSE_NONE};
     if (cannot_grow(allocator, entry, &wanted, &(struct wire_resources){.pods = 0}, reason))
         return PLACE_RESIZE_INFEASIBLE;
     if (cannot_grow(allocator, entry, &wanted, &others, reason))
@@ -375,10 +374,10 @@ bool place_allocator_set_yielding(struct place_allocator *allocator,
 void place_allocator_nominate(struct place_allocator *allocator, const uint8_t pod_uid[static 16],
                               const struct model_workload *workload)
 {
-    char reason[PLACE_REASON_BYTES];
+    struct place_reason reason;
     place_allocator_release(allocator, pod_uid);
     (void)place_allocator_admit(allocator, pod_uid, &(struct model_workload){.name = NULL}, true,
-                                reason);
+                                &reason);
     find(allocator, pod_uid)->fetching_hash =
         published_hash(workload->namespace_name, workload->files_hash);
 }

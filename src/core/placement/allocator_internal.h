@@ -5,6 +5,7 @@
 #include "base/text.h"
 #include "model/kind.h"
 #include "placement/allocator.h"
+#include "placement/reason.h"
 
 /* The reservation of one pod. */
 struct place_entry {
@@ -87,7 +88,7 @@ bool held_gpus_can_share(const struct place_allocator *allocator,
 /* Returns true if too few of the GPUs that suit the pod are neither held nor awaited, and writes
  * why to `reason`. The caller still has to compare the plain number of GPUs with the capacity. */
 bool held_gpus_are_short(const struct place_allocator *allocator,
-                         const struct model_requests *requests, char *reason);
+                         const struct model_requests *requests, struct place_reason *reason);
 /* Returns how many reserved GPUs have failed or disappeared, including those of waiting pods that
  * the remaining GPUs can never satisfy. The capacity no longer includes such GPUs, so counting them
  * as used would keep healthy ones idle. With `only_ending`, it counts only those of ending pods. */

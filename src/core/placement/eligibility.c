@@ -5,8 +5,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "base/status/cause.h"
 #include "base/status/pod_texts.h"
 #include "base/text.h"
 #include "model/pod/gpu_sharing.h"
@@ -168,7 +170,7 @@ uint64_t place_count_devices(const struct wire_resources *resources, const char 
 }
 
 bool place_is_short(const struct model_requests *requests, const struct wire_resources *used,
-                    const struct wire_resources *capacity, char *reason)
+                    const struct wire_resources *capacity, struct place_reason *reason)
 {
     if (is_short_of("pods", AMOUNT_COUNT, 1, used->pods, capacity->pods, reason) ||
         is_short_of("cpu", AMOUNT_MILLI, requests->cpu_milli, used->cpu_milli, capacity->cpu_milli,
@@ -203,7 +205,7 @@ bool place_is_short(const struct model_requests *requests, const struct wire_res
 }
 
 static bool is_too_small(const struct model_requests *requests,
-                         const struct wire_resources *capacity, char *reason)
+                         const struct wire_resources *capacity, struct place_reason *reason)
 {
     static const struct wire_resources nothing;
     return place_is_short(requests, &nothing, capacity, reason);
@@ -267,33 +269,25 @@ bool place_avoided(const struct model_workload *workload, const struct wire_memb
     return member->flapping || has_taint(workload, member, KUBE_TAINT_EFFECT_PREFER_NO_SCHEDULE);
 }
 
-static const char *verdict_text(enum place_verdict verdict)
-{
-    switch (verdict) {
-    case PLACE_ELIGIBLE:
-        return "eligible";
-    case PLACE_OTHER_NODE_NAMED:
-        return "spec.nodeName names another node";
-    case PLACE_CORDONED:
-        return POD_TEXT_CORDONED;
-    case PLACE_SELECTOR:
-        return "the node's labels do not match spec.nodeSelector";
-    case PLACE_AFFINITY:
-        return "the node's labels do not match spec.affinity.nodeAffinity";
-    case PLACE_TAINT:
-        return POD_TEXT_TAINTED " that the pod does not tolerate";
-    case PLACE_TOO_SMALL:
-        return "the node is too small";
-    }
-    UNREACHABLE();
-}
-
 enum place_verdict place_explain(const struct model_workload *workload,
-                                 const struct wire_member *member,
-                                 char reason[static PLACE_REASON_BYTES])
+                                 const struct wire_member *member, struct place_reason *reason)
 {
-    enum place_verdict verdict = place_eligible(workload, member);
-    snprintf(reason, PLACE_REASON_BYTES, "%s", verdict_text(verdict));
+    static const struct {
+        enum cause cause;
+        const char *text;
+    } reasons[] = {
+        [PLACE_ELIGIBLE] = {CAUSE_NONE, "eligible"},
+        [PLACE_OTHER_NODE_NAMED] = {CAUSE_CONSTRAINTS, "spec.nodeName names another node"},
+        [PLACE_CORDONED] = {CAUSE_CORDONED, "the node is cordoned"},
+        [PLACE_SELECTOR] = {CAUSE_CONSTRAINTS, "the node's labels do not match spec.nodeSelector"},
+        [PLACE_AFFINITY] = {CAUSE_CONSTRAINTS,
+                            "the node's labels do not match spec.affinity.nodeAffinity"},
+        [PLACE_TAINT] = {CAUSE_TAINTED, "the node has a taint that the pod does not tolerate"},
+        [PLACE_TOO_SMALL] = {CAUSE_OTHER, "the node is too small"},
+    };
+    const enum place_verdict verdict = place_eligible(workload, member);
+    ASSERT(verdict < ARRAY_LENGTH(reasons));
+    place_reason_set(reason, reasons[verdict].cause, "%s", reasons[verdict].text);
     if (verdict == PLACE_TOO_SMALL)
         (void)is_too_small(&workload->requests, &member->capacity, reason);
     return verdict;

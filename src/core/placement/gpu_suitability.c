@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/status/cause.h"
 #include "base/status/pod_texts.h"
 #include "model/pod/gpu_sharing.h"
 #include "src/core/placement/shortage.h"
@@ -118,27 +119,32 @@ place_gpu_set_t place_gpus_choose(struct place_gpus gpus, struct place_gpu_need 
 
 /* Explains why the node could not run the pod even if all of its GPUs were free. */
 static void explain_unsuitable(struct place_gpus gpus, struct place_gpu_need need, uint64_t count,
-                               char reason[static PLACE_REASON_BYTES])
+                               struct place_reason *reason)
 {
     const struct place_gpu_need any_size = {.ids = need.ids};
     const place_gpu_set_t named = place_gpus_suitable(gpus, any_size);
-    if (gpus.count == 0)
-        snprintf(reason, PLACE_REASON_BYTES,
-                 POD_TEXT_SHORTAGE MODEL_GPU ": the pod selects GPU %.40s, but the node has no "
-                                             "whole GPUs that can be selected",
-                 need.ids);
-    else if (place_gpus_count(named) < count)
-        snprintf(reason, PLACE_REASON_BYTES,
-                 POD_TEXT_SHORTAGE MODEL_GPU ": the pod selects GPU %.60s, of which the node has "
-                                             "%u in working order",
-                 need.ids, place_gpus_count(named));
-    else
+    if (gpus.count > 0 && place_gpus_count(named) >= count) {
         (void)is_short_of(MODEL_GPU_MEMORY, AMOUNT_COUNT, need.memory_mib, 0,
                           place_gpus_memory_mib(gpus, choose_one(gpus, any_size, named)), reason);
+        return;
+    }
+    if (gpus.count == 0)
+        place_reason_set(reason, CAUSE_SHORTAGE,
+                         POD_TEXT_SHORTAGE MODEL_GPU
+                         ": the pod selects GPU %.40s, but the node has no "
+                         "whole GPUs that can be selected",
+                         need.ids);
+    else
+        place_reason_set(reason, CAUSE_SHORTAGE,
+                         POD_TEXT_SHORTAGE MODEL_GPU
+                         ": the pod selects GPU %.60s, of which the node has "
+                         "%u in working order",
+                         need.ids, place_gpus_count(named));
+    reason->resource = MODEL_GPU;
 }
 
 bool place_gpus_are_short(struct place_gpus gpus, const struct model_requests *requests,
-                          place_gpu_set_t held, char *reason)
+                          place_gpu_set_t held, struct place_reason *reason)
 {
     if (requests->gpu_group == 0 && requests->gpu_ids == NULL)
         return false;
@@ -148,12 +154,14 @@ bool place_gpus_are_short(struct place_gpus gpus, const struct model_requests *r
     if ((need.ids == NULL && suitable == place_gpus_healthy(gpus)) ||
         place_gpus_count(suitable & ~held) >= count)
         return false;
-    if (reason != NULL && place_gpus_count(suitable) < count)
+    if (reason != NULL && place_gpus_count(suitable) < count) {
         explain_unsuitable(gpus, need, count, reason);
-    else if (reason != NULL)
-        snprintf(reason, PLACE_REASON_BYTES,
-                 POD_TEXT_SHORTAGE MODEL_GPU ": the pod requests %" PRIu64
-                                             ", %u of the %u that it can use are free",
-                 count, place_gpus_count(suitable & ~held), place_gpus_count(suitable));
+    } else if (reason != NULL) {
+        place_reason_set(reason, CAUSE_SHORTAGE,
+                         POD_TEXT_SHORTAGE MODEL_GPU ": the pod requests %" PRIu64
+                                                     ", %u of the %u that it can use are free",
+                         count, place_gpus_count(suitable & ~held), place_gpus_count(suitable));
+        reason->resource = MODEL_GPU;
+    }
     return true;
 }

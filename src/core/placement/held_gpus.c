@@ -60,7 +60,7 @@ place_gpu_set_t held_gpus_awaited(const struct place_allocator *allocator)
 }
 
 bool held_gpus_are_short(const struct place_allocator *allocator,
-                         const struct model_requests *requests, char *reason)
+                         const struct model_requests *requests, struct place_reason *reason)
 {
     const place_gpu_set_t healthy = place_gpus_healthy(allocator->gpus),
                           taken = held_gpus_all(allocator) | held_gpus_awaited(allocator);

@@ -16,6 +16,7 @@ placement_lib = static_library('placement', files(
     'queue/reservations.c',
     'queue/unequal_gpus.c',
     'quota.c',
+    'reason.c',
     'shared_gpus.c',
     'shortage.c',
     'source_queue.c',

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/status/cause.h"
 #include "base/status/pod_texts.h"
 #include "base/text.h"
 #include "model/pod/huge_pages.h"
@@ -24,7 +25,7 @@ static void format(enum amount_unit unit, uint64_t value, bool exact,
 }
 
 bool is_short_of(const char *resource, enum amount_unit unit, uint64_t requested, uint64_t used,
-                 uint64_t capacity, char *reason)
+                 uint64_t capacity, struct place_reason *reason)
 {
     char requested_text[MODEL_AMOUNT_TEXT_BYTES_MAX];
     char free_text[MODEL_AMOUNT_TEXT_BYTES_MAX];
@@ -49,12 +50,13 @@ bool is_short_of(const char *resource, enum amount_unit unit, uint64_t requested
     format(unit, free, exact, free_text);
     format(unit, capacity, exact, capacity_text);
     if (requested > capacity)
-        snprintf(reason, PLACE_REASON_BYTES,
-                 POD_TEXT_SHORTAGE "%s: the pod requests %s, the node has %s", resource,
-                 requested_text, capacity_text);
+        place_reason_set(reason, CAUSE_SHORTAGE,
+                         POD_TEXT_SHORTAGE "%s: the pod requests %s, the node has %s", resource,
+                         requested_text, capacity_text);
     else
-        snprintf(reason, PLACE_REASON_BYTES,
-                 POD_TEXT_SHORTAGE "%s: the pod requests %s, %s of %s free", resource,
-                 requested_text, free_text, capacity_text);
+        place_reason_set(reason, CAUSE_SHORTAGE,
+                         POD_TEXT_SHORTAGE "%s: the pod requests %s, %s of %s free", resource,
+                         requested_text, free_text, capacity_text);
+    reason->resource = resource;
     return true;
 }

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/status/cause.h"
 #include "placement/allocator.h"
 #include "placement/eligibility.h"
 
@@ -152,23 +153,23 @@ bool place_rule_is_broken(const struct model_pod_rule *rule, struct place_topolo
 }
 
 void place_rule_explain(const struct model_pod_rule *rule, const struct place_topology *topology,
-                        size_t node, char reason[static PLACE_REASON_BYTES])
+                        size_t node, struct place_reason *reason)
 {
     if (rule->kind == MODEL_RULE_ANTI_AFFINITY)
-        snprintf(reason, PLACE_REASON_BYTES,
-                 PLACE_ANTI_AFFINITY_PREFIX ": a conflicting pod has the same %s",
-                 rule->topology_key);
+        place_reason_set(reason, CAUSE_ANTI_AFFINITY,
+                         "podAntiAffinity: a conflicting pod has the same %s", rule->topology_key);
     else if (topology->domains[node] == PLACE_NO_DOMAIN)
-        snprintf(reason, PLACE_REASON_BYTES, "the node has no label %s, which %s needs",
-                 rule->topology_key,
-                 rule->kind == MODEL_RULE_AFFINITY ? "podAffinity" : "topologySpreadConstraints");
+        place_reason_set(reason, CAUSE_CONSTRAINTS, "the node has no label %s, which %s needs",
+                         rule->topology_key,
+                         rule->kind == MODEL_RULE_AFFINITY ? "podAffinity"
+                                                           : "topologySpreadConstraints");
     else if (rule->kind == MODEL_RULE_AFFINITY)
-        snprintf(reason, PLACE_REASON_BYTES, "podAffinity: no matching pod has the same %s",
-                 rule->topology_key);
+        place_reason_set(reason, CAUSE_CONSTRAINTS, "podAffinity: no matching pod has the same %s",
+                         rule->topology_key);
     else
-        snprintf(reason, PLACE_REASON_BYTES,
-                 "topologySpreadConstraints: the node's %s has enough pods (maxSkew %u)",
-                 rule->topology_key, rule->skew_max);
+        place_reason_set(reason, CAUSE_CONSTRAINTS,
+                         "topologySpreadConstraints: the node's %s has enough pods (maxSkew %u)",
+                         rule->topology_key, rule->skew_max);
 }
 
 int64_t place_rule_points(const struct model_pod_rule *rule, const struct place_topology *topology,

@@ -41,14 +41,14 @@ static void add_waiting(const struct planning *planning, const struct candidates
 {
     const struct control_view *view = planning->ctx->view;
     const struct model_workload *spec = planning->workload->spec;
-    char reason[PLACE_REASON_BYTES];
+    struct place_reason reason;
     buf_auto_t why = BUF_INIT;
     bool is_explained = volumes_why(view, spec, ordinal, &why);
     for (size_t i = 0; i < view->members_count && !is_explained; i++) {
-        is_explained = place_explain(spec, view->members[i].record, reason) != PLACE_ELIGIBLE ||
-                       affinity_explain(&candidates->affinity, i, reason);
+        is_explained = place_explain(spec, view->members[i].record, &reason) != PLACE_ELIGIBLE ||
+                       affinity_explain(&candidates->affinity, i, &reason);
         if (is_explained)
-            buf_append_text(&why, reason);
+            buf_append_text(&why, reason.text);
     }
     add_entry(planning, ordinal, "waits", 0,
               is_explained ? buf_text(&why) : "no node has enough free capacity");

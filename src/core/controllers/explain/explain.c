@@ -9,6 +9,7 @@
 
 #include "base/array.h"
 #include "base/memory.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "src/core/controllers/failover/silent_node_pod_facts.h"
 #include "src/core/controllers/pods/start_conditions.h"
@@ -72,10 +73,11 @@ static void compute_verdict(struct explanation *explanation, struct candidates *
             replicas = preferences->nodes[i].replicas;
         }
     verdict->holds = pod_info->present && pod_info->node == verdict->member->node;
+    struct place_reason reason = {.cause = CAUSE_NONE};
     verdict->may =
         !verdict->holds &&
         !why_not(explanation->ctx->control, view, explanation->workload, explanation->spec,
-                 &candidates->affinity, &explanation->slot, verdict->member, verdict->text);
+                 &candidates->affinity, &explanation->slot, verdict->member, &reason);
     if (verdict->holds)
         TEXT_COPY(verdict->text, pod_info->ready   ? "runs the pod"
                                  : pod_info->moves ? "has the pod, which is moving to another node"
@@ -87,6 +89,8 @@ static void compute_verdict(struct explanation *explanation, struct candidates *
                     replicas);
     else if (verdict->may)
         TEXT_FORMAT(verdict->text, "can run the pod");
+    else
+        TEXT_COPY(verdict->text, reason.text);
 }
 
 /* Computes whether each node can run the pod. Sorts the pod's current node first, then the nodes

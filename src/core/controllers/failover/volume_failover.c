@@ -107,8 +107,8 @@ static void choose_replicas(const struct control *control, const struct control_
         struct model_copy copy;
         if (!describe_replicas(view, group, choice.node, &copy))
             continue;
-        choice.fits =
-            is_up && group_fit(control, view, group, &view->members[i], choice.reason) != FIT_NEVER;
+        choice.fits = is_up && group_fit(control, view, group, &view->members[i], &choice.reason) !=
+                                   FIT_NEVER;
         copy.is_usable = is_up && node_health(view, choice.node).fault == NODE_HEALTHY &&
                          (choice.fits || !must_fit) && (wanted == 0 || choice.node == wanted);
         const enum model_copy_rank rank = model_copy_choose(&copies, copy);

@@ -88,7 +88,7 @@ static json_t *describe(const struct control_view *view, const struct volume_gro
     if (choice->newer_node != 0)
         why_name_node(view, choice->newer_node, &newer);
     const char *warning = group->obstacle[0] != '\0' ? group->obstacle
-                          : !choice->fits            ? choice->reason
+                          : !choice->fits            ? choice->reason.text
                                                      : NULL;
     return json_pack("{s:s, s:s, s:I, s:o, s:s*, s:s*}", "node", id, "nodeName", buf_text(&name),
                      "nowMs", (json_int_t)view->now.wall_ms, "claims", claims, "unfit", warning,

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/status/cause.h"
 #include "base/status/pod_texts.h"
 #include "base/text.h"
 #include "src/core/controllers/admission/admission.h"
@@ -87,12 +88,12 @@ const char *assign_obstacle(const struct reconcile_context *ctx, const struct mo
 /* Reserves resources for a pod. Returns false, with a reason, if this node cannot accept it. */
 static bool reserve(const struct reconcile_context *ctx, const struct model_workload *spec,
                     uint32_t ordinal, const uint8_t pod_uid[static 16], bool force,
-                    char ret_reason[static PLACE_REASON_BYTES])
+                    struct place_reason *ret_reason)
 {
     struct control *control = ctx->control;
     const char *obstacle = assign_obstacle(ctx, spec, ordinal);
     if (obstacle != NULL) {
-        snprintf(ret_reason, PLACE_REASON_BYTES, "%s", obstacle);
+        place_reason_set(ret_reason, CAUSE_OTHER, "%s", obstacle);
         return false;
     }
     if (!place_allocator_admit(&control->allocator, pod_uid, spec, force, ret_reason))
@@ -105,13 +106,14 @@ static bool reserve(const struct reconcile_context *ctx, const struct model_work
  * offer can arrive before this node's queue has the pod, and some pods never enter the queue. */
 static bool fits_quotas(const struct reconcile_context *ctx,
                         const struct control_workload *workload, const struct version *version,
-                        uint32_t ordinal, char ret_reason[static PLACE_REASON_BYTES])
+                        uint32_t ordinal, struct place_reason *ret_reason)
 {
     quota_meter_auto_t meter = quota_meter_of(ctx, workload);
     if (!quota_meter_want_slot(&meter, version->spec, version->body, ordinal))
         return true;
     quota_meter_add_namespace(&meter, NULL, NULL);
-    return quota_meter_allows(&meter, ret_reason, PLACE_REASON_BYTES);
+    *ret_reason = (struct place_reason){.cause = CAUSE_QUOTA_EXCEEDED};
+    return quota_meter_allows(&meter, ret_reason->text, sizeof(ret_reason->text));
 }
 
 /* Checks the pod against replicated state, before `reserve` checks this node's health and
@@ -121,8 +123,7 @@ static bool fits_quotas(const struct reconcile_context *ctx,
  * its own offers. */
 static uint32_t objection_ms(const struct reconcile_context *ctx, struct control_workload *workload,
                              const struct version *version, uint32_t ordinal,
-                             const struct assign_options *options,
-                             char ret_reason[static PLACE_REASON_BYTES])
+                             const struct assign_options *options, struct place_reason *ret_reason)
 {
     const struct control_member *self = member_of(ctx->view, ctx->control->config.node);
     const struct model_workload *spec = version->spec;
@@ -137,8 +138,8 @@ static uint32_t objection_ms(const struct reconcile_context *ctx, struct control
      * pods. */
     if (workload->controller->runs_to_completion && store_is_full(ctx->view->store) &&
         !workload->slots[ordinal].was_assigned) {
-        snprintf(ret_reason, PLACE_REASON_BYTES,
-                 "the cluster's state is full; delete finished Jobs");
+        place_reason_set(ret_reason, CAUSE_OTHER,
+                         "the cluster's state is full; delete finished Jobs");
         return DECLINE_HOLD_MS;
     }
     volume_constraints(ctx->view, spec, ordinal, &place);
@@ -148,7 +149,7 @@ static uint32_t objection_ms(const struct reconcile_context *ctx, struct control
          affinity_forbids(ctx->control, ctx->view, workload, spec, ordinal, ret_reason)))
         return SHORT_HOLD_MS;
     if (options->is_queued && !room_is_here(ctx, workload, spec, ordinal)) {
-        snprintf(ret_reason, PLACE_REASON_BYTES, "the node has no room");
+        place_reason_set(ret_reason, CAUSE_OTHER, "the node has no room");
         return REFUSAL_HOLD_MS;
     }
     /* A gang's pod that keeps its node between two attempts is neither queued nor preempting. It
@@ -203,20 +204,20 @@ static bool may_fail(const struct reconcile_context *ctx, const struct model_wor
 
 /* Publishes a new pod as failed, with a kubelet's reason for what the allocator reported. */
 static void reject(const struct reconcile_context *ctx, struct control_pod *pod,
-                   struct wire_assignment *assignment, const char *message)
+                   struct wire_assignment *assignment, const struct place_reason *obstacle)
 {
     char reason[WIRE_ASSIGNMENT_REASON_BYTES_MAX + 1] = "UnexpectedAdmissionError";
-    if (string_has_prefix(message, POD_TEXT_SHORTAGE)) {
-        const char *resource = message + strlen(POD_TEXT_SHORTAGE);
-        TEXT_FORMAT(reason, "OutOf%.*s", (int)strcspn(resource, ":"), resource);
+    if (obstacle->cause == CAUSE_SHORTAGE) {
+        ASSERT(obstacle->resource != NULL);
+        TEXT_FORMAT(reason, "OutOf%s", obstacle->resource);
         if (strchr(reason, ' ') != NULL)
             *strchr(reason, ' ') = '-'; /* A reason has no spaces, but "ephemeral storage" does. */
-    } else if (string_has_prefix(message, PLACE_HOST_PORT_PREFIX)) {
+    } else if (obstacle->cause == CAUSE_HOST_PORT) {
         TEXT_FORMAT(reason, "NodePorts");
     }
     assignment->state = WIRE_ASSIGNMENT_STATE_FAILED;
     assignment->reason = bytes_of_string(reason);
-    assignment->message = bytes_of_string(message);
+    assignment->message = bytes_of_string(obstacle->text);
     phase_advance(assignment, assignment);
     pod_set_state(pod, POD_FINISHED);
     pod->finished_boot_ms = ctx->view->now.boot_ms;
@@ -257,7 +258,7 @@ static bool assign(const struct reconcile_context *ctx, struct control_workload 
         .has_requests = true,
         .requests = requests_of(spec, devices),
     };
-    char reason[PLACE_REASON_BYTES];
+    struct place_reason reason;
     choose_uid(ctx, workload, record, &assignment);
     control->run_bytes += workload->attempt_bytes;
     if (mirrors_block_slot(ctx, workload, ordinal))
@@ -266,17 +267,17 @@ static bool assign(const struct reconcile_context *ctx, struct control_workload 
         workload_schedule(control, workload, ctx->view->now.boot_ms + NAME_RETRY_MS);
         return false;
     }
-    const uint32_t hold_ms = objection_ms(ctx, workload, version, ordinal, options, reason);
+    const uint32_t hold_ms = objection_ms(ctx, workload, version, ordinal, options, &reason);
     const bool may_run = hold_ms == 0;
     if (may_run)
         room_spare_gpus(ctx, workload, spec);
     const bool fits =
-        may_run && reserve(ctx, spec, ordinal, assignment.pod_uid, options->preempts, reason);
+        may_run && reserve(ctx, spec, ordinal, assignment.pod_uid, options->preempts, &reason);
     /* Other nodes know from the queue that this one has no room, so that needs a decline only as
      * the answer to an offer. They cannot see the other reasons, and would keep expecting this node
      * to take a queued pod. */
     if (!fits && (hold_ms == REFUSAL_HOLD_MS ? options->is_offered : options->is_queued))
-        decline_slot(ctx, workload, ordinal, spec->template_hash, reason,
+        decline_slot(ctx, workload, ordinal, spec->template_hash, reason.text,
                      may_run ? DECLINE_HOLD_MS : hold_ms);
     if (!fits && !(may_run && options->is_queued && room_is_ignored(ctx->view, workload, spec) &&
                    may_fail(ctx, spec, ordinal)))
@@ -301,7 +302,7 @@ static bool assign(const struct reconcile_context *ctx, struct control_workload 
             control, pod,
             pod_publish(ctx, &assignment, options->notify_first, options->notify_first_count));
     else
-        reject(ctx, pod, &assignment, reason);
+        reject(ctx, pod, &assignment, &reason);
     workload_schedule(control, workload, pod->intent_until_boot_ms);
     return fits;
 }
@@ -322,10 +323,10 @@ bool pod_reserve_again(const struct reconcile_context *ctx, const struct control
 {
     struct wire_device_count devices[PLACE_DEVICES_MAX];
     struct wire_assignment assignment = *pod_assignment(ctx, pod);
-    char reason[PLACE_REASON_BYTES];
+    struct place_reason reason;
     place_allocator_release(&ctx->control->allocator, pod->uid);
     ctx->control->allocator_changed = true;
-    if (!reserve(ctx, spec, pod->ordinal, pod->uid, false, reason))
+    if (!reserve(ctx, spec, pod->ordinal, pod->uid, false, &reason))
         return false;
     assignment.requests = requests_of(spec, devices);
     (void)pod_publish(ctx, &assignment, NULL, 0);

@@ -5,6 +5,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "model/pod/mirror.h"
 #include "model/pod/sizes.h"
@@ -26,7 +27,7 @@ struct resize_draft {
     struct wire_assignment assignment;
     struct wire_container_size sizes[POD_CONTAINERS_MAX];
     struct wire_container_status *containers; /* Owned; may be NULL. */
-    char shortage[PLACE_REASON_BYTES];
+    struct place_reason shortage;
 };
 
 static void read_allocated(const struct wire_resize *resize, struct model_sizes *ret_sizes)
@@ -69,7 +70,8 @@ static bool waits_for_queue(struct resize_draft *draft, const struct model_workl
             max_u64(spec->requests.memory_bytes, held->memory_bytes) - held->memory_bytes};
     if (room_allows_growth(ctx, draft->pod->workload, spec, &growth))
         return false;
-    TEXT_FORMAT(draft->shortage, "the free capacity goes to pods that are ahead in the queue");
+    place_reason_set(&draft->shortage, CAUSE_OTHER,
+                     "the free capacity goes to pods that are ahead in the queue");
     workload_schedule(ctx->control, draft->pod->workload, ctx->view->now.boot_ms + QUEUE_RETRY_MS);
     return true;
 }
@@ -82,7 +84,7 @@ static enum place_resize reserve_for(struct resize_draft *draft, struct bytes bo
     struct wire_resources *reserved = &draft->assignment.requests;
     version_auto_t version = {.spec = NULL};
     if (!version_decode(body, 0, &version)) {
-        TEXT_FORMAT(draft->shortage, "the node cannot decode the Pod");
+        place_reason_set(&draft->shortage, CAUSE_OTHER, "the node cannot decode the Pod");
         return PLACE_RESIZE_INFEASIBLE;
     }
     if (keeps && waits_for_queue(draft, version.spec))
@@ -92,7 +94,7 @@ static enum place_resize reserve_for(struct resize_draft *draft, struct bytes bo
     const uint64_t memory_bytes =
         max_u64(requests->memory_bytes, keeps ? reserved->memory_bytes : 0);
     const enum place_resize result = place_allocator_resize(
-        &control->allocator, draft->pod->uid, cpu_milli, memory_bytes, draft->shortage);
+        &control->allocator, draft->pod->uid, cpu_milli, memory_bytes, &draft->shortage);
     if (result != PLACE_RESIZED)
         return result;
     control->allocator_changed = true;
@@ -130,10 +132,10 @@ static bool allocate_sizes(struct resize_draft *draft, const struct model_sizes 
     model_sizes_read(draft->object, &wanted);
     const bool is_same = model_sizes_equal(&wanted, allocated);
     enum place_resize result = is_same ? PLACE_RESIZED : PLACE_RESIZE_DEFERRED;
-    if (!is_same && quota_allows_resize(draft->ctx, draft->pod, draft->object, draft->shortage,
-                                        sizeof(draft->shortage)))
+    if (!is_same && quota_allows_resize(draft->ctx, draft->pod, draft->object, draft->shortage.text,
+                                        sizeof(draft->shortage.text)))
         result = reserve_for(draft, draft->object, true);
-    resize->shortage = bytes_of_string(result == PLACE_RESIZED ? "" : draft->shortage);
+    resize->shortage = bytes_of_string(result == PLACE_RESIZED ? "" : draft->shortage.text);
     resize->is_infeasible = result == PLACE_RESIZE_INFEASIBLE;
     if (is_same)
         return false;

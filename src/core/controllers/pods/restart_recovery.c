@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "base/status/cause.h"
 #include "base/status/pod_texts.h"
 #include "base/text.h"
 #include "controllers/lease_stops.h"
@@ -74,7 +75,7 @@ static struct control_pod *reserve_recovered(const struct reconcile_context *ctx
     struct model_key key = {.namespace_name = ""};
     struct model_workload bare;
     version_auto_t version = {.spec = NULL};
-    char reason[PLACE_REASON_BYTES];
+    struct place_reason reason;
     (void)version_of(ctx->view, workload, assignment, &version);
     (void)model_workload_key(assignment->workload_key, &key);
     spec_of_assignment(assignment, key.namespace_name, extended, &names, &bare);
@@ -92,13 +93,12 @@ static struct control_pod *reserve_recovered(const struct reconcile_context *ctx
      * again. */
     const bool preempts = workload->is_gang && workload->preempts && !is_running &&
                           assignment->state == WIRE_ASSIGNMENT_STATE_INTENT &&
-                          !place_allocator_fits(&control->allocator, spec, reason) &&
-                          string_has_prefix(reason, POD_TEXT_SHORTAGE) &&
-                          pods_stopping_grace_ms(ctx) > 0;
+                          !place_allocator_fits(&control->allocator, spec, &reason) &&
+                          reason.cause == CAUSE_SHORTAGE && pods_stopping_grace_ms(ctx) > 0;
     const bool keeps = assignment_keeps_resources(assignment);
     if ((state_is_finished(assignment->state) && !keeps) ||
         place_allocator_admit(&control->allocator, assignment->pod_uid, spec,
-                              is_running || preempts || keeps, reason)) {
+                              is_running || preempts || keeps, &reason)) {
         /* Only a running pod keeps its recorded GPUs. For any other pod, they may have failed or
          * been renumbered since. */
         if (is_running)

@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/minmax.h"
+#include "base/status/cause.h"
 #include "base/status/pod_texts.h"
 #include "base/text.h"
 #include "controllers/priority.h"
@@ -330,10 +331,10 @@ bool room_is_here(const struct reconcile_context *ctx, const struct control_work
 {
     struct control *control = ctx->control;
     const struct place_seeker seeker = seeker_of(workload, spec, ordinal);
-    char reason[PLACE_REASON_BYTES];
+    struct place_reason reason;
     if (room_is_ignored(ctx->view, workload, spec) ||
         (place_queue_is_empty(control->queue) &&
-         place_allocator_fits(&control->allocator, spec, reason)))
+         place_allocator_fits(&control->allocator, spec, &reason)))
         return true;
     /* This node has just freed capacity, and the pods that it declined earlier are not back in the
      * queue yet. A later pod must not take the capacity before them. */
@@ -413,21 +414,20 @@ const struct control_workload *room_holder(const struct control *control,
  * workload only if it is in the same namespace. */
 static void explain_precedence(const struct control *control,
                                const struct control_workload *workload,
-                               const struct place_room *room,
-                               char ret_reason[static PLACE_REASON_BYTES])
+                               const struct place_room *room, struct place_reason *ret_reason)
 {
     const struct control_workload *other = workload_find(control, room->ahead);
-    snprintf(ret_reason, PLACE_REASON_BYTES,
-             "the free capacity %s %.80s, which is ahead in the queue",
-             room->is_reserved ? "is reserved for" : "goes to",
-             keys_share_namespace(other->key, workload->key) ? strrchr(other->key, '/') + 1
-                                                             : "a workload of another namespace");
+    place_reason_set(
+        ret_reason, CAUSE_OTHER, "the free capacity %s %.80s, which is ahead in the queue",
+        room->is_reserved ? "is reserved for" : "goes to",
+        keys_share_namespace(other->key, workload->key) ? strrchr(other->key, '/') + 1
+                                                        : "a workload of another namespace");
 }
 
 bool room_explain(const struct control *control, const struct control_view *view,
                   const struct control_workload *workload, const struct model_workload *spec,
                   uint32_t ordinal, const struct control_member *member,
-                  char ret_reason[static PLACE_REASON_BYTES])
+                  struct place_reason *ret_reason)
 {
     struct place_room room = room_on_node(control, view, workload, spec, ordinal, member->node);
     const struct vacancy *vacancy = vacancy_find(workload, ordinal, spec->template_hash);
@@ -441,22 +441,23 @@ bool room_explain(const struct control *control, const struct control_view *view
         (room.places_count > 0 || room.ahead != NULL))
         room = (struct place_room){.ahead = holder->uid, .is_reserved = true};
     if (room.places_count > 0) {
-        snprintf(ret_reason, PLACE_REASON_BYTES, "not all pods of the Job have room");
+        place_reason_set(ret_reason, CAUSE_OTHER, "not all pods of the Job have room");
         return workload->is_gang && vacancy != NULL && vacancy->room == ROOM_LACKING;
     }
     const struct place_node node = read_node(&reader, (size_t)(member - view->members));
     if (room.lacks_quota)
-        snprintf(ret_reason, PLACE_REASON_BYTES, "ResourceQuota %.60s is %s (%.50s)",
-                 room.quota_name, room.exceeds_quota ? POD_TEXT_QUOTA_TOO_SMALL : "used up",
-                 room.quota_resource);
+        place_reason_set(
+            ret_reason, room.exceeds_quota ? CAUSE_QUOTA_TOO_SMALL : CAUSE_QUOTA_EXCEEDED,
+            "ResourceQuota %.60s is %s (%.50s)", room.quota_name,
+            room.exceeds_quota ? POD_TEXT_QUOTA_TOO_SMALL : "used up", room.quota_resource);
     else if (room.is_fetching)
-        snprintf(ret_reason, PLACE_REASON_BYTES,
-                 "the node is still downloading the same files for an earlier pod");
+        place_reason_set(ret_reason, CAUSE_OTHER,
+                         "the node is still downloading the same files for an earlier pod");
     else if (room.ahead != NULL)
         explain_precedence(control, workload, &room, ret_reason);
     else if (!place_is_short(&spec->requests, &node.allocated, &node.capacity, ret_reason))
-        snprintf(ret_reason, PLACE_REASON_BYTES, "%.*s", (int)reader.pressure.size_bytes,
-                 node.has_pressure ? (const char *)reader.pressure.data : "");
+        place_reason_set(ret_reason, CAUSE_OTHER, "%.*s", (int)reader.pressure.size_bytes,
+                         node.has_pressure ? (const char *)reader.pressure.data : "");
     return true;
 }
 

@@ -4,6 +4,7 @@
 #ifndef SHOAL_CONTROLLERS_QUEUE_CAPACITY_H
 #define SHOAL_CONTROLLERS_QUEUE_CAPACITY_H
 
+#include "placement/reason.h"
 #include "src/core/controllers/control_internal.h"
 #include "src/core/controllers/state/workloads.h"
 
@@ -78,7 +79,7 @@ const struct control_workload *room_holder(const struct control *control,
 bool room_explain(const struct control *control, const struct control_view *view,
                   const struct control_workload *workload, const struct model_workload *spec,
                   uint32_t ordinal, const struct control_member *member,
-                  char ret_reason[static PLACE_REASON_BYTES]);
+                  struct place_reason *ret_reason);
 /* Returns true if the workload is waiting for a particular pod to give up its devices. */
 bool room_has_obstacle(const struct control *control, const struct control_workload *workload);
 /* Appends a clause that says what the workload is waiting for, if `room_has_obstacle` is true. */

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "src/core/controllers/queue/vacancies.h"
 
@@ -12,20 +13,20 @@ static bool awaits_configs(const struct control_workload *workload)
 }
 
 bool configs_are_missing(const struct store *store, const struct control_workload *workload,
-                         const struct model_workload *spec,
-                         char ret_reason[static PLACE_REASON_BYTES])
+                         const struct model_workload *spec, struct place_reason *ret_reason)
 {
     struct model_key key;
     if (!awaits_configs(workload))
         return false;
     KUBE_FOREACH (config, spec->configs) {
-        const struct model_kind_info *kind =
-            string_has_prefix(config, "secrets/") ? &model_kind_secret : &model_kind_configmap;
+        const bool is_secret = string_has_prefix(config, "secrets/");
+        const struct model_kind_info *kind = is_secret ? &model_kind_secret : &model_kind_configmap;
         const char *name = strchr(config, '/') + 1;
         if (model_key_set(&key, kind->kind, spec->namespace_name, name) &&
             store_object(store, MODEL_KEY_TEXT(&key)) != NULL)
             continue;
-        snprintf(ret_reason, PLACE_REASON_BYTES, "%s \"%.100s\" not found", kind->singular, name);
+        place_reason_set(ret_reason, is_secret ? CAUSE_SECRET_MISSING : CAUSE_CONFIGMAP_MISSING,
+                         "%s \"%.100s\" not found", kind->singular, name);
         return true;
     }
     return false;

@@ -337,7 +337,7 @@ static const struct affinity_rule *find_excluding_rule(const struct affinity *af
 }
 
 bool affinity_explain(const struct affinity *affinity, size_t member,
-                      char ret_reason[static PLACE_REASON_BYTES])
+                      struct place_reason *ret_reason)
 {
     const struct affinity_rule *rule = find_excluding_rule(affinity, member);
     if (rule != NULL)
@@ -371,7 +371,7 @@ void affinity_add(struct affinity *affinity, size_t member)
 
 bool affinity_forbids(struct control *control, const struct control_view *view,
                       struct control_workload *workload, const struct model_workload *spec,
-                      uint32_t ordinal, char ret_reason[static PLACE_REASON_BYTES])
+                      uint32_t ordinal, struct place_reason *ret_reason)
 {
     const struct control_member *self = member_of(view, control->config.node);
     const struct pod_traits pod = affinity_new_pod(workload, spec, ordinal);

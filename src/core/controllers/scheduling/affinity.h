@@ -6,6 +6,7 @@
 
 #include "controllers/control.h"
 #include "model/kube/shoal.h"
+#include "placement/reason.h"
 #include "placement/topology.h"
 #include "src/core/controllers/templates/profiles.h"
 #include "src/core/controllers/workloads/controller.h"
@@ -71,7 +72,7 @@ void affinity_fini(struct affinity *affinity);
 bool affinity_allows(const struct affinity *affinity, size_t member);
 /* Returns true, with a reason, if a rule excludes `member`. */
 bool affinity_explain(const struct affinity *affinity, size_t member,
-                      char ret_reason[static PLACE_REASON_BYTES]);
+                      struct place_reason *ret_reason);
 int64_t affinity_points(const struct affinity *affinity, size_t member);
 /* Counts another running or planned pod of the workload on `member`. */
 void affinity_add(struct affinity *affinity, size_t member);
@@ -89,7 +90,7 @@ void affinity_restore(struct affinity *affinity);
  * own recent placements. Adds its work to `control->run_bytes`. */
 bool affinity_forbids(struct control *control, const struct control_view *view,
                       struct control_workload *workload, const struct model_workload *spec,
-                      uint32_t ordinal, char ret_reason[static PLACE_REASON_BYTES]);
+                      uint32_t ordinal, struct place_reason *ret_reason);
 
 /* ---- affinity_dependents.c */
 /* The work budget that comparing one rule with a node, a workload or a pod uses; see

@@ -218,7 +218,7 @@ static void resolve_violation(const struct reconcile_context *ctx,
                               struct control_pod *pod, struct pod_info *own,
                               enum violation violation)
 {
-    static const char reason[] = PLACE_ANTI_AFFINITY_PREFIX ": conflicts with an older pod";
+    static const char reason[] = "podAntiAffinity: conflicts with an older pod";
     const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
     ASSERT(violation != VIOLATION_NONE && !pod_is_stopping(pod));
     bool must = violation == VIOLATION_ANTI_AFFINITY;

@@ -53,7 +53,7 @@ struct avoided {
 static bool stays_here(const struct reconcile_context *ctx, const struct control_workload *workload,
                        struct candidates *candidates, uint32_t ordinal)
 {
-    char reason[PLACE_REASON_BYTES];
+    struct place_reason reason;
     preferences_auto_t list = slot_unsorted_list(ctx, workload, candidates, ordinal);
     const size_t count = list.preferred_count > 0 ? list.preferred_count : list.count;
     const struct place_candidate *here = NULL, *best = list.nodes;
@@ -62,7 +62,7 @@ static bool stays_here(const struct reconcile_context *ctx, const struct control
         best = list.nodes[i].points > best->points ? &list.nodes[i] : best;
     }
     return here != NULL && candidate_is_as_liked(candidates, here, best) &&
-           place_allocator_fits(&ctx->control->allocator, workload->spec, reason);
+           place_allocator_fits(&ctx->control->allocator, workload->spec, &reason);
 }
 
 /* Returns the node that should get the slot's offer, or 0 if there is none. It skips the nodes that

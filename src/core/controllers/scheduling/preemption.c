@@ -152,11 +152,11 @@ static bool is_assigned(const struct reconcile_context *ctx,
 static bool victims_help_here(struct preemptor *preemptor)
 {
     struct control *control = preemptor->ctx->control;
-    char reason[PLACE_REASON_BYTES];
-    return place_allocator_fits(&control->allocator, preemptor->spec, reason)
+    struct place_reason reason;
+    return place_allocator_fits(&control->allocator, preemptor->spec, &reason)
                ? mark_obstacles(preemptor, member_of(preemptor->ctx->view, control->config.node)) ==
                      OBSTACLE_ON_NODE
-               : is_resolvable(bytes_of_string(reason));
+               : place_is_resolvable(reason.cause);
 }
 
 /* Returns true if the given pod, which is earlier in the queue, needs devices and could get onto
@@ -198,11 +198,11 @@ static bool has_earlier_preemptor(struct reconcile_context ctx,
 static void decline_if_unresolvable(const struct preemptor *preemptor,
                                     struct control_workload *workload, uint32_t ordinal)
 {
-    char reason[PLACE_REASON_BYTES];
+    struct place_reason reason;
     if (workload->has_devices &&
-        !place_allocator_fits(&preemptor->ctx->control->allocator, preemptor->spec, reason) &&
-        !is_resolvable(bytes_of_string(reason)))
-        decline_slot(preemptor->ctx, workload, ordinal, preemptor->spec->template_hash, reason,
+        !place_allocator_fits(&preemptor->ctx->control->allocator, preemptor->spec, &reason) &&
+        !place_is_resolvable(reason.cause))
+        decline_slot(preemptor->ctx, workload, ordinal, preemptor->spec->template_hash, reason.text,
                      DECLINE_HOLD_MS);
 }
 

@@ -172,8 +172,8 @@ static struct preferences find_nodes(const struct reconcile_context *ctx,
 {
     const bool whole = scope == SCOPE_WHOLE;
     struct preferences preferences = {.retry_boot_ms = BOOT_MS_NEVER};
-    char reason[PLACE_REASON_BYTES];
-    if (candidates->count == 0 || configs_are_missing(ctx->view->store, workload, spec, reason))
+    struct place_reason reason;
+    if (candidates->count == 0 || configs_are_missing(ctx->view->store, workload, spec, &reason))
         return preferences;
     struct decliners decliners = decliners_of(ctx, workload, ordinal, spec->template_hash, false);
     struct volume_constraints place;
@@ -192,7 +192,7 @@ static struct preferences find_nodes(const struct reconcile_context *ctx,
         /* A DaemonSet has a separate slot on each node, so only this node can fill this one. */
         if (!whole && workload->controller->per_node && member->node != ctx->control->config.node)
             continue;
-        if (!volumes_allow(&place, member->record, reason) ||
+        if (!volumes_allow(&place, member->record, &reason) ||
             (!whole && (has_declined(&decliners, member->node) ||
                         !affinity_allows(&candidates->affinity, candidates->members[i]))))
             continue;

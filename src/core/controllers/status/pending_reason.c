@@ -8,6 +8,7 @@
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/status/cause.h"
 #include "base/status/pod_texts.h"
 #include "src/core/controllers/admission/admission.h"
 #include "src/core/controllers/failover/silent_node_pod_facts.h"
@@ -73,7 +74,7 @@ struct bytes why_declined(const struct control_view *view, const struct control_
 bool why_not(const struct control *control, const struct control_view *view,
              const struct control_workload *workload, const struct model_workload *spec,
              const struct affinity *affinity, const struct wire_slot *slot,
-             const struct control_member *member, char ret_reason[static PLACE_REASON_BYTES])
+             const struct control_member *member, struct place_reason *ret_reason)
 {
     struct volume_constraints place;
     volume_constraints(view, spec, slot->ordinal, &place);
@@ -84,7 +85,7 @@ bool why_not(const struct control *control, const struct control_view *view,
         return true;
     const struct wire_slot key = vacancy_decline_key(workload, slot->ordinal, spec->template_hash);
     struct bytes reason = why_declined(view, workload, &key, member->node);
-    snprintf(ret_reason, PLACE_REASON_BYTES, "%.*s", BYTES_ARGS(reason));
+    place_reason_set(ret_reason, CAUSE_OTHER, "%.*s", BYTES_ARGS(reason));
     return reason.size_bytes > 0 ||
            room_explain(control, view, workload, spec, slot->ordinal, member, ret_reason);
 }
@@ -101,16 +102,14 @@ static json_t *count_reasons(const struct control *control, const struct control
     affinity_find(control, view, workload, spec, &affinity);
     affinity_exclude_slot(view, workload, slot->ordinal, &affinity);
     for (size_t i = 0; i < view->members_count; i++) {
-        char text[PLACE_REASON_BYTES];
+        struct place_reason reason;
         if (node != 0 && view->members[i].node != node)
             continue;
-        const char *reason =
-            why_not(control, view, workload, spec, &affinity, slot, &view->members[i], text)
-                ? text
-                : "has not responded yet";
-        const json_int_t count = json_integer_value(json_object_get(counts, reason));
+        if (!why_not(control, view, workload, spec, &affinity, slot, &view->members[i], &reason))
+            place_reason_set(&reason, CAUSE_OTHER, "has not responded yet");
+        const json_int_t count = json_integer_value(json_object_get(counts, reason.text));
         if (count > 0 || json_object_size(counts) < REASONS_MAX)
-            json_object_set_new_nocheck(counts, reason, json_integer(count + 1));
+            json_object_set_new_nocheck(counts, reason.text, json_integer(count + 1));
     }
     affinity_fini(&affinity);
     return counts;

@@ -2,6 +2,7 @@
 #ifndef SHOAL_CONTROLLERS_STATUS_PENDING_REASON_H
 #define SHOAL_CONTROLLERS_STATUS_PENDING_REASON_H
 
+#include "placement/reason.h"
 #include "src/core/controllers/control_internal.h"
 #include "src/core/controllers/scheduling/affinity.h"
 
@@ -14,7 +15,7 @@ const char *why_node(const struct control *control, const struct control_view *v
 bool why_not(const struct control *control, const struct control_view *view,
              const struct control_workload *workload, const struct model_workload *spec,
              const struct affinity *affinity, const struct wire_slot *slot,
-             const struct control_member *member, char ret_reason[static PLACE_REASON_BYTES]);
+             const struct control_member *member, struct place_reason *ret_reason);
 /* Returns why the node declined the slot at the current generation; empty if there is no valid
  * decline. */
 struct bytes why_declined(const struct control_view *view, const struct control_workload *workload,

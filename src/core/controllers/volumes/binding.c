@@ -522,14 +522,14 @@ bool volumes_prepare(const struct reconcile_context *ctx, struct control_workloa
     for (size_t i = 0; i <= spec->claims_count && spec->claims_count > 0; i++) {
         struct volume_constraints place;
         struct model_binding binding;
-        char reason[PLACE_REASON_BYTES];
+        struct place_reason reason;
         const struct store_object *pvc =
             i < spec->claims_count ? volumes_pvc(ctx->view, spec, i, pod->ordinal) : NULL;
         if (pvc != NULL && volumes_binding(ctx->view, pvc, &binding))
             continue;
         volume_constraints(ctx->view, spec, pod->ordinal, &place);
-        if (self != NULL && !volumes_allow(&place, self->record, reason)) {
-            pod_stop(ctx, pod, reason);
+        if (self != NULL && !volumes_allow(&place, self->record, &reason)) {
+            pod_stop(ctx, pod, reason.text);
             return false;
         }
         if (i == spec->claims_count)

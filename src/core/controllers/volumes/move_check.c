@@ -60,7 +60,7 @@ static void report_siblings(const struct control_view *view, const struct contro
 
 enum mounter_fit mounter_fit(const struct control *control, const struct control_view *view,
                              const struct mounter *mounter, const struct control_member *member,
-                             char ret_reason[static PLACE_REASON_BYTES])
+                             struct place_reason *ret_reason)
 {
     struct affinity affinity;
     if (place_explain(mounter->spec, member->record, ret_reason) != PLACE_ELIGIBLE)
@@ -85,13 +85,13 @@ static bool can_run(const struct control *control, const struct control_view *vi
                     const struct mounter *mounter, const struct control_member *member,
                     struct buf *why)
 {
-    char reason[PLACE_REASON_BYTES];
-    bool can = mounter_fit(control, view, mounter, member, reason) == FIT_NOW;
+    struct place_reason reason;
+    bool can = mounter_fit(control, view, mounter, member, &reason) == FIT_NOW;
     if (!can) {
         buf_printf(why, "the pod of %s/%s cannot run on ",
                    model_key_kind(mounter->workload->key)->singular, mounter->spec->name);
         why_name_node(view, member->node, why);
-        buf_printf(why, ": %s", reason);
+        buf_printf(why, ": %s", reason.text);
     }
     return can;
 }
@@ -145,19 +145,19 @@ static bool fits_elsewhere(const struct control *control, const struct control_v
 {
     const enum mounter_fit needed =
         mounter->workload->controller->runs_to_completion ? FIT_LATER : FIT_NOW;
-    char reason[PLACE_REASON_BYTES];
+    struct place_reason reason;
     uint64_t last = 0;
     for (size_t i = 0; i < view->members_count; i++) {
         if (view->members[i].node == node)
             continue;
-        if (mounter_fit(control, view, mounter, &view->members[i], reason) >= needed)
+        if (mounter_fit(control, view, mounter, &view->members[i], &reason) >= needed)
             return true;
         last = view->members[i].node;
     }
     buf_append_text(why, last == 0 ? "no other node is up" : "no other node can run it (");
     if (last != 0) {
         why_name_node(view, last, why);
-        buf_printf(why, ": %s)", reason);
+        buf_printf(why, ": %s)", reason.text);
     }
     return false;
 }
@@ -193,6 +193,6 @@ bool control_pod_would_strand(const struct control *control, const struct contro
     *ret_by_volume =
         !place.nowhere && place.node == node && !selects_only(view, mounter.spec, node);
     if (*ret_by_volume)
-        buf_append_text(why, place.reason);
+        buf_append_text(why, place.reason.text);
     return *ret_by_volume || !fits_elsewhere(control, view, &mounter, node, why);
 }

@@ -2,6 +2,7 @@
 #ifndef SHOAL_CONTROLLERS_VOLUMES_MOVE_CHECK_H
 #define SHOAL_CONTROLLERS_VOLUMES_MOVE_CHECK_H
 
+#include "placement/reason.h"
 #include "src/core/controllers/control_internal.h"
 
 /* A slot whose pod mounts PVCs. */
@@ -24,6 +25,6 @@ bool mounter_needs_data(const struct control_view *view, const struct mounter *m
 /* Sets `ret_reason` unless the result is FIT_NOW. */
 enum mounter_fit mounter_fit(const struct control *control, const struct control_view *view,
                              const struct mounter *mounter, const struct control_member *member,
-                             char ret_reason[static PLACE_REASON_BYTES]);
+                             struct place_reason *ret_reason);
 
 #endif

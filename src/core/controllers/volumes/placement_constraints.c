@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/status/cause.h"
 #include "base/status/pod_texts.h"
 #include "base/text.h"
 #include "controllers/storage_classes.h"
@@ -44,13 +45,14 @@ bool volumes_binding(const struct control_view *view, const struct store_object 
     return binding != NULL && MODEL_BINDING_OF(binding, ret_binding);
 }
 
-__attribute__((format(printf, 2, 3))) static void forbid(struct volume_constraints *place,
-                                                         const char *format, ...)
+__attribute__((format(printf, 3, 4))) static void forbid(struct volume_constraints *place,
+                                                         enum cause cause, const char *format, ...)
 {
     va_list arguments;
     va_start(arguments, format);
-    vsnprintf(place->reason, sizeof(place->reason), format, arguments);
+    vsnprintf(place->reason.text, sizeof(place->reason.text), format, arguments);
     va_end(arguments);
+    place->reason.cause = cause;
     place->nowhere = true;
 }
 
@@ -66,7 +68,7 @@ static void note_topology(const struct store_object *object, struct volume_const
     if (place->topologies_count < VOLUME_TOPOLOGIES_MAX)
         place->topologies[place->topologies_count++] = object;
     else
-        forbid(place, "the pod has more than %d volumes with a node affinity",
+        forbid(place, CAUSE_OTHER, "the pod has more than %d volumes with a node affinity",
                VOLUME_TOPOLOGIES_MAX);
 }
 
@@ -89,7 +91,8 @@ static void note_driver(const struct store_object *object, uint64_t size_bytes,
     if (place->drivers_count < VOLUME_DRIVERS_MAX)
         place->drivers[place->drivers_count++] = need;
     else
-        forbid(place, "the pod uses more than %d CSI drivers and classes", VOLUME_DRIVERS_MAX);
+        forbid(place, CAUSE_OTHER, "the pod uses more than %d CSI drivers and classes",
+               VOLUME_DRIVERS_MAX);
 }
 
 static void note_volume(const struct store_object *pv, struct volume_constraints *place)
@@ -105,7 +108,8 @@ static void note_external(const struct control_view *view, const struct store_ob
     const struct store_object *class = control_class_of(view->store, pvc);
     char driver[MODEL_DRIVER_CHARS_MAX + 1];
     if (driver_of(class, driver) && model_class_decode(KUBE_OF(storage_class, class)).is_immediate)
-        forbid(place, POD_TEXT_CLAIM "%.60s\"" POD_TEXT_WAITS_FOR_CSI " %s to provision its volume",
+        forbid(place, CAUSE_CLAIM_PROVISIONING,
+               POD_TEXT_CLAIM "%.60s\"" POD_TEXT_WAITS_FOR_CSI " %s to provision its volume",
                model_key_name(pvc->key), driver);
     note_topology(class, place);
     /* The driver's free capacity is checked only until a node has been selected. After that, it may
@@ -118,19 +122,21 @@ static void note_binding(struct volume_constraints *place, const struct store_ob
 {
     const char *pvc = strrchr(object->key, '/') + 1;
     if (binding->moving_to != 0) {
-        forbid(place, POD_TEXT_CLAIM_DATA "%.60s\" is being moved from %.60s to %.60s", pvc,
+        forbid(place, CAUSE_CLAIM_BUSY,
+               POD_TEXT_CLAIM_DATA "%.60s\" is being moved from %.60s to %.60s", pvc,
                binding->node_name, binding->moving_to_name);
         return;
     }
     if (place->node != 0 && place->node != binding->node) {
-        forbid(place, "the pod's claims are on different nodes: \"%.60s\" is on %.60s", pvc,
-               binding->node_name);
+        forbid(place, CAUSE_OTHER, "the pod's claims are on different nodes: \"%.60s\" is on %.60s",
+               pvc, binding->node_name);
         return;
     }
     place->node = binding->node;
     place->pvc = object;
     place->fails_over = binding->leased;
-    TEXT_FORMAT(place->reason, POD_TEXT_CLAIM_DATA "%.60s\" is on %.60s", pvc, binding->node_name);
+    place_reason_set(&place->reason, CAUSE_OTHER, POD_TEXT_CLAIM_DATA "%.60s\" is on %.60s", pvc,
+                     binding->node_name);
 }
 
 /* Adds the constraints of a PVC cloned from `source`. The node with the source's data copies it and
@@ -152,10 +158,12 @@ static void note_copy(const struct control_view *view, const struct store_object
                                ? "nodes share: copy the data with a pod that mounts both volumes"
                                : NULL;
     if (obstacle != NULL)
-        forbid(place, POD_TEXT_CLAIM "%.60s\" " POD_TEXT_CANNOT_CLONE " \"%.60s\", which %s", name,
-               source, obstacle);
+        forbid(place, CAUSE_CLAIM_BUSY,
+               POD_TEXT_CLAIM "%.60s\" " POD_TEXT_CANNOT_CLONE " \"%.60s\", which %s", name, source,
+               obstacle);
     else
-        forbid(place, POD_TEXT_CLAIM_DATA "%.60s\" is being copied from \"%.60s\"", name, source);
+        forbid(place, CAUSE_CLAIM_BUSY,
+               POD_TEXT_CLAIM_DATA "%.60s\" is being copied from \"%.60s\"", name, source);
 }
 
 /* Adds the constraints of an unbound PVC, which will get an existing or a new volume. */
@@ -168,12 +176,12 @@ static void note_free(const struct control_view *view, const struct store_object
     if (choice.kind == PV_COPY)
         note_copy(view, pvc, choice.source, place);
     else if (choice.adopts)
-        forbid(place,
+        forbid(place, CAUSE_CLAIM_BUSY,
                POD_TEXT_CLAIM "%.60s\"" POD_TEXT_WAITS_FOR
                               "`shoal restore` or `shoal volume adopt` to finish",
                name);
     else if (choice.kind == PV_NONE)
-        forbid(place, POD_TEXT_NO_PV " claim \"%.100s\"", name);
+        forbid(place, CAUSE_CLAIM_UNMATCHED, POD_TEXT_NO_PV " claim \"%.100s\"", name);
     else if (choice.kind == PV_EXTERNAL)
         note_external(view, pvc, choice.size_bytes, place);
     else if (choice.kind == PV_FOUND)
@@ -193,8 +201,8 @@ static bool note_selected(const struct control_view *view, const struct store_ob
         return false;
     place->node = member->node;
     place->pvc = pvc;
-    TEXT_FORMAT(place->reason, POD_TEXT_CLAIM "%.60s\" has selected node %.*s",
-                model_key_name(pvc->key), BYTES_ARGS(member->record->name));
+    place_reason_set(&place->reason, CAUSE_OTHER, POD_TEXT_CLAIM "%.60s\" has selected node %.*s",
+                     model_key_name(pvc->key), BYTES_ARGS(member->record->name));
     return true;
 }
 
@@ -208,7 +216,7 @@ static void note_leader(const struct control_view *view, const struct siblings *
         const struct sibling *sibling = &siblings->items[i];
         struct model_binding binding;
         if (sibling->pvc == NULL) {
-            forbid(place, POD_TEXT_PVC "%.*s\" of the volume group not found",
+            forbid(place, CAUSE_CLAIM_MISSING, POD_TEXT_PVC "%.*s\" of the volume group not found",
                    BYTES_ARGS(sibling->name));
         } else if (sibling->is_mutual && !model_deletion_of(sibling->pvc->body).marked &&
                    !volumes_binding(view, sibling->pvc, &binding)) {
@@ -281,10 +289,11 @@ void volume_constraints(const struct control_view *view, const struct model_work
             continue;
         ret_place->read_bytes += pvc != NULL ? BINDING_BYTES : 0;
         if (pvc == NULL)
-            forbid(ret_place, POD_TEXT_PVC "%.100s\" not found",
+            forbid(ret_place, CAUSE_CLAIM_MISSING, POD_TEXT_PVC "%.100s\" not found",
                    key.name[0] != '\0' ? key.name : spec->claims[i].name);
         else if (model_deletion_of(pvc->body).marked)
-            forbid(ret_place, POD_TEXT_PVC "%.100s\" " POD_TEXT_DELETING, key.name);
+            forbid(ret_place, CAUSE_CLAIM_DELETING, POD_TEXT_PVC "%.100s\" " POD_TEXT_DELETING,
+                   key.name);
         else if (!volumes_binding(view, pvc, &binding) &&
                  !duplicates_find_bound(view->store, pvc, &binding))
             note_free(view, pvc, key.name, ret_place);
@@ -297,19 +306,19 @@ void volume_constraints(const struct control_view *view, const struct model_work
 }
 
 bool volumes_allow(const struct volume_constraints *place, const struct wire_member *member,
-                   char reason[static PLACE_REASON_BYTES])
+                   struct place_reason *reason)
 {
     uint64_t disk_bytes = member->capacity.ephemeral_bytes;
     if (place->nowhere || (place->node != 0 && place->node != member->node)) {
-        memcpy(reason, place->reason, sizeof(place->reason));
+        *reason = place->reason;
         return false;
     }
     for (size_t i = 0; i < place->topologies_count; i++) {
         const char *key = place->topologies[i]->key;
         if (pv_is_on_node(place->topologies[i], member))
             continue;
-        snprintf(reason, PLACE_REASON_BYTES, "the node cannot access %s %.60s",
-                 model_key_kind(key)->name, model_key_name(key));
+        place_reason_set(reason, CAUSE_OTHER, "the node cannot access %s %.60s",
+                         model_key_kind(key)->name, model_key_name(key));
         return false;
     }
     for (size_t i = 0; i < place->drivers_count; i++)
@@ -318,10 +327,10 @@ bool volumes_allow(const struct volume_constraints *place, const struct wire_mem
     if (disk_bytes == 0 || place->size_bytes <= disk_bytes)
         return true;
     char requested[MODEL_QUANTITY_TEXT_BYTES_MAX], has[MODEL_QUANTITY_TEXT_BYTES_MAX];
-    snprintf(reason, PLACE_REASON_BYTES,
-             "the node's disk is too small: a claim requests %s, the disk has %s",
-             model_quantity_format_whole(place->size_bytes, requested),
-             model_quantity_format_whole(disk_bytes >> 20 << 20, has));
+    place_reason_set(reason, CAUSE_OTHER,
+                     "the node's disk is too small: a claim requests %s, the disk has %s",
+                     model_quantity_format_whole(place->size_bytes, requested),
+                     model_quantity_format_whole(disk_bytes >> 20 << 20, has));
     return false;
 }
 
@@ -329,10 +338,10 @@ bool volumes_can_provision(const struct control_view *view, const struct store_o
                            uint64_t size_bytes)
 {
     struct volume_constraints place = {.size_bytes = size_bytes};
-    char reason[PLACE_REASON_BYTES];
+    struct place_reason reason;
     note_topology(control_class_of(view->store, pvc), &place);
     for (size_t i = 0; i < view->members_count; i++)
-        if (volumes_allow(&place, view->members[i].record, reason))
+        if (volumes_allow(&place, view->members[i].record, &reason))
             return true;
     return false;
 }
@@ -494,7 +503,7 @@ bool volumes_why(const struct control_view *view, const struct model_workload *s
                                     node_health(view, place.node).fault == NODE_DISK_FAILED);
     if (!place.nowhere && !away)
         return false;
-    buf_append_text(why, place.reason);
+    buf_append_text(why, place.reason.text);
     if (away)
         explain_absence(view, &place, why);
     return true;

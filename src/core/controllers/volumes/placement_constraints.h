@@ -6,6 +6,7 @@
 #include "controllers/control.h"
 #include "model/decode/workload.h"
 #include "model/object/volume.h"
+#include "placement/reason.h"
 #include "src/core/controllers/volumes/csi/drivers.h"
 #include "store/objects.h"
 
@@ -41,14 +42,14 @@ struct volume_constraints {
     const struct store *store;
     size_t read_bytes; /* Size of the objects that were decoded. */
     /* Explains the constraint, if `nowhere` or `node` is set. */
-    char reason[PLACE_REASON_BYTES];
+    struct place_reason reason;
 };
 /* Computes the constraints for a slot's pod. O(PVCs * log objects). */
 void volume_constraints(const struct control_view *view, const struct model_workload *spec,
                         uint32_t ordinal, struct volume_constraints *ret_place);
 /* Returns false, with a reason, if the pod cannot run on `member`. */
 bool volumes_allow(const struct volume_constraints *place, const struct wire_member *member,
-                   char reason[static PLACE_REASON_BYTES]);
+                   struct place_reason *reason);
 /* Returns true if a live node that the PVC's class allows has a disk of this size. */
 bool volumes_can_provision(const struct control_view *view, const struct store_object *pvc,
                            uint64_t size_bytes);

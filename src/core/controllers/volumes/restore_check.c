@@ -80,10 +80,10 @@ static bool add_companion(struct check *check, const struct store_object *pvc)
 
 static bool suits(struct check *check, const struct model_workload *spec, uint32_t ordinal)
 {
-    char reason[PLACE_REASON_BYTES];
-    if (place_explain(spec, check->member->record, reason) != PLACE_ELIGIBLE) {
+    struct place_reason reason;
+    if (place_explain(spec, check->member->record, &reason) != PLACE_ELIGIBLE) {
         buf_printf(check->why, "the pods of %s/%s cannot run there: %s",
-                   model_kind_info(spec->kind)->singular, spec->name, reason);
+                   model_kind_info(spec->kind)->singular, spec->name, reason.text);
         return false;
     }
     for (size_t i = 0; i < spec->claims_count; i++) {

@@ -883,7 +883,7 @@ START_TEST(the_target_of_a_move_needs_a_free_device)
                                             .pods = 50,
                                             .devices = &device,
                                             .devices_count = 1};
-    char reason[PLACE_REASON_BYTES];
+    struct place_reason reason;
     struct version version;
     world_restart(&world, 1, false, &capacity);
     world_apply(&world, 0,
@@ -893,7 +893,7 @@ START_TEST(the_target_of_a_move_needs_a_free_device)
     const struct control_workload *workload = workloads_from(ctx.control, "");
     ck_assert(version_current(&view, workload, &version));
     const struct mounter mounter = {.workload = workload, .spec = version.spec};
-    ck_assert_int_eq(mounter_fit(ctx.control, &view, &mounter, &members[1], reason),
+    ck_assert_int_eq(mounter_fit(ctx.control, &view, &mounter, &members[1], &reason),
                      _i == 0 ? FIT_NOW : FIT_LATER);
     version_fini(&version);
 }

@@ -21,7 +21,7 @@ static const struct wire_resources capacity = {.cpu_milli = 4000,
                                                .devices_count = 2};
 
 static struct place_allocator allocator;
-static char reason[PLACE_REASON_BYTES];
+static struct place_reason reason;
 
 static void setup(void)
 {
@@ -37,7 +37,7 @@ static void teardown(void)
 static bool admit(uint8_t pod, const struct model_workload *workload, bool force)
 {
     uint8_t uid[16] = {pod};
-    bool admitted = place_allocator_admit(&allocator, uid, workload, force, reason);
+    bool admitted = place_allocator_admit(&allocator, uid, workload, force, &reason);
     place_allocator_validate(&allocator);
     return admitted;
 }
@@ -86,9 +86,9 @@ static const struct {
 START_TEST(each_resource_is_counted)
 {
     ck_assert(admit(1, &dimensions[_i].all, false));
-    ck_assert_str_eq(reason, "");
+    ck_assert_str_eq(reason.text, "");
     ck_assert(!admit(2, &dimensions[_i].one, false));
-    ck_assert_str_eq(reason, dimensions[_i].reason);
+    ck_assert_str_eq(reason.text, dimensions[_i].reason);
     ck_assert(!holds(2));
     /* Other resources are still available. */
     struct model_workload nothing = {.node_name = ""};
@@ -104,7 +104,7 @@ START_TEST(forbidden_privileges_are_rejected_unless_already_running)
     const struct model_workload plain = {.host_network = false};
     allocator.forbidden = model_privilege_find("hostPath") | model_privilege_find("privileged");
     ck_assert(!admit(1, &hosts, false));
-    ck_assert_str_eq(reason, "the node forbids hostPath (agent --forbid)");
+    ck_assert_str_eq(reason.text, "the node forbids hostPath (agent --forbid)");
     ck_assert(admit(2, &plain, false));
     ck_assert(admit(3, &hosts, true));
 }
@@ -116,7 +116,7 @@ START_TEST(unsupported_user_namespaces_are_rejected_with_a_reason)
     ck_assert(admit(1, &own, false));
     TEXT_FORMAT(allocator.userns_problem, "Linux 5.10 is older");
     ck_assert(!admit(2, &own, false));
-    ck_assert_str_eq(reason, "cannot use hostUsers: false: Linux 5.10 is older");
+    ck_assert_str_eq(reason.text, "cannot use hostUsers: false: Linux 5.10 is older");
     ck_assert(admit(3, &(struct model_workload){.user_namespace = false}, false));
 }
 END_TEST
@@ -127,7 +127,7 @@ START_TEST(pods_are_counted)
     for (uint8_t i = 0; i < 5; i++)
         ck_assert(admit(i, &nothing, false));
     ck_assert(!admit(5, &nothing, false));
-    ck_assert_str_eq(reason, "not enough pods: the pod requests 1, 0 of 5 free");
+    ck_assert_str_eq(reason.text, "not enough pods: the pod requests 1, 0 of 5 free");
     release(3);
     ck_assert(admit(5, &nothing, false));
 }
@@ -137,7 +137,7 @@ START_TEST(a_missing_device_is_rejected)
 {
     struct model_workload workload = {.requests = {.extended = &strange_1, .extended_count = 1}};
     ck_assert(!admit(1, &workload, false));
-    ck_assert_str_eq(reason, "not enough amd.com/gpu: the pod requests 1, the node has 0");
+    ck_assert_str_eq(reason.text, "not enough amd.com/gpu: the pod requests 1, the node has 0");
 }
 END_TEST
 
@@ -172,13 +172,13 @@ START_TEST(a_resize_never_overcommits)
     const struct model_workload pod = {.requests = {.cpu_milli = 1000, .memory_bytes = 400}};
     const uint8_t uid[16] = {1};
     ck_assert(admit(1, &pod, false) && admit(2, &pod, false));
-    ck_assert(place_allocator_resize(&allocator, uid, 4001, 1, reason) == PLACE_RESIZE_INFEASIBLE);
-    ck_assert(place_allocator_resize(&allocator, uid, 3001, 1, reason) == PLACE_RESIZE_DEFERRED);
-    ck_assert(place_allocator_resize(&allocator, uid, 1, 601, reason) == PLACE_RESIZE_DEFERRED);
-    ck_assert(place_allocator_resize(&allocator, uid, 3000, 600, reason) == PLACE_RESIZED);
+    ck_assert(place_allocator_resize(&allocator, uid, 4001, 1, &reason) == PLACE_RESIZE_INFEASIBLE);
+    ck_assert(place_allocator_resize(&allocator, uid, 3001, 1, &reason) == PLACE_RESIZE_DEFERRED);
+    ck_assert(place_allocator_resize(&allocator, uid, 1, 601, &reason) == PLACE_RESIZE_DEFERRED);
+    ck_assert(place_allocator_resize(&allocator, uid, 3000, 600, &reason) == PLACE_RESIZED);
     ck_assert(!admit(3, &pod, false) && admit(3, &pod, true));
     /* A pod can shrink on a node that is overcommitted. */
-    ck_assert(place_allocator_resize(&allocator, uid, 2999, 600, reason) == PLACE_RESIZED);
+    ck_assert(place_allocator_resize(&allocator, uid, 2999, 600, &reason) == PLACE_RESIZED);
 }
 END_TEST
 
@@ -205,7 +205,7 @@ START_TEST(running_pods_are_reserved_unconditionally)
     ck_assert_uint_eq(allocator.cpu_milli, 6000);
     struct model_workload one = {.requests = {.cpu_milli = 1}};
     ck_assert(!admit(3, &one, false));
-    ck_assert_str_eq(reason, "not enough cpu: the pod requests 1m, 0 of 4 free");
+    ck_assert_str_eq(reason.text, "not enough cpu: the pod requests 1m, 0 of 4 free");
     release(1);
     ck_assert(admit(3, &one, false));
 }
@@ -298,7 +298,7 @@ START_TEST(long_names_fit_the_reason)
     struct model_resource resource = {name, 1};
     struct model_workload workload = {.requests = {.extended = &resource, .extended_count = 1}};
     ck_assert(!admit(1, &workload, false));
-    ck_assert_uint_le(strlen(reason), WIRE_DECLINE_REASON_BYTES_MAX);
+    ck_assert_uint_le(strlen(reason.text), WIRE_DECLINE_REASON_BYTES_MAX);
 }
 END_TEST
 
@@ -397,8 +397,8 @@ START_TEST(agrees_with_a_naive_model)
             draw(&prng, pod);
             bool expected = force || model_fits(pods, pod);
             ck_assert_msg(admit(index, &pod->workload, force) == expected, "step %d: %s", step,
-                          reason);
-            ck_assert_int_eq(reason[0] == '\0', expected && (!force || model_fits(pods, pod)));
+                          reason.text);
+            ck_assert_int_eq(reason.text[0] == '\0', expected && (!force || model_fits(pods, pod)));
             pod->booked = expected;
             admitted += expected;
             rejected += !expected;

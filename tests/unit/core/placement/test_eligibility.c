@@ -249,9 +249,9 @@ static struct wire_member member_of(const struct node *node)
 START_TEST(verdicts)
 {
     struct wire_member member = member_of(&cases[_i].node);
-    char reason[PLACE_REASON_BYTES];
-    ck_assert_msg(place_explain(&cases[_i].workload, &member, reason) == cases[_i].verdict,
-                  "%s: %s", cases[_i].name, reason);
+    struct place_reason reason;
+    ck_assert_msg(place_explain(&cases[_i].workload, &member, &reason) == cases[_i].verdict,
+                  "%s: %s", cases[_i].name, reason.text);
     ck_assert_msg(place_avoided(&cases[_i].workload, &member) == cases[_i].avoided, "%s",
                   cases[_i].name);
 }
@@ -316,11 +316,11 @@ static const struct {
 
 START_TEST(a_shortage_names_the_resource_and_amounts)
 {
-    char reason[PLACE_REASON_BYTES];
+    struct place_reason reason;
     struct wire_member member = member_of(&(const struct node){.name = "n1"});
     struct model_workload workload = {.node_name = "", .requests = shortages[_i].requests};
-    ck_assert_int_eq(place_explain(&workload, &member, reason), PLACE_TOO_SMALL);
-    ck_assert_str_eq(reason, shortages[_i].reason);
+    ck_assert_int_eq(place_explain(&workload, &member, &reason), PLACE_TOO_SMALL);
+    ck_assert_str_eq(reason.text, shortages[_i].reason);
 }
 END_TEST
 

@@ -25,7 +25,7 @@ static struct wire_device_count counts[2];
 static struct wire_resources capacity;
 static struct place_allocator allocator;
 static struct place_report report;
-static char reason[PLACE_REASON_BYTES];
+static struct place_reason reason;
 
 struct ask {
     const char *namespace_name, *ids;
@@ -96,7 +96,7 @@ static struct wire_assignment assignment_of(uint8_t number)
 static place_gpu_set_t admit_spec(uint8_t number, const struct model_workload *spec, bool force)
 {
     pods[number].is_admitted =
-        place_allocator_admit(&allocator, (uint8_t[16]){number}, spec, force, reason);
+        place_allocator_admit(&allocator, (uint8_t[16]){number}, spec, force, &reason);
     return assignment_of(number).held_gpus;
 }
 #define ADMIT(number, ...) admit_spec(number, SPEC(number, __VA_ARGS__), false)
@@ -222,9 +222,9 @@ START_TEST(a_pod_gets_the_gpus_that_it_asks_for)
 {
     const struct model_workload *spec = spec_of(0, choices[_i].ask);
     const bool is_short =
-        place_is_short(&spec->requests, &(struct wire_resources){}, &capacity, reason);
+        place_is_short(&spec->requests, &(struct wire_resources){}, &capacity, &reason);
     ck_assert(is_short == (choices[_i].gpus == 0));
-    ck_assert_msg(!is_short || strstr(reason, choices[_i].reason) != NULL, "%s", reason);
+    ck_assert_msg(!is_short || strstr(reason.text, choices[_i].reason) != NULL, "%s", reason.text);
     ck_assert_uint_eq(admit_spec(0, spec, false), choices[_i].gpus);
 }
 END_TEST
@@ -233,7 +233,7 @@ START_TEST(a_node_that_lists_no_gpus_selects_none)
 {
     capacity.gpus_count = 0;
     set_healthy(SMALL | LARGE | MEDIUM);
-    ck_assert(!place_allocator_fits(&allocator, SPEC(0, .ids = "0"), reason));
+    ck_assert(!place_allocator_fits(&allocator, SPEC(0, .ids = "0"), &reason));
     ck_assert(place_is_short(&pods[0].spec.requests, &(struct wire_resources){}, &capacity, NULL));
 }
 END_TEST
@@ -388,7 +388,7 @@ static void submit(struct prng *prng, uint8_t number)
     const struct model_workload *spec = spec_of(number, random_ask(prng));
     const bool is_predicted = plan(number, number, NULL) != 0;
     (void)admit_spec(number, spec, false);
-    ck_assert_msg(pods[number].is_admitted == is_predicted, "the allocator says: %s", reason);
+    ck_assert_msg(pods[number].is_admitted == is_predicted, "the allocator says: %s", reason.text);
     if (!pods[number].is_admitted && prng_below(prng, 2) == 0)
         preempt(number, spec);
     if (!pods[number].is_admitted)

@@ -15,7 +15,7 @@ static const struct model_resource gpu = {MODEL_GPU, 1};
 static struct wire_device_count gpus;
 static struct wire_resources capacity;
 static struct place_allocator allocator;
-static char reason[PLACE_REASON_BYTES];
+static struct place_reason reason;
 
 static void start_node(void)
 {
@@ -41,7 +41,7 @@ static struct model_workload workload_in(const char *namespace_name)
 static bool admit(uint8_t pod, const char *namespace_name, bool force)
 {
     const struct model_workload workload = workload_in(namespace_name);
-    return place_allocator_admit(&allocator, (uint8_t[16]){pod}, &workload, force, reason);
+    return place_allocator_admit(&allocator, (uint8_t[16]){pod}, &workload, force, &reason);
 }
 
 static struct wire_assignment assignment_of(uint8_t pod)
@@ -106,7 +106,7 @@ static bool is_predicted_to_fit(const char *namespace_name, bool is_queued)
 static void expect_fit(const char *namespace_name, bool fits)
 {
     const struct model_workload workload = workload_in(namespace_name);
-    ck_assert(place_allocator_fits(&allocator, &workload, reason) == fits);
+    ck_assert(place_allocator_fits(&allocator, &workload, &reason) == fits);
     ck_assert(is_predicted_to_fit(namespace_name, true) == fits);
     ck_assert(is_predicted_to_fit(namespace_name, false) == fits);
 }

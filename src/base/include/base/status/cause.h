@@ -33,6 +33,24 @@ enum cause : uint16_t {
     CAUSE_VOLUME_NEEDS_POD = 19, /* No node stores the volume, so only a pod can read it. */
     CAUSE_NOT_RUNNING = 20,      /* A session cannot start, because its container has exited. */
     CAUSE_CONNECTION_REFUSED = 21,
+
+    /* Why a node cannot run a pod. Preemption can remove the first three. */
+    CAUSE_SHORTAGE = 40,
+    CAUSE_HOST_PORT = 41,
+    CAUSE_ANTI_AFFINITY = 42,
+    CAUSE_CONSTRAINTS = 43, /* Any other of the pod's rules about nodes and neighbors. */
+    CAUSE_CORDONED = 44,
+    CAUSE_TAINTED = 45,
+    CAUSE_DRIVER_UNREGISTERED = 46,
+    CAUSE_SECRET_MISSING = 47,
+    CAUSE_CONFIGMAP_MISSING = 48,
+
+    /* Why a pod's PVCs keep it from starting. */
+    CAUSE_CLAIM_MISSING = 60,
+    CAUSE_CLAIM_DELETING = 61,
+    CAUSE_CLAIM_UNMATCHED = 62,    /* No PersistentVolume suits it. */
+    CAUSE_CLAIM_PROVISIONING = 63, /* By a CSI driver. */
+    CAUSE_CLAIM_BUSY = 64,         /* It is being moved, cloned, restored or adopted. */
 };
 
 /* Returns the name, such as "QuotaExceeded", or NULL for CAUSE_NONE and for an unknown number. */

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/memory.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "controllers/storage_classes.h"
 #include "model/object/owner.h"
@@ -52,7 +53,7 @@ static void collect_uids(const struct external_claim *claims, size_t count, cons
 }
 
 bool externals_fit(const struct reconcile_context *ctx, const struct external_claim *claims,
-                   size_t count, char reason[static PLACE_REASON_BYTES])
+                   size_t count, struct place_reason *reason)
 {
     const struct control *control = ctx->control;
     const struct control_member *self = member_of(ctx->view, control->config.node);
@@ -68,9 +69,9 @@ bool externals_fit(const struct reconcile_context *ctx, const struct external_cl
                 collect_uids(pod->externals, pod->externals_count, driver, uids);
         if ((int64_t)json_object_size(uids) <= count_max)
             continue;
-        snprintf(reason, PLACE_REASON_BYTES,
-                 "the node has reached its limit of %lld volumes of CSI driver %s",
-                 (long long)count_max, driver);
+        place_reason_set(reason, CAUSE_OTHER,
+                         "the node has reached its limit of %lld volumes of CSI driver %s",
+                         (long long)count_max, driver);
         return false;
     }
     return true;

@@ -2,6 +2,7 @@
 #ifndef SHOAL_CONTROLLERS_VOLUMES_CSI_ATTACH_LIMITS_H
 #define SHOAL_CONTROLLERS_VOLUMES_CSI_ATTACH_LIMITS_H
 
+#include "placement/reason.h"
 #include "src/core/controllers/control_internal.h"
 
 /* Lists the PVCs of the slot's pod that belong to CSI drivers, in the order of their names. It does
@@ -12,6 +13,6 @@ struct external_claim *externals_list(const struct control_view *view,
 /* Returns false, with a reason, if these PVCs and those of the local pods exceed the limit of a
  * driver. O(claims * PVCs of local pods). */
 bool externals_fit(const struct reconcile_context *ctx, const struct external_claim *claims,
-                   size_t count, char reason[static PLACE_REASON_BYTES]);
+                   size_t count, struct place_reason *reason);
 
 #endif

@@ -6,6 +6,7 @@
 
 #include "controllers/control.h"
 #include "model/object/volume_attachment.h"
+#include "placement/reason.h"
 #include "store/objects.h"
 
 struct control_pod;

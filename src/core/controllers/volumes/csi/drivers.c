@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/status/cause.h"
 #include "base/status/pod_texts.h"
 #include "base/text.h"
 #include "model/object/status_register.h"
@@ -78,11 +79,11 @@ static bool offers_capacity(const struct kube_csi_storage_capacity *offer,
 }
 
 bool driver_allows(const struct store *store, const struct driver_need *need,
-                   const struct wire_member *member, char reason[static PLACE_REASON_BYTES])
+                   const struct wire_member *member, struct place_reason *reason)
 {
     if (driver_volumes_max(store, need->driver, member) < 0) {
-        snprintf(reason, PLACE_REASON_BYTES, "CSI driver %s " POD_TEXT_UNREGISTERED " on the node",
-                 need->driver);
+        place_reason_set(reason, CAUSE_DRIVER_UNREGISTERED,
+                         "CSI driver %s " POD_TEXT_UNREGISTERED " on the node", need->driver);
         return false;
     }
     if (need->class == NULL || !driver_spec(store, need->driver)->storage_capacity)
@@ -90,8 +91,8 @@ bool driver_allows(const struct store *store, const struct driver_need *need,
     STORE_OBJECTS_FOREACH (offer, store, MODEL_KEY_PREFIX(&model_kind_csistoragecapacity, NULL))
         if (offers_capacity(KUBE_OF(csi_storage_capacity, offer), need, member))
             return true;
-    snprintf(reason, PLACE_REASON_BYTES,
-             "CSI driver %s reports too little free storage for the node", need->driver);
+    place_reason_set(reason, CAUSE_OTHER,
+                     "CSI driver %s reports too little free storage for the node", need->driver);
     return false;
 }
 

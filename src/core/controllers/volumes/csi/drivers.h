@@ -5,6 +5,7 @@
 #include "controllers/control.h"
 #include "model/kube/shoal.h"
 #include "model/object/volume_attachment.h"
+#include "placement/reason.h"
 #include "store/objects.h"
 
 /* What a PVC requires of a node. */
@@ -16,7 +17,7 @@ struct driver_need {
 };
 /* Returns false, with a reason, if the node lacks the driver or the capacity. */
 bool driver_allows(const struct store *store, const struct driver_need *need,
-                   const struct wire_member *member, char reason[static PLACE_REASON_BYTES]);
+                   const struct wire_member *member, struct place_reason *reason);
 /* Returns how many of the driver's volumes the node can use, or -1 if it lacks the driver. */
 int64_t driver_volumes_max(const struct store *store, const char *driver,
                            const struct wire_member *member);

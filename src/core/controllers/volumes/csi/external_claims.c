@@ -92,11 +92,11 @@ static bool list_externals(const struct control_view *view, struct control_pod *
 bool external_claims_admit(const struct reconcile_context *ctx, struct control_pod *pod,
                            const struct model_workload *spec)
 {
-    char reason[PLACE_REASON_BYTES];
+    struct place_reason reason;
     if (!list_externals(ctx->view, pod, spec) ||
-        externals_fit(ctx, pod->externals, pod->externals_count, reason))
+        externals_fit(ctx, pod->externals, pod->externals_count, &reason))
         return true;
-    pod_stop(ctx, pod, reason);
+    pod_stop(ctx, pod, reason.text);
     return false;
 }
 

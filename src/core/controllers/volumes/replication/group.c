@@ -5,6 +5,7 @@
 
 #include "base/array.h"
 #include "base/memory.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "controllers/storage_classes.h"
 #include "model/encoding/json_search.h"
@@ -266,16 +267,16 @@ bool group_cannot_tolerate(const struct volume_group *group, const struct contro
 
 enum mounter_fit group_fit(const struct control *control, const struct control_view *view,
                            const struct volume_group *group, const struct control_member *member,
-                           char ret_reason[static PLACE_REASON_BYTES])
+                           struct place_reason *ret_reason)
 {
     enum mounter_fit worst = FIT_NOW;
-    ret_reason[0] = '\0';
+    *ret_reason = (struct place_reason){.cause = CAUSE_NONE};
     for (size_t i = 0; i < group->mounters_count && worst != FIT_NEVER; i++) {
-        char reason[PLACE_REASON_BYTES];
-        enum mounter_fit fit = mounter_fit(control, view, &group->mounters[i], member, reason);
+        struct place_reason reason;
+        enum mounter_fit fit = mounter_fit(control, view, &group->mounters[i], member, &reason);
         if (fit < worst) {
             worst = fit;
-            memcpy(ret_reason, reason, sizeof(reason));
+            *ret_reason = reason;
         }
     }
     return worst;

@@ -5,6 +5,7 @@
 #define SHOAL_CONTROLLERS_VOLUMES_REPLICATION_GROUP_H
 
 #include "model/object/replication.h"
+#include "placement/reason.h"
 #include "src/core/controllers/templates/templates.h"
 #include "src/core/controllers/volumes/move_check.h"
 
@@ -44,7 +45,7 @@ void group_free(struct volume_group *group);
 /* Returns how well the least suitable of the group's pods fits on `member`. */
 enum mounter_fit group_fit(const struct control *control, const struct control_view *view,
                            const struct volume_group *group, const struct control_member *member,
-                           char ret_reason[static PLACE_REASON_BYTES]);
+                           struct place_reason *ret_reason);
 /* Returns true if `member` is cordoned or has a taint, and one of the group's pods does not
  * tolerate that. A group without pods tolerates nothing. */
 bool group_cannot_tolerate(const struct volume_group *group, const struct control_member *member);

@@ -116,7 +116,7 @@ static enum tier tier_of(const struct survey *survey, const struct candidate *ca
 {
     const struct control_view *view = survey->ctx->view;
     const struct control_member *member = member_of(view, candidate->node);
-    char reason[PLACE_REASON_BYTES];
+    struct place_reason reason;
     if (member == NULL) {
         struct control_node node = node_find(view, candidate->node);
         bool may_return = node.presence == CONTROL_NODE_UNREACHABLE &&
@@ -127,7 +127,7 @@ static enum tier tier_of(const struct survey *survey, const struct candidate *ca
     uint64_t disk_bytes = member->record->capacity.ephemeral_bytes;
     if (candidate->is_full || (disk_bytes != 0 && disk_bytes < survey->group->size_bytes))
         return TIER_FAILED;
-    enum mounter_fit fit = group_fit(survey->ctx->control, view, survey->group, member, reason);
+    enum mounter_fit fit = group_fit(survey->ctx->control, view, survey->group, member, &reason);
     if (candidate->is_listed || candidate->has_data)
         return fit == FIT_NEVER ? TIER_KEPT_UNFIT : is_temporary ? TIER_KEPT_TEMPORARY : TIER_KEPT;
     if (fit != FIT_NEVER && is_temporary)

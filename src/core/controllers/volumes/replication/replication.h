@@ -5,6 +5,7 @@
 
 #include "base/minmax.h"
 #include "controllers/volume_replicas.h"
+#include "placement/reason.h"
 #include "src/core/controllers/pods/lifecycle.h"
 #include "src/core/controllers/volumes/replication/group.h"
 #include "src/core/controllers/volumes/replication/volume_states.h"
@@ -319,7 +320,7 @@ struct failover_choice {
     uint64_t node;       /* 0 if no node that is up has all replicas. */
     uint64_t newer_node; /* A node with newer replicas that is passed over, or 0. */
     bool fits;           /* The pods may run there; otherwise `reason` says why not. */
-    char reason[PLACE_REASON_BYTES];
+    struct place_reason reason;
 };
 /* Chooses the node with the newest replicas, preferably one where the pods may run. Considers only
  * `node` unless that is 0. */

@@ -10,13 +10,13 @@
 #include "base/tree.h"
 #include "model/decode/workload.h"
 #include "placement/gpus.h"
+#include "placement/reason.h"
 #include "wire/wire.h"
 
-/* The number of kinds of extended resources that a node can track, and the sizes of the buffers for
- * a kind's name and for the reason of a rejection. */
+/* The number of kinds of extended resources that a node can track, and the size of the buffer for a
+ * kind's name. */
 #define PLACE_DEVICES_MAX     32
 #define PLACE_DEVICE_NAME_MAX 318
-#define PLACE_REASON_BYTES    161
 /* The prefixes of the reasons for a host port that is in use, and for a conflict with another pod.
  * Reasons travel as text in declines. These prefixes and POD_TEXT_SHORTAGE show other nodes that
  * preemption could help. */
@@ -73,15 +73,14 @@ void place_allocator_fini(struct place_allocator *allocator);
 
 /* Returns true if a pod of the workload would be admitted now. Otherwise sets `reason`. */
 bool place_allocator_fits(const struct place_allocator *allocator,
-                          const struct model_workload *workload,
-                          char reason[static PLACE_REASON_BYTES]);
+                          const struct model_workload *workload, struct place_reason *reason);
 /* Reserves the workload's requests for a pod, and returns true. If the pod does not fit, it
  * reserves nothing, writes why to `reason`, and returns false. With `force`, which is for pods that
  * already run or that preempt, it reserves them in any case. Returns true without a change if the
  * pod already has a reservation. It visits every pod of the node, to compare host ports. */
 bool place_allocator_admit(struct place_allocator *allocator, const uint8_t pod_uid[static 16],
                            const struct model_workload *workload, bool force,
-                           char reason[static PLACE_REASON_BYTES]);
+                           struct place_reason *reason);
 
 enum place_resize {
     PLACE_RESIZED,
@@ -92,8 +91,7 @@ enum place_resize {
  * is free, changes nothing and sets `reason`. */
 enum place_resize place_allocator_resize(struct place_allocator *allocator,
                                          const uint8_t pod_uid[static 16], uint64_t cpu_milli,
-                                         uint64_t memory_bytes,
-                                         char reason[static PLACE_REASON_BYTES]);
+                                         uint64_t memory_bytes, struct place_reason *reason);
 /* Releases the pod's reservation, if it has one. */
 void place_allocator_release(struct place_allocator *allocator, const uint8_t pod_uid[static 16]);
 bool place_allocator_holds(const struct place_allocator *allocator,

@@ -6,6 +6,7 @@
 
 #include "model/decode/workload.h"
 #include "placement/allocator.h"
+#include "placement/reason.h"
 #include "wire/wire.h"
 
 /* The taint of a node that is leaving the cluster. It cannot be tolerated, because the node will
@@ -32,18 +33,17 @@ enum place_verdict place_eligible(const struct model_workload *workload,
 /* Like `place_eligible`, and also writes the reason for `describe`, such as "the node is
  * cordoned". */
 enum place_verdict place_explain(const struct model_workload *workload,
-                                 const struct wire_member *member,
-                                 char reason[static PLACE_REASON_BYTES]);
+                                 const struct wire_member *member, struct place_reason *reason);
 
 /* Returns the value of a node's label, or NULL if it has none. The result points into `member`. */
 const struct bytes *place_node_label(const struct wire_member *member, const char *key);
 /* Returns the amount of the extended resource `name` in `resources`, or 0 if it is not listed. */
 uint64_t place_count_devices(const struct wire_resources *resources, const char *name);
 /* Returns true if a node with this `capacity`, of which `used` is taken, cannot fit one more pod
- * with these requests. It then describes the first shortage in `reason`, which is NULL or
- * PLACE_REASON_BYTES long. */
+ * with these requests. It then describes the first shortage in `reason`, which may be
+ * NULL. */
 bool place_is_short(const struct model_requests *requests, const struct wire_resources *used,
-                    const struct wire_resources *capacity, char *reason);
+                    const struct wire_resources *capacity, struct place_reason *reason);
 
 /* Returns true if the node has any NoExecute taint. It reads no tolerations, so it is a cheap test
  * of whether `place_evicts` can be true for any workload. */

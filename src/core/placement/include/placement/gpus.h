@@ -7,6 +7,7 @@
 #define SHOAL_PLACEMENT_GPUS_H
 
 #include "model/types.h"
+#include "placement/reason.h"
 #include "wire/wire.h"
 
 /* Some of a node's GPUs, with a bit for each `wire_gpu.number`. */
@@ -54,9 +55,9 @@ place_gpu_set_t place_gpus_choose(struct place_gpus gpus, struct place_gpu_need 
                                   uint64_t count);
 
 /* Returns true if the pod can use only particular GPUs, and too few of those are outside `held`. It
- * then writes why to `reason`, which is NULL or PLACE_REASON_BYTES long. Returns false for a pod
+ * then writes why to `reason`, which may be NULL. Returns false for a pod
  * that can use any healthy GPU, so the caller must also check the plain number of free GPUs. */
 bool place_gpus_are_short(struct place_gpus gpus, const struct model_requests *requests,
-                          place_gpu_set_t held, char *reason);
+                          place_gpu_set_t held, struct place_reason *reason);
 
 #endif

@@ -9,6 +9,7 @@
 
 #include "model/decode/workload.h"
 #include "placement/allocator.h"
+#include "placement/reason.h"
 #include "wire/wire.h"
 
 #define PLACE_NO_DOMAIN UINT32_MAX /* The domain of a node without the label. */
@@ -51,7 +52,7 @@ bool place_rule_is_broken(const struct model_pod_rule *rule, struct place_topolo
                           size_t node);
 /* Writes why the rule excludes the node, for `describe`. */
 void place_rule_explain(const struct model_pod_rule *rule, const struct place_topology *topology,
-                        size_t node, char reason[static PLACE_REASON_BYTES]);
+                        size_t node, struct place_reason *reason);
 /* Returns the node's score for a preferred rule, for `place_candidate.points`. */
 int64_t place_rule_points(const struct model_pod_rule *rule, const struct place_topology *topology,
                           size_t node);
