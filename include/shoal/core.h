@@ -21,6 +21,7 @@
 #include "base/buf.h"
 #include "base/error.h"
 #include "base/intern.h"
+#include "base/status/cause.h"
 #include "base/time.h"
 #include "effect/effects.h"
 #include "seal/signer.h"
@@ -156,6 +157,7 @@ struct core_pod {
     uint8_t ip[16];      /* All zero if the pod has no address. */
     const char *reason;  /* May be NULL. */
     const char *message; /* May be NULL. */
+    enum cause cause;    /* Of `message`. */
     const struct wire_container_status *containers;
     size_t containers_count;
     uint32_t held_gpus; /* Those that its containers have, as in `wire_assignment`; or 0. */

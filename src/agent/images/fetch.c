@@ -115,7 +115,8 @@ static int fetch_from_registry(struct agent *agent, const struct fetch_request *
     }
     if (result < 0 && missing.size_bytes > 0) {
         const struct error rejected = *error;
-        error_set(error, rejected.code, "%s%s", rejected.message, buf_text(&missing));
+        error_set_cause(error, rejected.code, rejected.cause, "%s%s", rejected.message,
+                        buf_text(&missing));
     }
     registry_free(registry);
     json_decref(options.logins);

@@ -11,6 +11,7 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/share.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "base/utf8.h"
 #include "image/namespace.h"
@@ -463,6 +464,10 @@ static void describe(const struct pull *pull, struct pulls_wait *wait)
     uint64_t done_bytes = atomic_load(&pull->progress.done_bytes);
     const char *subject = buf_text(&pull->subject);
     TEXT_COPY(wait->reason, reason_of(pull));
+    /* The error may come from a worker, which is not trusted to name any other cause. */
+    const enum cause cause = pull->state == PULL_FAILED ? pull->error.cause : CAUSE_NONE;
+    wait->cause =
+        cause == CAUSE_IMAGE_NOT_FOUND || cause == CAUSE_IMAGE_ACCESS ? cause : CAUSE_NONE;
     if (pull->state == PULL_FAILED)
         TEXT_FORMAT(wait->message, "%s: %s", subject, pull->error.message);
     else if (pull->state == PULL_QUEUED)

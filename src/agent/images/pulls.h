@@ -3,6 +3,7 @@
 #define SHOAL_AGENT_IMAGES_PULLS_H
 
 #include "api/host/images.h"
+#include "base/status/cause.h"
 #include "image/image.h"
 #include "runtime/pod.h"
 #include "src/agent/images/fetch.h"
@@ -14,6 +15,7 @@ struct agent_pod;
 struct pulls_wait {
     char reason[RUNTIME_REASON_BYTES_MAX];
     char message[RUNTIME_MESSAGE_BYTES_MAX];
+    enum cause cause; /* Of `message`. */
 };
 
 void pulls_open(struct agent *agent);

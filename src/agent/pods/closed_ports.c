@@ -48,7 +48,7 @@ static bool collect_target_ports(void *context, const struct service *service)
 }
 
 static void describe_closed(struct agent *agent, const char *id, struct closed_ports *state,
-                            struct buf *message)
+                            struct buf *list, struct buf *message)
 {
     struct listening_ports ports;
     const uint16_t *wanted = state->wanted.items;
@@ -57,12 +57,13 @@ static void describe_closed(struct agent *agent, const char *id, struct closed_p
         return;
     for (size_t i = 0; i < TARGET_PORTS_MAX && wanted[i] != 0; i++)
         if (!listening_ports_has(&ports, wanted[i]))
-            buf_printf(message, "%s%u", message->size_bytes > 0 ? "," : PORT_LIST_CLOSED,
-                       wanted[i]);
-    if (message->size_bytes > 0)
-        listening_ports_describe(&ports, message);
-    else
+            buf_printf(list, "%s%u", list->size_bytes > 0 ? "," : "", wanted[i]);
+    if (list->size_bytes == 0) {
         state->found_open = state->wanted;
+        return;
+    }
+    buf_printf(message, PORT_LIST_CLOSED "%s", buf_text(list));
+    listening_ports_describe(&ports, message);
 }
 
 static void check_target_ports(struct agent *agent, struct agent_pod *pod)
@@ -70,7 +71,7 @@ static void check_target_ports(struct agent *agent, struct agent_pod *pod)
     char id[RUNTIME_POD_ID_CHARS + 1];
     struct closed_ports *state = &pod->closed_ports;
     struct runtime_status status;
-    buf_auto_t message = BUF_INIT;
+    buf_auto_t list = BUF_INIT, message = BUF_INIT;
     if (state->failures_count >= CLOSED_EAGER_CHECKS && state->wanted.items[0] != 0 &&
         (state->failures_count + pod->uid[0]) % CLOSED_LAZY_PERIOD != 0) {
         state->wanted = (struct target_ports){{0}};
@@ -78,12 +79,13 @@ static void check_target_ports(struct agent *agent, struct agent_pod *pod)
         return;
     }
     pod_id_format(pod->uid, id);
-    describe_closed(agent, id, state, &message);
+    describe_closed(agent, id, state, &list, &message);
     state->wanted = (struct target_ports){{0}};
     state->failures_count = message.size_bytes > 0 ? state->failures_count + 1 : 0;
     if (state->failures_count % CLOSED_CHECKS_MIN != 0 ||
         string_equal(state->message, buf_text(&message)))
         return;
+    TEXT_COPY(state->list, buf_text(&list));
     TEXT_COPY(state->message, buf_text(&message));
     if (runtime_pod_status(agent->runtime, id, &status, &ERROR_INIT) == 0)
         pods_on_status(agent, &status);

@@ -11,7 +11,7 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/minmax.h"
-#include "base/status/pod_texts.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "model/pod/compose_settings.h"
 #include "model/pod/seed_volumes.h"
@@ -139,10 +139,9 @@ static int request_copies(struct podspec *podspec, const char *data_dir,
             mounts[i].gets_files = mounts[i].files_dir != NULL || source[0] == '\0';
             mounts[i].copy = copy_options(podspec, mounts[i].target, source, volume->claim, type);
         } else if (source[0] != '\0') {
-            return error_set(
-                error, ERROR_INVALID,
-                POD_TEXT_CANNOT_COPY
-                " to %.100s: PVC %s is bound to a static or remote "
+            return error_set_cause(
+                error, ERROR_INVALID, CAUSE_CANNOT_MOUNT,
+                "cannot copy files to %.100s: PVC %s is bound to a static or remote "
                 "PersistentVolume; mount the directory read-only, or use a named volume",
                 container->mounts[i].target, volume->claim);
         }
@@ -353,7 +352,7 @@ void compose_settings_warn(const struct podspec *podspec, char *ret_warning, siz
             buf_printf(&paths, "%s%s", paths.size_bytes > 0 ? ", " : "", volumes->items[i]);
     if (paths.size_bytes > 0)
         snprintf(ret_warning, size_bytes,
-                 MODEL_UNMOUNTED_VOLUME_PREFIX
-                 " whose data is lost with this pod; to keep it, list under `volumes`: %s",
+                 "The image declares a VOLUME whose data is lost with this pod; to keep it, list "
+                 "under `volumes`: %s",
                  buf_text(&paths));
 }

@@ -11,7 +11,6 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/minmax.h"
-#include "base/status/pod_texts.h"
 #include "base/text.h"
 #include "csi/csi.h"
 #include "model/encoding/json_field.h"
@@ -42,8 +41,7 @@ static json_t *read_named(struct agent *agent, enum model_kind kind, const char 
     struct model_key key;
     if (model_key_set(&key, kind, namespace_name, name))
         return configs_object(agent, model_key_format(&key, text), error);
-    error_set(error, ERROR_NOT_FOUND, "%s \"%s" POD_TEXT_NOT_FOUND, model_kind_info(kind)->singular,
-              name);
+    error_set(error, ERROR_NOT_FOUND, "%s \"%s\" not found", model_kind_info(kind)->singular, name);
     return NULL;
 }
 

@@ -85,8 +85,11 @@ static void fetch_advance(struct agent *agent, struct pod_fetch *fetch, struct p
     if (has_failed)
         wait = fetch->failure;
     TEXT_FORMAT(use->reason, "%.63s", wait.reason[0] != '\0' ? wait.reason : "ContainerCreating");
-    TEXT_FORMAT(use->missing, "%s%.*s", has_failed ? POD_USE_FETCH_FAILED : "",
-                (int)(sizeof(use->missing) - sizeof(POD_USE_FETCH_FAILED)),
+    static const char failed[] = "the last download failed: ";
+    use->has_failed = has_failed;
+    use->cause = wait.cause;
+    TEXT_FORMAT(use->missing, "%s%.*s", has_failed ? failed : "",
+                (int)(sizeof(use->missing) - sizeof(failed)),
                 wait.message[0] != '\0' ? wait.message : "the download is queued");
 }
 

@@ -363,8 +363,9 @@ int podspec_build(struct agent *agent, struct agent_pod *pod, struct podspec **r
     service_account_add(agent, podspec);
     configs_note_inputs(pod, &podspec->spec);
     bool complete = all_are_available(agent, pod, podspec, wait) && gang_is_ready(agent, pod, wait);
-    int result = complete ? configs_read(agent, podspec, &place, error)
-                          : error_set(error, ERROR_UNAVAILABLE, "%s", wait->message);
+    int result = complete
+                     ? configs_read(agent, podspec, &place, error)
+                     : error_set_cause(error, ERROR_UNAVAILABLE, wait->cause, "%s", wait->message);
     if (result == 0)
         result = model_config_check(&podspec->spec, podspec->configs, error);
     if (complete)

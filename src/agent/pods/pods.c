@@ -8,6 +8,7 @@
 #include "base/backoff.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "csi/csi.h"
 #include "runtime/health.h"
@@ -65,14 +66,16 @@ static struct deferred *defer_status(struct agent *agent, const struct agent_pod
 
 /* Reports why a pod that is not in the runtime yet is waiting, unless the reason is unchanged. */
 static void report_waiting(struct agent *agent, struct agent_pod *pod, const char *reason,
-                           const char *message)
+                           enum cause cause, const char *message)
 {
     if (string_equal(pod->reason, reason) && string_equal(pod->message, message))
         return;
     TEXT_COPY(pod->reason, reason);
     TEXT_COPY(pod->message, message);
-    defer_status(agent, pod, WIRE_ASSIGNMENT_STATE_WAITING, reason, message)->pod.refused =
-        pod_status_is_rejection(reason);
+    struct deferred *deferred =
+        defer_status(agent, pod, WIRE_ASSIGNMENT_STATE_WAITING, reason, message);
+    deferred->pod.cause = cause;
+    deferred->pod.refused = pod_status_is_rejection(reason);
 }
 
 void pods_report_progress(struct agent *agent)
@@ -82,7 +85,7 @@ void pods_report_progress(struct agent *agent)
         struct pulls_wait wait = {.reason = ""};
         pulls_describe(pod, &wait);
         if (wait.reason[0] != '\0')
-            report_waiting(agent, pod, wait.reason, wait.message);
+            report_waiting(agent, pod, wait.reason, wait.cause, wait.message);
     }
 }
 
@@ -205,7 +208,7 @@ static void build_and_start(struct agent *agent, struct agent_pod *pod)
     struct podspec *podspec = NULL;
     struct pulls_wait wait = {.reason = "CreateContainerConfigError"};
     if (podspec_build(agent, pod, &podspec, &wait, &error) < 0) {
-        report_waiting(agent, pod, wait.reason, error.message);
+        report_waiting(agent, pod, wait.reason, error.cause, error.message);
         if (pod->is_misplaced)
             release_soon(agent, pod);
         return;
@@ -215,9 +218,9 @@ static void build_and_start(struct agent *agent, struct agent_pod *pod)
     captures_note_pod(agent, &podspec->pod);
     devices_assert_free(agent, &podspec->pod);
     if (writers_admit(agent, podspec, &error) < 0) {
-        report_waiting(agent, pod, WRITERS_REASON, error.message);
+        report_waiting(agent, pod, WRITERS_REASON, error.cause, error.message);
     } else if (runtime_start_pod(agent->runtime, &podspec->pod, &error) < 0) {
-        report_waiting(agent, pod, "CreateContainerError", error.message);
+        report_waiting(agent, pod, "CreateContainerError", error.cause, error.message);
         try_later(pod);
     } else {
         agent_pod_set_state(pod, AGENT_POD_STARTED);
@@ -233,7 +236,7 @@ static void try_start(struct agent *agent, struct agent_pod *pod)
     if (quarantine_enter_pod(agent, pod->uid))
         build_and_start(agent, pod);
     else
-        report_waiting(agent, pod, "Quarantined",
+        report_waiting(agent, pod, "Quarantined", CAUSE_NONE,
                        "the pod's workload crashed an agent; edit or delete the workload");
     core_leave(agent->core);
 }

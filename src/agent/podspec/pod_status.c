@@ -5,7 +5,7 @@
 
 #include "base/array.h"
 #include "base/bytes.h"
-#include "base/status/log_throttle.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "base/utf8.h"
 #include "device/shares.h"
@@ -25,6 +25,7 @@ static void container_status(const struct runtime_container_status *from,
                                  WIRE_CONTAINER_STATUS_EPHEMERAL_BYTES_MAX),
         .ready = from->ready,
         .restarts = from->restart_count,
+        .cause = from->cause,
         .started_wall_ms = from->started_wall_ms,
         .user = utf8_prefix(string_or_empty(from->user), WIRE_CONTAINER_STATUS_USER_BYTES_MAX),
     };
@@ -50,6 +51,7 @@ static void container_status(const struct runtime_container_status *from,
         if (from->termination_message[0] != '\0')
             to->message_rest = utf8_prefix(message + to->message.size_bytes,
                                            WIRE_CONTAINER_STATUS_MESSAGE_REST_BYTES_MAX);
+        to->cause = from->last.cause;
         to->exit_code = from->last.exit_code;
         to->started_wall_ms = from->last.started_wall_ms;
         to->finished_wall_ms = from->last.finished_wall_ms;
@@ -110,32 +112,39 @@ static enum wire_assignment_state state_of(const struct runtime_status *status)
 
 /* Takes the pod's reason and message from the first container that has one. */
 static void summarize(const struct runtime_status *status, const struct pod_status *report,
-                      const char **ret_reason, const char **ret_message)
+                      struct core_pod *pod)
 {
-    *ret_reason = status->reason;
-    *ret_message = status->message;
-    for (size_t i = 0; i < status->containers_count && (*ret_reason)[0] == '\0'; i++) {
+    pod->reason = status->reason;
+    pod->message = status->message;
+    pod->cause = status->cause;
+    for (size_t i = 0; i < status->containers_count && pod->reason[0] == '\0'; i++) {
         const struct runtime_container_status *container = &status->containers[i];
         if (container->ephemeral != NULL)
             continue;
         if (container->state == RUNTIME_CONTAINER_WAITING) {
-            *ret_reason = container->reason;
-            *ret_message = i < WIRE_ASSIGNMENT_CONTAINERS_COUNT_MAX ? report->messages[i] : "";
+            const bool is_reported = i < WIRE_ASSIGNMENT_CONTAINERS_COUNT_MAX;
+            pod->reason = container->reason;
+            pod->message = is_reported ? report->messages[i] : "";
+            pod->cause = is_reported ? report->containers[i].cause : CAUSE_NONE;
         } else if (container->state == RUNTIME_CONTAINER_TERMINATED &&
                    container->last.exit_code != 0) {
-            *ret_reason = container->last.reason;
-            *ret_message = container->last.message;
+            pod->reason = container->last.reason;
+            pod->message = container->last.message;
+            pod->cause = container->last.cause;
         }
     }
 }
 
 /* Appends the last termination message to the backoff message, which alone would not show the
- * cause. Example: "back-off 10 s restarting failed container web: open volume: ...". */
-static void explain(const struct runtime_container_status *from, char *message, size_t bytes_max)
+ * cause. Example: "back-off 10 s restarting failed container web: open volume: ...". Returns the
+ * cause of the result. */
+static enum cause explain(const struct runtime_container_status *from, char *message,
+                          size_t bytes_max)
 {
     const char *last = from->has_terminated ? from->last.message : "";
     bool both = from->message[0] != '\0' && last[0] != '\0';
     snprintf(message, bytes_max, "%s%s%s", from->message, both ? ": " : "", last);
+    return from->cause == CAUSE_NONE && from->has_terminated ? from->last.cause : from->cause;
 }
 
 /* Gets the digest of the pinned image. */
@@ -193,11 +202,16 @@ static void add_warning(const struct agent_pod *pod, struct pod_status *report, 
         first++;
     if (pod == NULL || first == count || !report->containers[first].ready)
         return;
-    struct bytes *message = &report->containers[first].message;
-    const char *warning = pod->warning[0] != '\0' ? pod->warning : pod->closed_ports.message;
-    if (message->size_bytes == 0 ||
-        (warning[0] != '\0' && bytes_have_prefix(*message, LOG_THROTTLE_MESSAGE)))
-        *message = utf8_prefix(warning, WIRE_CONTAINER_STATUS_MESSAGE_BYTES_MAX);
+    struct wire_container_status *container = &report->containers[first];
+    const bool has_unmounted = pod->warning[0] != '\0';
+    const char *warning = has_unmounted ? pod->warning : pod->closed_ports.message;
+    if (warning[0] == '\0' ||
+        (container->message.size_bytes > 0 && container->cause != CAUSE_LOGS_THROTTLED))
+        return;
+    container->message = utf8_prefix(warning, WIRE_CONTAINER_STATUS_MESSAGE_BYTES_MAX);
+    container->cause = has_unmounted ? CAUSE_UNMOUNTED_VOLUME : CAUSE_NONE;
+    if (!has_unmounted)
+        container->closed_ports = bytes_of_string(pod->closed_ports.list);
 }
 
 void pod_status_from_runtime(struct agent *agent, const struct runtime_status *status,
@@ -213,10 +227,13 @@ void pod_status_from_runtime(struct agent *agent, const struct runtime_status *s
         char name[PIN_NAME_BYTES];
         container_status(&status->containers[i], &report->containers[i]);
         name_devices(&status->containers[i], report, &report->containers[i]);
-        explain(&status->containers[i], report->messages[i], sizeof(report->messages[i]));
-        if (status->containers[i].state == RUNTIME_CONTAINER_WAITING)
+        const enum cause cause =
+            explain(&status->containers[i], report->messages[i], sizeof(report->messages[i]));
+        if (status->containers[i].state == RUNTIME_CONTAINER_WAITING) {
             report->containers[i].message =
                 utf8_prefix(report->messages[i], WIRE_CONTAINER_STATUS_MESSAGE_BYTES_MAX);
+            report->containers[i].cause = cause;
+        }
         pin_name(uid, i, name);
         if (find_manifest(agent, name, report->image_ids[i]))
             report->containers[i].image_id =
@@ -241,7 +258,7 @@ void pod_status_from_runtime(struct agent *agent, const struct runtime_status *s
     const bool is_host = memcmp(status->ip.ip, agent->local_address.ip, sizeof(none)) == 0;
     if (!ARRAY_EQUAL(none, status->ip.ip))
         ARRAY_COPY(ret_pod->ip, is_host ? host.ip : status->ip.ip);
-    summarize(status, report, &ret_pod->reason, &ret_pod->message);
+    summarize(status, report, ret_pod);
 }
 
 bool pod_status_can_skip(const struct runtime_status *status, const struct agent_pod *pod,

@@ -36,6 +36,7 @@ struct target_ports {
 struct closed_ports {
     struct target_ports wanted, found_open;
     unsigned failures_count;
+    char list[WIRE_CONTAINER_STATUS_CLOSED_PORTS_BYTES_MAX + 1]; /* Such as "80,443". */
     char message[RUNTIME_MESSAGE_BYTES_MAX];
 };
 

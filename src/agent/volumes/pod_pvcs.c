@@ -4,7 +4,7 @@
 
 #include "base/json_text.h"
 #include "base/memory.h"
-#include "base/status/pod_texts.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "base/utf8.h"
 #include "model/object/owner.h"
@@ -136,7 +136,8 @@ static int read_claim(struct agent *agent, struct podspec *podspec, const char *
     const struct model_binding *binding = &bound.binding;
     if (!model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, spec->namespace_name, name) ||
         core_get(agent->core, model_key_format(&key, claim_key)) == NULL)
-        return error_set(error, ERROR_NOT_FOUND, POD_TEXT_PVC "%s\" not found", name);
+        return error_set_cause(error, ERROR_NOT_FOUND, CAUSE_CLAIM_MISSING,
+                               "persistentvolumeclaim \"%s\" not found", name);
     const bool is_bound = pvc_find(agent, claim_key, &bound);
     podspec->has_claim_elsewhere =
         is_bound && binding->node != agent->identity.id && !binding->anywhere;

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/pod_rules.h"
+#include "base/status/cause.h"
 #include "base/status/kept_files.h"
 #include "base/status/log_throttle.h"
 #include "base/text.h"
@@ -106,13 +107,13 @@ static void note_container(struct fact_scan *fact_scan,
     if (container->state == WIRE_CONTAINER_STATE_RUNNING && !container->ready && message[0] != '\0')
         note(fact_scan, true, "Unhealthy", hash64_string(message, 0), "%s", message);
     const bool is_ready = container->state == WIRE_CONTAINER_STATE_RUNNING && container->ready;
-    if (is_ready && string_has_prefix(message, MODEL_UNMOUNTED_VOLUME_PREFIX))
+    if (is_ready && container->cause == CAUSE_UNMOUNTED_VOLUME)
         note(fact_scan, true, MODEL_UNMOUNTED_VOLUME_REASON, 0, "%s", message);
-    else if (is_ready && string_has_prefix(message, KEPT_FILES_PREFIX))
+    else if (is_ready && container->cause == CAUSE_FILES_KEPT)
         note(fact_scan, true, KEPT_FILES_REASON, 0, "%s", message);
-    else if (is_ready && string_has_prefix(message, LOG_THROTTLE_MESSAGE))
+    else if (is_ready && container->cause == CAUSE_LOGS_THROTTLED)
         note(fact_scan, true, LOG_THROTTLE_REASON, container->started_wall_ms, "%s", message);
-    else if (is_ready && strstr(message, POD_PROBE_WARNING) != NULL)
+    else if (is_ready && container->cause == CAUSE_PROBE_WARNING)
         note(fact_scan, true, "ProbeWarning", container->started_wall_ms, "%s", message);
     if (container->state == WIRE_CONTAINER_STATE_TERMINATED && container->exit_code != 0)
         note(fact_scan, true, "Failed", container->started_wall_ms,

@@ -115,12 +115,13 @@ static void add_conditions(struct api *api, const struct service *service,
 static bool reports_closed(const struct wire_assignment *pod, uint16_t port, struct buf *message)
 {
     for (size_t i = 0; pod != NULL && i < pod->containers_count; i++) {
-        if (!pod->containers[i].ready ||
-            !bytes_have_prefix(pod->containers[i].message, PORT_LIST_CLOSED))
+        if (!pod->containers[i].ready || pod->containers[i].closed_ports.size_bytes == 0)
             continue;
+        buf_auto_t list = BUF_INIT;
+        buf_append_bytes(&list, pod->containers[i].closed_ports);
         buf_clear(message);
         buf_append_bytes(message, pod->containers[i].message);
-        return port_list_has(buf_text(message) + strlen(PORT_LIST_CLOSED), port);
+        return port_list_has(buf_text(&list), port);
     }
     return false;
 }

@@ -231,6 +231,7 @@ static const struct {
     {"NodeStatus", "shoal"},
     {"IngressStatus", "shoal"},
     {"PersistentVolumeClaimStatus", "shoal"},
+    {"ContainerStateTerminated", "cause"},
     {"DaemonSetStatus", "pendingSlots"},
     {"DeploymentStatus", "completedReplicas"},
     {"DeploymentStatus", "failedReplicas"},

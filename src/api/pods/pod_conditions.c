@@ -3,7 +3,6 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/minmax.h"
-#include "base/status/pod_texts.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/status.h"
 #include "src/api/pods/pod_status.h"
@@ -53,7 +52,7 @@ static json_t *unready_message(const struct wire_assignment *assignment, const j
 {
     buf_auto_t text = BUF_INIT;
     const struct wire_container_status *first_with_message = NULL;
-    buf_printf(&text, POD_TEXT_CONTAINERS " %s status: [", init ? "incomplete" : "unready");
+    buf_printf(&text, "containers with %s status: [", init ? "incomplete" : "unready");
     size_t begin_bytes = text.size_bytes;
     for (size_t i = 0; i < assignment->containers_count; i++) {
         const struct wire_container_status *status = &assignment->containers[i];
@@ -73,7 +72,7 @@ static json_t *unready_message(const struct wire_assignment *assignment, const j
     struct bytes message =
         first_with_message != NULL ? first_with_message->message : assignment->message;
     if (message.size_bytes > 0 && !init) {
-        buf_append_text(&text, POD_TEXT_BEFORE_CAUSE);
+        buf_append_text(&text, "]: ");
         buf_append_bytes(&text, message);
     } else {
         buf_append_byte(&text, ']');

@@ -8,6 +8,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/status/cause.h"
 #include "base/status/container_id.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
@@ -55,6 +56,10 @@ static json_t *terminated_state(const struct wire_assignment *assignment,
         json_pack("{s:I, s:o, s:o, s:o}", "exitCode", (json_int_t)status->exit_code, "reason",
                   present_text(status->reason), "message", whole_message(status), "containerID",
                   container_id(assignment, status->name, status->restarts));
+    /* Kubernetes has one exit code for every failure to start, whereas `shoal run` has those of a
+     * shell. */
+    if (status->cause == CAUSE_PROGRAM_MISSING || status->cause == CAUSE_PROGRAM_NOT_EXECUTABLE)
+        json_object_set_new(state, "cause", json_string(cause_name(status->cause)));
     field_set_time(state, "startedAt", status->started_wall_ms);
     /* If no node saw the container exit, the time is zero or that of its previous run. */
     if (status->finished_wall_ms >= status->started_wall_ms)

@@ -203,12 +203,12 @@ static char *label_of(const struct finding *finding, struct composed composed)
     return copy_text(buf_text(&text));
 }
 
-static char *message_of(const struct finding *finding, struct composed composed)
+static char *reworded(const char *message, struct composed composed)
 {
     buf_auto_t text = BUF_INIT;
     if (composed.name == NULL)
-        return copy_text(finding->message);
-    model_compose_reword(string_or_empty(finding->message), &text);
+        return copy_text(message);
+    model_compose_reword(string_or_empty(message), &text);
     return copy_text(buf_text(&text));
 }
 
@@ -240,6 +240,17 @@ static void disarm(char *message)
     *to = '\0';
 }
 
+/* Returns a new string with the finding's `message` or `brief`, as clients see it. */
+static char *present_message(const struct finding *finding, const char *text,
+                             struct composed composed)
+{
+    char *message = reworded(text, composed);
+    if (finding->quotes_tenant)
+        disarm(message);
+    message[utf8_prefix(message, MESSAGE_BYTES_MAX).size_bytes] = '\0';
+    return message;
+}
+
 /* A detail has the outlook of its first finding, until another one is not progressing. */
 static void set_outlook(json_t *detail, const struct finding *finding)
 {
@@ -256,16 +267,18 @@ static void add_detail(const struct problem_scan *scan, struct problem *problem,
                        const struct finding *finding, bool comes_first)
 {
     const struct composed composed = composed_of(scan, finding);
-    MEM_AUTO char *message = message_of(finding, composed), *label = label_of(finding, composed);
-    if (finding->quotes_tenant)
-        disarm(message);
-    message[utf8_prefix(message, MESSAGE_BYTES_MAX).size_bytes] = '\0';
+    MEM_AUTO char *message = present_message(finding, finding->message, composed);
+    MEM_AUTO char *label = label_of(finding, composed);
     json_t *detail = detail_of(problem->details, message, comes_first);
     json_t *objects = json_object_get(detail, "objects"), *count = json_object_get(detail, "count");
     const struct model_kind_info *kind = finding->pod != NULL ? &model_kind_pod : problem->kind;
     const char *name = finding->pod != NULL ? finding->pod : problem->name;
     if (detail != NULL && (json_integer_value(count) == 0 || comes_first))
         set_hint(detail, finding, composed);
+    if (detail != NULL && finding->brief != NULL && composed.project != NULL) {
+        MEM_AUTO char *brief = present_message(finding, finding->brief, composed);
+        json_object_set_new(detail, "brief", json_string(brief));
+    }
     set_outlook(detail, finding);
     json_integer_set(count, json_integer_value(count) + 1);
     if (detail != NULL && json_array_size(objects) < SUBJECTS_MAX)

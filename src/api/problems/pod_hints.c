@@ -1,12 +1,11 @@
-/* Chooses the hint for a pod from its status. A container can write parts of the messages, so those
- * only select among hints about its own workload. */
+/* Chooses the hint for a pod from its reason and cause. A container can write parts of the
+ * messages, so those only supply a name within the pod's own namespace. */
 #include <stdio.h>
 #include <string.h>
 
 #include "base/json_foreach.h"
+#include "base/status/cause.h"
 #include "base/status/pod_texts.h"
-#include "base/status/port_list.h"
-#include "base/status/probe.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/status.h"
@@ -16,66 +15,74 @@
 /* For this long, the end of a container's previous run explains why it is not Ready. */
 #define RECENT_MS (HOLD_LONG_S * 1000)
 
-/* A rule applies if `key` matches (see `first_match`), and the message contains `part`. NULL
- * matches anything. Shoal's own wording comes from constants that the writer of the message shares.
- * The literals are names of Kubernetes reasons, kinds and fields, and of commands. */
+/* The first rule that matches a Kubernetes reason and a cause applies. NULL and CAUSE_NONE match
+ * anything, so a pod of a node that sends no causes gets the plain hint for its reason. */
+static const struct status_rule {
+    const char *reason;
+    enum cause cause;
+    enum hint hint;
+} status_rules[] = {
+    {"NodeLost", CAUSE_NONE, HINT_POD_NODE_DOWN},
+    {"NodeShutdown", CAUSE_NONE, HINT_POD_INTERRUPTED},
+    {"ContainerStatusUnknown", CAUSE_NONE, HINT_POD_INTERRUPTED},
+    {"Evicted", CAUSE_LOW_MEMORY, HINT_MEMORY_REQUEST},
+    {"Evicted", CAUSE_DISK_USAGE, HINT_STORAGE},
+    {"Evicted", CAUSE_NONE, HINT_POD_UNKNOWN},
+    {"DeadlineExceeded", CAUSE_NONE, HINT_POD_DEADLINE},
+    {"ExceededQuota", CAUSE_NONE, HINT_POD_QUOTA},
+    {"DevicesInUse", CAUSE_NONE, HINT_POD_WAITS},
+    {"VolumeInUse", CAUSE_NONE, HINT_POD_WAITS},
+    {"VolumeProvisioning", CAUSE_NONE, HINT_CSI_PROVISIONING},
+    {"VolumeAttachment", CAUSE_NO_MAJORITY, HINT_POD_MAJORITY},
+    {"VolumeAttachment", CAUSE_NONE, HINT_CSI_ATTACHMENT},
+    {"NameInUse", CAUSE_NONE, HINT_POD_WAITS},
+    {"WaitingForLease", CAUSE_NONE, HINT_POD_MAJORITY},
+    {"FailedCreatePodSandBox", CAUSE_NONE, HINT_POD_SANDBOX},
+    {"InvalidImageName", CAUSE_NONE, HINT_IMAGE_NAME},
+    {"ErrImageNeverPull", CAUSE_NONE, HINT_IMAGE_ABSENT},
+    {"ErrImagePull", CAUSE_IMAGE_NOT_FOUND, HINT_IMAGE_NAME},
+    {"ErrImagePull", CAUSE_IMAGE_ACCESS, HINT_IMAGE_ACCESS},
+    {"ErrImagePull", CAUSE_NONE, HINT_IMAGE_PULL},
+    {"CreateContainerConfigError", CAUSE_SECRET_MISSING, HINT_SECRET_MISSING},
+    {"CreateContainerConfigError", CAUSE_SECRET_KEY_MISSING, HINT_SECRET_KEY_MISSING},
+    {"CreateContainerConfigError", CAUSE_CONFIGMAP_MISSING, HINT_CONFIGMAP_MISSING},
+    {"CreateContainerConfigError", CAUSE_CONFIGMAP_KEY_MISSING, HINT_CONFIGMAP_KEY_MISSING},
+    {"CreateContainerConfigError", CAUSE_CLAIM_MISSING, HINT_CLAIM_MISSING},
+    {"CreateContainerConfigError", CAUSE_NONE, HINT_SPEC},
+    {"FailedMount", CAUSE_NONE, HINT_SOURCE},
+    {"CreateContainerError", CAUSE_NONE, HINT_CANNOT_START},
+    {"StartError", CAUSE_NONE, HINT_CANNOT_START},
+    {"OOMKilled", CAUSE_NONE, HINT_MEMORY_LIMIT},
+    {NULL, CAUSE_MEMORY_LIMIT, HINT_MEMORY_LIMIT},
+    {NULL, CAUSE_LIVENESS_FAILED, HINT_LIVENESS},
+    {NULL, CAUSE_PORT_CLOSED, HINT_PORT_CLOSED},
+    {NULL, CAUSE_PORT_OVERDUE, HINT_PORT_CLOSED},
+    {NULL, CAUSE_STARTUP_FAILED, HINT_STARTUP},
+    {NULL, CAUSE_STARTUP_OVERDUE, HINT_STARTUP},
+    {NULL, CAUSE_READINESS_FAILED, HINT_READINESS},
+    {NULL, CAUSE_READINESS_OVERDUE, HINT_READINESS},
+    {NULL, CAUSE_POST_START_FAILED, HINT_HOOK},
+    {"Completed", CAUSE_NONE, HINT_COMPLETES},
+    {"Error", CAUSE_NONE, HINT_EXITS},
+    {"CrashLoopBackOff", CAUSE_NONE, HINT_EXITS},
+    {"ContainerCreating", CAUSE_EARLIER_CLAIM, HINT_NEWER_VOLUME},
+    {"ContainerCreating", CAUSE_NONE, HINT_POD_STARTING},
+    {"PodInitializing", CAUSE_NONE, HINT_POD_STARTING},
+    {NULL, CAUSE_NONE, HINT_POD_UNKNOWN},
+};
+
+static enum hint hint_of_status(const char *reason, enum cause cause)
+{
+    const struct status_rule *rule = status_rules;
+    while ((rule->reason != NULL && !string_equal(rule->reason, reason)) ||
+           (rule->cause != CAUSE_NONE && rule->cause != cause))
+        rule++;
+    return rule->hint;
+}
+
 struct cause_rule {
     const char *key, *part;
     enum hint hint;
-};
-
-/* By reason. */
-static const struct cause_rule status_rules[] = {
-    {"NodeLost", NULL, HINT_POD_NODE_DOWN},
-    {"NodeShutdown", NULL, HINT_POD_INTERRUPTED},
-    {"ContainerStatusUnknown", NULL, HINT_POD_INTERRUPTED},
-    {"Evicted", POD_TEXT_LOW_MEMORY, HINT_MEMORY_REQUEST},
-    {"Evicted", NULL, HINT_STORAGE},
-    {"DeadlineExceeded", NULL, HINT_POD_DEADLINE},
-    {"ExceededQuota", NULL, HINT_POD_QUOTA},
-    {"DevicesInUse", NULL, HINT_POD_WAITS},
-    {"VolumeInUse", NULL, HINT_POD_WAITS},
-    {"VolumeProvisioning", NULL, HINT_CSI_PROVISIONING},
-    {"VolumeAttachment", POD_TEXT_NO_MAJORITY, HINT_POD_MAJORITY},
-    {"VolumeAttachment", NULL, HINT_CSI_ATTACHMENT},
-    {"NameInUse", NULL, HINT_POD_WAITS},
-    {"WaitingForLease", NULL, HINT_POD_MAJORITY},
-    {"FailedCreatePodSandBox", NULL, HINT_POD_SANDBOX},
-    {"InvalidImageName", NULL, HINT_IMAGE_NAME},
-    {"ErrImageNeverPull", NULL, HINT_IMAGE_ABSENT},
-    {"ErrImagePull", POD_TEXT_HTTP_STATUS "404", HINT_IMAGE_NAME},
-    {"ErrImagePull", POD_TEXT_HTTP_STATUS "401", HINT_IMAGE_ACCESS},
-    {"ErrImagePull", POD_TEXT_HTTP_STATUS "403", HINT_IMAGE_ACCESS},
-    {"ErrImagePull", POD_TEXT_NEEDS_LOGIN, HINT_IMAGE_ACCESS},
-    {"ErrImagePull", NULL, HINT_IMAGE_PULL},
-    {"CreateContainerConfigError", NULL, HINT_SPEC},
-    {"FailedMount", NULL, HINT_SOURCE},
-    {"CreateContainerError", NULL, HINT_CANNOT_START},
-    {"StartError", NULL, HINT_CANNOT_START},
-    {"OOMKilled", NULL, HINT_MEMORY_LIMIT},
-    {NULL, POD_TEXT_MEMORY_LIMIT, HINT_MEMORY_LIMIT},
-    {NULL, "liveness" PROBE_FAILED_TEXT, HINT_LIVENESS},
-    {NULL, PORT_LIST_CLOSED, HINT_PORT_CLOSED},
-    {NULL, "startup" PROBE_FAILED_TEXT, HINT_STARTUP},
-    {NULL, "readiness" PROBE_FAILED_TEXT, HINT_READINESS},
-    {NULL, POD_TEXT_POST_START, HINT_HOOK},
-    {"Completed", NULL, HINT_COMPLETES},
-    {"Error", NULL, HINT_EXITS},
-    {"CrashLoopBackOff", NULL, HINT_EXITS},
-    {"ContainerCreating", POD_TEXT_EARLIER_PVC, HINT_NEWER_VOLUME},
-    {"ContainerCreating", NULL, HINT_POD_STARTING},
-    {"PodInitializing", NULL, HINT_POD_STARTING},
-    {NULL, NULL, HINT_POD_UNKNOWN},
-};
-
-/* By the start of the message. These refine HINT_SPEC. */
-static const struct cause_rule config_rules[] = {
-    {"secret \"", POD_TEXT_NOT_FOUND, HINT_SECRET_MISSING},
-    {"secret \"", POD_TEXT_NO_KEY, HINT_SECRET_KEY_MISSING},
-    {"configmap \"", POD_TEXT_NOT_FOUND, HINT_CONFIGMAP_MISSING},
-    {"configmap \"", POD_TEXT_NO_KEY, HINT_CONFIGMAP_KEY_MISSING},
-    {NULL, POD_TEXT_PVC, HINT_CLAIM_MISSING},
-    {NULL, NULL, HINT_SPEC},
 };
 
 /* By the start of the message. */
@@ -126,6 +133,7 @@ static enum hint first_match(const struct cause_rule *rule, const char *reason, 
     return rule->hint;
 }
 
+/* Finds the name of the Secret, ConfigMap or PVC that a hint shows. */
 static void take_quoted_name(const char *message, struct pod_cause *cause)
 {
     const char *quote = strchr(message, '"'), *end = quote != NULL ? strchr(quote + 1, '"') : NULL;
@@ -191,19 +199,43 @@ static bool has_memory_limit(const json_t *pod, const char *name)
     return field_at(container, "resources.limits.memory") != NULL;
 }
 
-void pod_cause_find(const json_t *pod, wall_ms_t now_wall_ms, struct pod_cause *ret_cause)
+static bool shows_message(const struct wire_container_status *container, bool is_init,
+                          bool is_running)
+{
+    return container->init == is_init && container->ephemeral.size_bytes == 0 &&
+           container->message.size_bytes > 0 &&
+           (container->state == WIRE_CONTAINER_STATE_RUNNING) == is_running &&
+           !(is_running && container->ready);
+}
+
+/* This follows the order of `pod_state_message`, which reads the presented pod. */
+struct pod_message pod_message_find(const struct wire_assignment *assignment)
+{
+    const struct wire_container_status *containers = assignment->containers;
+    for (int is_init = 1; is_init >= 0; is_init--)
+        for (size_t i = 0; i < assignment->containers_count; i++)
+            if (shows_message(&containers[i], is_init, false))
+                return (struct pod_message){containers[i].message, containers[i].cause};
+    if (assignment->message.size_bytes > 0)
+        return (struct pod_message){assignment->message, assignment->cause};
+    for (size_t i = 0; i < assignment->containers_count; i++)
+        if (shows_message(&containers[i], false, true))
+            return (struct pod_message){containers[i].message, containers[i].cause};
+    return (struct pod_message){.cause = CAUSE_NONE};
+}
+
+void pod_cause_find(const json_t *pod, enum cause cause, wall_ms_t now_wall_ms,
+                    struct pod_cause *ret_cause)
 {
     const json_t *culprit = find_culprit(pod);
     const char *message = pod_state_message(pod), *container = field_text(culprit, "name");
     const char *reason = field_text(pod, "status.reason");
     const bool has_failed = string_equal(field_text(pod, "status.phase"), "Failed");
-    enum hint hint = first_match(status_rules, reason, message);
+    enum hint hint = hint_of_status(reason, cause);
     /* The pod's reason is that of a container, unless the pod as a whole has failed or waits. */
     if (culprit != NULL && (hint == HINT_POD_UNKNOWN || hint == HINT_POD_STARTING ||
                             hint == HINT_EXITS || hint == HINT_READINESS))
-        hint = first_match(status_rules, reason_of_container(culprit, now_wall_ms), message);
-    if (hint == HINT_SPEC)
-        hint = first_match(config_rules, NULL, message);
+        hint = hint_of_status(reason_of_container(culprit, now_wall_ms), cause);
     if (hint == HINT_MEMORY_LIMIT && !has_memory_limit(pod, container))
         hint = HINT_MEMORY_REQUEST;
     /* A container that has not been restarted has no previous log. */

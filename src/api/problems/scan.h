@@ -2,6 +2,7 @@
 #ifndef SHOAL_API_PROBLEMS_SCAN_H
 #define SHOAL_API_PROBLEMS_SCAN_H
 
+#include "base/status/cause.h"
 #include "src/api/problems/hints.h"
 #include "src/api/problems/problems.h"
 
@@ -62,7 +63,8 @@ struct finding {
     const char *node;  /* Of that pod. */
     const char *label; /* Names the subject in a report, such as "pod/web-0 on m1". */
     const char *message;
-    enum hint hint;                /* Replaces that of the type, unless it is HINT_NONE. */
+    const char *brief; /* The gist of `message`, for the progress of `shoal up`. May be NULL. */
+    enum hint hint;    /* Replaces that of the type, unless it is HINT_NONE. */
     const char *container, *other; /* See `struct hint_names`. */
     /* The message reveals something about an object of this second kind. */
     const struct model_kind_info *other_kind;
@@ -130,8 +132,15 @@ struct pod_cause {
     const char *container; /* Belongs to the pod. May be "". */
     char other[MODEL_NAME_CHARS_MAX + 1];
 };
+/* The message that explains why a pod is not healthy. `text` points into the assignment. */
+struct pod_message {
+    struct bytes text;
+    enum cause cause;
+};
+struct pod_message pod_message_find(const struct wire_assignment *assignment);
 /* Finds the cause for a presented pod that is on a node and is not healthy. */
-void pod_cause_find(const json_t *pod, wall_ms_t now_wall_ms, struct pod_cause *ret_cause);
+void pod_cause_find(const json_t *pod, enum cause cause, wall_ms_t now_wall_ms,
+                    struct pod_cause *ret_cause);
 /* Finds the cause for a pod that is on no node, from the reason that `core_why_pending` gives. */
 void pod_cause_of_vacancy(const char *reason, struct pod_cause *ret_cause);
 

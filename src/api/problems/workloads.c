@@ -6,10 +6,9 @@
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/minmax.h"
+#include "base/status/cause.h"
 #include "base/status/pod_texts.h"
-#include "base/status/probe.h"
 #include "base/text.h"
-#include "effect/pod_use.h"
 #include "model/encoding/json_field.h"
 #include "model/kube/shoal.h"
 #include "model/object/workspace.h"
@@ -53,19 +52,53 @@ static bool is_experiment(const struct store_object *object)
 
 /* ---- Pods */
 
-/* Returns true if the pod is on a node, and its current attempt to start has not failed. */
-static bool is_progressing(const json_t *pod, const struct pod_state *state)
+/* What the node of a pod has reported. It is copied, because presenting the pod reads the store. */
+struct report {
+    enum cause cause;
+    char message[WIRE_ASSIGNMENT_MESSAGE_BYTES_MAX + 1];
+};
+
+static struct report report_of(const struct wire_assignment *assignment)
 {
-    const char *message = pod_state_message(pod);
+    const struct pod_message message = pod_message_find(assignment);
+    struct report report = {.cause = message.cause};
+    if (message.text.size_bytes > 0)
+        TEXT_FORMAT(report.message, "%.*s", BYTES_ARGS(message.text));
+    return report;
+}
+
+static bool is_overdue(enum cause cause)
+{
+    return cause == CAUSE_STARTUP_OVERDUE || cause == CAUSE_READINESS_OVERDUE ||
+           cause == CAUSE_PORT_OVERDUE;
+}
+
+/* Returns a starting pod's message without the kubelet's list of containers, or else NULL. */
+static const char *brief_of(const struct pod_state *state, const struct report *report)
+{
+    const char *result = strchr(report->message, ':');
+    if (!string_equal(state->status, "Running"))
+        return string_equal(state->status, "ContainerCreating") && report->message[0] == '\0'
+                   ? "its container is being created"
+                   : NULL;
+    /* The user has not written the probe that waits for a port, so only its result is shown. */
+    if ((report->cause == CAUSE_PORT_CLOSED || report->cause == CAUSE_PORT_OVERDUE) &&
+        result != NULL)
+        return result + strspn(result, ": ");
+    return report->message[0] != '\0' ? report->message : "its health check has not passed yet";
+}
+
+/* Returns true if the pod is on a node, and its current attempt to start has not failed. */
+static bool is_progressing(const json_t *pod, const struct pod_state *state, enum cause cause)
+{
     /* As in "Init:ErrImagePull", and unlike "Init:0/1". */
     const bool has_init_failed =
         string_has_prefix(state->status, "Init:") && strchr(state->status, '/') == NULL;
     /* The status of such a pod stays ContainerCreating. */
     const bool cannot_mount =
-        !string_equal(state->status, "Running") && (strstr(message, POD_TEXT_HOST_PATH) != NULL ||
-                                                    strstr(message, POD_TEXT_CANNOT_COPY) != NULL);
-    return state->tone == TONE_WARN && !has_init_failed && !cannot_mount &&
-           strstr(message, PROBE_EXHAUSTED) == NULL && field_text(pod, "spec.nodeName")[0] != '\0';
+        !string_equal(state->status, "Running") && cause == CAUSE_CANNOT_MOUNT;
+    return state->tone == TONE_WARN && !has_init_failed && !cannot_mount && !is_overdue(cause) &&
+           field_text(pod, "spec.nodeName")[0] != '\0';
 }
 
 /* Returns true for a new pod that has not been restarted. */
@@ -78,16 +111,16 @@ static bool is_new(const json_t *pod, const struct pod_state *state, wall_ms_t n
 }
 
 /* Decides how much attention the problem of a pod needs. */
-static void judge_pod(const json_t *pod, const struct pod_state *state, wall_ms_t now_wall_ms,
-                      struct finding *finding)
+static void judge_pod(const json_t *pod, const struct pod_state *state, enum cause cause,
+                      wall_ms_t now_wall_ms, struct finding *finding)
 {
     const bool is_young = finding->down_node == 0 && is_new(pod, state, now_wall_ms);
-    const bool progresses = finding->down_node == 0 && is_progressing(pod, state);
+    const bool progresses = finding->down_node == 0 && is_progressing(pod, state, cause);
     finding->outlook = progresses ? OUTLOOK_PROGRESSING : OUTLOOK_FAILING;
     /* A workload replaces a failed pod, and has a problem of its own if that does not help. */
     finding->is_routine = state->done ? !finding->kind->standalone : progresses && is_young;
     /* A slow server without a start period should not cause an alert at each start. */
-    finding->is_muted = is_young && strstr(pod_state_message(pod), PROBE_EXHAUSTED) != NULL;
+    finding->is_muted = is_young && is_overdue(cause);
 }
 
 /* Returns true for the reasons of a vacancy that name commands, and quote only validated names. Any
@@ -99,7 +132,8 @@ static bool is_about_claim(const char *reason)
 }
 
 /* Takes ownership of `pod`, which may be NULL. */
-static void add_pod(struct problem_scan *scan, json_t *pod, struct finding finding)
+static void add_pod(struct problem_scan *scan, json_t *pod, const struct report *report,
+                    struct finding finding)
 {
     const char *node = field_text(pod, "spec.nodeName");
     /* The controllers then explain the wait, and what the containers last reported is outdated. */
@@ -122,7 +156,7 @@ static void add_pod(struct problem_scan *scan, json_t *pod, struct finding findi
     if ((node[0] == '\0' || awaits_claim) && !state.done)
         pod_cause_of_vacancy(detail, &cause);
     else
-        pod_cause_find(pod, scan_now_wall_ms(scan), &cause);
+        pod_cause_find(pod, report->cause, scan_now_wall_ms(scan), &cause);
     finding.type = state.done ? &pod_failed : &pods_not_ready;
     finding.label = buf_text(&label);
     finding.message = buf_text(&message);
@@ -132,7 +166,8 @@ static void add_pod(struct problem_scan *scan, json_t *pod, struct finding findi
     finding.quotes_tenant = !awaits_claim;
     finding.container = cause.container;
     finding.other = cause.other;
-    judge_pod(pod, &state, scan_now_wall_ms(scan), &finding);
+    finding.brief = brief_of(&state, report);
+    judge_pod(pod, &state, report->cause, scan_now_wall_ms(scan), &finding);
     if (!state.healthy && field_at(pod, "metadata.deletionTimestamp") == NULL)
         scan_add(scan, &finding);
     json_decref(pod);
@@ -152,7 +187,8 @@ static void diagnose_update(struct problem_scan *scan, const struct wire_assignm
                             struct finding finding)
 {
     buf_auto_t label = BUF_INIT, message = BUF_INIT;
-    if (assignment->state != WIRE_ASSIGNMENT_STATE_RUNNING || assignment->message.size_bytes == 0)
+    if (assignment->state != WIRE_ASSIGNMENT_STATE_RUNNING || assignment->message.size_bytes == 0 ||
+        assignment->cause != CAUSE_UPDATE_DOWNLOAD_FAILED)
         return;
     buf_append_bytes(&message, assignment->message);
     buf_printf(&label, "%s/%s", finding.kind->singular, finding.name);
@@ -161,7 +197,7 @@ static void diagnose_update(struct problem_scan *scan, const struct wire_assignm
     finding.label = buf_text(&label);
     finding.message = buf_text(&message);
     finding.quotes_tenant = true;
-    if (strstr(finding.message, POD_USE_FETCH_FAILED) != NULL && scan_find(scan, &finding) == NULL)
+    if (scan_find(scan, &finding) == NULL)
         scan_add(scan, &finding);
 }
 
@@ -197,10 +233,11 @@ void diagnose_assignments(struct problem_scan *scan)
         if (!is_healthy(&assignment)) {
             base.down_node = node_is_down(scan->api, assignment.node) ? assignment.node : 0;
             struct finding finding = base;
+            const struct report report = report_of(&assignment);
             finding.cause = crashes_key;
             schedule_find(scan, &finding);
             if (!is_accounted_for(scan, &assignment, &finding))
-                add_pod(scan, pods_present(scan->api, &assignment), finding);
+                add_pod(scan, pods_present(scan->api, &assignment), &report, finding);
         } else {
             diagnose_update(scan, &assignment, base);
             if (assignment.state == WIRE_ASSIGNMENT_STATE_RUNNING && crashes_key == NULL)
@@ -228,7 +265,8 @@ void diagnose_pod(struct problem_scan *scan, const struct store_object *object, 
         try_skip(scan, object, base.namespace_name))
         return;
     base.down_node = scan_outage_after(scan, object);
-    add_pod(scan, pods_present_unassigned(scan->api, object), base);
+    add_pod(scan, pods_present_unassigned(scan->api, object), &(struct report){.cause = CAUSE_NONE},
+            base);
 }
 
 /* ---- Workloads */

@@ -3,8 +3,6 @@
 #include <string.h>
 
 #include "base/json_foreach.h"
-#include "base/status/pod_texts.h"
-#include "base/status/port_list.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/identity.h"
@@ -129,20 +127,6 @@ static void set_health(struct up_service *service, enum up_health health, const 
     output_plain(&service->hint, hint);
 }
 
-/* Leaves out how Kubernetes introduces the result of a probe. */
-static const char *cause_in(const char *message)
-{
-    const char *port = strstr(message, PORT_LIST_CLOSED),
-               *probe = strstr(message, POD_TEXT_BEFORE_CAUSE);
-    if (string_has_prefix(message, "ContainerCreating: " POD_TEXT_CONTAINERS) && probe == NULL)
-        return "its container is being created";
-    if (!string_has_prefix(message, POD_TEXT_NOT_READY))
-        return message;
-    return port != NULL    ? port
-           : probe != NULL ? probe + strlen(POD_TEXT_BEFORE_CAUSE)
-                           : "its health check has not passed yet";
-}
-
 static void take_problem(struct up_service *service, const json_t *problem, const json_t *pods)
 {
     JSON_ARRAY_FOREACH (detail, field_at(problem, "details")) {
@@ -155,7 +139,8 @@ static void take_problem(struct up_service *service, const json_t *problem, cons
         if (service->health == UP_FAILING)
             service->health = health; /* The earlier problem says why. */
         else
-            set_health(service, health, cause_in(field_text(detail, "message")),
+            set_health(service, health,
+                       field_text(detail, field_at(detail, "brief") != NULL ? "brief" : "message"),
                        field_text(detail, "hint"));
     }
 }

@@ -6,7 +6,6 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/status/cause.h"
-#include "base/status/pod_texts.h"
 #include "base/text.h"
 #include "cli/run.h"
 #include "model/encoding/json_field.h"
@@ -38,12 +37,12 @@ int run_attach(const struct run *run, const char *pod, struct error *error)
 
 int run_exit_code(const json_t *ended)
 {
-    const char *message = field_text(ended, "message");
+    const enum cause cause = cause_parse(field_text(ended, "cause"));
     if (!string_equal(field_text(ended, "reason"), "StartError"))
         return (int)field_number(ended, "exitCode", RUN_CODE_NOT_RUN);
-    if (!string_has_prefix(message, POD_TEXT_EXEC))
-        return RUN_CODE_NOT_RUN;
-    return strstr(message, POD_TEXT_NO_PROGRAM) != NULL ? CODE_NOT_FOUND : CODE_NOT_EXECUTABLE;
+    return cause == CAUSE_PROGRAM_MISSING          ? CODE_NOT_FOUND
+           : cause == CAUSE_PROGRAM_NOT_EXECUTABLE ? CODE_NOT_EXECUTABLE
+                                                   : RUN_CODE_NOT_RUN;
 }
 
 static bool has_ended(const struct own_pod *pod)

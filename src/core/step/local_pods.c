@@ -107,6 +107,7 @@ static struct wire_assignment assignment_of_pod(const struct core_pod *pod)
         .ready = pod->ready,
         .reason = utf8_prefix(pod->reason ? pod->reason : "", WIRE_ASSIGNMENT_REASON_BYTES_MAX),
         .message = utf8_prefix(pod->message ? pod->message : "", WIRE_ASSIGNMENT_MESSAGE_BYTES_MAX),
+        .cause = pod->cause,
         .containers_count = pod->containers_count,
         .held_gpus = pod->held_gpus,
     };

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/bytes.h"
-#include "base/status/probe.h"
 #include "model/object/owner.h"
 
 /* Leaves room for the UID and the suffix. */
@@ -33,11 +32,4 @@ json_t *model_failure_document(const char *key, json_t *fields)
                                                  model_kind_jobprogress.name, "metadata", "name",
                                                  parsed.name, "namespace", parsed.namespace_name));
     return fields;
-}
-
-bool model_failure_is_of_liveness(struct bytes message)
-{
-    buf_auto_t text = BUF_INIT;
-    buf_append_bytes(&text, message);
-    return strstr(buf_text(&text), "liveness" PROBE_FAILED_TEXT) != NULL;
 }

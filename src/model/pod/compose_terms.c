@@ -4,13 +4,12 @@
 
 #include "base/array.h"
 #include "base/status/pod_texts.h"
-#include "base/status/probe.h"
 #include "base/text.h"
 
 static const struct {
     const char *field, *setting;
 } terms[] = {
-    {"readiness" PROBE_FAILED_TEXT, "health check failed"},
+    {"readiness probe failed", "health check failed"},
     {"spec.affinity.nodeAffinity", "deploy.placement.constraints"},
     {"spec.nodeSelector", "the service's platform, or the node of its bind mount"},
     {"podAntiAffinity", "deploy.placement.max_replicas_per_node"},

@@ -9,7 +9,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/pod_rules.h"
-#include "base/status/pod_texts.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "model/kind.h"
 #include "model/validation/name.h"
@@ -144,15 +144,19 @@ static int require_key(const json_t *configs, const char *name, const char *key,
     struct bytes value;
     const char *kind = kind_of(name)->singular, *object = strchr(name, '/') + 1;
     const json_t *found = json_object_get(configs, name);
+    const bool is_secret = string_has_prefix(name, "secrets/");
     if (found == NULL)
-        return error_set(error, ERROR_NOT_FOUND, "%s \"%s" POD_TEXT_NOT_FOUND, kind, object);
+        return error_set_cause(error, ERROR_NOT_FOUND,
+                               is_secret ? CAUSE_SECRET_MISSING : CAUSE_CONFIGMAP_MISSING,
+                               "%s \"%s\" not found", kind, object);
     if (json_is_string(found) && is_token(name))
         return error_set(error, ERROR_NOT_FOUND, "%s", json_text(found));
     if (json_is_string(found))
         return error_set(error, ERROR_INVALID, "%s \"%s\": %s", kind, object, json_text(found));
     if (key != NULL && !model_config_key(configs, name, key, binary, &value))
-        return error_set(error, ERROR_NOT_FOUND, "%s \"%s" POD_TEXT_NO_KEY " \"%s\"", kind, object,
-                         key);
+        return error_set_cause(error, ERROR_NOT_FOUND,
+                               is_secret ? CAUSE_SECRET_KEY_MISSING : CAUSE_CONFIGMAP_KEY_MISSING,
+                               "%s \"%s\" has no key \"%s\"", kind, object, key);
     return 0;
 }
 

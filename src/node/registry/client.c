@@ -5,6 +5,7 @@
 
 #include "base/array.h"
 #include "base/memory.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "src/node/registry/endpoint.h"
 
@@ -29,7 +30,8 @@ static void add_reason(struct error *error, const struct error *earlier)
     struct error both = *error;
     if (earlier->code == ERROR_NONE)
         return;
-    error_set(&both, error->code, "%.500s; %.500s", error->message, earlier->message);
+    error_set_cause(&both, error->code, error->cause != CAUSE_NONE ? error->cause : earlier->cause,
+                    "%.500s; %.500s", error->message, earlier->message);
     *error = both;
 }
 

@@ -10,7 +10,7 @@
 #include "base/assert.h"
 #include "base/json/parse.h"
 #include "base/memory.h"
-#include "base/status/pod_texts.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 
 #define REDIRECTS_MAX 5 /* Two are common: registry -> regional host -> object store. */
@@ -96,8 +96,11 @@ int endpoint_explain(struct http_exchange *exchange, const char *authority, stru
             text = meanings[i].text;
         }
     read_reason(exchange, reason);
-    return error_set(error, code, "%s %s (" POD_TEXT_HTTP_STATUS "%d%s%s)", authority, text, status,
-                     reason[0] != '\0' ? ": " : "", reason);
+    const enum cause cause = code == ERROR_NOT_FOUND ? CAUSE_IMAGE_NOT_FOUND
+                             : code == ERROR_DENIED  ? CAUSE_IMAGE_ACCESS
+                                                     : CAUSE_NONE;
+    return error_set_cause(error, code, cause, "%s %s (HTTP status %d%s%s)", authority, text,
+                           status, reason[0] != '\0' ? ": " : "", reason);
 }
 
 /* ---- Requests and redirects */

@@ -8,7 +8,7 @@
 #include "base/json/parse.h"
 #include "base/memory.h"
 #include "base/percent.h"
-#include "base/status/pod_texts.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "src/node/registry/challenge.h"
 #include "src/node/registry/endpoint.h"
@@ -138,10 +138,10 @@ int token_authorize(const struct endpoint *endpoint, const struct http_exchange 
         return error_set(error, ERROR_DENIED, "%s requires an unsupported authentication scheme",
                          endpoint->authority);
     if (endpoint->credentials.user == NULL)
-        return error_set(error, ERROR_DENIED, "%s " POD_TEXT_NEEDS_LOGIN " and password: %s",
-                         endpoint->authority,
-                         endpoint->pushes
-                             ? "use --username"
+        return error_set_cause(
+            error, ERROR_DENIED, CAUSE_IMAGE_ACCESS, "%s requires a user name and password: %s",
+            endpoint->authority,
+            endpoint->pushes ? "use --username"
                              : "add them to registries.yaml, or configure a credential helper");
     *ret_authorization = basic_header(&endpoint->credentials);
     return 0;

@@ -73,6 +73,7 @@ struct container_exit {
     bool never_started;
     bool killed_by_us; /* Killed with SIGKILL after its grace period. */
     char message[RUNTIME_MESSAGE_BYTES_MAX];
+    enum cause cause; /* Of `message`. */
 };
 
 struct action_run;
@@ -110,6 +111,7 @@ struct managed_container {
     /* Why the container is waiting; "" to derive that from `stage`. */
     char reason[RUNTIME_REASON_BYTES_MAX];
     char message[RUNTIME_MESSAGE_BYTES_MAX];
+    enum cause cause; /* Of `message`, unless that is empty. */
     bool is_launch_slow;
     enum stop_stage stop;
     bool awaits_handler;       /* The stop signal was sent while the process had no handler. */
@@ -123,6 +125,7 @@ struct managed_container {
     bool ready;
     struct meter meter;
     char stop_reason[RUNTIME_MESSAGE_BYTES_MAX]; /* Why the runtime stopped the container, or "". */
+    enum cause stop_cause;                       /* Of `stop_reason`, unless that is empty. */
     char *termination_message; /* Termination message after a successful exit; may be NULL. */
     char *user;                /* As in its status; may be NULL. */
     char *resize_error;        /* As in the container's status; may be NULL. */
@@ -175,7 +178,9 @@ struct managed_pod {
     boot_ms_t until_boot_ms;      /* Set by runtime_limit_pod(); 0 if none. */
     char reason[RUNTIME_REASON_BYTES_MAX];
     char message[RUNTIME_MESSAGE_BYTES_MAX];
-    char warning[RUNTIME_MESSAGE_BYTES_MAX]; /* The default message of its ready containers. */
+    enum cause cause; /* Of `message`, unless that is empty. */
+    /* The files that a copy has left alone. It is the default message of the ready containers. */
+    char warning[RUNTIME_MESSAGE_BYTES_MAX];
     /* The pod's disk usage when it was first measured in the period of pressure with this number.
      */
     uint64_t pressure_number, pressure_bytes, pressure_files_count;
@@ -312,7 +317,7 @@ void managed_pod_on_stopped(struct managed_pod *pod);
 void managed_pod_stop(struct managed_pod *pod, uint32_t grace_ms, const char *reason);
 /* Stops all containers permanently and marks the pod as failed with reason "Evicted" and message
  * `why`. Does nothing if the pod is not running. */
-void managed_pod_evict(struct managed_pod *pod, const char *why);
+void managed_pod_evict(struct managed_pod *pod, enum cause cause, const char *why);
 /* Stops the containers of an evicted pod and prevents restarts. */
 void managed_pod_stop_evicted(struct managed_pod *pod);
 /* Shortens the grace period of a terminating pod to that of an eviction. */

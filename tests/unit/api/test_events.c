@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "base/status/log_throttle.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "src/api/backends/cache.h"
 #include "tests/unit/api/client.h"
@@ -102,10 +102,12 @@ START_TEST(pod_lifecycle_is_recorded)
     ck_assert_str_eq(reasons(EVENTS "?fieldSelector=source%3Ddefault-scheduler"), "Scheduled");
     ck_assert_str_eq(reasons(EVENTS "?fieldSelector=source%3Dkubelet,type%3DWarning"), "Unhealthy");
     container.ready = true;
-    container.message = text_of("Liveness probe warning: Probe terminated redirects");
+    container.message = text_of("Umleitung");
+    container.cause = CAUSE_PROBE_WARNING;
     rig_report(&rig, &report);
     ck_assert_str_eq(reasons(EVENTS "?fieldSelector=type%3DWarning"), "Unhealthy ProbeWarning");
-    container.message = text_of(LOG_THROTTLE_MESSAGE);
+    container.message = text_of("zu schnell");
+    container.cause = CAUSE_LOGS_THROTTLED;
     rig_report(&rig, &report);
     ck_assert_str_eq(reasons(EVENTS "?fieldSelector=reason%3DLogsThrottled"), "LogsThrottled");
 }

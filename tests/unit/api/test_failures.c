@@ -6,6 +6,7 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "tests/unit/api/client.h"
@@ -249,7 +250,7 @@ START_TEST(a_liveness_failure_counts_whatever_the_exit_code)
 {
     deploy();
     for (int i = 0; i < 3; i++) {
-        container.message = bytes_of_string("back-off 10 s: liveness probe failed: timeout");
+        container.cause = CAUSE_LIVENESS_FAILED;
         crash_after(100, "Completed", 5);
     }
     EXPECT_PROBLEMS(RESTARTING " ");

@@ -7,7 +7,7 @@
 
 #include "base/bytes.h"
 #include "base/json_foreach.h"
-#include "base/status/pod_texts.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/kind.h"
@@ -91,20 +91,20 @@ static void weigh_volume(struct predecessors *search, const char *node, const ch
                          bool is_last, uint64_t changed_ms)
 {
     if (is_newest_predecessor(search, is_last, changed_ms))
-        error_set(&search->advice, ERROR_CONFLICT,
-                  "node %s has the data of " POD_TEXT_EARLIER_PVC "; run `shoal volume "
-                  "adopt %s %s -n %s%s`, or delete that volume to start empty",
-                  node, volume, search->key.name, search->key.namespace_name,
-                  string_equal(node, search->agent->name) ? "" : " --replace");
+        error_set_cause(&search->advice, ERROR_CONFLICT, CAUSE_EARLIER_CLAIM,
+                        "node %s has the data of an earlier PVC of this name; run `shoal volume "
+                        "adopt %s %s -n %s%s`, or delete that volume to start empty",
+                        node, volume, search->key.name, search->key.namespace_name,
+                        string_equal(node, search->agent->name) ? "" : " --replace");
 }
 
 static void weigh_replica(struct predecessors *search, const char *node, uint64_t changed_ms)
 {
     if (is_newest_predecessor(search, false, changed_ms))
-        error_set(&search->advice, ERROR_CONFLICT,
-                  "node %s has a replica of " POD_TEXT_EARLIER_PVC ", which you can "
-                  "adopt or delete as an orphaned volume within 10 minutes",
-                  node);
+        error_set_cause(&search->advice, ERROR_CONFLICT, CAUSE_EARLIER_CLAIM,
+                        "node %s has a replica of an earlier PVC of this name, which you can "
+                        "adopt or delete as an orphaned volume within 10 minutes",
+                        node);
 }
 
 static bool weigh_own_volume(void *context, const char *name, struct bytes about)

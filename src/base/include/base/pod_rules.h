@@ -26,9 +26,6 @@
 /* Maximum entries in an image's entrypoint, command or environment. */
 #define POD_IMAGE_STRINGS_MAX 4096
 
-/* In the message of a ready container, follows the kind of the probe that passed with a warning. */
-#define POD_PROBE_WARNING " probe warning: "
-
 /* Minimum memory limit. With less, a container is killed before its program runs. */
 #define POD_MEMORY_BYTES_MIN ((size_t)256 << 10)
 

@@ -1,9 +1,11 @@
 #include "src/core/controllers/gpus/download_first.h"
 
 #include "base/bytes.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "src/core/controllers/pods/lifecycle.h"
 #include "src/core/controllers/queue/capacity.h"
+#include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
 
@@ -16,7 +18,7 @@
 /* Publishes `assignment` with a message that says what is still missing. It does so at most every
  * SHOW_MS, unless the assignment's reason has changed. */
 static void show_download(const struct reconcile_context *ctx, struct control_pod *pod,
-                          struct wire_assignment assignment, const char *prefix,
+                          struct wire_assignment assignment, enum cause cause, const char *prefix,
                           const struct pod_use *use)
 {
     const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
@@ -29,7 +31,7 @@ static void show_download(const struct reconcile_context *ctx, struct control_po
     /* The text may quote a remote server, so replace everything but printable ASCII. */
     for (char *at = message; *at != '\0'; at++)
         *at = *at >= ' ' && *at <= '~' ? *at : '?';
-    assignment.message = bytes_of_string(message);
+    assignment_set_message(&assignment, cause, bytes_of_string(message));
     if (!wire_assignment_equal(&assignment, pod_assignment(ctx, pod)))
         (void)pod_publish(ctx, &assignment, NULL, 0);
 }
@@ -41,16 +43,18 @@ static void follow_update(const struct reconcile_context *ctx, struct control_po
 {
     struct wire_assignment assignment = *pod_assignment(ctx, pod);
     if (use->missing[0] != '\0') {
-        show_download(ctx, pod, assignment, UPDATE_MESSAGE, use);
+        show_download(ctx, pod, assignment,
+                      use->has_failed ? CAUSE_UPDATE_DOWNLOAD_FAILED : CAUSE_UPDATE_DOWNLOADS,
+                      "the update waits for its data: ", use);
         return;
     }
     if (use->update_hash != pod->files.fetched_hash)
         workload_schedule(ctx->control, pod->workload, ctx->view->now.boot_ms);
     pod->files.fetched_hash = use->update_hash;
     pod->files.shown_boot_ms = 0;
-    if (!bytes_have_prefix(assignment.message, UPDATE_MESSAGE))
+    if (!assignment_awaits_update(&assignment))
         return;
-    assignment.message = (struct bytes){.data = NULL};
+    assignment_set_message(&assignment, CAUSE_NONE, (struct bytes){.data = NULL});
     (void)pod_publish(ctx, &assignment, NULL, 0);
 }
 
@@ -66,17 +70,18 @@ static void follow_own(const struct reconcile_context *ctx, struct control_pod *
     assignment.reason = bytes_of_string(use->reason);
     /* A failed download counts as a failure to start, so that the slot eventually moves to another
      * node, which may have the image. */
-    if (!string_has_prefix(use->missing, POD_USE_FETCH_FAILED))
+    if (!use->has_failed)
         pod->rejected_boot_ms = 0;
     else if (pod->rejected_boot_ms == 0)
         pod->rejected_boot_ms = ctx->view->now.boot_ms;
     if (pod->files.is_fetching) {
-        show_download(ctx, pod, assignment, "", use);
+        show_download(ctx, pod, assignment, use->cause, "", use);
     } else if (was_missing || pod->workload->is_gang) {
         /* Other nodes must learn that a download has ended, or that a gang's pod has its files. Any
          * other pod saves this update, because its start publishes the same. */
         pod->files.shown_boot_ms = 0;
-        assignment.message = was_missing ? (struct bytes){.data = NULL} : assignment.message;
+        if (was_missing)
+            assignment_set_message(&assignment, CAUSE_NONE, (struct bytes){.data = NULL});
         (void)pod_publish(ctx, &assignment, NULL, 0);
     }
     if (!was_missing || !pod->files.is_fetching || pod->rejected_boot_ms != failed_boot_ms)
@@ -117,7 +122,7 @@ static void nominate(const struct reconcile_context *ctx, struct control_pod *po
     ctx->control->allocator_changed = ctx->control->capacity_freed = true;
     assignment.requests = (struct wire_resources){.pods = 1};
     if (!pod->files.is_fetching)
-        assignment.message = bytes_of_string(GANG_DOWNLOAD_MESSAGE);
+        assignment_set_message(&assignment, CAUSE_NONE, bytes_of_string(GANG_DOWNLOAD_MESSAGE));
     (void)pod_publish(ctx, &assignment, NULL, 0);
 }
 

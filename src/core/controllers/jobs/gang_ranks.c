@@ -1,5 +1,6 @@
 /* Has the local pods of a gang join its attempts and leave them (proto/placement.md 17). */
 #include "base/bytes.h"
+#include "base/status/cause.h"
 #include "controllers/gangs.h"
 #include "src/core/controllers/gpus/download_first.h"
 #include "src/core/controllers/jobs/gang.h"
@@ -103,7 +104,8 @@ void ranks_join_attempt(const struct reconcile_context *ctx, const struct worklo
     now = pod_assignment(ctx, pod);
     struct wire_assignment assignment = *now;
     assignment.attempt = gang->begun + 1;
-    assignment.message = bytes_of_string("waiting until all pods of the Job can start");
+    assignment_set_message(&assignment, CAUSE_NONE,
+                           bytes_of_string("waiting until all pods of the Job can start"));
     /* The number is unchanged only if a faulty peer has sent the highest possible one, so that it
      * wraps around. Publishing then would never end. */
     if (assignment.attempt != now->attempt)

@@ -3,6 +3,7 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/status/cause.h"
 #include "src/core/controllers/jobs/permits.h"
 #include "src/core/controllers/pods/lifecycle.h"
 #include "src/core/controllers/state/assignment_order.h"
@@ -63,7 +64,7 @@ static void explain_wait(const struct reconcile_context *ctx, const struct contr
     if (now != NULL && !bytes_equal_string(now->message, buf_text(&text))) {
         struct wire_assignment assignment = *now;
         assignment.reason = bytes_of_string("WaitingForNode");
-        assignment.message = bytes_of_string(buf_text(&text));
+        assignment_set_message(&assignment, CAUSE_NONE, bytes_of_string(buf_text(&text)));
         (void)pod_publish(ctx, &assignment, NULL, 0);
     }
 }
@@ -78,7 +79,8 @@ static void use_permit(const struct reconcile_context *ctx, struct control_pod *
     if (!permit_write(ctx, pod->workload, permit))
         return;
     struct wire_assignment assignment = *pod_assignment(ctx, pod);
-    assignment.reason = assignment.message = bytes_of_string("");
+    assignment.reason = bytes_of_string("");
+    assignment_set_message(&assignment, CAUSE_NONE, bytes_of_string(""));
     pod->once.is_permitted = true;
     pod->workload->once.slots[pod->ordinal].is_returned = false;
     pod_await_disk(ctx->control, pod, pod_publish(ctx, &assignment, NULL, 0));

@@ -1,7 +1,9 @@
 /* How a run-once Pod ended, as its permit or verdict records it. */
 #include "base/bytes.h"
+#include "base/status/cause.h"
 #include "model/encoding/json_slice.h"
 #include "src/core/controllers/jobs/permits.h"
+#include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/status/pod_record.h"
@@ -53,7 +55,8 @@ void once_fail_lost(struct wire_assignment *assignment)
 {
     assignment->state = WIRE_ASSIGNMENT_STATE_FAILED;
     assignment->reason = bytes_of_string("ContainerStatusUnknown");
-    assignment->message = bytes_of_string("the node restarted, and the pod may already have run");
+    assignment_set_message(assignment, CAUSE_NONE,
+                           bytes_of_string("the node restarted, and the pod may already have run"));
     assignment->ready = false;
     assignment->ready_wall_ms = 0;
     assignment->ip = (struct bytes){.data = NULL};

@@ -54,6 +54,7 @@
  * a second lease on its slot. */
 #include "base/bytes.h"
 #include "base/minmax.h"
+#include "base/status/cause.h"
 #include "src/core/controllers/leases/lease_requests.h"
 #include "src/core/controllers/leases/lease_stops.h"
 #include "src/core/controllers/pods/lifecycle.h"
@@ -205,7 +206,7 @@ static void explain(const struct reconcile_context *ctx, const struct control_po
         struct wire_assignment assignment = *now;
         assignment.reason =
             bytes_of_string(pod->workload->cron_lease != NULL ? "WaitingForLease" : "NameInUse");
-        assignment.message = bytes_of_buf(&text);
+        assignment_set_message(&assignment, CAUSE_NONE, bytes_of_buf(&text));
         (void)pod_publish(ctx, &assignment, NULL, 0);
     }
 }

@@ -217,7 +217,7 @@ static void reject(const struct reconcile_context *ctx, struct control_pod *pod,
     }
     assignment->state = WIRE_ASSIGNMENT_STATE_FAILED;
     assignment->reason = bytes_of_string(reason);
-    assignment->message = bytes_of_string(obstacle->text);
+    assignment_set_message(assignment, CAUSE_NONE, bytes_of_string(obstacle->text));
     phase_advance(assignment, assignment);
     pod_set_state(pod, POD_FINISHED);
     pod->finished_boot_ms = ctx->view->now.boot_ms;

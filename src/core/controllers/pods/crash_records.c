@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 #include "base/minmax.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "model/object/failure_record.h"
 #include "src/core/controllers/reconcile/object_writer.h"
@@ -43,7 +44,7 @@ static const char *crash_reason(const struct wire_container_status *container)
 {
     if (bytes_equal_string(container->last_reason, "OOMKilled"))
         return "OOMKilled";
-    if (model_failure_is_of_liveness(container->message))
+    if (container->cause == CAUSE_LIVENESS_FAILED)
         return "Unhealthy";
     return bytes_equal_string(container->last_reason, "Error") ? "Error" : NULL;
 }

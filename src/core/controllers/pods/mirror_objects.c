@@ -4,6 +4,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/status/cause.h"
 #include "controllers/pod_objects.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
@@ -104,7 +105,7 @@ static void stop_for_images(const struct reconcile_context *ctx, struct control_
     pod->containers_ready = assignment.ready = false;
     assignment.ready_wall_ms = 0;
     assignment.reason = bytes_of_string("Restarting");
-    assignment.message = bytes_of_string(reason);
+    assignment_set_message(&assignment, CAUSE_NONE, bytes_of_string(reason));
     pod_publish(ctx, &assignment, NULL, 0);
     effects_pod_stop(ctx->output->effects, pod->uid, pod->grace_ms, reason);
 }

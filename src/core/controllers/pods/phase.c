@@ -4,6 +4,7 @@
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/status/cause.h"
 #include "model/encoding/json_writer.h"
 #include "model/object/finalizers.h"
 #include "model/object/status_register.h"
@@ -106,7 +107,7 @@ void phase_release(const struct reconcile_context *ctx, const struct control_wor
     if (!phase_is_final(assignment->phase) && (is_deleted || (may_have_run && !is_standalone))) {
         assignment->reason = bytes_of_string("");
         if (assignment->disruption.size_bytes == 0)
-            assignment->message = bytes_of_string("");
+            assignment_set_message(assignment, CAUSE_NONE, bytes_of_string(""));
         advance_to(assignment, all_main(assignment, has_succeeded) ? WIRE_POD_PHASE_SUCCEEDED
                                                                    : WIRE_POD_PHASE_FAILED);
     } else if (!phase_is_final(assignment->phase) && may_have_run && workload->runs_once) {

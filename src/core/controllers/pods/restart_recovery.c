@@ -252,7 +252,7 @@ void control_resume(struct control *control, const struct control_view *view,
         resumed.attempt = 0;
         resumed.node_deaths = deaths_known(workload, view->now.boot_ms);
         resumed.reason = bytes_of_string("Restarting");
-        resumed.message = bytes_of_string("the node restarted");
+        assignment_set_message(&resumed, CAUSE_NONE, bytes_of_string("the node restarted"));
         pod->is_new = !may_have_run && assignment->phase == WIRE_POD_PHASE_PENDING;
         pod->intent_until_boot_ms = view->now.boot_ms + wait_ms;
     }

@@ -115,7 +115,7 @@ void pod_apply_status(const struct reconcile_context *ctx, struct control_pod *p
     if (!pod_is_stopping(pod)) {
         assignment->state = status->state;
         assignment->reason = status->reason;
-        assignment->message = status->message;
+        assignment_set_message(assignment, status->cause, status->message);
     }
     assignment->containers = status->containers;
     assignment->containers_count = status->containers_count;

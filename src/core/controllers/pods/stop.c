@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/minmax.h"
+#include "base/status/cause.h"
 #include "src/core/controllers/pods/lifecycle.h"
 #include "src/core/controllers/pods/phase.h"
 #include "src/core/controllers/state/disk_wait.h"
@@ -84,7 +85,7 @@ void pod_stop(const struct reconcile_context *ctx, struct control_pod *pod, cons
     assignment.grace_s = (uint32_t)(pod->grace_ms / 1000);
     if (!pod_is_finished(pod)) { /* A finished pod keeps the reason why it ended. */
         assignment.reason = bytes_of_string(pod->disrupted ? REASON_DISRUPTED : "Stopping");
-        assignment.message = bytes_of_string(reason);
+        assignment_set_message(&assignment, CAUSE_NONE, bytes_of_string(reason));
         if (assignment.wants_move && !pod->disrupted)
             assignment.disruption = bytes_of_string(DISRUPTION_EVICTION);
     }

@@ -159,7 +159,7 @@ static bool sibling_awaits_data(const struct surplus_check *check)
             continue;
         const struct wire_assignment *assignment =
             store_assignment(ctx->view->store, other->node, other->pod_uid);
-        if (assignment != NULL && bytes_have_prefix(assignment->message, UPDATE_MESSAGE)) {
+        if (assignment != NULL && assignment_awaits_update(assignment)) {
             workload_schedule(ctx->control, workload, ctx->view->now.boot_ms + IRREPLACEABLE_MS);
             return true;
         }

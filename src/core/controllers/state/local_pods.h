@@ -3,6 +3,7 @@
 #define SHOAL_CONTROLLERS_STATE_LOCAL_PODS_H
 
 #include "base/minmax.h"
+#include "base/status/cause.h"
 #include "src/core/controllers/control_internal.h"
 #include "src/core/controllers/state/workloads.h"
 
@@ -29,9 +30,6 @@ struct pod_turn {
     boot_ms_t finish_until_boot_ms;
 };
 
-/* During an update, a running pod is not stopped until the files of the new template have been
- * downloaded. Meanwhile, the pod's status message starts with this prefix. */
-#define UPDATE_MESSAGE "the update waits for its data: "
 /* See gpus/download_first.c. */
 struct pod_files {
     /* The template of a pending update whose files are needed, and the last one whose files have
@@ -162,6 +160,22 @@ uint64_t pods_stopping_grace_ms(const struct reconcile_context *ctx);
 void pod_generate_uid(struct control *control, uint8_t ret_uid[static 16]);
 struct control_pod *pod_new(struct control *control, struct control_workload *workload,
                             const struct wire_assignment *assignment);
+/* Replaces the message. A cause that outlived its message would mislead other nodes, so the two are
+ * only set together. */
+static inline void assignment_set_message(struct wire_assignment *assignment, enum cause cause,
+                                          struct bytes message)
+{
+    assignment->message = message;
+    assignment->cause = cause;
+}
+/* Returns true if the pod keeps running until its node has downloaded the files of a new template.
+ * After a rollback, an agent of 0.4.0 keeps the cause when it clears the message. */
+static inline bool assignment_awaits_update(const struct wire_assignment *assignment)
+{
+    return assignment->message.size_bytes > 0 &&
+           (assignment->cause == CAUSE_UPDATE_DOWNLOADS ||
+            assignment->cause == CAUSE_UPDATE_DOWNLOAD_FAILED);
+}
 /* Publishes the assignment. Returns the disk sequence number at which it is durable. */
 uint64_t pod_publish(const struct reconcile_context *ctx, struct wire_assignment *assignment,
                      const uint64_t *notify_first, size_t notify_first_count);

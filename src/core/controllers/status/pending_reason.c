@@ -225,7 +225,7 @@ static void describe_vacancy(const struct control *control, const struct control
     if (has_version && is_current &&
         (workload->yielding.hands_over || version.spec->sources_count > 0))
         STORE_ASSIGNMENTS_FOREACH (assignment, view->store, .workload_uid = workload->uid)
-            if (bytes_have_prefix(assignment->message, UPDATE_MESSAGE)) {
+            if (assignment_awaits_update(assignment)) {
                 buf_append_bytes(why, assignment->message);
                 return;
             }

@@ -1,9 +1,11 @@
 /* Chooses the state that clients see of a stored Pod (docs/adr/0182). */
 #include "base/array.h"
 #include "base/bytes.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "controllers/pod_objects.h"
 #include "model/pod/mirror.h"
+#include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/status/pod_record.h"
@@ -54,7 +56,7 @@ static void take_verdict(const struct control_view *view, const struct control_w
     record->state.phase = has_succeeded ? WIRE_POD_PHASE_SUCCEEDED : WIRE_POD_PHASE_FAILED;
     record->state.ready = false;
     record->state.reason = bytes_of_string(verdict->reason);
-    record->state.message = bytes_of_string(verdict->message);
+    assignment_set_message(&record->state, CAUSE_NONE, bytes_of_string(verdict->message));
     record->node_name = verdict->node_name;
 }
 

@@ -7,6 +7,7 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
@@ -143,7 +144,7 @@ void control_on_register_response(struct control *control,
 
 /* Publishes in the pod's assignment why it is not starting, unless the message is unchanged. */
 static void report_waiting(const struct reconcile_context *ctx, const struct control_pod *pod,
-                           const char *reason, const char *message)
+                           const char *reason, enum cause cause, const char *message)
 {
     const struct wire_assignment *now = pod_assignment(ctx, pod);
     if (now == NULL || (now->message.size_bytes == strlen(message) &&
@@ -151,7 +152,7 @@ static void report_waiting(const struct reconcile_context *ctx, const struct con
         return;
     struct wire_assignment pvc = *now;
     pvc.reason = bytes_of_string(reason);
-    pvc.message = bytes_of_string(message);
+    assignment_set_message(&pvc, cause, bytes_of_string(message));
     pod_publish(ctx, &pvc, NULL, 0);
 }
 
@@ -178,7 +179,7 @@ static json_t *read_register(struct binder *binder, const struct store_object *s
     }
     if (query != NULL && query->responded) {
         if (binder->pod != NULL)
-            report_waiting(binder->ctx, binder->pod, "VolumeBinding",
+            report_waiting(binder->ctx, binder->pod, "VolumeBinding", CAUSE_NONE,
                            "cannot bind the volume until a majority of the voters is reachable");
         binder->again_boot_ms = query->responded_boot_ms + RETRY_MS;
         if (now_boot_ms >= binder->again_boot_ms) {
@@ -417,7 +418,7 @@ static bool bind_pvc(struct binder *binder, const struct store_object *pvc)
     if (choice.kind == PV_EXTERNAL) {
         binder->is_rejected = !external_claims_provision(ctx, pvc, binder->pod);
         binder->again_boot_ms = ctx->view->now.boot_ms + RETRY_MS;
-        report_waiting(ctx, binder->pod, "VolumeProvisioning",
+        report_waiting(ctx, binder->pod, "VolumeProvisioning", CAUSE_NONE,
                        "the CSI driver has yet to provision a volume; see the events of the PVC");
         return false;
     }
@@ -474,7 +475,7 @@ static bool waits_for_fencing(const struct reconcile_context *ctx, struct contro
         if (obstacle == NULL)
             continue;
         if (obstacle[0] != '\0')
-            report_waiting(ctx, pod, "VolumeFailover", obstacle);
+            report_waiting(ctx, pod, "VolumeFailover", CAUSE_NONE, obstacle);
         workload_schedule(ctx->control, pod->workload, ctx->view->now.boot_ms + RETRY_MS);
         return true;
     }
@@ -484,11 +485,11 @@ static bool waits_for_fencing(const struct reconcile_context *ctx, struct contro
 /* Returns true if the pod has to wait until its external volumes are attached. */
 static bool waits_for_attachment(const struct reconcile_context *ctx, struct control_pod *pod)
 {
-    const char *obstacle = external_claims_attach(ctx, pod);
+    const struct place_reason *obstacle = external_claims_attach(ctx, pod);
     if (obstacle == NULL)
         return false;
-    if (obstacle[0] != '\0')
-        report_waiting(ctx, pod, "VolumeAttachment", obstacle);
+    if (obstacle->text[0] != '\0')
+        report_waiting(ctx, pod, "VolumeAttachment", obstacle->cause, obstacle->text);
     workload_schedule(ctx->control, pod->workload, ctx->view->now.boot_ms + RETRY_MS);
     return true;
 }
@@ -511,7 +512,7 @@ bool volumes_prepare(const struct reconcile_context *ctx, struct control_workloa
     struct binder binder = {.ctx = ctx, .waiter_uid = workload->uid, .pod = pod};
     const struct control_member *self = member_of(ctx->view, ctx->control->config.node);
     if (waits_for_predecessor(ctx, workload, pod, spec)) {
-        report_waiting(ctx, pod, "VolumeInUse",
+        report_waiting(ctx, pod, "VolumeInUse", CAUSE_NONE,
                        "the previous pod is still terminating on another node");
         workload_schedule(ctx->control, workload, ctx->view->now.boot_ms + RETRY_MS);
         return false;

@@ -12,7 +12,6 @@
 
 #include "base/array.h"
 #include "base/memory.h"
-#include "base/status/pod_texts.h"
 #include "base/text.h"
 #include "src/node/runtime/child/setup.h"
 #include "src/node/runtime/child/sys.h"
@@ -128,7 +127,7 @@ void program_explain(struct step_failure *failure)
     char program[STEP_TEXT_BYTES_MAX];
     ARRAY_COPY(program, failure->text);
     if (errnum == ENOENT)
-        text = POD_TEXT_NO_PROGRAM " or directory in the image";
+        text = "no such file or directory in the image";
     else if (errnum == ELIBBAD)
         text = "the file exists, but its interpreter or loader is not in the image";
     else if (errnum == EBADMSG)
@@ -141,8 +140,8 @@ void program_explain(struct step_failure *failure)
         text = "arguments and environment are too long";
     else
         text = strerror(errnum);
-    step_fail(failure, STEP_EXEC, 0, POD_TEXT_EXEC "\"%s\": %s", program, text);
-    failure->errnum = errnum == ELIBBAD || errnum == EBADMSG ? ENOENT : errnum;
+    step_fail(failure, STEP_EXEC, 0, "exec \"%s\": %s", program, text);
+    failure->errnum = errnum;
 }
 
 /* Returns a memfd with the filter for pause.c, or 0 if there is no filter. */

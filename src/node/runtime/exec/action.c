@@ -141,6 +141,7 @@ static void check_listening(void *user)
     for (uint16_t port; !passes && (port = port_list_next(&list)) != 0;)
         passes = listening_ports_has(&ports, port);
     if (!passes) {
+        run->cause = CAUSE_PORT_CLOSED;
         buf_printf(&message, PORT_LIST_CLOSED "%.60s", run->action->path);
         listening_ports_describe(&ports, &message);
     }

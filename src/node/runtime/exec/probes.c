@@ -3,8 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/status/pod_texts.h"
-#include "base/status/probe.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "base/utf8.h"
 #include "src/node/runtime/runtime_internal.h"
@@ -95,17 +94,30 @@ static void begin_service(struct managed_container *container)
     managed_pod_mark_dirty(container->pod);
 }
 
+static enum cause failure_cause(const struct probe_state *probe, const struct action_result *result,
+                                bool is_overdue)
+{
+    if (probe->kind == PROBE_LIVENESS)
+        return CAUSE_LIVENESS_FAILED;
+    if (result->cause == CAUSE_PORT_CLOSED)
+        return is_overdue ? CAUSE_PORT_OVERDUE : CAUSE_PORT_CLOSED;
+    if (probe->kind == PROBE_STARTUP)
+        return is_overdue ? CAUSE_STARTUP_OVERDUE : CAUSE_STARTUP_FAILED;
+    return is_overdue ? CAUSE_READINESS_OVERDUE : CAUSE_READINESS_FAILED;
+}
+
 /* Records a probe failure in the container's status. A repeated failure is reported at once only if
  * it differs before the first colon. The text after that is command output, which may vary. */
-static void report_failure(struct probe_state *probe, const char *response)
+static void report_failure(struct probe_state *probe, const struct action_result *result)
 {
+    const char *response = result->message;
     struct managed_container *container = probe->container;
     char text[PROBE_MESSAGE_BYTES_MAX];
     const uint32_t exhausted_ms = spec_of(probe)->exhausted_ms;
     const bool is_exhausted =
         exhausted_ms > 0 && now_ms_of(probe) >= probe->first_ms + exhausted_ms;
-    int chars = snprintf(text, sizeof(text), "%s%s", probe_names[probe->kind],
-                         is_exhausted ? PROBE_EXHAUSTED : PROBE_FAILED_TEXT ": ");
+    int chars = snprintf(text, sizeof(text), "%s probe failed%s: ", probe_names[probe->kind],
+                         is_exhausted ? " for too long" : "");
     size_t same_bytes = (size_t)chars + strcspn(response, ":\n");
     snprintf(text + chars, sizeof(text) - (size_t)chars, "%.*s", (int)strcspn(response, "\r\n"),
              response);
@@ -115,6 +127,7 @@ static void report_failure(struct probe_state *probe, const char *response)
         return;
     probe->reported_ms = now_ms_of(probe);
     TEXT_COPY(container->message, text);
+    container->cause = failure_cause(probe, result, is_exhausted);
     managed_pod_mark_dirty(container->pod);
 }
 
@@ -128,7 +141,7 @@ static void report_redirect(const struct probe_state *probe, const char *body)
     if (container->probe_warning[0] != 0)
         return;
     TEXT_FORMAT(container->probe_warning,
-                "%s" POD_PROBE_WARNING "Probe terminated redirects, Response body: %.*s",
+                "%s probe warning: Probe terminated redirects, Response body: %.*s",
                 names[probe->kind], (int)strcspn(body, "\r\n"), body);
     utf8_repair(container->probe_warning);
     managed_pod_mark_dirty(container->pod);
@@ -153,7 +166,7 @@ static bool skip_inconclusive(struct probe_state *probe, const struct action_res
     if (!result->is_inconclusive || (persists && probe->kind == PROBE_READINESS))
         return false;
     if (persists && !container->ready)
-        report_failure(probe, result->message);
+        report_failure(probe, result);
     deadline_set(deadlines_of(container), &probe->timer,
                  !persists   ? INCONCLUSIVE_RETRY_MS
                  : period_ms ? period_ms
@@ -200,10 +213,11 @@ static void on_round_done(void *user, const struct action_result *result)
     if (container->ready)
         container->message[0] = 0;
     else if (!result->success && probe->kind != PROBE_LIVENESS)
-        report_failure(probe, result->message);
+        report_failure(probe, result);
     if (probe->kind != PROBE_READINESS && verdict == PROBE_FAILED) {
-        TEXT_FORMAT(container->stop_reason, "%s" PROBE_FAILED_TEXT ": %s", probe_names[probe->kind],
+        TEXT_FORMAT(container->stop_reason, "%s probe failed: %s", probe_names[probe->kind],
                     result->message);
+        container->stop_cause = failure_cause(probe, result, false);
         container_stop(container, spec->grace_ms ? spec->grace_ms : container->pod->spec.grace_ms);
         return;
     }
@@ -243,7 +257,8 @@ static void on_post_start_done(void *user, const struct action_result *result)
      * has responded. */
     if (!result->success && result->http_status == 0 &&
         (!result->is_inconclusive || container_spec(container)->post_start.tls)) {
-        TEXT_FORMAT(container->stop_reason, POD_TEXT_POST_START ": %s", result->message);
+        TEXT_FORMAT(container->stop_reason, "postStart hook failed: %s", result->message);
+        container->stop_cause = CAUSE_POST_START_FAILED;
         container_stop(container, container->pod->spec.grace_ms);
         return;
     }
@@ -268,6 +283,7 @@ void probes_start(struct managed_container *container)
         begin_startup(container);
     } else if (container->stop == STOP_NOT) {
         TEXT_FORMAT(container->message, "waiting for the postStart hook");
+        container->cause = CAUSE_NONE;
         container->hook =
             action_start(container, "postStart", &container_spec(container)->post_start, 0,
                          on_post_start_done, container);

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "base/utf8.h"
 #include "src/node/runtime/lifecycle/shared_network.h"
@@ -70,11 +71,12 @@ bool container_is_settled(const struct managed_container *container)
 }
 
 static void wait_and_retry(struct managed_container *container, const char *reason,
-                           const char *message, uint32_t delay_ms)
+                           enum cause cause, const char *message, uint32_t delay_ms)
 {
     container->stage = CONTAINER_BACKOFF;
     TEXT_COPY(container->reason, reason);
     TEXT_COPY(container->message, message);
+    container->cause = cause;
     deadline_set(&runtime_of(container)->deadlines, &container->timer, delay_ms);
 }
 
@@ -102,7 +104,7 @@ static bool may_launch(struct managed_container *container)
         job_save_record(container->pod, container);
     if (container->stage != CONTAINER_BACKOFF || !string_equal(container->message, error.message))
         managed_pod_mark_dirty(container->pod);
-    wait_and_retry(container, "ContainerCreating", error.message, CALLER_POLL_MS);
+    wait_and_retry(container, "ContainerCreating", error.cause, error.message, CALLER_POLL_MS);
     return false;
 }
 
@@ -143,7 +145,7 @@ void container_prepared(struct managed_container *container, uint32_t epoch, str
             delay_ms = backoff_after(&backoff, &runtime_of(container)->backoff, 0);
         record->backoff_ms = backoff.next_ms;
         record->begun = false; /* Retry with the same attempt number. */
-        wait_and_retry(container, "CreateContainerError", error->message, delay_ms);
+        wait_and_retry(container, "CreateContainerError", error->cause, error->message, delay_ms);
         managed_pod_check(container->pod);
     } else if (container->epoch == epoch) {
         container->stage = CONTAINER_LAUNCH;
@@ -205,16 +207,20 @@ static void record_exit(struct managed_container *container, bool had_oom_kills,
     if (end->never_started && end->killed_by_us && WIFSIGNALED(end->wait_status)) {
         decide_termination(end->wait_status, had_oom_kills, true, last);
         TEXT_FORMAT(last->message, "the container was stopped before its program had started");
+        last->cause = CAUSE_NONE;
     } else if (end->never_started) {
         last->exit_code = 128;
         TEXT_FORMAT(last->reason, "StartError");
         TEXT_COPY(last->message,
                   container->stop_reason[0] != 0 ? container->stop_reason : end->message);
+        last->cause = container->stop_reason[0] != 0 ? container->stop_cause : end->cause;
     } else {
         decide_termination(end->wait_status, had_oom_kills, end->killed_by_us, last);
         last->started_wall_ms = container->started_wall_ms;
-        if (container->stop_reason[0] != 0)
+        if (container->stop_reason[0] != 0) {
             TEXT_COPY(last->message, container->stop_reason);
+            last->cause = container->stop_cause;
+        }
         if (last->message[0] == 0)
             TEXT_COPY(last->message, last_line);
     }
@@ -222,6 +228,7 @@ static void record_exit(struct managed_container *container, bool had_oom_kills,
     if (container->pod->record.evicted[0] != 0) {
         TEXT_COPY(last->reason, managed_pod_evicted_reason(container->pod));
         TEXT_COPY(last->message, container->pod->record.evicted);
+        last->cause = container->pod->record.eviction_cause;
     }
     record->has_last = true;
     record->ended = true;
@@ -288,7 +295,7 @@ void container_finished(struct managed_container *container, uint32_t epoch, boo
     } else if (again) {
         char message[RUNTIME_MESSAGE_BYTES_MAX];
         describe_backoff(container, delay_ms, message, sizeof(message));
-        wait_and_retry(container, "CrashLoopBackOff", message, delay_ms);
+        wait_and_retry(container, "CrashLoopBackOff", CAUSE_NONE, message, delay_ms);
         job_save_record(pod, container);
     } else {
         container->stage = CONTAINER_DONE;
@@ -347,6 +354,7 @@ void container_on_lost(struct managed_container *container, const char *why)
 static void on_slow_launch(struct managed_container *container)
 {
     host_paths_blame(container->pod, container_spec(container), container->message);
+    container->cause = CAUSE_NONE;
     managed_pod_mark_dirty(container->pod);
     if (!container->is_launch_slow) {
         container->is_launch_slow = true;
@@ -358,6 +366,7 @@ static void on_slow_launch(struct managed_container *container)
                 RUNTIME_START_MS_MAX / 1000, container->message[0] != 0 ? "; " : "",
                 container->message);
     utf8_repair(container->stop_reason);
+    container->stop_cause = CAUSE_NONE;
     call_signal(container, SIGKILL);
 }
 

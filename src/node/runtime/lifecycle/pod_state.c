@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/backoff.h"
 #include "base/memory.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "os/clock.h"
 #include "src/node/runtime/codecs.h"
@@ -121,6 +122,7 @@ static void sandbox_failed(struct managed_pod *pod, const struct error *error)
 {
     TEXT_FORMAT(pod->reason, "FailedCreatePodSandBox");
     TEXT_COPY(pod->message, error->message);
+    pod->cause = error->cause;
     pod->retry_ms = (uint32_t)backoff_next_ms(pod->retry_ms, RUNTIME_SANDBOX_RETRY_MS,
                                               RUNTIME_SANDBOX_RETRY_MAX);
     managed_pod_clear(pod);
@@ -472,11 +474,12 @@ void managed_pod_stop_evicted(struct managed_pod *pod)
     }
 }
 
-void managed_pod_evict(struct managed_pod *pod, const char *why)
+void managed_pod_evict(struct managed_pod *pod, enum cause cause, const char *why)
 {
     if (pod->stage != POD_UP || managed_pod_is_terminating(pod))
         return;
     TEXT_COPY(pod->record.evicted, why);
+    pod->record.eviction_cause = cause;
     managed_pod_stop_evicted(pod);
     job_save_record(pod, NULL);
     managed_pod_check(pod);
@@ -509,7 +512,7 @@ static void on_active_deadline(void *user)
     TEXT_FORMAT(text, "the pod exceeded its activeDeadlineSeconds (%llu)",
                 (unsigned long long)pod->spec.active_ms_max / 1000);
     pod->record.active_deadline = true;
-    managed_pod_evict(pod, text);
+    managed_pod_evict(pod, CAUSE_NONE, text);
 }
 
 void managed_pod_arm_deadline(struct managed_pod *pod)

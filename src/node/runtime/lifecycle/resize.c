@@ -5,6 +5,7 @@
 
 #include "base/integer.h"
 #include "base/memory.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "src/node/runtime/runtime_internal.h"
 
@@ -131,6 +132,7 @@ void resize_check(struct managed_pod *pod)
         if (resize_needs_restart(container)) {
             TEXT_FORMAT(container->stop_reason,
                         "the container was restarted to resize it, as its resizePolicy requires");
+            container->stop_cause = CAUSE_NONE;
             container_stop(container, pod->spec.grace_ms);
         } else if (!pod->resize_timer.is_set) {
             job_resize(pod, container, NULL);

@@ -1,6 +1,7 @@
 /* Builds pod status snapshots and reports changes, at most once per event loop iteration. */
 #include <stdio.h>
 
+#include "base/status/cause.h"
 #include "base/status/log_throttle.h"
 #include "base/text.h"
 #include "src/node/runtime/lifecycle/retired.h"
@@ -97,6 +98,32 @@ static void fill_waiting(const struct managed_container *container,
                      : "ContainerCreating";
     TEXT_COPY(status->reason, reason);
     TEXT_COPY(status->message, container->message[0] ? container->message : pod->message);
+    status->cause = container->message[0] ? container->cause
+                    : pod->message[0]     ? pod->cause
+                                          : CAUSE_NONE;
+}
+
+static void set_message(struct runtime_container_status *status, enum cause cause,
+                        const char *message)
+{
+    TEXT_COPY(status->message, message);
+    status->cause = cause;
+}
+
+/* Shows why a running container is not ready, or else its most important warning. */
+static void explain_running(const struct managed_container *container,
+                            struct runtime_container_status *status)
+{
+    if (container->message[0] != 0)
+        set_message(status, container->cause, container->message);
+    else if (!status->ready)
+        return;
+    else if (container->probe_warning[0] != 0)
+        set_message(status, CAUSE_PROBE_WARNING, container->probe_warning);
+    else if (container->pod->warning[0] != 0)
+        set_message(status, CAUSE_FILES_KEPT, container->pod->warning);
+    else if (container->was_throttled)
+        set_message(status, CAUSE_LOGS_THROTTLED, LOG_THROTTLE_MESSAGE);
 }
 
 /* Returns the container's full termination message, unless another message, such as an eviction
@@ -136,11 +163,7 @@ static void fill_container(const struct managed_container *container,
         status->started_wall_ms = container->started_wall_ms;
         status->started = container->startup_passed;
         status->ready = container->ready && !managed_pod_is_terminating(container->pod);
-        TEXT_COPY(status->message, !status->ready || container->message[0] != 0 ? container->message
-                                   : container->probe_warning[0] != 0 ? container->probe_warning
-                                                                      : container->pod->warning);
-        if (status->ready && status->message[0] == 0 && container->was_throttled)
-            TEXT_COPY(status->message, LOG_THROTTLE_MESSAGE);
+        explain_running(container, status);
         return;
     case CONTAINER_DONE:
         if (record->has_last) {
@@ -200,9 +223,11 @@ void status_fill(const struct managed_pod *pod, struct runtime_status *ret_statu
     };
     const char *reason = pod->record.stopping ? pod->record.stop_reason : pod->reason;
     const char *message = pod->message;
+    ret_status->cause = message[0] != 0 ? pod->cause : CAUSE_NONE;
     if (pod->record.evicted[0] != 0 && !pod->record.stopping) {
         reason = managed_pod_evicted_reason(pod);
         message = pod->record.evicted;
+        ret_status->cause = pod->record.eviction_cause;
         if (pod->stage != POD_UP || ret_status->phase == RUNTIME_PHASE_SUCCEEDED)
             ret_status->phase = RUNTIME_PHASE_FAILED;
     }

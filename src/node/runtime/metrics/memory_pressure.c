@@ -5,6 +5,7 @@
 
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "os/clock.h"
 #include "src/node/runtime/metrics/memory_usage.h"
@@ -58,7 +59,7 @@ static void evict_for_memory(struct runtime *runtime, uint64_t available_bytes)
     if (pod != NULL && managed_pod_is_terminating(pod))
         managed_pod_cut_grace(pod);
     else if (pod != NULL)
-        managed_pod_evict(pod, why);
+        managed_pod_evict(pod, CAUSE_LOW_MEMORY, why);
     mem_free(pods);
 }
 

@@ -7,6 +7,7 @@
 #include <stdint.h>
 
 #include "base/address.h"
+#include "base/status/cause.h"
 #include "runtime/pod.h"
 
 /* A container's persistent state. Invariant: `ended` implies `begun` and `has_last`; `final`
@@ -34,8 +35,9 @@ struct pod_record {
     uint32_t stop_grace_ms;
     char stop_reason[RUNTIME_REASON_BYTES_MAX];
     char evicted[RUNTIME_MESSAGE_BYTES_MAX]; /* The eviction message, or "" if not evicted. */
-    bool active_deadline;                    /* Evicted for exceeding `active_ms_max`. */
-    struct container_record *containers;     /* Freed by the record's owner. */
+    enum cause eviction_cause;
+    bool active_deadline;                /* Evicted for exceeding `active_ms_max`. */
+    struct container_record *containers; /* Freed by the record's owner. */
     size_t containers_count;
 };
 

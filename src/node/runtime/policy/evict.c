@@ -4,7 +4,6 @@
 
 #include "base/array.h"
 #include "base/minmax.h"
-#include "base/status/pod_texts.h"
 #include "os/space.h"
 
 /* A pod that uses less than 1/100 of the threshold is not evicted, because that would not help. */
@@ -262,8 +261,8 @@ size_t evict_choose_for_memory(struct memory_shortage *shortage, uint64_t now_ms
         return count;
     shortage->evicted_bytes = freed_bytes + pods[first].used_bytes;
     snprintf(why, why_bytes,
-             "The node was low on " POD_TEXT_LOW_MEMORY
-             ". Threshold quantity: %s, available: %s. The pod was using %s, request is %s.",
+             "The node was low on resource: memory. Threshold quantity: %s, available: %s. The pod "
+             "was using %s, request is %s.",
              format(shortage->threshold_bytes, threshold),
              format(shortage->available_bytes, available), format(pods[first].used_bytes, used),
              format(pods[first].request_bytes, request));

@@ -5,7 +5,7 @@
 
 #include <sys/wait.h>
 
-#include "base/status/pod_texts.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 
 bool decide_restart(enum runtime_restart_policy policy, bool init_container, int exit_code)
@@ -61,13 +61,15 @@ void decide_termination(int wait_status, bool had_oom_kills, bool killed_by_us,
     end->exit_code = end->signal ? 128 + end->signal : WEXITSTATUS(wait_status);
     const char *reason = end->exit_code == 0 ? "Completed" : "Error";
     end->message[0] = 0;
+    end->cause = had_oom_kills && end->exit_code != 0 ? CAUSE_MEMORY_LIMIT : CAUSE_NONE;
     /* Treat the SIGKILL as the OOM killer's. No process in the container can send SIGKILL to its
      * PID 1 (pid_namespaces(7)). */
     if (had_oom_kills && end->signal == SIGKILL && !killed_by_us) {
         reason = "OOMKilled";
-        TEXT_FORMAT(end->message, POD_TEXT_MEMORY_LIMIT);
+        TEXT_FORMAT(end->message, "the memory limit was exceeded");
     } else if (had_oom_kills && end->exit_code != 0) {
-        TEXT_FORMAT(end->message, "one of its processes was killed because " POD_TEXT_MEMORY_LIMIT);
+        TEXT_FORMAT(end->message,
+                    "one of its processes was killed because the memory limit was exceeded");
     }
     TEXT_COPY(end->reason, reason);
 }

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "os/clock.h"
 #include "src/node/runtime/child/step.h"
@@ -137,6 +138,9 @@ void calls_read_exit(int wait_status, wall_ms_t wall_ms, const struct shim_failu
 {
     *ret_end = (struct container_exit){.wait_status = wait_status, .wall_ms = wall_ms};
     ret_end->never_started = read_failure(failure, ret_end->message, sizeof(ret_end->message));
+    if (failure->step == STEP_EXEC)
+        ret_end->cause =
+            failure->errnum == ENOENT ? CAUSE_PROGRAM_MISSING : CAUSE_PROGRAM_NOT_EXECUTABLE;
 }
 
 static void note_throttle(struct managed_container *container)

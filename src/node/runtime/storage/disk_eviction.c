@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 
 #include "base/memory.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "dirtree/dirtree.h"
 #include "os/space.h"
@@ -169,7 +170,7 @@ static void evict(struct eviction_job *job, size_t index, const char *why)
     struct managed_pod *pod = runtime_find(job->runtime, job->pods[index].id);
     job->pods[index].is_terminating = true;
     if (pod != NULL)
-        managed_pod_evict(pod, why);
+        managed_pod_evict(pod, CAUSE_DISK_USAGE, why);
 }
 
 void runtime_set_volume_excess(struct runtime *runtime, uint64_t bytes, uint64_t files_count)

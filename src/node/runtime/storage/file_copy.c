@@ -26,7 +26,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
-#include "base/status/pod_texts.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "os/file.h"
 #include "os/service_files.h"
@@ -295,7 +295,8 @@ int file_copy_run(const struct file_copy *copy, struct error *error)
                               .from = copy->image.layers_count > 0 ? fd_path(image_fd, image_path)
                                                                    : copy->files_dir,
                               .volume_fd = volume_fd};
-    return update_directory(&copying, index, error) < 0
-               ? error_prefix(error, POD_TEXT_CANNOT_COPY " into the volume")
-               : 0;
+    if (update_directory(&copying, index, error) >= 0)
+        return 0;
+    error->cause = CAUSE_CANNOT_MOUNT;
+    return error_prefix(error, "cannot copy files into the volume");
 }

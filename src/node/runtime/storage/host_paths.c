@@ -10,7 +10,7 @@
 #include <sys/mman.h>
 #include <sys/stat.h>
 
-#include "base/status/pod_texts.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "base/utf8.h"
 #include "os/file.h"
@@ -62,13 +62,16 @@ static int check_host_path(const struct runtime_volume *volume, struct error *er
     const char *path = volume->host_path;
     struct stat status;
     if (stat(path, &status) < 0 &&
-        (errno != ENOENT || create_host_path(volume) < 0 || stat(path, &status) < 0))
-        return error_set_errno(error, errno, "cannot use hostPath %s", path);
+        (errno != ENOENT || create_host_path(volume) < 0 || stat(path, &status) < 0)) {
+        error_set_errno(error, errno, "cannot use hostPath %s", path);
+        error->cause = CAUSE_CANNOT_MOUNT;
+        return -1;
+    }
     if (kinds[volume->host_path_kind].name == NULL ||
         (status.st_mode & S_IFMT) == kinds[volume->host_path_kind].mode)
         return 0;
-    return error_set(error, ERROR_INVALID, POD_TEXT_HOST_PATH "%s is not %s", path,
-                     kinds[volume->host_path_kind].name);
+    return error_set_cause(error, ERROR_INVALID, CAUSE_CANNOT_MOUNT, "hostPath %s is not %s", path,
+                           kinds[volume->host_path_kind].name);
 }
 
 static bool mounts_volume(const struct runtime_container *container, const char *volume)
@@ -141,6 +144,7 @@ static void on_slow_path(void *user)
     if (!string_equal(text, pod->message))
         managed_pod_mark_dirty(pod);
     memcpy(pod->message, text, sizeof(text));
+    pod->cause = CAUSE_NONE;
     deadline_set(&pod->runtime->deadlines, &paths->timer, RUNTIME_SLOW_PATH_MS);
 }
 

@@ -7,7 +7,7 @@
 
 #include "base/memory.h"
 #include "base/minmax.h"
-#include "base/status/kept_files.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "base/utf8.h"
 #include "os/file.h"
@@ -73,6 +73,7 @@ static void on_slow_volumes(void *user)
     if (pod->reason[0] != '\0')
         return; /* The failure of the last attempt says more. */
     TEXT_COPY(pod->message, "copying files into the pod's volumes, or applying its fsGroup");
+    pod->cause = CAUSE_NONE;
     managed_pod_mark_dirty(pod);
 }
 
@@ -91,8 +92,8 @@ static void on_volumes_filled(void *context, int errnum)
         error_set_errno(&result.error, errnum, "cannot prepare the volumes");
     if (result.kept[0] != '\0') {
         TEXT_FORMAT(pod->warning,
-                    KEPT_FILES_PREFIX
-                    " (to replace one, give its local path to `shoal restart --overwrite`): %s",
+                    "Kept files that a service has changed or opened for writing (to replace one, "
+                    "give its local path to `shoal restart --overwrite`): %s",
                     result.kept);
         utf8_repair(pod->warning);
     }

@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 
 #include "base/array.h"
-#include "base/status/pod_texts.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "src/node/runtime/volumes/driver.h"
 
@@ -80,7 +80,8 @@ static int mount_huge_pages(const struct volume_mount *request, struct step_fail
 static int validate_host_path(const struct runtime_volume *volume, struct error *error)
 {
     if (!podrules_is_path(volume->host_path))
-        return error_set(error, ERROR_INVALID, POD_TEXT_HOST_PATH "must be an absolute path");
+        return error_set_cause(error, ERROR_INVALID, CAUSE_CANNOT_MOUNT,
+                               "hostPath must be an absolute path");
     return 0;
 }
 

@@ -70,6 +70,8 @@ void models_fetch(struct sim *sim, const struct sim_node *node, struct pod_use *
         *fetched_ms = work == WORK_MISTYPED
                           ? UINT64_MAX
                           : sim->now_ms + (uint64_t)work % 3 * MODELS_FETCH_MS / 2;
-    if (sim->now_ms < *fetched_ms)
-        TEXT_FORMAT(use->missing, "%s", work == WORK_MISTYPED ? POD_USE_FETCH_FAILED : "pulling");
+    if (sim->now_ms >= *fetched_ms)
+        return;
+    use->has_failed = work == WORK_MISTYPED;
+    TEXT_COPY(use->missing, use->has_failed ? "the last download failed: " : "pulling");
 }

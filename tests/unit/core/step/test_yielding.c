@@ -159,6 +159,7 @@ static void request_model(const char *key)
 }
 
 static const char *download;
+static bool has_download_failed;
 
 struct uses {
     struct pod_use items[8];
@@ -175,9 +176,8 @@ static void note_watch(void *context, const struct pod_watch *watch)
     memcpy(use->pod_uid, watch->pod_uid, sizeof(use->pod_uid));
     if (watch->needs_files && c.lacks_files)
         TEXT_COPY(use->missing, download);
-    if (use->missing[0] != '\0')
-        TEXT_FORMAT(use->reason, "%s",
-                    string_has_prefix(download, POD_USE_FETCH_FAILED) ? "ErrImagePull" : "");
+    use->has_failed = use->missing[0] != '\0' && has_download_failed;
+    TEXT_COPY(use->reason, use->has_failed ? "ErrImagePull" : "");
 }
 
 static bool is_loading;
@@ -322,7 +322,8 @@ START_TEST(a_model_whose_download_fails_backs_off)
     put_models();
     c.lacks_files = true;
     (void)wait_for_stop("services/default/b", 30, false);
-    download = POD_USE_FETCH_FAILED "HTTP status 404";
+    download = "the last download failed: HTTP status 404";
+    has_download_failed = true;
     (void)wait_for_stop("services/default/b", 15, false);
     ck_assert_ptr_null(
         core_model_backoff(c.peers[2].core, "deployments.apps/default/b", &until_wall_ms));

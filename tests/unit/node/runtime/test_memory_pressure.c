@@ -50,7 +50,7 @@ bool managed_pod_is_terminating(const struct managed_pod *pod)
     return pod == &dying;
 }
 
-void managed_pod_evict(struct managed_pod *pod, const char *why)
+void managed_pod_evict(struct managed_pod *pod, enum cause cause, const char *why)
 {
     victim = pod;
 }

@@ -51,6 +51,43 @@ enum cause : uint16_t {
     CAUSE_CLAIM_UNMATCHED = 62,    /* No PersistentVolume suits it. */
     CAUSE_CLAIM_PROVISIONING = 63, /* By a CSI driver. */
     CAUSE_CLAIM_BUSY = 64,         /* It is being moved, cloned, restored or adopted. */
+
+    /* Why a pod does not start on its node. */
+    CAUSE_SECRET_KEY_MISSING = 80,
+    CAUSE_CONFIGMAP_KEY_MISSING = 81,
+    CAUSE_IMAGE_NOT_FOUND = 82,
+    CAUSE_IMAGE_ACCESS = 83,
+    CAUSE_CANNOT_MOUNT = 84,  /* A hostPath is unusable, or files cannot be copied to a volume. */
+    CAUSE_EARLIER_CLAIM = 85, /* A node has the data of an earlier PVC of the same name. */
+    CAUSE_NO_MAJORITY = 86,
+
+    /* Why a running pod is not replaced yet: its node downloads the files of the new template. */
+    CAUSE_UPDATE_DOWNLOADS = 100,
+    CAUSE_UPDATE_DOWNLOAD_FAILED = 101,
+
+    /* Why a container has terminated, or its pod was evicted. */
+    CAUSE_PROGRAM_MISSING = 120,
+    CAUSE_PROGRAM_NOT_EXECUTABLE = 121,
+    CAUSE_POST_START_FAILED = 122,
+    CAUSE_MEMORY_LIMIT = 123,
+    CAUSE_LOW_MEMORY = 124, /* On the node. */
+    CAUSE_DISK_USAGE = 125,
+
+    /* Why a container is not ready, or was stopped. A probe is *overdue* once the time in which the
+     * container was meant to start has passed. The probe continues, and nothing is restarted. */
+    CAUSE_LIVENESS_FAILED = 140,
+    CAUSE_STARTUP_FAILED = 141,
+    CAUSE_STARTUP_OVERDUE = 142,
+    CAUSE_READINESS_FAILED = 143,
+    CAUSE_READINESS_OVERDUE = 144,
+    CAUSE_PORT_CLOSED = 145, /* The probe waits for the pod to listen on a port. */
+    CAUSE_PORT_OVERDUE = 146,
+
+    /* The warnings of a container that is ready. */
+    CAUSE_PROBE_WARNING = 160,
+    CAUSE_LOGS_THROTTLED = 161,
+    CAUSE_FILES_KEPT = 162,
+    CAUSE_UNMOUNTED_VOLUME = 163,
 };
 
 /* Returns the name, such as "QuotaExceeded", or NULL for CAUSE_NONE and for an unknown number. */

@@ -3,6 +3,5 @@
 #define SHOAL_BASE_STATUS_KEPT_FILES_H
 
 #define KEPT_FILES_REASON "FilesKept"
-#define KEPT_FILES_PREFIX "Kept files that a service has changed or opened for writing"
 
 #endif

@@ -6,7 +6,7 @@
 
 #include "base/ascii.h"
 
-/* A container's status message has this, followed by a list, if those ports should be open. */
+/* Begins a message about ports that should be open. */
 #define PORT_LIST_CLOSED "nothing listens on port "
 
 /* Returns the port at `*list`, and advances past it and its comma. Returns 0 without advancing if

@@ -11,6 +11,7 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/status/cause.h"
 #include "base/status/pod_texts.h"
 #include "base/text.h"
 #include "model/object/finalizers.h"
@@ -39,10 +40,12 @@ struct attaching {
 __attribute__((format(printf, 2, 3))) static bool hold_back(const struct attaching *work,
                                                             const char *format, ...)
 {
+    struct place_reason *obstacle = &work->attachment->obstacle;
     va_list arguments;
     va_start(arguments, format);
-    vsnprintf(work->attachment->obstacle, sizeof(work->attachment->obstacle), format, arguments);
+    vsnprintf(obstacle->text, sizeof(obstacle->text), format, arguments);
     va_end(arguments);
+    obstacle->cause = CAUSE_NONE;
     return false;
 }
 
@@ -369,9 +372,12 @@ static bool reconcile_exclusive(const struct attaching *work, bool has_pods)
         return attach_exclusively(work);
     if (work->attachment->is_stale)
         return hold_back(work, "the volume is still mounted from before this node lost its lease");
-    if (lease->lacks_majority)
-        return hold_back(work, "the volume may be in use on another node: " POD_TEXT_NO_MAJORITY
-                               " of the voters is reachable (see shoal lease list)");
+    if (lease->lacks_majority) {
+        place_reason_set(&work->attachment->obstacle, CAUSE_NO_MAJORITY,
+                         "the volume may be in use on another node: " POD_TEXT_NO_MAJORITY
+                         " of the voters is reachable (see shoal lease list)");
+        return false;
+    }
     if (lease->record.holder == 0 || lease->record.holder == work->ctx->control->config.node)
         return false;
     why_name_node(work->ctx->view, lease->record.holder, &holder);
@@ -413,7 +419,7 @@ bool attaching_advance(const struct reconcile_context *ctx, struct attachment *a
                              .driver = volume->spec->csi->driver};
     char id[MODEL_VOLUME_ID_BYTES];
     model_volume_id(volume, id);
-    attachment->obstacle[0] = '\0';
+    attachment->obstacle = (struct place_reason){.cause = CAUSE_NONE};
     if (!string_equal(id, attachment->id) || name.size_bytes == 0)
         return has_pods
                    ? hold_back(&work, "persistentvolume \"%.100s\" not found", attachment->volume)

@@ -83,7 +83,7 @@ struct attachment {
     uint8_t shared_uid[16];
     bool is_ready; /* Pods may start, if the lease allows it. */
     /* Why pods may not start; "" if the wait is likely to be short. */
-    char obstacle[PLACE_REASON_BYTES];
+    struct place_reason obstacle;
 };
 
 struct attachments {

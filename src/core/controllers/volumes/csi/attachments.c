@@ -156,8 +156,8 @@ json_t *control_csi_volume(const struct control *control, const struct store *st
     const struct attachment *attachment = attachment_find(control, id);
     if (pv == NULL || attachment == NULL || !attachment->is_ready) {
         error_set(error, ERROR_UNAVAILABLE, "%s",
-                  attachment != NULL && attachment->obstacle[0] != '\0'
-                      ? attachment->obstacle
+                  attachment != NULL && attachment->obstacle.text[0] != '\0'
+                      ? attachment->obstacle.text
                       : "the volume is not attached to this node");
         return NULL;
     }

@@ -4,6 +4,7 @@
 #define SHOAL_CONTROLLERS_VOLUMES_CSI_CSI_H
 
 #include "effect/replica_task.h"
+#include "placement/reason.h"
 #include "src/core/controllers/control_internal.h"
 
 /* How long a volume stays attached to an unreachable node if no other node needs it. The time is
@@ -22,7 +23,8 @@ void external_claims_adopt(const struct reconcile_context *ctx, struct control_p
                            const struct model_workload *spec);
 /* Has the pod's bound volumes attached. Returns NULL once they are, and otherwise the reason, which
  * is empty if the wait is likely to be short. */
-const char *external_claims_attach(const struct reconcile_context *ctx, struct control_pod *pod);
+const struct place_reason *external_claims_attach(const struct reconcile_context *ctx,
+                                                  struct control_pod *pod);
 /* Asks the driver of the PVC's class for a volume: for the node of `pod`, or anywhere if that is
  * NULL. Returns false if the driver has rejected that node. */
 bool external_claims_provision(const struct reconcile_context *ctx, const struct store_object *pvc,

@@ -122,19 +122,22 @@ void external_claims_adopt(const struct reconcile_context *ctx, struct control_p
         (void)join_attachment(ctx, &pod->externals[i]);
 }
 
-const char *external_claims_attach(const struct reconcile_context *ctx, struct control_pod *pod)
+const struct place_reason *external_claims_attach(const struct reconcile_context *ctx,
+                                                  struct control_pod *pod)
 {
-    const char *obstacle = NULL;
+    static const struct place_reason missing = {.text =
+                                                    "the PersistentVolume of a claim is missing"};
+    const struct place_reason *obstacle = NULL;
     for (size_t i = 0; i < pod->externals_count; i++) {
         const struct attachment *attachment = join_attachment(ctx, &pod->externals[i]);
         if (attachment == NULL)
-            return "the PersistentVolume of a claim is missing";
+            return &missing;
         /* Take the leases in order, so that two nodes cannot each wait for the other's. */
         if (attachment->is_exclusive && !attachment_lease_is_held(ctx, attachment))
-            return attachment->obstacle;
+            return &attachment->obstacle;
         if (obstacle == NULL &&
             (!attachment->is_ready || ctx->view->disk_reached < attachment->disk_sequence))
-            obstacle = attachment->obstacle;
+            obstacle = &attachment->obstacle;
     }
     return obstacle;
 }

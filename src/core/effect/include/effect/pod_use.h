@@ -4,6 +4,8 @@
 
 #include <stdint.h>
 
+#include "base/status/cause.h"
+
 #define POD_USE_INTERVAL_MS 250
 
 struct pod_watch {
@@ -28,9 +30,8 @@ struct pod_use {
     uint64_t update_hash;
     char missing[400]; /* What the pod or its update still waits for; "" if nothing. */
     char reason[64];   /* The same as a Kubernetes reason, such as "ErrImagePull". */
+    enum cause cause;  /* Of `missing`. */
+    bool has_failed;   /* The last download has failed, so waiting may not help. */
 };
-
-/* `missing` starts with this if waiting may not help. It becomes part of the pod's message. */
-#define POD_USE_FETCH_FAILED "the last download failed: "
 
 #endif

@@ -32,7 +32,5 @@ const char *model_failure_key(const char *owner_key, const uint8_t uid[static 16
                               char text[static MODEL_KEY_TEXT_BYTES_MAX]);
 /* Adds the kind and the name of the record with this key to `fields`, and returns `fields`. */
 json_t *model_failure_document(const char *key, json_t *fields);
-/* Returns true if a container's message says that its liveness probe has ended the previous run. */
-bool model_failure_is_of_liveness(struct bytes message);
 
 #endif

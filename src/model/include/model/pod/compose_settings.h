@@ -45,6 +45,5 @@
 #define MODEL_LABEL_COMPOSE_PROJECT   "shoal.dev/compose-project"
 #define MODEL_LABEL_COMPOSE_REVISION  "shoal.dev/compose-revision"
 #define MODEL_UNMOUNTED_VOLUME_REASON "UnmountedVolume"
-#define MODEL_UNMOUNTED_VOLUME_PREFIX "The image declares a VOLUME"
 
 #endif

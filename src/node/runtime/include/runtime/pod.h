@@ -12,6 +12,7 @@
 #include "base/container_size.h"
 #include "base/error.h"
 #include "base/pod_rules.h"
+#include "base/status/cause.h"
 #include "base/time.h"
 
 #define RUNTIME_POD_ID_CHARS      32 /* 128 bits in lowercase hex. */
@@ -103,8 +104,8 @@ struct runtime_probe {
     uint32_t success_threshold;
     uint32_t failure_threshold;
     uint32_t grace_ms; /* Grace period after a failed startup or liveness probe. */
-    /* If nonzero, a failure this long after the first attempt is reported with PROBE_EXHAUSTED
-     * (base/status/probe.h). */
+    /* If nonzero, a failure this long after the first attempt is reported as overdue
+     * (base/status/cause.h). */
     uint32_t exhausted_ms;
 };
 
@@ -467,6 +468,7 @@ struct runtime_termination {
     int signal;    /* 0 after a normal exit. */
     char reason[RUNTIME_REASON_BYTES_MAX];
     char message[RUNTIME_MESSAGE_BYTES_MAX];
+    enum cause cause;          /* Of `message`. */
     wall_ms_t started_wall_ms; /* 0 if the container never started. */
     wall_ms_t finished_wall_ms;
 };
@@ -481,6 +483,7 @@ struct runtime_container_status {
     char reason[RUNTIME_REASON_BYTES_MAX]; /* Why the container is WAITING. */
     /* Why the container is WAITING, or the last probe result if it is not ready. */
     char message[RUNTIME_MESSAGE_BYTES_MAX];
+    enum cause cause;          /* Of `message`. */
     pid_t pid;                 /* Host PID while RUNNING. */
     wall_ms_t started_wall_ms; /* Set while RUNNING. */
     bool started;              /* The startup probe has passed, or there is none. */
@@ -514,6 +517,7 @@ struct runtime_status {
     bool is_transient;
     char reason[RUNTIME_REASON_BYTES_MAX];
     char message[RUNTIME_MESSAGE_BYTES_MAX];
+    enum cause cause;                                  /* Of `message`. */
     struct address ip;                                 /* Unset until known. The port is 0. */
     wall_ms_t started_wall_ms;                         /* When this node first accepted the pod. */
     const struct runtime_container_status *containers; /* In spec order. */
