@@ -515,6 +515,9 @@ struct bytes core_assignment_body(struct core *core, const struct wire_assignmen
 /* Writes to `text` why the slot has no Ready pod, or "" if it has one. Returns `text`. */
 const char *core_why_pending(struct core *core, const uint8_t workload_uid[static 16],
                              uint32_t ordinal, char *text, size_t text_bytes_max);
+/* Returns the cause of that text. */
+enum cause core_pending_cause(struct core *core, const uint8_t workload_uid[static 16],
+                              uint32_t ordinal);
 
 /* Returns the data for `shoal why`, for one pod or, if `pod` is NULL, the whole workload; see
  * `control_explain`. The caller owns the result. */

@@ -58,6 +58,17 @@ static const char *const names[] = {
     [CAUSE_LOGS_THROTTLED] = "LogsThrottled",
     [CAUSE_FILES_KEPT] = "FilesKept",
     [CAUSE_UNMOUNTED_VOLUME] = "UnmountedVolume",
+    [CAUSE_NOT_ADMITTED] = "NotAdmitted",
+    [CAUSE_GATED] = "Gated",
+    [CAUSE_NODE_UNREACHABLE] = "NodeUnreachable",
+    [CAUSE_PREDECESSOR] = "Predecessor",
+    [CAUSE_KILLS_NODES] = "KillsNodes",
+    [CAUSE_DEVICES_HELD] = "DevicesHeld",
+    [CAUSE_DATA_NEWER] = "DataNewer",
+    [CAUSE_DATA_AWAITS_NODE] = "DataAwaitsNode",
+    [CAUSE_DATA_FAILS_OVER] = "DataFailsOver",
+    [CAUSE_DATA_AWAITS_REMOVAL] = "DataAwaitsRemoval",
+    [CAUSE_DATA_AWAITS_FAILOVER] = "DataAwaitsFailover",
 };
 
 const char *cause_name(enum cause cause)

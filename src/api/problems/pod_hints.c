@@ -3,9 +3,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_foreach.h"
 #include "base/status/cause.h"
-#include "base/status/pod_texts.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/status.h"
@@ -80,57 +80,45 @@ static enum hint hint_of_status(const char *reason, enum cause cause)
     return rule->hint;
 }
 
-struct cause_rule {
-    const char *key, *part;
-    enum hint hint;
-};
-
-/* By the start of the message. */
-static const struct cause_rule vacancy_rules[] = {
-    {POD_TEXT_NOT_CREATED, NULL, HINT_NOT_ADMITTED},
-    {POD_TEXT_ADMISSION, NULL, HINT_GATED},
-    {POD_TEXT_GATED, NULL, HINT_GATED},
-    {POD_TEXT_OTHER_SCHEDULER, NULL, HINT_GATED},
-    {POD_TEXT_UNREACHABLE, NULL, HINT_POD_NODE_DOWN},
-    {POD_TEXT_PREDECESSOR, NULL, HINT_POD_WAITS},
-    {POD_TEXT_BACK_OFF, POD_TEXT_NODES_DIED, HINT_KILLS_NODES},
-    {POD_TEXT_PVC, POD_TEXT_DELETING, HINT_CLAIM_DELETING},
-    {POD_TEXT_PVC, NULL, HINT_CLAIM_MISSING},
-    {POD_TEXT_NO_PV, NULL, HINT_CLAIM_UNMATCHED},
-    {POD_TEXT_CLAIM_DATA, POD_TEXT_NEWER_DATA, HINT_NEWER_VOLUME},
-    {POD_TEXT_CLAIM_DATA, POD_TEXT_STARTS_THERE, HINT_CLAIM_NODE_DOWN},
-    {POD_TEXT_CLAIM_DATA, POD_TEXT_PROMOTED, HINT_CLAIM_FAILS_OVER},
-    {POD_TEXT_CLAIM_DATA, "shoal node remove", HINT_CLAIM_HAS_REPLICA},
-    {POD_TEXT_CLAIM_DATA, "volume failover", HINT_CLAIM_ACCEPT_LOSS},
-    {POD_TEXT_CLAIM_DATA, NULL, HINT_CLAIM_BUSY},
-    {POD_TEXT_CLAIM, POD_TEXT_WAITS_FOR_CSI, HINT_CSI_PROVISIONING},
-    {POD_TEXT_NO_NODE, POD_TEXT_UNREGISTERED, HINT_CSI_DRIVER},
-    {POD_TEXT_CLAIM, POD_TEXT_WAITS_FOR, HINT_CLAIM_BUSY},
-    {POD_TEXT_CLAIM, POD_TEXT_CANNOT_CLONE, HINT_CLAIM_BUSY},
-    {POD_TEXT_NO_NODE, POD_TEXT_UNREACHABLE "s", HINT_POD_NODE_DOWN},
-    {POD_TEXT_NO_NODE, POD_TEXT_NO_YIELD, HINT_DEVICES_HELD},
-    {POD_TEXT_NO_NODE, ": secret \"", HINT_SECRET_MISSING},
-    {POD_TEXT_NO_NODE, ": configmap \"", HINT_CONFIGMAP_MISSING},
-    {POD_TEXT_NO_NODE, POD_TEXT_QUOTA_TOO_SMALL, HINT_JOB_QUOTA},
-    {POD_TEXT_NO_NODE, "ResourceQuota", HINT_POD_QUOTA},
-    {POD_TEXT_NO_NODE, POD_TEXT_SHORTAGE, HINT_RESOURCES},
-    {POD_TEXT_NO_NODE, POD_TEXT_CORDONED, HINT_CORDONED},
-    {POD_TEXT_NO_NODE, POD_TEXT_TAINTED, HINT_TAINTS},
-    {POD_TEXT_NO_NODE, "spec.node", HINT_CONSTRAINTS},
-    {POD_TEXT_NO_NODE, "ffinity", HINT_CONSTRAINTS},
-    {POD_TEXT_NO_NODE, "topologySpread", HINT_CONSTRAINTS},
-    {NULL, NULL, HINT_WHY},
-};
-
-/* Returns the hint of the first rule that applies. Its key must equal `reason`. If `reason` is
- * NULL, the message must begin with the key instead. */
-static enum hint first_match(const struct cause_rule *rule, const char *reason, const char *message)
+static enum hint hint_of_vacancy(enum cause cause)
 {
-    while ((rule->key != NULL && !(reason != NULL ? string_equal(reason, rule->key)
-                                                  : string_has_prefix(message, rule->key))) ||
-           (rule->part != NULL && strstr(message, rule->part) == NULL))
-        rule++;
-    return rule->hint;
+    static const struct {
+        enum cause cause;
+        enum hint hint;
+    } rules[] = {
+        {CAUSE_NOT_ADMITTED, HINT_NOT_ADMITTED},
+        {CAUSE_GATED, HINT_GATED},
+        {CAUSE_NODE_UNREACHABLE, HINT_POD_NODE_DOWN},
+        {CAUSE_PREDECESSOR, HINT_POD_WAITS},
+        {CAUSE_KILLS_NODES, HINT_KILLS_NODES},
+        {CAUSE_CLAIM_DELETING, HINT_CLAIM_DELETING},
+        {CAUSE_CLAIM_MISSING, HINT_CLAIM_MISSING},
+        {CAUSE_CLAIM_UNMATCHED, HINT_CLAIM_UNMATCHED},
+        {CAUSE_CLAIM_PROVISIONING, HINT_CSI_PROVISIONING},
+        {CAUSE_CLAIM_BUSY, HINT_CLAIM_BUSY},
+        {CAUSE_DATA_NEWER, HINT_NEWER_VOLUME},
+        {CAUSE_DATA_AWAITS_NODE, HINT_CLAIM_NODE_DOWN},
+        {CAUSE_DATA_FAILS_OVER, HINT_CLAIM_FAILS_OVER},
+        {CAUSE_DATA_AWAITS_REMOVAL, HINT_CLAIM_HAS_REPLICA},
+        {CAUSE_DATA_AWAITS_FAILOVER, HINT_CLAIM_ACCEPT_LOSS},
+        {CAUSE_DRIVER_UNREGISTERED, HINT_CSI_DRIVER},
+        {CAUSE_DEVICES_HELD, HINT_DEVICES_HELD},
+        {CAUSE_SECRET_MISSING, HINT_SECRET_MISSING},
+        {CAUSE_SECRET_KEY_MISSING, HINT_SECRET_KEY_MISSING},
+        {CAUSE_CONFIGMAP_MISSING, HINT_CONFIGMAP_MISSING},
+        {CAUSE_CONFIGMAP_KEY_MISSING, HINT_CONFIGMAP_KEY_MISSING},
+        {CAUSE_QUOTA_TOO_SMALL, HINT_JOB_QUOTA},
+        {CAUSE_QUOTA_EXCEEDED, HINT_POD_QUOTA},
+        {CAUSE_SHORTAGE, HINT_RESOURCES},
+        {CAUSE_CORDONED, HINT_CORDONED},
+        {CAUSE_TAINTED, HINT_TAINTS},
+        {CAUSE_CONSTRAINTS, HINT_CONSTRAINTS},
+        {CAUSE_ANTI_AFFINITY, HINT_CONSTRAINTS},
+    };
+    for (size_t i = 0; i < ARRAY_LENGTH(rules); i++)
+        if (rules[i].cause == cause)
+            return rules[i].hint;
+    return HINT_WHY;
 }
 
 /* Finds the name of the Secret, ConfigMap or PVC that a hint shows. */
@@ -141,10 +129,9 @@ static void take_quoted_name(const char *message, struct pod_cause *cause)
         TEXT_FORMAT(cause->other, "%.*s", (int)(end - quote - 1), quote + 1);
 }
 
-void pod_cause_of_vacancy(const char *reason, struct pod_cause *ret_cause)
+void pod_cause_of_vacancy(enum cause cause, const char *reason, struct pod_cause *ret_cause)
 {
-    *ret_cause =
-        (struct pod_cause){.hint = first_match(vacancy_rules, NULL, reason), .container = ""};
+    *ret_cause = (struct pod_cause){.hint = hint_of_vacancy(cause), .container = ""};
     take_quoted_name(reason, ret_cause);
     /* The scheduler shortens names to these lengths, and the result may name another PVC. */
     if (strlen(ret_cause->other) == 60 || strlen(ret_cause->other) == 100)

@@ -141,8 +141,8 @@ struct pod_message pod_message_find(const struct wire_assignment *assignment);
 /* Finds the cause for a presented pod that is on a node and is not healthy. */
 void pod_cause_find(const json_t *pod, enum cause cause, wall_ms_t now_wall_ms,
                     struct pod_cause *ret_cause);
-/* Finds the cause for a pod that is on no node, from the reason that `core_why_pending` gives. */
-void pod_cause_of_vacancy(const char *reason, struct pod_cause *ret_cause);
+/* Finds the cause for a pod that is on no node, from `core_pending_cause` and its text. */
+void pod_cause_of_vacancy(enum cause cause, const char *reason, struct pod_cause *ret_cause);
 
 /* ---- missing_dependencies.c */
 /* Reports the objects that a running pod needs, and that are gone or replaced. `base` describes its

@@ -3,11 +3,11 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/minmax.h"
 #include "base/status/cause.h"
-#include "base/status/pod_texts.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/kube/shoal.h"
@@ -52,8 +52,10 @@ static bool is_experiment(const struct store_object *object)
 
 /* ---- Pods */
 
-/* What the node of a pod has reported. It is copied, because presenting the pod reads the store. */
+/* A pod's slot, and what its node has reported. It is copied, because presenting the pod reads the
+ * store. */
 struct report {
+    struct wire_slot slot;
     enum cause cause;
     char message[WIRE_ASSIGNMENT_MESSAGE_BYTES_MAX + 1];
 };
@@ -61,7 +63,7 @@ struct report {
 static struct report report_of(const struct wire_assignment *assignment)
 {
     const struct pod_message message = pod_message_find(assignment);
-    struct report report = {.cause = message.cause};
+    struct report report = {.slot = assignment->slot, .cause = message.cause};
     if (message.text.size_bytes > 0)
         TEXT_FORMAT(report.message, "%.*s", BYTES_ARGS(message.text));
     return report;
@@ -125,10 +127,12 @@ static void judge_pod(const json_t *pod, const struct pod_state *state, enum cau
 
 /* Returns true for the reasons of a vacancy that name commands, and quote only validated names. Any
  * other may come from a webhook or policy that repeats a part of the pod. */
-static bool is_about_claim(const char *reason)
+static bool is_about_claim(enum cause cause)
 {
-    return string_has_prefix(reason, POD_TEXT_CLAIM) ||
-           string_has_prefix(reason, POD_TEXT_CLAIM_DATA);
+    return cause == CAUSE_CLAIM_PROVISIONING || cause == CAUSE_CLAIM_BUSY ||
+           cause == CAUSE_DATA_NEWER || cause == CAUSE_DATA_AWAITS_NODE ||
+           cause == CAUSE_DATA_FAILS_OVER || cause == CAUSE_DATA_AWAITS_REMOVAL ||
+           cause == CAUSE_DATA_AWAITS_FAILOVER;
 }
 
 /* Takes ownership of `pod`, which may be NULL. */
@@ -140,7 +144,12 @@ static void add_pod(struct problem_scan *scan, json_t *pod, const struct report 
     const bool is_awaited = finding.down_node != 0 &&
                             string_equal(field_text(pod, "status.reason"), STORE_REASON_NODE_LOST);
     const char *detail = is_awaited ? field_text(pod, "status.message") : pod_state_message(pod);
-    const bool awaits_claim = (node[0] == '\0' || is_awaited) && is_about_claim(detail);
+    const enum cause pending =
+        pod != NULL && (node[0] == '\0' || is_awaited)
+            ? core_pending_cause(scan->api->host.core, report->slot.workload_uid,
+                                 report->slot.ordinal)
+            : CAUSE_NONE;
+    const bool awaits_claim = is_about_claim(pending);
     buf_auto_t label = BUF_INIT, message = BUF_INIT;
     struct pod_state state;
     struct pod_cause cause;
@@ -151,10 +160,10 @@ static void add_pod(struct problem_scan *scan, json_t *pod, const struct report 
     finding.node = node;
     buf_printf(&label, "pod/%s%s%s", finding.pod, node[0] != '\0' ? " on " : "", node);
     buf_printf(&message, "%s%s%s",
-               string_equal(state.status, "Running") ? POD_TEXT_NOT_READY : state.status,
+               string_equal(state.status, "Running") ? "not ready" : state.status,
                detail[0] != '\0' ? ": " : "", detail);
     if ((node[0] == '\0' || awaits_claim) && !state.done)
-        pod_cause_of_vacancy(detail, &cause);
+        pod_cause_of_vacancy(pending, detail, &cause);
     else
         pod_cause_find(pod, report->cause, scan_now_wall_ms(scan), &cause);
     finding.type = state.done ? &pod_failed : &pods_not_ready;
@@ -264,9 +273,10 @@ void diagnose_pod(struct problem_scan *scan, const struct store_object *object, 
     if (core_pod_is_pending(scan->api->host.core, object->uid) ||
         try_skip(scan, object, base.namespace_name))
         return;
+    struct report report = {.cause = CAUSE_NONE};
+    ARRAY_COPY(report.slot.workload_uid, object->uid);
     base.down_node = scan_outage_after(scan, object);
-    add_pod(scan, pods_present_unassigned(scan->api, object), &(struct report){.cause = CAUSE_NONE},
-            base);
+    add_pod(scan, pods_present_unassigned(scan->api, object), &report, base);
 }
 
 /* ---- Workloads */
@@ -294,10 +304,11 @@ static void add_vacancies(struct problem_scan *scan, const json_t *slots, struct
         }
         finding.label = buf_text(&label);
         if (count > 0 && first == i) {
-            pod_cause_of_vacancy(finding.message, &cause);
+            const enum cause pending = cause_parse(field_text(json_array_get(slots, i), "cause"));
+            pod_cause_of_vacancy(pending, finding.message, &cause);
             finding.hint = cause.hint;
             finding.other = cause.other;
-            finding.quotes_tenant = !is_about_claim(finding.message);
+            finding.quotes_tenant = !is_about_claim(pending);
             scan_add(scan, &finding);
         }
     }

@@ -9,7 +9,6 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/status/cause.h"
-#include "base/status/pod_texts.h"
 #include "base/text.h"
 #include "model/pod/gpu_sharing.h"
 #include "model/pod/qos.h"

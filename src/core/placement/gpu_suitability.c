@@ -9,7 +9,6 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/status/cause.h"
-#include "base/status/pod_texts.h"
 #include "model/pod/gpu_sharing.h"
 #include "src/core/placement/shortage.h"
 
@@ -130,13 +129,12 @@ static void explain_unsuitable(struct place_gpus gpus, struct place_gpu_need nee
     }
     if (gpus.count == 0)
         place_reason_set(reason, CAUSE_SHORTAGE,
-                         POD_TEXT_SHORTAGE MODEL_GPU
-                         ": the pod selects GPU %.40s, but the node has no "
+                         "not enough " MODEL_GPU ": the pod selects GPU %.40s, but the node has no "
                          "whole GPUs that can be selected",
                          need.ids);
     else
         place_reason_set(reason, CAUSE_SHORTAGE,
-                         POD_TEXT_SHORTAGE MODEL_GPU
+                         "not enough " MODEL_GPU
                          ": the pod selects GPU %.60s, of which the node has "
                          "%u in working order",
                          need.ids, place_gpus_count(named));
@@ -158,8 +156,8 @@ bool place_gpus_are_short(struct place_gpus gpus, const struct model_requests *r
         explain_unsuitable(gpus, need, count, reason);
     } else if (reason != NULL) {
         place_reason_set(reason, CAUSE_SHORTAGE,
-                         POD_TEXT_SHORTAGE MODEL_GPU ": the pod requests %" PRIu64
-                                                     ", %u of the %u that it can use are free",
+                         "not enough " MODEL_GPU ": the pod requests %" PRIu64
+                         ", %u of the %u that it can use are free",
                          count, place_gpus_count(suitable & ~held), place_gpus_count(suitable));
         reason->resource = MODEL_GPU;
     }

@@ -5,7 +5,6 @@
 #include <stdio.h>
 
 #include "base/status/cause.h"
-#include "base/status/pod_texts.h"
 #include "base/text.h"
 #include "model/pod/huge_pages.h"
 #include "model/units/display.h"
@@ -51,11 +50,11 @@ bool is_short_of(const char *resource, enum amount_unit unit, uint64_t requested
     format(unit, capacity, exact, capacity_text);
     if (requested > capacity)
         place_reason_set(reason, CAUSE_SHORTAGE,
-                         POD_TEXT_SHORTAGE "%s: the pod requests %s, the node has %s", resource,
+                         "not enough %s: the pod requests %s, the node has %s", resource,
                          requested_text, capacity_text);
     else
         place_reason_set(reason, CAUSE_SHORTAGE,
-                         POD_TEXT_SHORTAGE "%s: the pod requests %s, %s of %s free", resource,
+                         "not enough %s: the pod requests %s, %s of %s free", resource,
                          requested_text, free_text, capacity_text);
     reason->resource = resource;
     return true;

@@ -152,6 +152,14 @@ const char *core_why_pending(struct core *core, const uint8_t workload_uid[stati
     return control_why(core->control, &view, workload_uid, ordinal, text, text_bytes_max);
 }
 
+enum cause core_pending_cause(struct core *core, const uint8_t workload_uid[static 16],
+                              uint32_t ordinal)
+{
+    char unused[1];
+    struct control_view view = control_view_of(core);
+    return control_why_cause(core->control, &view, workload_uid, ordinal, unused, sizeof(unused));
+}
+
 json_t *core_explain(struct core *core, const uint8_t workload_uid[static 16],
                      const struct wire_assignment *pod)
 {

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "base/status/pod_texts.h"
 #include "base/text.h"
 
 static const struct {
@@ -15,8 +14,8 @@ static const struct {
     {"podAntiAffinity", "deploy.placement.max_replicas_per_node"},
     {"topologySpreadConstraints", "deploy.placement.preferences"},
     {"podAffinity", "network_mode"},
-    {POD_TEXT_PVC, "volume \""},
-    {POD_TEXT_CLAIM, "volume \""},
+    {"persistentvolumeclaim \"", "volume \""},
+    {"claim \"", "volume \""},
 };
 
 void model_compose_reword(const char *message, struct buf *text)

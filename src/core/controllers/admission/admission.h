@@ -9,6 +9,7 @@
 #ifndef SHOAL_CONTROLLERS_ADMISSION_ADMISSION_H
 #define SHOAL_CONTROLLERS_ADMISSION_ADMISSION_H
 
+#include "base/status/cause.h"
 #include "controllers/control.h"
 #include "src/core/controllers/admission/records.h"
 #include "src/core/controllers/admission/reviews.h"
@@ -96,10 +97,11 @@ bool admission_allows_start(const struct store *store, const struct control_work
 /* Marks the record of a pod that starts on this node as used. */
 void admission_note_start(struct control_workload *workload,
                           const struct wire_assignment *assignment);
-/* Appends why a vacant slot has no admitted pod. Returns false if that is not the reason. */
-bool admission_why(const struct control *control, const struct control_view *view,
-                   const struct control_workload *workload, uint32_t ordinal, uint64_t node,
-                   struct buf *why);
+/* Appends why a vacant slot has no admitted pod, and returns the cause. Returns CAUSE_NONE if
+ * admission is not the reason. */
+enum cause admission_why(const struct control *control, const struct control_view *view,
+                         const struct control_workload *workload, uint32_t ordinal, uint64_t node,
+                         struct buf *why);
 /* Adds the ReplicaFailure condition if pods cannot be created. */
 void admission_status(const struct store *store, const struct control_workload *workload,
                       json_t *status);

@@ -3,7 +3,7 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
-#include "base/status/pod_texts.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "model/pod/admitted.h"
 #include "src/core/controllers/admission/admission.h"
@@ -256,13 +256,13 @@ bool admission_slot_version(const struct reconcile_context *ctx,
 
 /* ---- What users see */
 
-bool admission_why(const struct control *control, const struct control_view *view,
-                   const struct control_workload *workload, uint32_t ordinal, uint64_t node,
-                   struct buf *why)
+enum cause admission_why(const struct control *control, const struct control_view *view,
+                         const struct control_workload *workload, uint32_t ordinal, uint64_t node,
+                         struct buf *why)
 {
     struct admission_record record;
     if (!admission_is_required(workload))
-        return false;
+        return CAUSE_NONE;
     node = node != 0 ? node : control->config.node;
     /* Only a node itself knows which records of a per-node workload it has used. */
     const bool is_fresh =
@@ -273,19 +273,19 @@ bool admission_why(const struct control *control, const struct control_view *vie
                                    &record);
     const struct store_object *failure = records_failure(view->store, workload, node);
     if (failure != NULL && (!is_fresh || workload->controller->per_node)) {
-        buf_append_text(why, POD_TEXT_NOT_CREATED);
+        buf_append_text(why, "the pod was not created: ");
         records_failure_message(failure, why);
-    } else if (!is_fresh) {
-        buf_append_text(why, POD_TEXT_ADMISSION);
-    } else if (record.is_gated) {
-        buf_append_text(why, model_pod_hold_of(model_admitted_template(record.workload)) ==
-                                     MODEL_HOLD_GATES
-                                 ? POD_TEXT_GATED
-                                 : POD_TEXT_OTHER_SCHEDULER);
-    } else {
-        return false;
+        return CAUSE_NOT_ADMITTED;
     }
-    return true;
+    if (!is_fresh) {
+        buf_append_text(why, "waiting for admission webhooks and policies");
+    } else if (record.is_gated) {
+        buf_append_text(
+            why, model_pod_hold_text(model_pod_hold_of(model_admitted_template(record.workload))));
+    } else {
+        return CAUSE_NONE;
+    }
+    return CAUSE_GATED;
 }
 
 void admission_status(const struct store *store, const struct control_workload *workload,

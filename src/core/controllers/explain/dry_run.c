@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/status/cause.h"
 #include "model/object/scale_decision.h"
 #include "src/core/controllers/rollouts/plan_slots.h"
 #include "src/core/controllers/scheduling/scheduling.h"
@@ -43,7 +44,7 @@ static void add_waiting(const struct planning *planning, const struct candidates
     const struct model_workload *spec = planning->workload->spec;
     struct place_reason reason;
     buf_auto_t why = BUF_INIT;
-    bool is_explained = volumes_why(view, spec, ordinal, &why);
+    bool is_explained = volumes_why(view, spec, ordinal, &why) != CAUSE_NONE;
     for (size_t i = 0; i < view->members_count && !is_explained; i++) {
         is_explained = place_explain(spec, view->members[i].record, &reason) != PLACE_ELIGIBLE ||
                        affinity_explain(&candidates->affinity, i, &reason);

@@ -9,7 +9,6 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/status/cause.h"
-#include "base/status/pod_texts.h"
 #include "base/text.h"
 #include "src/core/controllers/admission/admission.h"
 #include "src/core/controllers/pods/lifecycle.h"
@@ -277,7 +276,7 @@ static bool assign(const struct reconcile_context *ctx, struct control_workload 
      * the answer to an offer. They cannot see the other reasons, and would keep expecting this node
      * to take a queued pod. */
     if (!fits && (hold_ms == REFUSAL_HOLD_MS ? options->is_offered : options->is_queued))
-        decline_slot(ctx, workload, ordinal, spec->template_hash, reason.text,
+        decline_slot(ctx, workload, ordinal, spec->template_hash, &reason,
                      may_run ? DECLINE_HOLD_MS : hold_ms);
     if (!fits && !(may_run && options->is_queued && room_is_ignored(ctx->view, workload, spec) &&
                    may_fail(ctx, spec, ordinal)))

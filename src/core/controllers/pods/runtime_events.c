@@ -68,7 +68,7 @@ void control_pod_status(struct control *control, const struct control_view *view
     pod_apply_status(&ctx, pod, &assignment, status);
     const bool fails = assignment.state == WIRE_ASSIGNMENT_STATE_FAILED && !pod_is_finished(pod);
     if (fails && slot_is_released(pod->workload, assignment.state) && was_evicted(pod, status))
-        decline_pod(&ctx, pod, status->message, FAILED_HOLD_MS);
+        decline_pod(&ctx, pod, status->cause, status->message, FAILED_HOLD_MS);
     if (state_is_finished(assignment.state))
         pod_finish(&ctx, pod, &assignment);
     if (wire_assignment_equal(&assignment, now))

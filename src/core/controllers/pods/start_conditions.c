@@ -25,6 +25,7 @@
 #include "base/array.h"
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "base/status/cause.h"
 #include "src/core/controllers/admission/admission.h"
 #include "src/core/controllers/gpus/download_first.h"
 #include "src/core/controllers/pods/lifecycle.h"
@@ -135,7 +136,7 @@ static void await_disk(const struct start_attempt *attempt)
     if (pod->sequence == 0)
         return;
     if (disk_is_stuck(ctx)) {
-        decline_pod(ctx, pod, bytes_of_string(DISK_STUCK_REASON), DECLINE_HOLD_MS);
+        decline_pod(ctx, pod, CAUSE_OTHER, bytes_of_string(DISK_STUCK_REASON), DECLINE_HOLD_MS);
         pod_stop(ctx, pod, "cannot write the pod's assignment to disk");
     } else {
         workload_schedule(ctx->control, pod->workload, ctx->view->disk_late_boot_ms);

@@ -9,7 +9,6 @@
 #include "base/hash.h"
 #include "base/minmax.h"
 #include "base/status/cause.h"
-#include "base/status/pod_texts.h"
 #include "base/text.h"
 #include "controllers/priority.h"
 #include "src/core/controllers/queue/vacancies.h"
@@ -449,7 +448,7 @@ bool room_explain(const struct control *control, const struct control_view *view
         place_reason_set(
             ret_reason, room.exceeds_quota ? CAUSE_QUOTA_TOO_SMALL : CAUSE_QUOTA_EXCEEDED,
             "ResourceQuota %.60s is %s (%.50s)", room.quota_name,
-            room.exceeds_quota ? POD_TEXT_QUOTA_TOO_SMALL : "used up", room.quota_resource);
+            room.exceeds_quota ? "too small for the Job" : "used up", room.quota_resource);
     else if (room.is_fetching)
         place_reason_set(ret_reason, CAUSE_OTHER,
                          "the node is still downloading the same files for an earlier pod");
@@ -471,13 +470,13 @@ bool room_has_obstacle(const struct control *control, const struct control_workl
            workload_find(control, obstacle->workload_uid) != NULL;
 }
 
-void room_describe_obstacle(const struct control *control, const struct control_workload *workload,
-                            struct buf *text)
+enum cause room_describe_obstacle(const struct control *control,
+                                  const struct control_workload *workload, struct buf *text)
 {
     const struct yield_obstacle *obstacle = &workload->yielding.obstacle;
     const struct control_workload *other = workload_find(control, obstacle->workload_uid);
     if (!room_has_obstacle(control, workload))
-        return;
+        return CAUSE_NONE;
     buf_append_text(text, text->size_bytes > 0 ? "; " : "");
     buf_append_text(text,
                     obstacle->time == YIELD_NEVER ? "the devices belong to " : "waiting for ");
@@ -485,7 +484,9 @@ void room_describe_obstacle(const struct control *control, const struct control_
         buf_printf(text, "%s/%s", model_key_kind(other->key)->singular, model_key_name(other->key));
     else
         buf_append_text(text, "a workload of another namespace");
-    buf_append_text(text, obstacle->time == YIELD_AFTER_TURN  ? " to finish its turn"
-                          : obstacle->time == YIELD_WHEN_IDLE ? " to become idle"
-                                                              : ", which " POD_TEXT_NO_YIELD);
+    buf_append_text(text, obstacle->time == YIELD_AFTER_TURN ? " to finish its turn"
+                          : obstacle->time == YIELD_WHEN_IDLE
+                              ? " to become idle"
+                              : ", which yields only to a higher priority");
+    return obstacle->time == YIELD_NEVER ? CAUSE_DEVICES_HELD : CAUSE_NONE;
 }

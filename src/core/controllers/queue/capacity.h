@@ -4,6 +4,7 @@
 #ifndef SHOAL_CONTROLLERS_QUEUE_CAPACITY_H
 #define SHOAL_CONTROLLERS_QUEUE_CAPACITY_H
 
+#include "base/status/cause.h"
 #include "placement/reason.h"
 #include "src/core/controllers/control_internal.h"
 #include "src/core/controllers/state/workloads.h"
@@ -82,8 +83,9 @@ bool room_explain(const struct control *control, const struct control_view *view
                   struct place_reason *ret_reason);
 /* Returns true if the workload is waiting for a particular pod to give up its devices. */
 bool room_has_obstacle(const struct control *control, const struct control_workload *workload);
-/* Appends a clause that says what the workload is waiting for, if `room_has_obstacle` is true. */
-void room_describe_obstacle(const struct control *control, const struct control_workload *workload,
-                            struct buf *text);
+/* Appends a clause that says what the workload is waiting for, if `room_has_obstacle` is true.
+ * Returns its cause, if it has one. */
+enum cause room_describe_obstacle(const struct control *control,
+                                  const struct control_workload *workload, struct buf *text);
 
 #endif

@@ -2,6 +2,8 @@
 #ifndef SHOAL_CONTROLLERS_SCHEDULING_CANDIDATES_H
 #define SHOAL_CONTROLLERS_SCHEDULING_CANDIDATES_H
 
+#include "base/status/cause.h"
+#include "placement/reason.h"
 #include "src/core/controllers/control_internal.h"
 #include "src/core/controllers/scheduling/affinity.h"
 #include "src/core/controllers/templates/templates.h"
@@ -62,13 +64,14 @@ struct place_candidate candidate_at(const struct candidates *candidates, size_t 
 /* ---- declines.c */
 /* Publishes why this node does not accept the slot for the next `hold_ms`. */
 void decline_slot(const struct reconcile_context *ctx, struct control_workload *workload,
-                  uint32_t ordinal, uint64_t template_hash, const char *reason, uint32_t hold_ms);
+                  uint32_t ordinal, uint64_t template_hash, const struct place_reason *reason,
+                  uint32_t hold_ms);
 /* Returns true if the node had the pod, and could not start it or evicted it. Such a decline lasts
  * longer than any other, and is recognized by that. */
 bool decline_is_rejection(const struct wire_decline *decline);
 /* Declines the replacement of a local pod. Truncates `message` at a character boundary. */
 void decline_pod(const struct reconcile_context *ctx, const struct control_pod *pod,
-                 struct bytes message, uint32_t hold_ms);
+                 enum cause cause, struct bytes message, uint32_t hold_ms);
 
 /* ---- preference_list.c */
 /* A slot's preference list: the candidates that have room and have not declined, in order. This

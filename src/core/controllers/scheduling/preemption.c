@@ -16,7 +16,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
-#include "base/status/pod_texts.h"
+#include "base/status/cause.h"
 #include "controllers/priority.h"
 #include "src/core/controllers/admission/admission.h"
 #include "src/core/controllers/failover/silent_node_pod_facts.h"
@@ -49,13 +49,15 @@ void priorities_changed(struct control *control, boot_ms_t boot_ms)
 
 /* ---- Choosing the node */
 
-/* Returns true if `reason`, for which a node rejects a pod, is empty or can be removed by
- * preempting other pods. */
-static bool is_resolvable(struct bytes reason)
+/* Returns true if the node has declined the pod for a reason that no preemption removes.
+ *
+ * A node of 0.4.0 sends no cause. Ruling it out wrongly would have both it and this node preempt
+ * for the same pod, whereas counting on it wrongly only delays the pod. It therefore stays a
+ * candidate, unless it has already failed to start the pod. */
+static bool is_ruled_out(const struct wire_decline *decline)
 {
-    return reason.size_bytes == 0 || bytes_have_prefix(reason, POD_TEXT_SHORTAGE) ||
-           bytes_have_prefix(reason, PLACE_HOST_PORT_PREFIX) ||
-           bytes_have_prefix(reason, PLACE_ANTI_AFFINITY_PREFIX);
+    return decline->cause == CAUSE_NONE ? decline_is_rejection(decline)
+                                        : !place_is_resolvable(decline->cause);
 }
 
 /* Returns true if the pod would take free capacity that the queue has set aside for another
@@ -107,7 +109,8 @@ static uint64_t cheapest_node(struct preemptor *preemptor, struct candidates *ca
             workload->controller->per_node ? node == ctx->control->config.node : i < NODES_MAX;
         if (!is_compared)
             continue;
-        const bool has_declined = !is_resolvable(why_declined(ctx->view, workload, &slot, node));
+        const struct wire_decline decline = why_declined(ctx->view, workload, &slot, node);
+        const bool has_declined = is_ruled_out(&decline);
         preemptor->is_provisional |= has_declined && node == ctx->control->config.node;
         const struct place_room room =
             room_on_node(ctx->control, ctx->view, workload, preemptor->spec, ordinal, node);
@@ -202,7 +205,7 @@ static void decline_if_unresolvable(const struct preemptor *preemptor,
     if (workload->has_devices &&
         !place_allocator_fits(&preemptor->ctx->control->allocator, preemptor->spec, &reason) &&
         !place_is_resolvable(reason.cause))
-        decline_slot(preemptor->ctx, workload, ordinal, preemptor->spec->template_hash, reason.text,
+        decline_slot(preemptor->ctx, workload, ordinal, preemptor->spec->template_hash, &reason,
                      DECLINE_HOLD_MS);
 }
 

@@ -3,6 +3,7 @@
  * likely fail the same way. Occasionally the slot moves to a node that has not rejected it
  * recently, in case that node has the image or the path. */
 #include "base/backoff.h"
+#include "base/status/cause.h"
 #include "src/core/controllers/pods/lifecycle.h"
 #include "src/core/controllers/scheduling/scheduling.h"
 #include "src/core/controllers/state/local_pods.h"
@@ -17,7 +18,7 @@ void rejection_note(const struct reconcile_context *ctx, struct control_pod *pod
                     const struct wire_assignment *status, bool rejected)
 {
     if (rejected && status->state == WIRE_ASSIGNMENT_STATE_RELEASED) {
-        decline_pod(ctx, pod, status->message, REJECTED_HOLD_MS);
+        decline_pod(ctx, pod, status->cause, status->message, REJECTED_HOLD_MS);
     } else if (rejected && pod->rejected_boot_ms == 0) {
         pod->rejected_boot_ms = ctx->view->now.boot_ms;
         workload_schedule(ctx->control, pod->workload, ctx->view->now.boot_ms + MOVE_MS);
@@ -35,7 +36,8 @@ void rejection_note(const struct reconcile_context *ctx, struct control_pod *pod
 static void move(const struct reconcile_context *ctx, struct control_pod *pod)
 {
     const struct wire_assignment *assignment = pod_assignment(ctx, pod);
-    decline_pod(ctx, pod, assignment != NULL ? assignment->message : (struct bytes){.data = NULL},
+    decline_pod(ctx, pod, assignment != NULL ? assignment->cause : CAUSE_NONE,
+                assignment != NULL ? assignment->message : (struct bytes){.data = NULL},
                 REJECTED_HOLD_MS);
     pod_stop(ctx, pod, "the pod cannot start here; trying another node");
 }

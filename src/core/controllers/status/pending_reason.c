@@ -9,7 +9,6 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/status/cause.h"
-#include "base/status/pod_texts.h"
 #include "src/core/controllers/admission/admission.h"
 #include "src/core/controllers/failover/silent_node_pod_facts.h"
 #include "src/core/controllers/queue/capacity.h"
@@ -48,7 +47,7 @@ static struct pod_info best_of_slot(const struct store *store,
 struct decline_search {
     const struct control_workload *workload;
     uint64_t node;
-    struct bytes reason;
+    struct wire_decline found;
 };
 
 static bool find_decline(void *context, const struct wire_decline *decline, boot_ms_t until_boot_ms)
@@ -57,16 +56,17 @@ static bool find_decline(void *context, const struct wire_decline *decline, boot
     if (decline->node != decline_search->node || decline->hold_ms == REFUSAL_HOLD_MS ||
         decline->object_generation != decline_search->workload->generation)
         return true;
-    decline_search->reason = decline->reason;
+    decline_search->found = *decline;
     return false;
 }
 
-struct bytes why_declined(const struct control_view *view, const struct control_workload *workload,
-                          const struct wire_slot *slot, uint64_t node)
+struct wire_decline why_declined(const struct control_view *view,
+                                 const struct control_workload *workload,
+                                 const struct wire_slot *slot, uint64_t node)
 {
     struct decline_search decline_search = {.workload = workload, .node = node};
     store_each_decline_of_slot(view->store, view->now, slot, find_decline, &decline_search);
-    return decline_search.reason;
+    return decline_search.found;
 }
 
 /* Returns true, with a reason, if the pod cannot run on `member`. Checks the node's properties, its
@@ -84,18 +84,43 @@ bool why_not(const struct control *control, const struct control_view *view,
         affinity_explain(affinity, (size_t)(member - view->members), ret_reason))
         return true;
     const struct wire_slot key = vacancy_decline_key(workload, slot->ordinal, spec->template_hash);
-    struct bytes reason = why_declined(view, workload, &key, member->node);
-    place_reason_set(ret_reason, CAUSE_OTHER, "%.*s", BYTES_ARGS(reason));
-    return reason.size_bytes > 0 ||
+    const struct wire_decline decline = why_declined(view, workload, &key, member->node);
+    place_reason_set(ret_reason, decline.cause, "%.*s", BYTES_ARGS(decline.reason));
+    return decline.reason.size_bytes > 0 ||
            room_explain(control, view, workload, spec, slot->ordinal, member, ret_reason);
 }
 
-/* Returns how many nodes have each reason not to run the slot's pod, as a new reference. Looks only
- * at `node` unless that is 0. */
+/* Returns the cause that the user should deal with first. A pod usually has several at once: one
+ * node is full, and another has the wrong labels. An obstacle that no other node would remove comes
+ * first, and the pod's own rules come last, because they are normally intended. */
+static enum cause more_pressing(enum cause a, enum cause b)
+{
+    static const enum cause order[] = {CAUSE_DRIVER_UNREGISTERED,
+                                       CAUSE_NODE_UNREACHABLE,
+                                       CAUSE_DEVICES_HELD,
+                                       CAUSE_SECRET_MISSING,
+                                       CAUSE_SECRET_KEY_MISSING,
+                                       CAUSE_CONFIGMAP_MISSING,
+                                       CAUSE_CONFIGMAP_KEY_MISSING,
+                                       CAUSE_QUOTA_TOO_SMALL,
+                                       CAUSE_QUOTA_EXCEEDED,
+                                       CAUSE_SHORTAGE,
+                                       CAUSE_CORDONED,
+                                       CAUSE_TAINTED,
+                                       CAUSE_CONSTRAINTS,
+                                       CAUSE_ANTI_AFFINITY};
+    for (size_t i = 0; i < ARRAY_LENGTH(order); i++)
+        if (a == order[i] || b == order[i])
+            return order[i];
+    return CAUSE_NONE;
+}
+
+/* Returns how many nodes have each reason not to run the slot's pod, as a new reference, and
+ * updates `cause` with theirs. Looks only at `node` unless that is 0. */
 static json_t *count_reasons(const struct control *control, const struct control_view *view,
                              const struct control_workload *workload,
                              const struct model_workload *spec, const struct wire_slot *slot,
-                             uint64_t node)
+                             uint64_t node, enum cause *cause)
 {
     json_t *counts = json_object();
     struct affinity affinity;
@@ -108,8 +133,10 @@ static json_t *count_reasons(const struct control *control, const struct control
         if (!why_not(control, view, workload, spec, &affinity, slot, &view->members[i], &reason))
             place_reason_set(&reason, CAUSE_OTHER, "has not responded yet");
         const json_int_t count = json_integer_value(json_object_get(counts, reason.text));
-        if (count > 0 || json_object_size(counts) < REASONS_MAX)
-            json_object_set_new_nocheck(counts, reason.text, json_integer(count + 1));
+        if (count == 0 && json_object_size(counts) == REASONS_MAX)
+            continue;
+        json_object_set_new_nocheck(counts, reason.text, json_integer(count + 1));
+        *cause = more_pressing(*cause, reason.cause);
     }
     affinity_fini(&affinity);
     return counts;
@@ -134,22 +161,25 @@ static void describe_remedy(const struct control_view *view, const char *alterna
 }
 
 /* Appends a description of what a pod on an unreachable node is waiting for. */
-static void unreachable_describe(const struct control_view *view,
-                                 const struct control_workload *workload,
-                                 const struct wire_slot *slot, uint64_t node, struct buf *text)
+static enum cause unreachable_describe(const struct control_view *view,
+                                       const struct control_workload *workload,
+                                       const struct wire_slot *slot, uint64_t node,
+                                       struct buf *text)
 {
     version_auto_t version = {.spec = NULL};
     /* If the pod waits for one of its volumes, report that instead. The pod moves when its volume
      * does, regardless of how long it tolerates an unreachable node. */
-    if (!workload->runs_once && version_current(view, workload, &version) &&
-        volumes_why(view, version.spec, slot->ordinal, text))
-        return;
+    const enum cause cause = !workload->runs_once && version_current(view, workload, &version)
+                                 ? volumes_why(view, version.spec, slot->ordinal, text)
+                                 : CAUSE_NONE;
+    if (cause != CAUSE_NONE)
+        return cause;
     boot_ms_t end_boot_ms = 0;
     STORE_BRIEFS_FOREACH (pod, view->store, .slot = slot)
         if (pod->awaited)
             end_boot_ms =
                 max_u64(end_boot_ms, wait_end_of_pod(view, workload, pod, workload->on_silence));
-    buf_append_text(text, POD_TEXT_UNREACHABLE " ");
+    buf_append_text(text, "waiting for unreachable node ");
     why_name_node(view, node, text);
     if (end_boot_ms == BOOT_MS_NEVER && !view->is_minority) {
         buf_append_text(text, ", which the pod tolerates without a time limit");
@@ -160,6 +190,7 @@ static void unreachable_describe(const struct control_view *view,
     describe_remedy(view, "delete the pod or ", text);
     if (workload->leased)
         buf_append_text(text, " (--node-is-off also ends its lease)");
+    return CAUSE_NODE_UNREACHABLE;
 }
 
 /* Appends what a vacancy may not do until `end_boot_ms`. Returns false if that time has come. */
@@ -168,8 +199,8 @@ static bool describe_silence(const struct control_view *view, const char *action
 {
     if (end_boot_ms <= view->now.boot_ms)
         return false;
-    buf_printf(text, "%s" POD_TEXT_UNREACHABLE "s; the pod %s", text->size_bytes > 0 ? "; " : "",
-               action);
+    buf_printf(text, "%swaiting for unreachable nodes; the pod %s",
+               text->size_bytes > 0 ? "; " : "", action);
     describe_wait_end(view, end_boot_ms, text);
     describe_remedy(view, "", text);
     return true;
@@ -189,59 +220,62 @@ static void describe_assignment(const struct control_view *view, const struct po
         buf_printf(why, ": %.*s", BYTES_ARGS(assignment->message));
 }
 
-static void describe_vacancy(const struct control *control, const struct control_view *view,
-                             const struct control_workload *workload, const struct wire_slot *slot,
-                             uint64_t template_hash, struct buf *why)
+static enum cause describe_vacancy(const struct control *control, const struct control_view *view,
+                                   const struct control_workload *workload,
+                                   const struct wire_slot *slot, uint64_t template_hash,
+                                   struct buf *why)
 {
     uint64_t node = workload_predecessor_holder(control, view, workload);
     if (workload->hold != MODEL_HOLD_NONE) {
-        buf_append_text(why, workload->hold == MODEL_HOLD_GATES ? POD_TEXT_GATED
-                                                                : POD_TEXT_OTHER_SCHEDULER);
-        return;
+        buf_append_text(why, model_pod_hold_text(workload->hold));
+        return CAUSE_GATED;
     }
     if (node != 0 && workload->controller->has_stable_names) {
-        buf_append_text(why, POD_TEXT_PREDECESSOR);
+        buf_append_text(why, "the deleted pod of the same name is still terminating on ");
         why_name_node(view, node, why);
-        return;
+        return CAUSE_PREDECESSOR;
     }
     if (describe_silence(view, "starts", wait_end_of_unseen(view, workload), why))
-        return;
+        return CAUSE_NODE_UNREACHABLE;
     const bool is_current = template_hash == workload->template_hash;
-    if (is_current && admission_why(control, view, workload, slot->ordinal, 0, why))
-        return;
+    enum cause cause =
+        is_current ? admission_why(control, view, workload, slot->ordinal, 0, why) : CAUSE_NONE;
+    if (cause != CAUSE_NONE)
+        return cause;
     boot_ms_t pause_end_boot_ms = deaths_pause_end(workload, view->now.boot_ms);
     if (is_current && pause_end_boot_ms > view->now.boot_ms) {
         buf_printf(why,
-                   POD_TEXT_BACK_OFF "%llu s: %u " POD_TEXT_NODES_DIED
-                                     ", each soon after starting a pod of this workload",
+                   "back-off %llu s: %u nodes died in a row, each soon after starting a pod of "
+                   "this workload",
                    (unsigned long long)(pause_end_boot_ms - view->now.boot_ms + 999) / 1000,
                    deaths_known(workload, view->now.boot_ms));
-        return;
+        return CAUSE_KILLS_NODES;
     }
     version_auto_t version = {.spec = NULL};
     const bool has_version = version_of_template(view, workload, template_hash, &version);
-    if (has_version && volumes_why(view, version.spec, slot->ordinal, why))
-        return;
+    cause = has_version ? volumes_why(view, version.spec, slot->ordinal, why) : CAUSE_NONE;
+    if (cause != CAUSE_NONE)
+        return cause;
     if (has_version && is_current &&
         (workload->yielding.hands_over || version.spec->sources_count > 0))
         STORE_ASSIGNMENTS_FOREACH (assignment, view->store, .workload_uid = workload->uid)
             if (assignment_awaits_update(assignment)) {
                 buf_append_bytes(why, assignment->message);
-                return;
+                return assignment->cause;
             }
     if (why->size_bytes > 0)
-        return;
+        return CAUSE_NONE;
     json_auto_t *counts =
-        has_version ? count_reasons(control, view, workload, version.spec, slot, 0) : NULL;
+        has_version ? count_reasons(control, view, workload, version.spec, slot, 0, &cause) : NULL;
     const char *separator = ":";
-    buf_printf(why, POD_TEXT_NO_NODE "%zu nodes are available", view->members_count);
+    buf_printf(why, "0/%zu nodes are available", view->members_count);
     JSON_OBJECT_FOREACH (reason, count, counts) {
         buf_printf(why, "%s %s", separator, reason);
         if (json_object_size(counts) > 1)
             buf_printf(why, " (%lld)", json_integer_value(count));
         separator = ";";
     }
-    room_describe_obstacle(control, workload, why);
+    cause = more_pressing(cause, room_describe_obstacle(control, workload, why));
     const struct vacancy *vacancy = vacancy_find(workload, slot->ordinal, template_hash);
     if (has_version && workload->has_devices && workload_is_rolling(workload) && vacancy != NULL &&
         vacancy->previous_node != 0 && vacancy->room == ROOM_LACKING &&
@@ -250,34 +284,38 @@ static void describe_vacancy(const struct control *control, const struct control
                         "; to update without spare devices, set spec.strategy.type to Recreate");
     if (!view->may_heal)
         buf_append_text(why, "; rescheduling is on hold until the other nodes respond");
-    else if (workload->preempts && workload->priority > control->lowest_priority)
-        (void)describe_silence(view, "may preempt others",
-                               wait_end_of_preemption(view, workload, slot->ordinal), why);
+    else if (workload->preempts && workload->priority > control->lowest_priority &&
+             describe_silence(view, "may preempt others",
+                              wait_end_of_preemption(view, workload, slot->ordinal), why))
+        cause = more_pressing(cause, CAUSE_NODE_UNREACHABLE);
+    return cause;
 }
 
-const char *why_node(const struct control *control, const struct control_view *view,
-                     const struct control_workload *workload, const struct pod_info *pod_info,
-                     uint64_t node, char *text, size_t text_bytes_max)
+enum cause why_node(const struct control *control, const struct control_view *view,
+                    const struct control_workload *workload, const struct pod_info *pod_info,
+                    uint64_t node, char *text, size_t text_bytes_max)
 {
     buf_auto_t why = BUF_INIT;
     struct wire_slot slot = workload_slot(workload, 0);
     version_auto_t version = {.spec = NULL};
+    enum cause cause = CAUSE_NONE;
     if (pod_info->present) {
         describe_assignment(view, pod_info, &why);
     } else if (member_of(view, node) != NULL &&
-               !admission_why(control, view, workload, 0, node, &why) &&
+               (cause = admission_why(control, view, workload, 0, node, &why)) == CAUSE_NONE &&
                version_current(view, workload, &version)) {
-        json_auto_t *counts = count_reasons(control, view, workload, version.spec, &slot, node);
+        json_auto_t *counts = count_reasons(control, view, workload, version.spec, &slot, node,
+                                            &(enum cause){CAUSE_NONE});
         why_name_node(view, node, &why);
         buf_printf(&why, ": %s", json_object_iter_key(json_object_iter(counts)));
     }
     snprintf(text, text_bytes_max, "%s", buf_text(&why));
-    return text;
+    return cause;
 }
 
-const char *control_why(const struct control *control, const struct control_view *view,
-                        const uint8_t workload_uid[static 16], uint32_t ordinal, char *text,
-                        size_t text_bytes_max)
+enum cause control_why_cause(const struct control *control, const struct control_view *view,
+                             const uint8_t workload_uid[static 16], uint32_t ordinal, char *text,
+                             size_t text_bytes_max)
 {
     buf_auto_t why = BUF_INIT;
     struct wire_slot slot = {.ordinal = ordinal};
@@ -293,6 +331,7 @@ const char *control_why(const struct control *control, const struct control_view
         return why_node(control, view, workload, &(struct pod_info){.present = false},
                         pending->mirror.slot, text, text_bytes_max);
     ARRAY_COPY(slot.workload_uid, workload_uid);
+    enum cause cause = CAUSE_NONE;
     if (workload != NULL && workload->frozen) {
         buf_append_text(&why, "the workload is quarantined; see shoal admin quarantine list");
     } else if (workload == NULL || !workload->spec_valid) {
@@ -304,14 +343,23 @@ const char *control_why(const struct control *control, const struct control_view
             pending = pending_in_slot(control, view->store, workload, slot.ordinal);
         if (pending != NULL &&
             store_assignment_of_pod(view->store, pending->mirror.pod_uid) == NULL)
-            describe_vacancy(control, view, workload, &slot, pending->mirror.template_hash, &why);
+            cause = describe_vacancy(control, view, workload, &slot, pending->mirror.template_hash,
+                                     &why);
         else if (!best.present)
-            describe_vacancy(control, view, workload, &slot, workload->template_hash, &why);
+            cause = describe_vacancy(control, view, workload, &slot, workload->template_hash, &why);
         else if (best.awaited)
-            unreachable_describe(view, workload, &slot, best.node, &why);
+            cause = unreachable_describe(view, workload, &slot, best.node, &why);
         else if (!is_ready)
             describe_assignment(view, &best, &why);
     }
     snprintf(text, text_bytes_max, "%s", buf_text(&why));
+    return cause;
+}
+
+const char *control_why(const struct control *control, const struct control_view *view,
+                        const uint8_t workload_uid[static 16], uint32_t ordinal, char *text,
+                        size_t text_bytes_max)
+{
+    (void)control_why_cause(control, view, workload_uid, ordinal, text, text_bytes_max);
     return text;
 }

@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/status/cause.h"
 #include "controllers/finished.h"
 #include "controllers/statuses.h"
 #include "src/core/controllers/admission/admission.h"
@@ -44,12 +45,14 @@ static void add_pending(const struct control *control, const struct control_view
         const struct vacancy *vacancy = vacancy_find(workload, i, workload->template_hash);
         const bool is_queued = vacancy != NULL && vacancy->room == ROOM_LACKING &&
                                workload->controller->runs_to_completion;
-        json_array_append_new(
-            pending,
-            json_pack("{s:I, s:b, s:o*, s:s}", "ordinal", node != 0 ? 0 : (json_int_t)i, "placed",
-                      (int)pod.present, "queued", is_queued ? json_true() : NULL, "reason",
-                      node != 0 ? why_node(control, view, workload, &pod, node, why, sizeof(why))
-                                : control_why(control, view, workload->uid, i, why, sizeof(why))));
+        const enum cause cause =
+            node != 0 ? why_node(control, view, workload, &pod, node, why, sizeof(why))
+                      : control_why_cause(control, view, workload->uid, i, why, sizeof(why));
+        json_array_append_new(pending,
+                              json_pack("{s:I, s:b, s:o*, s:s, s:s*}", "ordinal",
+                                        node != 0 ? 0 : (json_int_t)i, "placed", (int)pod.present,
+                                        "queued", is_queued ? json_true() : NULL, "reason", why,
+                                        "cause", cause_name(cause)));
     }
     if (json_array_size(pending) > 0)
         json_object_set(status, "pendingSlots", pending);

@@ -502,7 +502,7 @@ static void retry_binding(const struct binder *binder)
     workload_schedule(binder->ctx->control, pod->workload, binder->again_boot_ms);
     if (!binder->is_rejected)
         return;
-    decline_pod(binder->ctx, pod, bytes_of_string(reason), FAILED_HOLD_MS);
+    decline_pod(binder->ctx, pod, CAUSE_OTHER, bytes_of_string(reason), FAILED_HOLD_MS);
     pod_stop(binder->ctx, pod, reason);
 }
 

@@ -7,7 +7,6 @@
 
 #include "base/bytes.h"
 #include "base/status/cause.h"
-#include "base/status/pod_texts.h"
 #include "base/text.h"
 #include "controllers/storage_classes.h"
 #include "controllers/volume_replicas.h"
@@ -109,7 +108,7 @@ static void note_external(const struct control_view *view, const struct store_ob
     char driver[MODEL_DRIVER_CHARS_MAX + 1];
     if (driver_of(class, driver) && model_class_decode(KUBE_OF(storage_class, class)).is_immediate)
         forbid(place, CAUSE_CLAIM_PROVISIONING,
-               POD_TEXT_CLAIM "%.60s\"" POD_TEXT_WAITS_FOR_CSI " %s to provision its volume",
+               "claim \"%.60s\" waits for CSI driver %s to provision its volume",
                model_key_name(pvc->key), driver);
     note_topology(class, place);
     /* The driver's free capacity is checked only until a node has been selected. After that, it may
@@ -123,7 +122,7 @@ static void note_binding(struct volume_constraints *place, const struct store_ob
     const char *pvc = strrchr(object->key, '/') + 1;
     if (binding->moving_to != 0) {
         forbid(place, CAUSE_CLAIM_BUSY,
-               POD_TEXT_CLAIM_DATA "%.60s\" is being moved from %.60s to %.60s", pvc,
+               "the data of claim \"%.60s\" is being moved from %.60s to %.60s", pvc,
                binding->node_name, binding->moving_to_name);
         return;
     }
@@ -135,7 +134,7 @@ static void note_binding(struct volume_constraints *place, const struct store_ob
     place->node = binding->node;
     place->pvc = object;
     place->fails_over = binding->leased;
-    place_reason_set(&place->reason, CAUSE_OTHER, POD_TEXT_CLAIM_DATA "%.60s\" is on %.60s", pvc,
+    place_reason_set(&place->reason, CAUSE_OTHER, "the data of claim \"%.60s\" is on %.60s", pvc,
                      binding->node_name);
 }
 
@@ -158,12 +157,11 @@ static void note_copy(const struct control_view *view, const struct store_object
                                ? "nodes share: copy the data with a pod that mounts both volumes"
                                : NULL;
     if (obstacle != NULL)
-        forbid(place, CAUSE_CLAIM_BUSY,
-               POD_TEXT_CLAIM "%.60s\" " POD_TEXT_CANNOT_CLONE " \"%.60s\", which %s", name, source,
-               obstacle);
+        forbid(place, CAUSE_CLAIM_BUSY, "claim \"%.60s\" cannot clone \"%.60s\", which %s", name,
+               source, obstacle);
     else
         forbid(place, CAUSE_CLAIM_BUSY,
-               POD_TEXT_CLAIM_DATA "%.60s\" is being copied from \"%.60s\"", name, source);
+               "the data of claim \"%.60s\" is being copied from \"%.60s\"", name, source);
 }
 
 /* Adds the constraints of an unbound PVC, which will get an existing or a new volume. */
@@ -177,11 +175,9 @@ static void note_free(const struct control_view *view, const struct store_object
         note_copy(view, pvc, choice.source, place);
     else if (choice.adopts)
         forbid(place, CAUSE_CLAIM_BUSY,
-               POD_TEXT_CLAIM "%.60s\"" POD_TEXT_WAITS_FOR
-                              "`shoal restore` or `shoal volume adopt` to finish",
-               name);
+               "claim \"%.60s\" waits for `shoal restore` or `shoal volume adopt` to finish", name);
     else if (choice.kind == PV_NONE)
-        forbid(place, CAUSE_CLAIM_UNMATCHED, POD_TEXT_NO_PV " claim \"%.100s\"", name);
+        forbid(place, CAUSE_CLAIM_UNMATCHED, "no PersistentVolume matches claim \"%.100s\"", name);
     else if (choice.kind == PV_EXTERNAL)
         note_external(view, pvc, choice.size_bytes, place);
     else if (choice.kind == PV_FOUND)
@@ -201,7 +197,7 @@ static bool note_selected(const struct control_view *view, const struct store_ob
         return false;
     place->node = member->node;
     place->pvc = pvc;
-    place_reason_set(&place->reason, CAUSE_OTHER, POD_TEXT_CLAIM "%.60s\" has selected node %.*s",
+    place_reason_set(&place->reason, CAUSE_OTHER, "claim \"%.60s\" has selected node %.*s",
                      model_key_name(pvc->key), BYTES_ARGS(member->record->name));
     return true;
 }
@@ -216,7 +212,8 @@ static void note_leader(const struct control_view *view, const struct siblings *
         const struct sibling *sibling = &siblings->items[i];
         struct model_binding binding;
         if (sibling->pvc == NULL) {
-            forbid(place, CAUSE_CLAIM_MISSING, POD_TEXT_PVC "%.*s\" of the volume group not found",
+            forbid(place, CAUSE_CLAIM_MISSING,
+                   "persistentvolumeclaim \"%.*s\" of the volume group not found",
                    BYTES_ARGS(sibling->name));
         } else if (sibling->is_mutual && !model_deletion_of(sibling->pvc->body).marked &&
                    !volumes_binding(view, sibling->pvc, &binding)) {
@@ -289,11 +286,11 @@ void volume_constraints(const struct control_view *view, const struct model_work
             continue;
         ret_place->read_bytes += pvc != NULL ? BINDING_BYTES : 0;
         if (pvc == NULL)
-            forbid(ret_place, CAUSE_CLAIM_MISSING, POD_TEXT_PVC "%.100s\" not found",
+            forbid(ret_place, CAUSE_CLAIM_MISSING, "persistentvolumeclaim \"%.100s\" not found",
                    key.name[0] != '\0' ? key.name : spec->claims[i].name);
         else if (model_deletion_of(pvc->body).marked)
-            forbid(ret_place, CAUSE_CLAIM_DELETING, POD_TEXT_PVC "%.100s\" " POD_TEXT_DELETING,
-                   key.name);
+            forbid(ret_place, CAUSE_CLAIM_DELETING,
+                   "persistentvolumeclaim \"%.100s\" is being deleted", key.name);
         else if (!volumes_binding(view, pvc, &binding) &&
                  !duplicates_find_bound(view->store, pvc, &binding))
             note_free(view, pvc, key.name, ret_place);
@@ -412,8 +409,7 @@ bool control_volume_has_newer_orphan(const struct control_view *view, const char
         return false;
     if (advice != NULL)
         buf_printf(advice,
-                   "%s " POD_TEXT_NEWER_DATA
-                   ", which the restored cluster state does not know of. Use it "
+                   "%s has newer data, which the restored cluster state does not know of. Use it "
                    "with `shoal volume adopt %s %s -n %s --node %s --replace`",
                    search.orphan.node_name, binding.volume, key.name, key.namespace_name,
                    search.orphan.node_name);
@@ -446,21 +442,22 @@ boot_ms_t volumes_wait_end(const struct control_view *view, const struct model_b
                : silence_deadline(view, &node, cost);
 }
 
-static void explain_promotion(const struct control_view *view,
-                              const struct volume_constraints *place, struct buf *why)
+static enum cause explain_promotion(const struct control_view *view,
+                                    const struct volume_constraints *place, struct buf *why)
 {
     struct model_binding binding;
     const bool is_bound = volumes_binding(view, place->pvc, &binding);
     if (!place->fails_over || !is_bound ||
         !is_failover_automatic(view->store, place->pvc, &binding)) {
-        if (is_bound && member_of(view, place->node) == NULL)
+        if (is_bound && member_of(view, place->node) == NULL) {
             buf_printf(why, "`shoal node remove %s` promotes", binding.node_name);
-        else
-            buf_append_text(why, "`shoal volume failover` promotes");
-        return;
+            return CAUSE_DATA_AWAITS_REMOVAL;
+        }
+        buf_append_text(why, "`shoal volume failover` promotes");
+        return CAUSE_DATA_AWAITS_FAILOVER;
     }
     const boot_ms_t end_boot_ms = volumes_wait_end(view, &binding);
-    buf_append_text(why, POD_TEXT_PROMOTED);
+    buf_append_text(why, "is promoted automatically ");
     if (end_boot_ms == BOOT_MS_NEVER)
         buf_append_text(why, "when most nodes are reachable");
     else if (end_boot_ms > view->now.boot_ms)
@@ -469,42 +466,47 @@ static void explain_promotion(const struct control_view *view,
     else
         buf_append_text(why, "once the volume's lease has expired");
     buf_append_text(why, ", if it is recent enough and the pod may run there");
+    return CAUSE_DATA_FAILS_OVER;
 }
 
 /* Appends what happens next to a pod whose volumes are on a node that is down. */
-static void explain_absence(const struct control_view *view, const struct volume_constraints *place,
-                            struct buf *why)
+static enum cause explain_absence(const struct control_view *view,
+                                  const struct volume_constraints *place, struct buf *why)
 {
     struct replica_search search;
     char time[TIMESTAMP_TEXT_BYTES_MAX];
     buf_append_text(why, member_of(view, place->node) == NULL ? ", which is down; "
                                                               : ", whose disk has failed; ");
     if (control_volume_has_newer_orphan(view, place->pvc->key, why))
-        return;
+        return CAUSE_DATA_NEWER;
     search_replicas(view, place->pvc, &search);
     if (search.withheld.node != 0) {
         model_replica_explain_withheld(place->pvc->key, search.withheld.withheld, why);
-    } else if (search.newest.node == 0) {
-        buf_printf(why, POD_TEXT_STARTS_THERE " the %s",
-                   member_of(view, place->node) == NULL ? "node returns" : "disk works again");
-    } else {
-        buf_printf(why, "%s has a replica from %s, which ", search.newest.node_name,
-                   timestamp_format(search.newest.instant_wall_ms, time));
-        explain_promotion(view, place, why);
+        return CAUSE_DATA_AWAITS_FAILOVER;
     }
+    if (search.newest.node == 0) {
+        buf_printf(why, "the pod starts there when the %s",
+                   member_of(view, place->node) == NULL ? "node returns" : "disk works again");
+        return CAUSE_DATA_AWAITS_NODE;
+    }
+    buf_printf(why, "%s has a replica from %s, which ", search.newest.node_name,
+               timestamp_format(search.newest.instant_wall_ms, time));
+    return explain_promotion(view, place, why);
 }
 
-bool volumes_why(const struct control_view *view, const struct model_workload *spec,
-                 uint32_t ordinal, struct buf *why)
+enum cause volumes_why(const struct control_view *view, const struct model_workload *spec,
+                       uint32_t ordinal, struct buf *why)
 {
     struct volume_constraints place;
     volume_constraints(view, spec, ordinal, &place);
     bool away = place.node != 0 && (member_of(view, place.node) == NULL ||
                                     node_health(view, place.node).fault == NODE_DISK_FAILED);
     if (!place.nowhere && !away)
-        return false;
+        return CAUSE_NONE;
     buf_append_text(why, place.reason.text);
-    if (away)
-        explain_absence(view, &place, why);
-    return true;
+    if (!away)
+        return place.reason.cause;
+    const enum cause absence = explain_absence(view, &place, why);
+    /* The return of the node would not help a pod that also has a problem with another PVC. */
+    return place.nowhere && place.reason.cause != CAUSE_CLAIM_BUSY ? place.reason.cause : absence;
 }

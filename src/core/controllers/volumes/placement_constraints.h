@@ -3,6 +3,7 @@
 #define SHOAL_CONTROLLERS_VOLUMES_PLACEMENT_CONSTRAINTS_H
 
 #include "base/buf.h"
+#include "base/status/cause.h"
 #include "controllers/control.h"
 #include "model/decode/workload.h"
 #include "model/object/volume.h"
@@ -58,8 +59,9 @@ bool volumes_pin_pod(const struct control_view *view, const struct model_workloa
                      uint32_t ordinal);
 /* Returns when the silence of the volume's node permits a failover, as `silence_deadline` does. */
 boot_ms_t volumes_wait_end(const struct control_view *view, const struct model_binding *binding);
-/* Returns true, and appends the reason, if the pod's PVCs rule out every node. */
-bool volumes_why(const struct control_view *view, const struct model_workload *spec,
-                 uint32_t ordinal, struct buf *why);
+/* If the pod's PVCs rule out every node, appends why and returns the cause. Otherwise returns
+ * CAUSE_NONE. */
+enum cause volumes_why(const struct control_view *view, const struct model_workload *spec,
+                       uint32_t ordinal, struct buf *why);
 
 #endif

@@ -88,6 +88,21 @@ enum cause : uint16_t {
     CAUSE_LOGS_THROTTLED = 161,
     CAUSE_FILES_KEPT = 162,
     CAUSE_UNMOUNTED_VOLUME = 163,
+
+    /* Why a pod is on no node, apart from the reasons of single nodes. */
+    CAUSE_NOT_ADMITTED = 180,
+    CAUSE_GATED = 181, /* It waits for admission, for its gates, or for another scheduler. */
+    CAUSE_NODE_UNREACHABLE = 182,
+    CAUSE_PREDECESSOR = 183, /* A deleted pod of the same name is still terminating. */
+    CAUSE_KILLS_NODES = 184,
+    CAUSE_DEVICES_HELD = 185, /* By a pod that yields only to a higher priority. */
+
+    /* What happens next to a pod whose data is on a node that is down. */
+    CAUSE_DATA_NEWER = 200,       /* A node has data that the restored cluster does not know of. */
+    CAUSE_DATA_AWAITS_NODE = 201, /* There is no replica. */
+    CAUSE_DATA_FAILS_OVER = 202,
+    CAUSE_DATA_AWAITS_REMOVAL = 203,  /* Removing the node promotes a replica. */
+    CAUSE_DATA_AWAITS_FAILOVER = 204, /* Only the user can decide to promote a replica. */
 };
 
 /* Returns the name, such as "QuotaExceeded", or NULL for CAUSE_NONE and for an unknown number. */

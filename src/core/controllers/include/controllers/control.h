@@ -10,6 +10,7 @@
 #include <jansson.h>
 
 #include "base/limit.h"
+#include "base/status/cause.h"
 #include "base/time.h"
 #include "effect/effects.h"
 #include "placement/allocator.h"
@@ -413,6 +414,10 @@ void control_stop_all(struct control *control, const struct control_view *view,
 const char *control_why(const struct control *control, const struct control_view *view,
                         const uint8_t workload_uid[static 16], uint32_t ordinal, char *text,
                         size_t text_bytes_max);
+/* The same, but returns the cause of the text. */
+enum cause control_why_cause(const struct control *control, const struct control_view *view,
+                             const uint8_t workload_uid[static 16], uint32_t ordinal, char *text,
+                             size_t text_bytes_max);
 
 /* Returns the data for `shoal why`: an array with one {slot, ready, reason, pod, node} per slot.
  * The first entry also has each node's verdict, {nodes: [{name, fits, verdict}]}, and the next

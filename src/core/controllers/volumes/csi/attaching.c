@@ -12,7 +12,6 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/status/cause.h"
-#include "base/status/pod_texts.h"
 #include "base/text.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
@@ -374,8 +373,8 @@ static bool reconcile_exclusive(const struct attaching *work, bool has_pods)
         return hold_back(work, "the volume is still mounted from before this node lost its lease");
     if (lease->lacks_majority) {
         place_reason_set(&work->attachment->obstacle, CAUSE_NO_MAJORITY,
-                         "the volume may be in use on another node: " POD_TEXT_NO_MAJORITY
-                         " of the voters is reachable (see shoal lease list)");
+                         "the volume may be in use on another node: no majority of the voters is "
+                         "reachable (see shoal lease list)");
         return false;
     }
     if (lease->record.holder == 0 || lease->record.holder == work->ctx->control->config.node)

@@ -5,7 +5,6 @@
 
 #include "base/bytes.h"
 #include "base/status/cause.h"
-#include "base/status/pod_texts.h"
 #include "base/text.h"
 #include "model/object/status_register.h"
 #include "model/object/storage_class.h"
@@ -83,7 +82,7 @@ bool driver_allows(const struct store *store, const struct driver_need *need,
 {
     if (driver_volumes_max(store, need->driver, member) < 0) {
         place_reason_set(reason, CAUSE_DRIVER_UNREGISTERED,
-                         "CSI driver %s " POD_TEXT_UNREGISTERED " on the node", need->driver);
+                         "CSI driver %s is not registered on the node", need->driver);
         return false;
     }
     if (need->class == NULL || !driver_spec(store, need->driver)->storage_capacity)

@@ -17,11 +17,6 @@
  * kind's name. */
 #define PLACE_DEVICES_MAX     32
 #define PLACE_DEVICE_NAME_MAX 318
-/* The prefixes of the reasons for a host port that is in use, and for a conflict with another pod.
- * Reasons travel as text in declines. These prefixes and POD_TEXT_SHORTAGE show other nodes that
- * preemption could help. */
-#define PLACE_HOST_PORT_PREFIX     "host port"
-#define PLACE_ANTI_AFFINITY_PREFIX "podAntiAffinity"
 
 struct place_entry;
 RB_HEAD(place_entries, place_entry);
