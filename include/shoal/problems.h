@@ -17,6 +17,7 @@ struct core_problem {
     enum problem_level level;
     /* What is wrong and what to do; "" clears the problem. */
     char message[WIRE_PROBLEM_MESSAGE_BYTES_MAX + 1];
+    char subjects[WIRE_PROBLEM_SUBJECTS_BYTES_MAX + 1]; /* See base/status/subjects.h. */
 };
 
 /* Builds the problem of an EVENT_PROBLEM. `message` may be NULL, and is truncated if necessary. */

@@ -4,7 +4,8 @@ objects_link_args = []
 foreach function : ['pvc_read', 'configs_write', 'api_port_authority', 'image_store_find', 'image_store_has', 'image_store_has_layers',
                     'image_store_pin', 'remote_servers_find', 'nft_commit', 'podnet_each_listener', 'runtime_choose_users',
                     'podnet_add_service_route', 'podnet_remove_service_route', 'podnet_write_service_routes',
-                    'hold_queue_open', 'agent_problem', 'agent_failure', 'pool_submit', 'uv_timer_start']
+                    'hold_queue_open', 'agent_problem', 'agent_problem_about', 'agent_failure',
+                    'pool_submit', 'uv_timer_start']
   objects_link_args += '-Wl,--wrap=' + function # objects_node.c defines the replacements.
 endforeach
 objects_dep = declare_dependency(sources: files('objects_mutate.c', 'objects_node.c', 'objects_values.c'),

@@ -135,6 +135,13 @@ void __wrap_agent_problem(struct agent *agent, const char *reason, enum problem_
     (void)core_problem_of(reason, level, message);
 }
 
+WRAP(agent_problem_about);
+void __wrap_agent_problem_about(struct agent *agent, const char *reason, enum problem_level level,
+                                const char *subjects, const char *message)
+{
+    (void)core_problem_of(reason, level, message);
+}
+
 WRAP(agent_failure);
 void __wrap_agent_failure(struct agent *agent, const char *reason, const char *what,
                           const struct error *error)

@@ -14,7 +14,6 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/minmax.h"
-#include "base/status/error_texts.h"
 #include "network/holding.h"
 #include "pool/pool.h"
 #include "service/service.h"
@@ -51,7 +50,7 @@ struct service_feed {
     uint64_t revision;     /* 1 + the table revision of the last batch; 0 forces a full update. */
     uint64_t api_revision; /* Revision of the API Service in the last batch. */
     uint64_t node_hash; /* Hash of the frontends of the Ingresses and the API in the last batch. */
-    json_t *conflicts;  /* For each "namespace/name" that lacks a port, why. */
+    json_t *conflicts;  /* For each "namespace/name" that lacks a port, [why, subjects]. */
     json_t *namespaces; /* Keys. The next batch has all of their Services. */
     bool has_failed;    /* Since the last retry. */
     bool has_api;       /* A batch has had the API Service. */
@@ -124,17 +123,19 @@ static bool is_served_directly(const struct service_feed *feed,
 static void note_port_conflicts(struct service_feed *feed, const struct podnet_owner *owner,
                                 const char *name)
 {
-    buf_auto_t text = BUF_INIT;
+    buf_auto_t text = BUF_INIT, subjects = BUF_INIT;
     for (size_t i = 0; i < owner->frontends_count; i++) {
         const struct podnet_frontend *frontend = &owner->frontends[i];
         /* A process on 127.0.0.1 leaves the port's other addresses to the Service. */
-        if (frontend->rejected != NULL && frontend->ip != INADDR_LOOPBACK &&
-            !is_served_directly(feed, frontend))
-            buf_printf(&text, ", %s" ERROR_TEXT_SERVICE_PORT, frontend->rejected, frontend->port,
-                       name);
+        if (frontend->rejected == NULL || frontend->ip == INADDR_LOOPBACK ||
+            is_served_directly(feed, frontend))
+            continue;
+        buf_printf(&text, ", %s port %u of Service %s", frontend->rejected, frontend->port, name);
+        buf_printf(&subjects, "%s:%u,", name, frontend->port);
     }
     (void)(text.size_bytes > 0
-               ? json_object_set_new(feed->conflicts, name, json_string(buf_text(&text)))
+               ? json_object_set_new(feed->conflicts, name,
+                                     json_pack("[s, s]", buf_text(&text), buf_text(&subjects)))
                : json_object_del(feed->conflicts, name));
 }
 
@@ -142,7 +143,7 @@ static void note_port_conflicts(struct service_feed *feed, const struct podnet_o
  * between batches, because a batch may have only the Services that changed. */
 static void report_port_conflicts(struct service_feed *feed)
 {
-    buf_auto_t text = BUF_INIT;
+    buf_auto_t text = BUF_INIT, subjects = BUF_INIT;
     const char *name;
     json_t *conflict;
     if (feed->batch.begin)
@@ -151,9 +152,12 @@ static void report_port_conflicts(struct service_feed *feed)
         note_port_conflicts(feed, &feed->batch.owners[i], feed->batch.names[i]);
     json_object_foreach(feed->conflicts, name, conflict)
     {
-        buf_append_text(&text, json_text(conflict) + (text.size_bytes == 0 ? strlen(", ") : 0));
+        buf_append_text(&text, json_text(json_array_get(conflict, 0)) +
+                                   (text.size_bytes == 0 ? strlen(", ") : 0));
+        buf_append_text(&subjects, json_text(json_array_get(conflict, 1)));
     }
-    agent_problem(feed->agent, "ServicePortInUse", PROBLEM_WARNING, buf_text(&text));
+    agent_problem_about(feed->agent, "ServicePortInUse", PROBLEM_WARNING, buf_text(&subjects),
+                        buf_text(&text));
     if (text.size_bytes == 0 ||
         (feed->retry_ms == RETRY_MS && uv_is_active((uv_handle_t *)&feed->retry_timer)))
         return;

@@ -11,6 +11,10 @@ struct agent;
  * once the core exists. */
 void agent_problem(struct agent *agent, const char *reason, enum problem_level level,
                    const char *message);
+/* The same for a problem with subjects (base/status/subjects.h), which are truncated if necessary.
+ */
+void agent_problem_about(struct agent *agent, const char *reason, enum problem_level level,
+                         const char *subjects, const char *message);
 /* Sets the problem to `what` followed by the message of `error`, or clears it if the code is
  * ERROR_NONE. */
 void agent_failure(struct agent *agent, const char *reason, const char *what,

@@ -290,7 +290,14 @@ static bool is_reported(const struct agent *agent, const struct core_problem *pr
 void agent_problem(struct agent *agent, const char *reason, enum problem_level level,
                    const char *message)
 {
-    const struct core_problem problem = core_problem_of(reason, level, message);
+    agent_problem_about(agent, reason, level, "", message);
+}
+
+void agent_problem_about(struct agent *agent, const char *reason, enum problem_level level,
+                         const char *subjects, const char *message)
+{
+    struct core_problem problem = core_problem_of(reason, level, message);
+    TEXT_COPY(problem.subjects, subjects);
     if (is_reported(agent, &problem))
         return;
     agent_defer(agent, EVENT_PROBLEM)->problem = problem;

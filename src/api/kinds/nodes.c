@@ -208,6 +208,20 @@ static json_t *node_gpus(const struct wire_resources *capacity,
     return list;
 }
 
+/* Returns the subjects of the node's problems by the type of their condition, or NULL if none has
+ * any. */
+static json_t *subjects_by_condition(const struct core_member_details *details)
+{
+    json_auto_t *subjects = json_object();
+    for (size_t i = 0; i < details->problems_count; i++) {
+        const struct wire_problem *problem = &details->problems[i];
+        if (problem->subjects.size_bytes > 0)
+            json_object_setn_new(subjects, (const char *)problem->reason.data,
+                                 problem->reason.size_bytes, present_text(problem->subjects));
+    }
+    return json_object_size(subjects) > 0 ? json_incref(subjects) : NULL;
+}
+
 json_t *nodes_present(struct api *api, const struct core_member *member)
 {
     const struct core_member_details details = core_member_details(api->host.core, member->node);
@@ -243,6 +257,7 @@ json_t *nodes_present(struct api *api, const struct core_member *member)
         json_object_set_new(own, "allocated", resources(details.allocated));
     if (record->capacity.gpus_count > 0)
         json_object_set_new(own, "gpus", node_gpus(&record->capacity, details.allocated));
+    json_object_set_new(own, "subjects", subjects_by_condition(&details));
     json_object_set_new(status, "shoal", own);
     json_t *node = json_pack("{s:s, s:s, s:{s:o, s:s, s:o, s:o, s:o}, s:o, s:o}", "apiVersion",
                              "v1", "kind", "Node", "metadata", "name", present_text(record->name),

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "base/utf8.h"
@@ -36,16 +37,15 @@ struct core_problem core_problem(const struct core *core, const char *reason)
 bool core_problem_equal(const struct core_problem *a, const struct core_problem *b)
 {
     return string_equal(a->reason, b->reason) && string_equal(a->message, b->message) &&
+           string_equal(a->subjects, b->subjects) &&
            (a->level == b->level || a->message[0] == '\0');
 }
 
-bool problems_set(struct core *core, const char *reason, enum problem_level level,
-                  const char *message)
+bool problems_put(struct core *core, struct core_problem problem)
 {
     struct problems *problems = &core->problems;
-    const struct core_problem problem = core_problem_of(reason, level, message);
-    const struct core_problem before = core_problem(core, reason);
-    size_t at = find(problems, reason);
+    const struct core_problem before = core_problem(core, problem.reason);
+    size_t at = find(problems, problem.reason);
     if (core_problem_equal(&problem, &before))
         return false;
     if (at == problems->count) {
@@ -61,6 +61,12 @@ bool problems_set(struct core *core, const char *reason, enum problem_level leve
     return true;
 }
 
+bool problems_set(struct core *core, const char *reason, enum problem_level level,
+                  const char *message)
+{
+    return problems_put(core, core_problem_of(reason, level, message));
+}
+
 static size_t append_level(const struct problems *problems, enum problem_level level,
                            struct wire_problem *list, size_t count)
 {
@@ -70,6 +76,7 @@ static size_t append_level(const struct problems *problems, enum problem_level l
             list[count++] = (struct wire_problem){
                 .reason = {(const uint8_t *)problem->reason, strlen(problem->reason)},
                 .message = {(const uint8_t *)problem->message, strlen(problem->message)},
+                .subjects = bytes_of_string(problem->subjects),
                 .warning = level == PROBLEM_WARNING,
             };
     }

@@ -238,8 +238,7 @@ static void dispatch(struct core *core, const struct event *event)
         report_to_controllers(core, event);
         return;
     case EVENT_PROBLEM:
-        (void)problems_set(core, event->problem->reason, event->problem->level,
-                           event->problem->message);
+        (void)problems_put(core, *event->problem);
         node_health_note_problems(core);
         return;
     case EVENT_SHUTDOWN:

@@ -31,7 +31,7 @@ foreach name : ['audit_log', 'build_layers', 'builder_process', 'configs', 'disp
       'peer_file': ['-Wl,--wrap=core_next_member,--wrap=core_has_synchronized'],
       'peer_nodes': ['-Wl,--wrap=core_self,--wrap=core_member_record,--wrap=core_link'],
       'peer_source': ['-Wl,--wrap=jobs_call,--wrap=ranking_add_members,--wrap=bridge_open,--wrap=image_store_list_users'],
-      'predecessor': ['-Wl,--wrap=agent_problem,--wrap=jobs_call,--wrap=core_next_member,--wrap=peer_get,--wrap=http_read_all',
+      'predecessor': ['-Wl,--wrap=agent_problem_about,--wrap=jobs_call,--wrap=core_next_member,--wrap=peer_get,--wrap=http_read_all',
         '-Wl,--wrap=core_member_is_listed,--wrap=core_member_details',
         '-Wl,--wrap=volume_each,--wrap=volume_find,--wrap=volume_facts_assess,--wrap=replica_each'],
       'volume_send': ['-Wl,--wrap=core_get,--wrap=runtime_uses_path,--wrap=volume_find'],

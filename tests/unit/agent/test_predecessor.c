@@ -6,6 +6,7 @@
 
 #include "base/array.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/cluster/peer_request.h"
 #include "src/agent/state/problems.h"
@@ -28,6 +29,7 @@ static const struct example {
     const char *listing;   /* NULL if the peer does not respond. */
     enum volume_loss own;
     bool is_down, is_removed, has_many, is_unassessed, has_replica;
+    bool is_old; /* The peer runs 0.4.0. */
 } examples[] =
     {
         {.advice = NULL},
@@ -43,6 +45,7 @@ static const struct example {
         {"no response", .published = PVC},
         {NULL, .published = PVC "2"},
         {"no response", PVC "2", .has_many = true},
+        {"no response", PVC "2", .is_old = true},
         {"shoal node remove m2", PVC, .is_down = true},
         {NULL, PVC "2", .is_down = true},
         {NULL, PVC, .is_down = true, .is_removed = true},
@@ -53,10 +56,11 @@ static const struct agent_options options = {.data_dir = "/dev/null"};
 static struct agent self = {.options = &options, .name = "m1"};
 static struct core_problem published;
 
-WRAP(void, agent_problem, struct agent *agent, const char *reason, enum problem_level level,
-     const char *message)
+WRAP(void, agent_problem_about, struct agent *agent, const char *reason, enum problem_level level,
+     const char *subjects, const char *message)
 {
     published = core_problem_of(reason, level, message);
+    TEXT_COPY(published.subjects, example->is_old ? "" : subjects);
 }
 
 WRAP(void, jobs_call, struct jobs *jobs, void (*function)(void *, void *), void *argument)
@@ -73,7 +77,8 @@ WRAP(struct core_member_details, core_member_details, const struct core *core, u
 {
     static struct wire_problem problem;
     problem = (struct wire_problem){.reason = bytes_of_string(published.reason),
-                                    .message = bytes_of_string(published.message)};
+                                    .message = bytes_of_string(published.message),
+                                    .subjects = bytes_of_string(published.subjects)};
     return (struct core_member_details){.problems = &problem,
                                         .problems_count = example->published != NULL};
 }

@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/status/cause.h"
+#include "base/status/subjects.h"
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/kind.h"
@@ -26,36 +27,41 @@
 /* ---- The problem of a node with such data */
 
 #define PREDECESSOR_PROBLEM "VolumesWithoutPVC"
-/* Precedes the names. A message without it may concern any PVC. */
-#define LOST_NAMES "; new PVCs wait if named"
-
-static void append_lost_name(struct buf *text, const char *claim_key)
-{
-    struct model_key key;
-    if (model_key_parse(claim_key, &key))
-        buf_printf(text, " \"%s/%s\"", key.namespace_name, key.name);
-}
 
 void predecessor_publish(struct agent *agent, json_t *claims)
 {
     static const char unknown[] = "the PVC of a volume is not known in this cluster";
-    buf_auto_t text = BUF_INIT;
+    buf_auto_t text = BUF_INIT, subjects = BUF_INIT;
+    struct model_key key;
     if (json_object_size(claims) > 0)
-        buf_printf(&text, "%s" LOST_NAMES, unknown);
-    JSON_OBJECT_FOREACH (claim_key, unused, claims)
-        append_lost_name(&text, claim_key);
-    agent_problem(agent, PREDECESSOR_PROBLEM, PROBLEM_WARNING,
-                  text.size_bytes <= WIRE_PROBLEM_MESSAGE_BYTES_MAX ? buf_text(&text) : unknown);
+        buf_printf(&text, "%s; new PVCs wait if named", unknown);
+    JSON_OBJECT_FOREACH (claim_key, unused, claims) {
+        if (!model_key_parse(claim_key, &key))
+            continue;
+        buf_printf(&text, " \"%s/%s\"", key.namespace_name, key.name);
+        buf_printf(&subjects, "%s/%s,", key.namespace_name, key.name);
+    }
+    static_assert(WIRE_PROBLEM_SUBJECTS_BYTES_MAX >= WIRE_PROBLEM_MESSAGE_BYTES_MAX,
+                  "the subjects fit if the message does");
+    const bool fits = text.size_bytes <= WIRE_PROBLEM_MESSAGE_BYTES_MAX;
+    agent_problem_about(agent, PREDECESSOR_PROBLEM, PROBLEM_WARNING,
+                        fits ? buf_text(&subjects) : "", fits ? buf_text(&text) : unknown);
 }
 
+/* A problem has no subjects if there are too many, or if its node runs 0.4.0. It may then concern
+ * any PVC, and waiting is safer than starting one with an empty volume. */
 static bool problem_concerns(const struct wire_problem *problem, const char *claim_key)
 {
-    const struct bytes text = problem->message;
-    buf_auto_t name = BUF_INIT;
-    append_lost_name(&name, claim_key);
-    return bytes_equal_string(problem->reason, PREDECESSOR_PROBLEM) && text.size_bytes > 0 &&
-           (memmem(text.data, text.size_bytes, LOST_NAMES, strlen(LOST_NAMES)) == NULL ||
-            memmem(text.data, text.size_bytes, buf_text(&name), name.size_bytes) != NULL);
+    buf_auto_t subjects = BUF_INIT, name = BUF_INIT;
+    struct model_key key;
+    if (!bytes_equal_string(problem->reason, PREDECESSOR_PROBLEM) ||
+        problem->message.size_bytes == 0)
+        return false;
+    if (problem->subjects.size_bytes == 0 || !model_key_parse(claim_key, &key))
+        return true;
+    buf_append_bytes(&subjects, problem->subjects);
+    buf_printf(&name, "%s/%s", key.namespace_name, key.name);
+    return subjects_have(buf_text(&subjects), buf_text(&name));
 }
 
 /* ---- The choice between an empty volume and the copies */

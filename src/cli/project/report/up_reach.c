@@ -7,7 +7,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/status/cause.h"
-#include "base/status/error_texts.h"
+#include "base/status/subjects.h"
 #include "base/text.h"
 #include "model/decode/ingress.h"
 #include "model/encoding/json_field.h"
@@ -16,17 +16,17 @@
 
 #define PROBE_TIMEOUT_MS 3000
 
-/* Appends the message of a condition of the node with this address, if that contains `part`. */
+/* Appends the message of a condition of the node with this address, if that is about `subject`.
+ * NULL stands for any subject. */
 static bool node_reports(const struct reach_view *view, const char *address, const char *type,
-                         const char *part, struct buf *problem)
+                         const char *subject, struct buf *problem)
 {
     JSON_ARRAY_FOREACH (node, view->nodes) {
         const json_t *condition = field_find(field_at(node, "status.conditions"), "type", type);
-        buf_auto_t message = BUF_INIT;
-        buf_printf(&message, "%s,", field_text(condition, "message"));
+        const char *subjects = field_text(field_at(node, "status.shoal.subjects"), type);
         if (field_find(field_at(node, "status.addresses"), "address", address) != NULL &&
             string_equal(field_text(condition, "status"), "True") &&
-            strstr(buf_text(&message), part) != NULL) {
+            (subject == NULL || subjects_have(subjects, subject))) {
             buf_printf(problem, "node %s: %s", project_name(node),
                        field_text(condition, "message"));
             return true;
@@ -38,12 +38,12 @@ static bool node_reports(const struct reach_view *view, const char *address, con
 /* Returns the first address of a Service or Ingress whose node does not report that it cannot serve
  * it. If there is none, returns NULL and sets `problem`. */
 static const char *working_address(const struct reach_view *view, const json_t *object,
-                                   const char *type, const char *part, struct buf *problem)
+                                   const char *type, const char *subject, struct buf *problem)
 {
     JSON_ARRAY_FOREACH (item, field_at(object, "status.loadBalancer.ingress")) {
         const char *address = field_text(item, "ip");
         buf_clear(problem);
-        if (!node_reports(view, address, type, part, problem))
+        if (!node_reports(view, address, type, subject, problem))
             return address;
     }
     return NULL;
@@ -70,18 +70,19 @@ void reach_check_port(const struct reach_view *view, const json_t *workload,
                       const struct compose_endpoint *endpoint, struct reach *reach)
 {
     const json_t *publisher = find_publisher(view->objects, workload, endpoint->port);
-    buf_auto_t part = BUF_INIT;
+    buf_auto_t subject = BUF_INIT;
     if (publisher == NULL || endpoint->address != NULL)
         return;
-    buf_printf(&part, ERROR_TEXT_SERVICE_PORT "/%s,", endpoint->port, view->project->namespace_name,
-               project_name(publisher));
+    buf_printf(&subject, "%s/%s:%u", view->project->namespace_name, project_name(publisher),
+               endpoint->port);
     /* The pod's own node is the best choice, because it preserves the client's address. */
     if (field_find(field_at(publisher, "status.loadBalancer.ingress"), "ip", reach->address) !=
             NULL &&
-        !node_reports(view, reach->address, "ServicePortInUse", buf_text(&part), &reach->problem))
+        !node_reports(view, reach->address, "ServicePortInUse", buf_text(&subject),
+                      &reach->problem))
         return;
     const char *address =
-        working_address(view, publisher, "ServicePortInUse", buf_text(&part), &reach->problem);
+        working_address(view, publisher, "ServicePortInUse", buf_text(&subject), &reach->problem);
     if (address != NULL) {
         reach->address = address;
         return;
@@ -144,7 +145,7 @@ void reach_check_ingress(const struct reach_view *view, const struct compose_end
     else if (!field_true(ingress, "status.shoal.routed"))
         buf_append_text(&reach->problem, problem);
     else
-        (void)working_address(view, ingress, "IngressUnavailable", "", &reach->problem);
+        (void)working_address(view, ingress, "IngressUnavailable", NULL, &reach->problem);
     if (reach->problem.size_bytes > 0) {
         reach->state = REACH_TAKEN;
     } else if (!field_true(ingress, "status.shoal.certified")) {
