@@ -428,6 +428,7 @@ struct core_member_details {
     bool assignments_complete;
     const struct wire_resources *allocated; /* NULL until known. */
     struct bytes pressure; /* Why the member accepts no new pods; empty if it accepts them. */
+    bool is_in_safe_mode;
     /* Why the member's pods cannot reach other nodes; empty if they can. */
     struct bytes network_problem;
     struct bytes overlap; /* A route of the node that overlaps a cluster subnet; empty if none. */

@@ -45,8 +45,6 @@ bool core_has_recorded_culprits(const struct core *core);
 
 /* ---- Safe mode (core_config.safe_mode) */
 
-/* Why the node accepts no new pods, as other nodes see it in `core_member_details.pressure`. */
-#define CORE_SAFE_MODE_PRESSURE "the agent runs with --safe-mode"
 bool core_is_in_safe_mode(const struct core *core);
 
 /* ---- reading; valid until the next core_step */

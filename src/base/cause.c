@@ -39,6 +39,7 @@ static const char *const names[] = {
     [CAUSE_CANNOT_MOUNT] = "CannotMount",
     [CAUSE_EARLIER_CLAIM] = "EarlierClaim",
     [CAUSE_NO_MAJORITY] = "NoMajority",
+    [CAUSE_AWAITS_GANG] = "AwaitsGang",
     [CAUSE_UPDATE_DOWNLOADS] = "UpdateDownloads",
     [CAUSE_UPDATE_DOWNLOAD_FAILED] = "UpdateDownloadFailed",
     [CAUSE_PROGRAM_MISSING] = "ProgramMissing",

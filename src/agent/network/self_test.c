@@ -2,7 +2,6 @@
 
 #include "base/big_endian.h"
 #include "base/memory.h"
-#include "shoal/quarantine.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/network/net_probes.h"
 #include "src/agent/network/network_internal.h"
@@ -94,8 +93,7 @@ static void add_affected(struct affected *affected, const struct core_member *me
 
 static bool is_in_safe_mode(const struct core *core, const struct core_member *member)
 {
-    return bytes_equal_string(core_member_details(core, member->node).pressure,
-                              CORE_SAFE_MODE_PRESSURE);
+    return core_member_details(core, member->node).is_in_safe_mode;
 }
 
 /* Returns true if the member cannot respond to probes, and reports that itself. */

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "image/repair.h"
 #include "model/admission/runtime_class.h"
@@ -184,6 +185,7 @@ static bool gang_is_ready(struct agent *agent, struct agent_pod *pod, struct pul
         return true;
     TEXT_FORMAT(wait->reason, "ContainerCreating");
     TEXT_COPY(wait->message, message);
+    wait->cause = CAUSE_AWAITS_GANG;
     return false;
 }
 

@@ -14,7 +14,6 @@
 #include "model/pod/qos.h"
 #include "model/units/quantity.h"
 #include "model/validation/node.h"
-#include "shoal/quarantine.h"
 #include "src/api/changes/changes.h"
 #include "src/api/kinds/kinds.h"
 #include "src/api/status/status.h"
@@ -134,7 +133,7 @@ static json_t *conditions(const struct core *core, const struct core_member *mem
 {
     const struct core_member_details details = core_member_details(core, member->node);
     json_t *ready = ready_condition(core, member, now);
-    bool is_safe = bytes_equal_string(details.pressure, CORE_SAFE_MODE_PRESSURE);
+    bool is_safe = details.is_in_safe_mode;
     json_t *disk = is_safe ? condition("SafeMode", details.pressure, "AgentInSafeMode", "", ready)
                            : condition("DiskPressure", details.pressure, "NodeHasDiskPressure",
                                        "NodeHasNoDiskPressure", ready);

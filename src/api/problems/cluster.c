@@ -256,7 +256,7 @@ static void add_conditions(struct problem_scan *scan, const struct core_member *
     char name[256], label[264], reason[WIRE_PROBLEM_REASON_BYTES_MAX + 1];
     const struct finding node = {.kind = &model_kind_node, .name = name, .label = label};
     TEXT_FORMAT(label, "node %s", nodes_name(scan->api, member->node, name));
-    if (bytes_equal_string(details.pressure, CORE_SAFE_MODE_PRESSURE))
+    if (details.is_in_safe_mode)
         add_condition(scan, node, &safe_mode, "manages no pods: ", details.pressure);
     else
         add_condition(scan, node, &disk_pressure, "takes no new pods: ", details.pressure);

@@ -423,6 +423,7 @@ struct core_member_details core_member_details(const struct core *core, uint64_t
             .assignments_complete = status->assignments_complete,
             .allocated = &status->allocated,
             .pressure = status->pressure,
+            .is_in_safe_mode = status->safe_mode,
             .network_problem = status->network_problem,
             .overlap = status->route_overlap,
             .problems = status->problems,

@@ -93,7 +93,7 @@ static void start(struct core *core)
     sole_voter_start(core);
     resources_publish(core);
     if (core->config.safe_mode)
-        note_pressure(core, bytes_of_string(CORE_SAFE_MODE_PRESSURE));
+        note_pressure(core, bytes_of_string("the agent runs with --safe-mode"));
 }
 
 static void report_to_membership(struct core *core, const struct event *event)

@@ -122,7 +122,8 @@ static void nominate(const struct reconcile_context *ctx, struct control_pod *po
     ctx->control->allocator_changed = ctx->control->capacity_freed = true;
     assignment.requests = (struct wire_resources){.pods = 1};
     if (!pod->files.is_fetching)
-        assignment_set_message(&assignment, CAUSE_NONE, bytes_of_string(GANG_DOWNLOAD_MESSAGE));
+        assignment_set_message(&assignment, CAUSE_AWAITS_GANG,
+                               bytes_of_string(GANG_DOWNLOAD_MESSAGE));
     (void)pod_publish(ctx, &assignment, NULL, 0);
 }
 

@@ -9,8 +9,8 @@
 #include "effect/pod_use.h"
 #include "src/core/controllers/state/local_pods.h"
 
-/* The message of a gang's pod that waits for the downloads of the other pods. Other nodes compare
- * assignments with this text, so it is part of the protocol and must not be reworded. */
+/* The message of a gang's pod that waits for the downloads of the other pods. Its cause is
+ * CAUSE_AWAITS_GANG. */
 #define GANG_DOWNLOAD_MESSAGE "waiting until all pods of the Job have their images and volumes"
 
 /* Handles the driver's report about a download: that of a pod that has not started, or that of the

@@ -133,9 +133,9 @@ const char *control_gang_wait(const struct store *store, const uint8_t pod_uid[s
              brief->state != WIRE_ASSIGNMENT_STATE_WAITING))
             continue;
         const struct wire_assignment *rank = store_assignment(store, brief->node, brief->pod_uid);
-        /* A pod has no container statuses until it is in its node's runtime. */
-        if (rank != NULL && rank->containers_count == 0 &&
-            !bytes_equal_string(rank->message, GANG_DOWNLOAD_MESSAGE))
+        /* A pod has no container statuses until it is in its node's runtime. A node of 0.4.0 sends
+         * no cause, so its pods enter the runtime first: it does recognize this node's message. */
+        if (rank != NULL && rank->containers_count == 0 && rank->cause != CAUSE_AWAITS_GANG)
             return GANG_DOWNLOAD_MESSAGE;
     }
     return NULL;

@@ -44,6 +44,7 @@ void records_publish_status(struct core *core)
         .problems_count = problems_publish(core, problems),
         .assignments_complete = core->assignments_complete,
         .lacks_state = core->lacks_state,
+        .safe_mode = core->config.safe_mode,
         .lacks_streams = paths_lack_streams(core),
         .healing_paused = core->side.state == SIDE_MINORITY,
         .pressure = {(const uint8_t *)core->pressure, strlen(core->pressure)},

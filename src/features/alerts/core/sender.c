@@ -13,7 +13,7 @@ static bool can_send(const struct core *core, const struct core_member *member)
         if (bytes_equal_string(details.problems[i].reason, CORE_PROBLEM_UNSYNCHRONIZED))
             return false;
     return (member->status == CORE_MEMBER_ALIVE || member->status == CORE_MEMBER_SUSPECT) &&
-           !member->banned && !bytes_equal_string(details.pressure, CORE_SAFE_MODE_PRESSURE);
+           !member->banned && !details.is_in_safe_mode;
 }
 
 uint64_t core_alerts_sender(const struct core *core)

@@ -1,6 +1,7 @@
 /* Tests the attempts of a gang of three on two nodes, each with room for two ranks. */
 #include <stdlib.h>
 
+#include "base/status/cause.h"
 #include "controllers/gangs.h"
 #include "model/encoding/json_field.h"
 #include "src/core/controllers/jobs/gang_attempts.h"
@@ -248,11 +249,10 @@ START_TEST(ranks_wait_for_the_last_download)
     world_apply_gang(&world, 0, IMAGE, SIZE, "");
     world_run(&world, 1000);
     (void)wait_of_rank(SIZE - 1, &index, uid);
-    world_pod_waits(&world, index, uid, "pulling");
+    world_pod_waits(&world, index, uid, CAUSE_NONE, "pulling");
     for (uint32_t i = 0; i < SIZE - 1; i++) {
-        const char *message = wait_of_rank(i, &index, uid);
-        ck_assert_ptr_nonnull(message);
-        world_pod_waits(&world, index, uid, message);
+        ck_assert_ptr_nonnull(wait_of_rank(i, &index, uid));
+        world_pod_waits(&world, index, uid, CAUSE_AWAITS_GANG, "x");
         world_run(&world, 10000);
     }
     ck_assert_ptr_nonnull(wait_of_rank(0, &index, uid));

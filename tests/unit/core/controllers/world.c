@@ -790,14 +790,14 @@ void world_pod_failed(struct world *world, size_t index, const uint8_t pod_uid[s
 }
 
 void world_pod_waits(struct world *world, size_t index, const uint8_t pod_uid[static 16],
-                     const char *message)
+                     enum cause cause, const char *message)
 {
     struct world_node *node = &world->nodes[index];
     struct port port = {.world = world, .node = node};
     const struct control_output output = output_of(&port);
     const struct control_view view = view_of(world, node);
-    struct wire_assignment status = {.state = WIRE_ASSIGNMENT_STATE_WAITING,
-                                     .message = bytes_of(message)};
+    struct wire_assignment status = {
+        .state = WIRE_ASSIGNMENT_STATE_WAITING, .cause = cause, .message = bytes_of(message)};
     memcpy(status.pod_uid, pod_uid, sizeof(status.pod_uid));
     control_pod_status(node->control, &view, &status, false, &output);
     take_effects(world, node);

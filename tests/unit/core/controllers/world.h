@@ -6,6 +6,7 @@
 
 #include <check.h>
 
+#include "base/status/cause.h"
 #include "controllers/control.h"
 #include "store/assignments.h"
 #include "store/objects.h"
@@ -171,7 +172,7 @@ void world_pod_lost(struct world *world, size_t index, const uint8_t pod_uid[sta
 void world_pod_failed(struct world *world, size_t index, const uint8_t pod_uid[static 16]);
 /* Reports that the pod waits, and is not in the runtime yet. */
 void world_pod_waits(struct world *world, size_t index, const uint8_t pod_uid[static 16],
-                     const char *message);
+                     enum cause cause, const char *message);
 /* Reports that the pod's container has exited now. */
 void world_pod_exited(struct world *world, size_t index, const uint8_t pod_uid[static 16],
                       int exit_code);

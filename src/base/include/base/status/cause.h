@@ -60,6 +60,7 @@ enum cause : uint16_t {
     CAUSE_CANNOT_MOUNT = 84,  /* A hostPath is unusable, or files cannot be copied to a volume. */
     CAUSE_EARLIER_CLAIM = 85, /* A node has the data of an earlier PVC of the same name. */
     CAUSE_NO_MAJORITY = 86,
+    CAUSE_AWAITS_GANG = 87, /* It has its files, but another pod of its gang does not. */
 
     /* Why a running pod is not replaced yet: its node downloads the files of the new template. */
     CAUSE_UPDATE_DOWNLOADS = 100,
