@@ -135,6 +135,7 @@ START_TEST(a_quota_counts_desired_replicas)
     expect_text("\"requests.cpu\":\"300m\"");
     again("POST", DEPLOYMENTS, DEPLOYMENT("api", 2), 403);
     expect_text("exceeded quota: q: requested: pods=2, used: 3, limited: 4");
+    ck_assert_ptr_nonnull(strstr(response.head, "Shoal-Cause: QuotaExceeded\r\n"));
     again("PUT", DEPLOYMENTS "/web/scale",
           "{\"apiVersion\":\"autoscaling/v1\",\"kind\":\"Scale\",\"metadata\":{\"name\":\"web\"},"
           "\"spec\":{\"replicas\":5}}",

@@ -1,4 +1,4 @@
-foreach name : ['backoff', 'bisect', 'cidr', 'intern', 'memory', 'percent', 'pod_rules', 'ranges', 'secure_hash', 'state_table', 'text', 'utf8']
+foreach name : ['backoff', 'bisect', 'cause', 'cidr', 'intern', 'memory', 'percent', 'pod_rules', 'ranges', 'secure_hash', 'state_table', 'text', 'utf8']
   test('base/' + name, executable('test_base_' + name, 'test_' + name + '.c', dependencies: [base_dep, check_dep]),
     suite: 'unit', timeout: 60)
 endforeach

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "base/array.h"
+#include "base/status/cause.h"
 #include "tests/unit/core/controllers/world.h"
 
 #define HIGH "\"priorityClassName\":\"system-cluster-critical\","
@@ -32,6 +33,32 @@ START_TEST(preemption_evicts_only_as_needed_and_victims_return)
     world_delete(&world, 3);
     world_run(&world, 20000);
     ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 4);
+}
+END_TEST
+
+/* A node of 0.4.0 sends no cause. It holds a decline for longer if it has failed to start the pod.
+ */
+static const struct {
+    enum cause cause;
+    const char *reason;
+    uint32_t hold_ms;
+    bool preempts;
+} declines[] = {
+    {CAUSE_SHORTAGE, "voll", 15000, true},         {CAUSE_HOST_PORT, "belegt", 15000, true},
+    {CAUSE_OTHER, "not enough cpu", 15000, false}, {CAUSE_NONE, "voll", 15000, true},
+    {CAUSE_NONE, "not enough cpu", 600000, false},
+};
+
+START_TEST(the_cause_of_a_decline_decides_and_its_words_do_not)
+{
+    world_apply_other(&world, 0, 1, &(struct world_spec){.replicas = 4, .image = 1, .cpu = "3"});
+    world_run(&world, 1000);
+    world_apply(&world, 2,
+                &(struct world_spec){.replicas = 1, .image = 2, .cpu = "3", .pod = HIGH});
+    world_run(&world, 100);
+    world_all_decline(&world, declines[_i].cause, declines[_i].reason, declines[_i].hold_ms);
+    world_run(&world, 10000);
+    ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).ready, declines[_i].preempts);
 }
 END_TEST
 
@@ -196,6 +223,8 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_set_timeout(tcase, 60);
     tcase_add_test(tcase, preemption_evicts_only_as_needed_and_victims_return);
+    tcase_add_loop_test(tcase, the_cause_of_a_decline_decides_and_its_words_do_not, 0,
+                        ARRAY_LENGTH(declines));
     tcase_add_loop_test(tcase, no_preemption_at_equal_priority_or_with_free_capacity, 0, 2);
     tcase_add_loop_test(tcase, a_budget_is_violated_only_if_nothing_else_helps, 0, 2);
     tcase_add_loop_test(tcase, a_conflicting_pod_is_preempted_and_awaited, 0,

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "controllers/pod_use.h"
@@ -787,6 +788,20 @@ void world_pod_failed(struct world *world, size_t index, const uint8_t pod_uid[s
     pod->ready = false;
     say_status(world, &world->nodes[index], uid, WIRE_ASSIGNMENT_STATE_FAILED, false, false);
     take_effects(world, &world->nodes[index]);
+}
+
+void world_all_decline(struct world *world, enum cause cause, const char *reason, uint32_t hold_ms)
+{
+    for (size_t i = 0; i < world->nodes_count; i++) {
+        const struct store_object *workload =
+            store_object_by_uid(world->nodes[i].store, world->workload_uid);
+        struct wire_decline decline = {.object_generation = workload->version.hlc,
+                                       .reason = bytes_of(reason),
+                                       .cause = cause,
+                                       .hold_ms = hold_ms};
+        ARRAY_COPY(decline.slot.workload_uid, world->workload_uid);
+        publish_decline(&(struct port){.world = world, .node = &world->nodes[i]}, &decline);
+    }
 }
 
 void world_pod_waits(struct world *world, size_t index, const uint8_t pod_uid[static 16],

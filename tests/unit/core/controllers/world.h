@@ -170,6 +170,8 @@ void world_pod_lost(struct world *world, size_t index, const uint8_t pod_uid[sta
 /* Reports that the pod was evicted. All its containers have terminated, but the pod still
  * exists. */
 void world_pod_failed(struct world *world, size_t index, const uint8_t pod_uid[static 16]);
+/* Has every node decline the first slot of the workload. */
+void world_all_decline(struct world *world, enum cause cause, const char *reason, uint32_t hold_ms);
 /* Reports that the pod waits, and is not in the runtime yet. */
 void world_pod_waits(struct world *world, size_t index, const uint8_t pod_uid[static 16],
                      enum cause cause, const char *message);
