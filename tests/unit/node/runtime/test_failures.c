@@ -11,6 +11,7 @@
 
 #include "base/array.h"
 #include "base/memory.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "runtime/health.h"
 #include "src/node/runtime/common/fs.h"
@@ -218,6 +219,12 @@ START_TEST(a_step_fails)
     ck_assert_uint_eq(end->started_wall_ms, 0);
     ck_assert_msg(strstr(end->message, steps[_i].message) != NULL, "%s: \"%s\"", steps[_i].name,
                   end->message);
+    /* The cause agrees with the message. It becomes the exit code of `shoal run`. */
+    const enum cause cause = !string_has_prefix(end->message, "exec ") ? CAUSE_NONE
+                             : strstr(end->message, "no such file") != NULL
+                                 ? CAUSE_PROGRAM_MISSING
+                                 : CAUSE_PROGRAM_NOT_EXECUTABLE;
+    ck_assert_msg(end->cause == cause, "%s: cause %u", steps[_i].name, end->cause);
     rig_wait_phase(&rig, 1, RUNTIME_PHASE_FAILED);
     /* Mounting through the image's links did not damage it. */
     char path[512];

@@ -15,6 +15,7 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "network/podnet.h"
 #include "os/file.h"
@@ -417,6 +418,7 @@ START_TEST(readiness_follows_the_probe)
     ck_assert_uint_eq(rig_pod(&rig, 1)->containers[0].restart_count, 0);
     ck_assert_str_eq(rig_pod(&rig, 1)->containers[0].message,
                      "readiness probe failed: command exited with code 1");
+    ck_assert_uint_eq(rig_pod(&rig, 1)->containers[0].cause, CAUSE_READINESS_FAILED);
 }
 END_TEST
 
@@ -514,6 +516,7 @@ START_TEST(a_failed_liveness_probe_restarts)
     rig_wait_restarts(&rig, 1, 1);
     ck_assert_ptr_nonnull(strstr(rig_pod(&rig, 1)->containers[0].last.message,
                                  "liveness probe failed: command exited with code 3: unhealthy"));
+    ck_assert_uint_eq(rig_pod(&rig, 1)->containers[0].last.cause, CAUSE_LIVENESS_FAILED);
 }
 END_TEST
 
