@@ -18,6 +18,7 @@ static const char *const names[] = {
     [CAUSE_VOLUME_NEEDS_POD] = "VolumeNeedsPod",
     [CAUSE_NOT_RUNNING] = "NotRunning",
     [CAUSE_CONNECTION_REFUSED] = "ConnectionRefused",
+    [CAUSE_INTERRUPTED] = "Interrupted",
     [CAUSE_SHORTAGE] = "Shortage",
     [CAUSE_HOST_PORT] = "HostPort",
     [CAUSE_ANTI_AFFINITY] = "AntiAffinity",

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/status/cause.h"
 #include "http1/request.h"
 #include "http1/response.h"
 #include "model/object/harm.h"
@@ -302,7 +303,7 @@ static void on_signal(uv_signal_t *signal, int number)
     uv_timer_stop(&client->pause);
     if (client->request == NULL || client->done || (is_first && client->request->outlasts_signal))
         return;
-    error_set(&error, ERROR_DENIED, "interrupted");
+    error_set_cause(&error, ERROR_DENIED, CAUSE_INTERRUPTED, "interrupted");
     client_drop_stream(client);
     fail(client, &error);
 }

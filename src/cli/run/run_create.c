@@ -276,7 +276,7 @@ static void delete_own_objects(const struct run *run, const json_t *objects, siz
 static bool may_have_succeeded(const struct error *error)
 {
     return error->code == ERROR_UNAVAILABLE || error->code == ERROR_TIMEOUT ||
-           error->code == ERROR_IO || string_equal(error->message, "interrupted");
+           error->code == ERROR_IO || error->cause == CAUSE_INTERRUPTED;
 }
 
 static int check_signals(const struct run *run, struct error *error)

@@ -33,6 +33,7 @@ enum cause : uint16_t {
     CAUSE_VOLUME_NEEDS_POD = 19, /* No node stores the volume, so only a pod can read it. */
     CAUSE_NOT_RUNNING = 20,      /* A session cannot start, because its container has exited. */
     CAUSE_CONNECTION_REFUSED = 21,
+    CAUSE_INTERRUPTED = 22, /* A signal ended the wait for a response. The request may succeed. */
 
     /* Why a node cannot run a pod. Preemption can remove the first three. */
     CAUSE_SHORTAGE = 40,
