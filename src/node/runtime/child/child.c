@@ -48,10 +48,10 @@ static int set_stdio(const struct child_fds *fds, struct step_failure *failure)
 {
     int null_fd = open("/dev/null", O_RDONLY | O_CLOEXEC | O_NOCTTY);
     if (null_fd < 0)
-        return step_fail(failure, STEP_EXEC, errno, "/dev/null");
+        return step_fail(failure, STEP_STREAMS, errno, "/dev/null");
     if (dup2(null_fd, STDIN_FILENO) < 0 || dup2(fds->stdout_fd, STDOUT_FILENO) < 0 ||
         dup2(fds->stderr_fd, STDERR_FILENO) < 0)
-        return step_fail(failure, STEP_EXEC, errno,
+        return step_fail(failure, STEP_STREAMS, errno,
                          "cannot redirect the container's stdin, stdout and stderr");
     return 0;
 }
@@ -80,7 +80,7 @@ static int set_streams(const struct runtime_container *container, const struct c
     if (container->terminal)
         mount_console();
     if (container->terminal && !container->init_process && ioctl(STDIN_FILENO, TIOCSCTTY, 0) < 0)
-        return step_fail(failure, STEP_EXEC, errno,
+        return step_fail(failure, STEP_STREAMS, errno,
                          "cannot set the container's controlling terminal");
     return 0;
 }

@@ -34,6 +34,7 @@ const char *step_name(uint32_t step)
         [STEP_PROGRAM] = "exec",
         [STEP_HOOK] = "run device hook",
         [STEP_LIBRARIES] = "update linker cache",
+        [STEP_STREAMS] = "set up streams",
     };
     return step < STEP_COUNT ? names[step] : "unknown step";
 }

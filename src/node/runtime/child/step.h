@@ -30,13 +30,14 @@ enum step {
     STEP_CWD,
     STEP_SECCOMP,
     STEP_IDENTITY,
-    STEP_EXEC,
+    STEP_EXEC, /* For a container, the agent takes this as a fault of its program. */
     STEP_LOG,
     /* execve() failed in pause.c; the text is the program name. The shim converts this to STEP_EXEC
      * with program_explain(). */
     STEP_PROGRAM,
     STEP_HOOK,
     STEP_LIBRARIES,
+    STEP_STREAMS,
     STEP_COUNT,
 };
 

@@ -54,7 +54,7 @@ int setup_streams(int channel_fd, const struct launch_streams *streams,
         streams->terminal ? create_terminal(channel_fd, streams) : create_pipes(channel_fd);
     return result == 0
                ? 0
-               : step_fail(failure, STEP_EXEC, errno,
+               : step_fail(failure, STEP_STREAMS, errno,
                            streams->terminal ? "cannot create a terminal for the container process"
                                              : "cannot create the standard streams");
 }

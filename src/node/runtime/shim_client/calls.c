@@ -126,7 +126,7 @@ static bool read_failure(const struct shim_failure *failure, char *text, size_t 
     text[0] = 0;
     if (step == STEP_NONE)
         return false;
-    if (step == STEP_EXEC || step == STEP_USER)
+    if (step == STEP_EXEC || step == STEP_USER || step == STEP_STREAMS)
         snprintf(text, size_bytes, "%s", words); /* The message needs no step name. */
     else
         snprintf(text, size_bytes, "%s: %s", step_name(step), words);

@@ -127,6 +127,17 @@ static void directory_is_a_file(struct rig_spec *spec)
     spec->containers[0].cwd = "/etc/passwd/below";
 }
 
+/* The error is ENOENT, but the program is not at fault. */
+static void no_dev_null(struct rig_spec *spec)
+{
+    static const struct runtime_volume volumes[] = {{.name = "disk"}};
+    static const struct runtime_mount mounts[] = {{.volume = "disk", .target = "/dev"}};
+    spec->pod.volumes = volumes;
+    spec->pod.volumes_count = 1;
+    spec->containers[0].mounts = mounts;
+    spec->containers[0].mounts_count = 1;
+}
+
 static void no_program(struct rig_spec *spec)
 {
     set_program(spec, "/bin/foo");
@@ -193,6 +204,7 @@ static const struct {
     {"huge_passwd", huge_passwd, "/etc/passwd in the image is larger than"},
     {"directory_is_a_file", directory_is_a_file,
      "working directory \"/etc/passwd/below\": Not a directory"},
+    {"no_dev_null", no_dev_null, "/dev/null: No such file or directory"},
     {"no_program", no_program, "exec \"/bin/foo\": no such file or directory in the image"},
     {"empty_program", empty_program, "exec \"\": no such file or directory in the image"},
     {"no_program_in_path", no_program_in_path,
