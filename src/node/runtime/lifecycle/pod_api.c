@@ -2,6 +2,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "os/clock.h"
 #include "src/node/runtime/lifecycle/retired.h"
@@ -32,7 +33,8 @@ int runtime_start_pod(struct runtime *runtime, const struct runtime_pod *spec, s
 int fail_absent_pod(const struct runtime *runtime, const char *id, struct error *error)
 {
     return runtime_is_retired(runtime, id)
-               ? error_set(error, ERROR_CONFLICT, "the pod is not running: it has finished")
+               ? error_set_cause(error, ERROR_CONFLICT, CAUSE_NOT_RUNNING,
+                                 "the pod is not running: it has finished")
                : error_set(error, ERROR_NOT_FOUND, "the pod is not on this node");
 }
 

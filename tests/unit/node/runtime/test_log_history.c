@@ -7,7 +7,9 @@
 #include <sys/mount.h>
 
 #include "base/memory.h"
+#include "base/status/cause.h"
 #include "base/text.h"
+#include "runtime/exec.h"
 #include "src/node/runtime/common/fs.h"
 #include "tests/unit/node/runtime/rig.h"
 
@@ -317,6 +319,21 @@ START_TEST(retired_pods_keep_only_their_logs)
 }
 END_TEST
 
+/* `shoal run -i` then shows the log of a command that has ended before it could attach. */
+START_TEST(a_retired_pod_is_not_running_for_a_session)
+{
+    struct runtime_exec *exec = NULL;
+    struct error error = ERROR_INIT;
+    rig_open(&rig);
+    run_and_retire(1);
+    rig_wait(&rig, has_no_pods, NULL, "the retirement");
+    ck_assert_int_eq(runtime_exec_attach(rig.runtime, rig_id(1), NULL, true,
+                                         &(struct runtime_exec_callbacks){}, &exec, &error),
+                     -1);
+    ck_assert_uint_eq(error.cause, CAUSE_NOT_RUNNING);
+}
+END_TEST
+
 START_TEST(a_retired_pod_is_adopted_if_its_status_was_lost)
 {
     rig_open(&rig);
@@ -358,6 +375,7 @@ static Suite *suite(void)
     tcase_add_test(c, the_longest_names_fit);
     tcase_add_test(c, a_read_error_does_not_delete_an_archive);
     tcase_add_test(c, retired_pods_keep_only_their_logs);
+    tcase_add_test(c, a_retired_pod_is_not_running_for_a_session);
     tcase_add_test(c, a_retired_pod_is_adopted_if_its_status_was_lost);
     tcase_add_test(c, a_damaged_retired_pod_can_be_removed);
     suite_add_tcase(s, c);
