@@ -56,7 +56,8 @@ static void on_created(void *context)
         agent_warn("%s", creation->error.message);
         utf8_repair(creation->error.message);
         json_object_set_new(agent->volumes->failures, creation->name,
-                            json_string(creation->error.message));
+                            json_pack("{s:s, s:i}", "message", creation->error.message, "cause",
+                                      (int)creation->error.cause));
         agent->volumes->next_round_boot_ms = agent_now().boot_ms + ROUND_PAUSE_MS;
     } else {
         volume_review_soon(agent); /* Reconciling fills in the new volume's manifest. */
@@ -102,8 +103,11 @@ static int start_creation(struct agent *agent, const char *claim_key,
     const json_t *failure = json_object_get(agent->volumes->failures, binding->volume);
     if (failure == NULL)
         failure = json_object_get(agent->volumes->earlier_failures, binding->volume);
-    return error_set(error, ERROR_UNAVAILABLE, "%s",
-                     failure != NULL ? json_text(failure) : "the volume is being created");
+    if (failure == NULL)
+        return error_set(error, ERROR_UNAVAILABLE, "the volume is being created");
+    return error_set_cause(error, ERROR_UNAVAILABLE,
+                           (enum cause)json_integer_value(json_object_get(failure, "cause")), "%s",
+                           json_text(json_object_get(failure, "message")));
 }
 
 /* ---- A pod's PVCs */

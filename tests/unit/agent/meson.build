@@ -33,6 +33,8 @@ foreach name : ['audit_log', 'build_layers', 'builder_process', 'configs', 'disp
       'peer_source': ['-Wl,--wrap=jobs_call,--wrap=ranking_add_members,--wrap=bridge_open,--wrap=image_store_list_users'],
       'predecessor': ['-Wl,--wrap=agent_problem_about,--wrap=jobs_call,--wrap=core_next_member,--wrap=peer_get,--wrap=http_read_all',
         '-Wl,--wrap=core_member_is_listed,--wrap=core_member_details',
+        '-Wl,--wrap=core_get,--wrap=pvc_find,--wrap=volume_receipt_read,--wrap=pvc_data,--wrap=pvc_is_inherited',
+        '-Wl,--wrap=pvc_sizing,--wrap=jobs_start',
         '-Wl,--wrap=volume_each,--wrap=volume_find,--wrap=volume_facts_assess,--wrap=replica_each'],
       'volume_send': ['-Wl,--wrap=core_get,--wrap=runtime_uses_path,--wrap=volume_find'],
       'image_load': ['-Wl,--wrap=image_load_begin,--wrap=image_load_finish,--wrap=image_load_abort']}.get(name, []),

@@ -6,12 +6,18 @@
 
 #include "base/array.h"
 #include "base/bytes.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/cluster/peer_request.h"
+#include "src/agent/podspec/podspec.h"
 #include "src/agent/state/problems.h"
+#include "src/agent/volumes/filesystem_choice.h"
+#include "src/agent/volumes/pvc.h"
 #include "src/agent/volumes/transfer/lost_pvc_search.h"
 #include "src/agent/volumes/volume_facts.h"
+#include "src/agent/volumes/volumes_internal.h"
+#include "volume/receipt.h"
 #include "volume/replica.h"
 #include "volume/volume.h"
 
@@ -148,11 +154,73 @@ START_TEST(an_empty_volume_passes_over_no_copy)
 }
 END_TEST
 
+/* ---- A pod whose PVC is bound to this node, and has no volume yet */
+
+WRAP(const struct store_object *, core_get, const struct core *core, const char *key)
+{
+    static const struct store_object pvc;
+    return &pvc;
+}
+
+WRAP(bool, pvc_find, const struct agent *agent, const char *claim_key, struct bound_pvc *ret_bound)
+{
+    *ret_bound = (struct bound_pvc){.binding = {.node = agent->identity.id, .volume = "new"}};
+    return true;
+}
+
+WRAP(int, volume_receipt_read, const char *data_dir, const char *name,
+     struct volume_receipt *ret_receipt, struct error *error)
+{
+    return 0;
+}
+
+WRAP(json_t *, pvc_data, const struct agent *agent, const char *claim_key,
+     const struct model_binding *binding, struct error *error)
+{
+    return NULL;
+}
+
+WRAP(bool, pvc_is_inherited, const struct agent *agent, const struct bound_pvc *bound)
+{
+    return false;
+}
+
+WRAP(struct volume_sizing, pvc_sizing, const struct agent *agent, const char *claim_key)
+{
+    return (struct volume_sizing){};
+}
+
+WRAP(bool, jobs_start, struct jobs *jobs, void (*run)(void *), void (*ended)(void *), void *context)
+{
+    run(context);
+    ended(context);
+    return true;
+}
+
+START_TEST(a_pod_learns_the_cause_of_its_wait)
+{
+    static struct volumes volumes;
+    static struct podspec podspec;
+    const struct model_volume volume = {.name = "v", .kind = MODEL_VOLUME_CLAIM, .claim = "data"};
+    struct error error = ERROR_INIT;
+    example = &(struct example){.own = VOLUME_LOST_COPY};
+    self.jobs = jobs_new(uv_default_loop(), &self);
+    self.volumes = &volumes;
+    self.closing = true; /* No other work is scheduled. */
+    podspec.spec =
+        (struct model_pod){.namespace_name = "a", .volumes = &volume, .volumes_count = 1};
+    ck_assert_int_eq(pvc_read(&self, &podspec, &error), -1);
+    ck_assert_msg(strstr(error.message, "adopt near") != NULL, "%s", error.message);
+    ck_assert_uint_eq(error.cause, CAUSE_EARLIER_CLAIM);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("agent/predecessor");
     TCase *cases = tcase_create("predecessor");
     tcase_add_loop_test(cases, an_empty_volume_passes_over_no_copy, 0, ARRAY_LENGTH(examples));
+    tcase_add_test(cases, a_pod_learns_the_cause_of_its_wait);
     suite_add_tcase(suite, cases);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
