@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "shoal/pod_objects.h"
 #include "src/api/changes/changes.h"
@@ -68,6 +69,7 @@ static void encode_terminating(struct wire_assignment assignment, wall_ms_t now_
     assignment.reason = bytes_of_string("Disrupted");
     assignment.disruption = bytes_of_string("DeletionByTaintManager");
     assignment.message = bytes_of_string("the pod's node was lost");
+    assignment.cause = CAUSE_NONE;
     wire_assignment_encode(&assignment, encoded);
 }
 

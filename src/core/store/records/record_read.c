@@ -9,6 +9,7 @@
 
 #include "base/bytes.h"
 #include "base/minmax.h"
+#include "base/status/cause.h"
 #include "src/core/store/encoding/brief_cache.h"
 #include "store/pod_phase.h"
 #include "store/pods.h"
@@ -46,6 +47,7 @@ static const struct wire_assignment *shown(const struct store *store, uint32_t i
     space->ready_wall_ms = 0;
     space->reason = (struct bytes){(const uint8_t *)reason, sizeof(reason) - 1};
     space->message = (struct bytes){(const uint8_t *)message, sizeof(message) - 1};
+    space->cause = CAUSE_NONE;
     return space;
 }
 

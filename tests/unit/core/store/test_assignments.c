@@ -5,6 +5,7 @@
 
 #include "base/array.h"
 #include "base/bytes.h"
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "src/core/store/records/records.h"
 #include "store/loops.h"
@@ -248,6 +249,20 @@ START_TEST(stale_assignments_are_stored_but_hidden)
 END_TEST
 
 /* Fails if is_stale() ignores `complete`. */
+/* With its old cause, the pod would no longer hold back the other pods of its gang. */
+START_TEST(an_awaited_assignment_loses_its_cause_with_its_message)
+{
+    struct wire_assignment pod = make_assignment(2, 5, 1, 1, 9, 0);
+    pod.message = bytes_of_string("x");
+    pod.cause = CAUSE_AWAITS_GANG;
+    put_assignment(store, 0, &pod);
+    ck_assert_uint_eq(store_assignment(store, 2, pod.pod_uid)->cause, CAUSE_AWAITS_GANG);
+    store_set_node_stale(store, 2, 5);
+    ck_assert(store_await_assignment(store, 2, pod.pod_uid, true));
+    ck_assert_uint_eq(store_assignment(store, 2, pod.pod_uid)->cause, CAUSE_NONE);
+}
+END_TEST
+
 START_TEST(finished_assignments_outlive_their_node)
 {
     struct wire_assignment assignment = make_assignment(2, 5, 1, 1, 9, 0);
@@ -574,6 +589,7 @@ int main(void)
     tcase_add_test(tcase, a_node_with_only_a_status_uses_no_extra_memory);
     tcase_add_test(tcase, the_newest_complete_status_is_not_lost);
     tcase_add_test(tcase, stale_assignments_are_stored_but_hidden);
+    tcase_add_test(tcase, an_awaited_assignment_loses_its_cause_with_its_message);
     tcase_add_test(tcase, finished_assignments_outlive_their_node);
     tcase_add_test(tcase, assignments_raise_the_revision_of_their_workload);
     tcase_add_test(tcase, assignments_are_visited_in_pages);
