@@ -267,6 +267,17 @@ static bool try_skip(struct problem_scan *scan, const struct store_object *objec
     return is_skipped;
 }
 
+/* Implements `core_pod_render`. A Pod that has ended keeps its last state after its assignment is
+ * gone. One that is on no node has no slot in its state, so the report keeps the Pod's own. */
+static json_t *take_report(void *context, const struct wire_assignment *state,
+                           const char *node_name)
+{
+    struct report *report = context;
+    if (state->node != 0)
+        *report = report_of(state);
+    return NULL;
+}
+
 /* Diagnoses a standalone Pod that is on no node. A workload reports its own Pending pods. */
 void diagnose_pod(struct problem_scan *scan, const struct store_object *object, struct finding base)
 {
@@ -275,6 +286,7 @@ void diagnose_pod(struct problem_scan *scan, const struct store_object *object, 
         return;
     struct report report = {.cause = CAUSE_NONE};
     ARRAY_COPY(report.slot.workload_uid, object->uid);
+    (void)core_pod_state(scan->api->host.core, object->uid, NULL, take_report, &report);
     base.down_node = scan_outage_after(scan, object);
     add_pod(scan, pods_present_unassigned(scan->api, object), &report, base);
 }

@@ -427,6 +427,27 @@ START_TEST(the_hint_of_a_pod_fits_its_cause)
 }
 END_TEST
 
+START_TEST(an_evicted_pod_keeps_its_hint_after_its_assignment)
+{
+    static const char key[] = "namespace/default/pod/p/PodFailed";
+    again("POST", PODS,
+          "{\"metadata\":{\"name\":\"p\"},\"spec\":" POD_SPEC ",\"restartPolicy\":\"Never\"}}",
+          201);
+    rig_turn(&rig, 2000);
+    struct core_pod evicted = {.state = WIRE_ASSIGNMENT_STATE_FAILED,
+                               .reason = "Evicted",
+                               .message = "x",
+                               .cause = CAUSE_LOW_MEMORY};
+    rig_report(&rig, &evicted);
+    expect_text(key, "hint", "The node ran out of memory");
+    evicted.state = WIRE_ASSIGNMENT_STATE_RELEASED;
+    rig_report(&rig, &evicted);
+    rig_turn(&rig, 2000);
+    ck_assert_ptr_null(core_assignment_of_pod(rig.core, rig.pod_uid));
+    expect_text(key, "hint", "The node ran out of memory");
+}
+END_TEST
+
 #define CLAIM_VOLUME                                                                               \
     "\"volumes\":[{\"name\":\"v\",\"persistentVolumeClaim\":{\"claimName\":\"data\"}}]"
 
@@ -834,6 +855,7 @@ int main(void)
     tcase_add_loop_test(tcase, users_see_only_what_they_may_read, 0, ARRAY_LENGTH(viewers));
     tcase_add_test(tcase, a_scan_is_sliced_and_one_namespace_cannot_fill_it);
     tcase_add_loop_test(tcase, the_hint_of_a_pod_fits_its_cause, 0, ARRAY_LENGTH(causes));
+    tcase_add_test(tcase, an_evicted_pod_keeps_its_hint_after_its_assignment);
     tcase_add_loop_test(tcase, the_hint_of_an_unschedulable_pod_fits_its_cause, 0,
                         ARRAY_LENGTH(vacancies));
     tcase_add_test(tcase, a_denial_that_quotes_a_tenant_shows_no_command);
