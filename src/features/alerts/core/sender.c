@@ -6,6 +6,18 @@
 #include "src/core/step/core_internal.h"
 #include "src/features/alerts/core/alerts_internal.h"
 
+/* The first schema in which a node's status has the field `safe_mode`. */
+#define SAFE_MODE_SCHEMA 14
+
+/* An older agent reports safe mode as pressure. If its disk is merely full, it still sends alerts,
+ * and so does the next node. That is better than each leaving them to the other. */
+static bool may_be_in_safe_mode(const struct core_member *member,
+                                const struct core_member_details *details)
+{
+    return details->is_in_safe_mode ||
+           (member->record->schema < SAFE_MODE_SCHEMA && details->pressure.size_bytes > 0);
+}
+
 static bool can_send(const struct core *core, const struct core_member *member)
 {
     const struct core_member_details details = core_member_details(core, member->node);
@@ -13,7 +25,7 @@ static bool can_send(const struct core *core, const struct core_member *member)
         if (bytes_equal_string(details.problems[i].reason, CORE_PROBLEM_UNSYNCHRONIZED))
             return false;
     return (member->status == CORE_MEMBER_ALIVE || member->status == CORE_MEMBER_SUSPECT) &&
-           !member->banned && !details.is_in_safe_mode;
+           !member->banned && !may_be_in_safe_mode(member, &details);
 }
 
 uint64_t core_alerts_sender(const struct core *core)

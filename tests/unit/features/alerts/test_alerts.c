@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "tests/unit/core/step/cluster.h"
@@ -338,6 +339,30 @@ START_TEST(a_removed_receiver_leaves_nothing_behind)
 }
 END_TEST
 
+static const struct {
+    uint16_t schema; /* 0.4.0 has 13. */
+    bool has_pressure, is_in_safe_mode, sends;
+} senders[] = {
+    {.has_pressure = true, .sends = true},
+    {.is_in_safe_mode = true},
+    {.schema = 13, .sends = true},
+    {.schema = 13, .has_pressure = true},
+};
+
+START_TEST(a_node_that_may_be_in_safe_mode_is_not_the_sender)
+{
+    cluster_kill(&c, 0);
+    c.peers[0].schema = senders[_i].schema;
+    c.peers[0].safe_mode = senders[_i].is_in_safe_mode;
+    cluster_start(&c, 0);
+    if (senders[_i].has_pressure)
+        cluster_step(&c, 0,
+                     &(struct event){.kind = EVENT_PRESSURE, .payload = bytes_of_string("x")});
+    cluster_run(&c, 5000);
+    ck_assert_uint_eq(core_alerts_sender(c.peers[0].core), senders[_i].sends ? c.peers[0].node : 0);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("features/alerts");
@@ -356,6 +381,8 @@ int main(void)
     tcase_add_test(tcase, a_tenant_cannot_push_other_alerts_out_of_slack);
     tcase_add_test(tcase, alertmanager_is_reminded_until_the_end);
     tcase_add_test(tcase, a_removed_receiver_leaves_nothing_behind);
+    tcase_add_loop_test(tcase, a_node_that_may_be_in_safe_mode_is_not_the_sender, 0,
+                        ARRAY_LENGTH(senders));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
