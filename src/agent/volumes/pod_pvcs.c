@@ -55,9 +55,9 @@ static void on_created(void *context)
     if (creation->error.code != ERROR_NONE) {
         agent_warn("%s", creation->error.message);
         utf8_repair(creation->error.message);
-        json_object_set_new(agent->volumes->failures, creation->name,
-                            json_pack("{s:s, s:i}", "message", creation->error.message, "cause",
-                                      (int)creation->error.cause));
+        json_object_set_new(
+            agent->volumes->failures, creation->name,
+            json_pack("[s, i]", creation->error.message, (int)creation->error.cause));
         agent->volumes->next_round_boot_ms = agent_now().boot_ms + ROUND_PAUSE_MS;
     } else {
         volume_review_soon(agent); /* Reconciling fills in the new volume's manifest. */
@@ -100,14 +100,15 @@ static int start_creation(struct agent *agent, const char *claim_key,
             mem_free(creation);
         }
     }
+    /* A failure is stored as [message, cause]. */
     const json_t *failure = json_object_get(agent->volumes->failures, binding->volume);
     if (failure == NULL)
         failure = json_object_get(agent->volumes->earlier_failures, binding->volume);
     if (failure == NULL)
         return error_set(error, ERROR_UNAVAILABLE, "the volume is being created");
     return error_set_cause(error, ERROR_UNAVAILABLE,
-                           (enum cause)json_integer_value(json_object_get(failure, "cause")), "%s",
-                           json_text(json_object_get(failure, "message")));
+                           (enum cause)json_integer_value(json_array_get(failure, 1)), "%s",
+                           json_text(json_array_get(failure, 0)));
 }
 
 /* ---- A pod's PVCs */
