@@ -12,7 +12,7 @@
 #define SHOAL_AUTOSCALING_H
 
 #include "effect/pod_use.h"
-#include "service/on_demand.h"
+#include "service/scale_from_zero.h"
 #include "shoal/core.h"
 
 /* Returns true if this node decides for the autoscaler with this key. O(members). */

@@ -53,7 +53,7 @@ struct agent {
     /* Measured at startup, because sysfs can block the event loop. */
     struct wire_resources capacity;
     uint64_t pods_memory_bytes; /* Of the host, whatever --capacity says. */
-    bool behind_nat;            /* Peers cannot connect to `advertise` (cluster/reachability.h). */
+    bool behind_nat;            /* Peers cannot connect to `advertise` (cluster/nat_detection.h). */
     bool serves_api;            /* The API accepts clients. */
     bool serves_http;           /* The cluster has Ingresses, which the ingress proxy serves. */
 

@@ -18,7 +18,6 @@
 #include "src/agent/csi_node.h"
 #include "src/agent/device_scan.h"
 #include "src/agent/hooks.h"
-#include "src/agent/host_info.h"
 #include "src/agent/images/images.h"
 #include "src/agent/images/namespace_images.h"
 #include "src/agent/images/prune.h"
@@ -29,9 +28,10 @@
 #include "src/agent/network/network_watch.h"
 #include "src/agent/network/pod_network.h"
 #include "src/agent/network/services.h"
+#include "src/agent/node_capacity.h"
 #include "src/agent/pods/config_volumes.h"
 #include "src/agent/pods/csi_volumes.h"
-#include "src/agent/pods/model_activity.h"
+#include "src/agent/pods/model_use_and_early_download.h"
 #include "src/agent/pods/pod_object_changes.h"
 #include "src/agent/pods/pods.h"
 #include "src/agent/pods/secret_dir.h"
@@ -42,10 +42,10 @@
 #include "src/agent/state/step.h"
 #include "src/agent/volumes/capture.h"
 #include "src/agent/volumes/filesystems.h"
+#include "src/agent/volumes/orphaned_volume_review.h"
 #include "src/agent/volumes/replica_tasks.h"
 #include "src/agent/volumes/usage/monitor.h"
 #include "src/agent/volumes/volume_clone.h"
-#include "src/agent/volumes/volume_review.h"
 
 /* Retry interval for a pod whose image is missing. Loading an image retries immediately. */
 #define IMAGE_RETRY_MS  10000

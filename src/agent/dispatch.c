@@ -14,7 +14,7 @@
 #include "src/agent/images/loaded_images.h"
 #include "src/agent/images/pulls.h"
 #include "src/agent/ingress_proxy/ingress_proxy.h"
-#include "src/agent/listeners/api_port.h"
+#include "src/agent/listeners/api_port_and_certificate.h"
 #include "src/agent/listeners/connections.h"
 #include "src/agent/network/floating.h"
 #include "src/agent/network/metadata_access.h"
@@ -23,15 +23,15 @@
 #include "src/agent/network/services.h"
 #include "src/agent/pods/config_volumes.h"
 #include "src/agent/pods/csi_volumes.h"
-#include "src/agent/pods/model_activity.h"
+#include "src/agent/pods/model_use_and_early_download.h"
 #include "src/agent/pods/pod_object_changes.h"
 #include "src/agent/pods/pod_resize.h"
 #include "src/agent/pods/pods.h"
 #include "src/agent/state/step.h"
 #include "src/agent/volumes/filesystems.h"
+#include "src/agent/volumes/orphaned_volume_review.h"
 #include "src/agent/volumes/replica_tasks.h"
 #include "src/agent/volumes/volume_clone.h"
-#include "src/agent/volumes/volume_review.h"
 
 /* For each kind, what this node must update when an object changes. */
 static const struct dependents {

@@ -4,7 +4,7 @@
 
 #include "base/array.h"
 #include "src/agent/agent_internal.h"
-#include "src/agent/host_info.h"
+#include "src/agent/node_capacity.h"
 #include "src/agent/periodic_checks.h"
 #include "src/agent/state/step.h"
 #include "src/agent/volumes/capture_report.h"

@@ -54,7 +54,7 @@ const char *cli_command_alias(char *const *words, size_t count, bool is_compose,
 /* Returns a formatted string that lives as long as `cli`. */
 char *cli_keep(struct cli *cli, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
-/* ---- connect.c */
+/* ---- cluster_choice.c */
 /* Starts a new login through the identity provider of the kubeconfig's context. */
 int cli_log_in(struct cli *cli, struct error *error);
 /* Chooses the agent from the arguments, the environment and kubeconfig files, and sets the

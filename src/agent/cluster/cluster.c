@@ -5,8 +5,8 @@
 #include "base/memory.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/cluster/cluster_internal.h"
+#include "src/agent/keys/authority_and_data_keys.h"
 #include "src/agent/keys/keys.h"
-#include "src/agent/keys/purpose_keys.h"
 #include "src/agent/state/submit.h"
 
 void cluster_init(struct agent *agent)

@@ -8,7 +8,7 @@
 #include "src/agent/images/blob_proofs.h"
 #include "src/agent/images/blob_server.h"
 #include "src/agent/images/images_internal.h"
-#include "src/agent/images/prefetch.h"
+#include "src/agent/images/prefetch_loop.h"
 #include "src/agent/images/pulls.h"
 
 void images_init(struct agent *agent)

@@ -13,7 +13,7 @@
 #include "src/agent/agent_internal.h"
 #include "src/agent/images/images_internal.h"
 #include "src/agent/images/loaded_images.h"
-#include "src/agent/images/prefetch.h"
+#include "src/agent/images/prefetch_loop.h"
 #include "src/agent/images/pulls.h"
 #include "src/agent/jobs.h"
 

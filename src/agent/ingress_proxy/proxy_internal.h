@@ -43,7 +43,7 @@ static inline uint64_t now_us(void)
     return now.boot_ms * 1000 + now.sub_us;
 }
 
-/* stale_entries.c */
+/* table_cache_invalidation.c */
 void marks_on_demand_name(const char *namespace_name, struct buf *name);
 bool marks_add_service(void *context, const struct service *service);
 void marks_add_on_demand(struct ingress_proxy *ingress_proxy, const char *namespace_name);
@@ -55,13 +55,13 @@ void marks_add_namespace(struct ingress_proxy *ingress_proxy, const char *namesp
 /* Marks changed objects for rebuilding. Returns false if more changes remain. */
 bool marks_add_changes(struct ingress_proxy *ingress_proxy);
 
-/* object_entries.c */
+/* table_cache_build.c */
 uint32_t object_entries_dns_ip(const struct agent *agent);
 /* Appends the entries of `object`, which is a name in the table cache. */
 void object_entries_put(struct ingress_proxy *ingress_proxy, const char *object,
                         struct buf *frames);
 
-/* counter_reactions.c */
+/* canary_abort_and_wakeup.c */
 /* Returns true if the canary is stopped now. */
 bool reports_check_canary(void *user, const char *ingress, uint64_t requests_count,
                           uint64_t failed_count);

@@ -11,8 +11,8 @@
 #include "os/file.h"
 #include "os/space.h"
 #include "src/agent/agent_internal.h"
-#include "src/agent/ingress_proxy/dns_entries.h"
-#include "src/agent/ingress_proxy/service_entries.h"
+#include "src/agent/ingress_proxy/builtin_dns_names.h"
+#include "src/agent/ingress_proxy/service_dns_and_backends.h"
 
 /* Returns an unlinked file in which holes can be punched, or -1 with errno. */
 static int open_spool_file(const char *data_dir, struct space *ret_space)

@@ -13,7 +13,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "src/agent/agent_internal.h"
-#include "src/agent/listeners/api_port.h"
+#include "src/agent/listeners/api_port_and_certificate.h"
 #include "src/agent/listeners/audit_log.h"
 #include "src/agent/listeners/listeners_internal.h"
 #include "src/agent/network/services.h"

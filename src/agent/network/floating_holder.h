@@ -1,9 +1,10 @@
-/* Runs the conflict detection of each floating address (network/acd.h) against the kernel and the
- * network. floating.c supplies the goals. Addresses are in host byte order. */
+/* Runs the conflict detection of each floating address (network/address_conflict_detection.h)
+ * against the kernel and the network. floating.c supplies the goals. Addresses are in host byte
+ * order. */
 #ifndef SHOAL_AGENT_NETWORK_FLOATING_HOLDER_H
 #define SHOAL_AGENT_NETWORK_FLOATING_HOLDER_H
 
-#include "network/acd.h"
+#include "network/address_conflict_detection.h"
 #include "shoal/floating.h"
 
 struct agent;

@@ -20,9 +20,9 @@
 #include "service/floating.h"
 #include "service/port_requests.h"
 #include "src/agent/agent_internal.h"
-#include "src/agent/host_info.h"
-#include "src/agent/network/on_demand.h"
 #include "src/agent/network/port_watch.h"
+#include "src/agent/network/scale_to_zero_activity.h"
+#include "src/agent/node_capacity.h"
 #include "src/agent/state/problems.h"
 
 bool frontends_is_node(const struct frontends *batch, uint32_t ip)

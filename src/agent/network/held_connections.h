@@ -3,7 +3,7 @@
 #define SHOAL_AGENT_NETWORK_HELD_CONNECTIONS_H
 
 #include "network/holding.h"
-#include "service/on_demand.h"
+#include "service/scale_from_zero.h"
 
 /* The interval at which `held_advance` must be called while connections wait. */
 #define HELD_TICK_MS 20

@@ -4,7 +4,7 @@
 
 #include "network/firewall_advice.h"
 #include "network/path_probe.h"
-#include "src/agent/ingress_proxy/service_entries.h"
+#include "src/agent/ingress_proxy/service_dns_and_backends.h"
 
 struct agent;
 

@@ -5,8 +5,8 @@
 
 #include "base/bytes.h"
 #include "base/text.h"
+#include "model/pod/command_and_env.h"
 #include "model/pod/config_refs.h"
-#include "model/pod/process.h"
 #include "model/pod/sizes.h"
 #include "runtime/runtime.h"
 #include "src/agent/agent_internal.h"

@@ -14,7 +14,7 @@
 #include "model/kind.h"
 #include "model/pod/config_refs.h"
 #include "src/agent/agent_internal.h"
-#include "src/agent/listeners/api_port.h"
+#include "src/agent/listeners/api_port_and_certificate.h"
 #include "src/agent/podspec/pod_table.h"
 
 #define VOLUME_NAME "kube-api-access"

@@ -7,7 +7,7 @@
 /* Everything is in the podspec's arena. */
 struct podspec_grant {
     struct device_edits edits;             /* The targets of libraries are absolute here. */
-    const char *held[RUNTIME_DEVICES_MAX]; /* The names of the shares (device/shares.h). */
+    const char *held[RUNTIME_DEVICES_MAX]; /* The names of the shares (device/device_choice.h). */
     size_t held_count;
 };
 

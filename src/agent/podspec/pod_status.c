@@ -8,7 +8,7 @@
 #include "base/status/cause.h"
 #include "base/text.h"
 #include "base/utf8.h"
-#include "device/shares.h"
+#include "device/device_choice.h"
 #include "image/shared_digest.h"
 #include "network/podnet.h"
 #include "src/agent/agent_internal.h"

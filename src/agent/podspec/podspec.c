@@ -16,7 +16,7 @@
 #include "model/pod/compose_network.h"
 #include "model/pod/compose_settings.h"
 #include "model/pod/finish_requests.h"
-#include "src/agent/ingress_proxy/service_entries.h"
+#include "src/agent/ingress_proxy/service_dns_and_backends.h"
 #include "src/agent/podspec/pod_table.h"
 #include "src/agent/podspec/resolv_conf.h"
 

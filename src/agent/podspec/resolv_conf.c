@@ -1,6 +1,6 @@
 #include "src/agent/podspec/resolv_conf.h"
 
-#include "src/agent/ingress_proxy/service_entries.h"
+#include "src/agent/ingress_proxy/service_dns_and_backends.h"
 
 static void put_list(struct buf *text, const char *before, const struct model_strings *items)
 {

@@ -12,7 +12,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "http1/purpose.h"
+#include "http1/health_check_requests.h"
 #include "http1/request.h"
 #include "model/encoding/json_slice.h"
 #include "model/encoding/json_writer.h"

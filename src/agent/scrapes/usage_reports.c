@@ -12,7 +12,7 @@
 #include "src/agent/agent_internal.h"
 #include "src/agent/ingress_proxy/ingress_proxy.h"
 #include "src/agent/ingress_proxy/request_rates.h"
-#include "src/agent/network/on_demand.h"
+#include "src/agent/network/scale_to_zero_activity.h"
 #include "src/agent/podspec/devices.h"
 #include "src/agent/podspec/pod_table.h"
 #include "src/agent/scrapes/scrapes.h"

@@ -18,7 +18,7 @@
 #include "model/validation/canonical.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/cluster/labels.h"
-#include "src/agent/host_info.h"
+#include "src/agent/node_capacity.h"
 #include "src/agent/state/persistence.h"
 #include "src/agent/volumes/volumes_internal.h"
 #include "volume/manifest.h"

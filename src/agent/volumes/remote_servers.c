@@ -8,7 +8,7 @@
 #include "model/kube/kubernetes.h"
 #include "model/pod/volume_type.h"
 #include "src/agent/agent_internal.h"
-#include "src/agent/ingress_proxy/service_entries.h"
+#include "src/agent/ingress_proxy/service_dns_and_backends.h"
 #include "src/agent/volumes/volumes_internal.h"
 #include "transport/resolve.h"
 

@@ -12,10 +12,10 @@
 #include "src/agent/agent_internal.h"
 #include "src/agent/jobs.h"
 #include "src/agent/state/step.h"
+#include "src/agent/volumes/orphaned_volume_review.h"
 #include "src/agent/volumes/pvc.h"
 #include "src/agent/volumes/transfer.h"
 #include "src/agent/volumes/volume_facts.h"
-#include "src/agent/volumes/volume_review.h"
 #include "src/agent/volumes/volumes_internal.h"
 
 #define LOAD_RETRY_MS 1000

@@ -15,9 +15,9 @@
 #include "src/agent/jobs.h"
 #include "src/agent/state/step.h"
 #include "src/agent/state/submit.h"
+#include "src/agent/volumes/orphaned_volume_review.h"
 #include "src/agent/volumes/volume_facts.h"
 #include "src/agent/volumes/volume_reservation.h"
-#include "src/agent/volumes/volume_review.h"
 #include "volume/volume.h"
 
 struct adoption {

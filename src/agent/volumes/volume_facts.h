@@ -1,8 +1,9 @@
-/* Collects what this node knows about a volume, as input for `volume_assess` (volume/state.h). */
+/* Collects what this node knows about a volume, as input for `volume_assess`
+ * (volume/orphan_detection.h). */
 #ifndef SHOAL_AGENT_VOLUMES_VOLUME_FACTS_H
 #define SHOAL_AGENT_VOLUMES_VOLUME_FACTS_H
 
-#include "volume/state.h"
+#include "volume/orphan_detection.h"
 
 struct agent;
 struct replica;

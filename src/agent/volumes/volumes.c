@@ -2,9 +2,10 @@
 
 #include "base/memory.h"
 #include "src/agent/agent_internal.h"
-#include "src/agent/snapshots/snapshots.h"
+#include "src/agent/snapshots/snapshot_schedule.h"
 #include "src/agent/volumes/capture.h"
 #include "src/agent/volumes/filesystems.h"
+#include "src/agent/volumes/orphaned_volume_review.h"
 #include "src/agent/volumes/remote_servers.h"
 #include "src/agent/volumes/replica_tasks.h"
 #include "src/agent/volumes/transfer/move_send.h"
@@ -14,7 +15,6 @@
 #include "src/agent/volumes/usage/monitor.h"
 #include "src/agent/volumes/volume_adopt.h"
 #include "src/agent/volumes/volume_clone.h"
-#include "src/agent/volumes/volume_review.h"
 #include "src/agent/volumes/volume_usage.h"
 #include "src/agent/volumes/volumes_internal.h"
 

@@ -12,7 +12,7 @@
 #include "src/api/auth/rbac.h"
 #include "src/api/custom/definitions.h"
 #include "src/api/request/failures.h"
-#include "src/api/write/managers.h"
+#include "src/api/write/field_managers.h"
 
 /* Returns a new review object with the URL's API version and the given `spec`. */
 static json_t *begin(struct api_request *request, const char *kind, json_t *spec)

@@ -7,7 +7,7 @@
 #include "api/host/volumes.h"
 #include "base/memory.h"
 #include "src/api/admin/admin.h"
-#include "src/api/volumes/stranded.h"
+#include "src/api/volumes/only_copy_check.h"
 
 /* Default time to wait for the node's pods to start elsewhere, including image pulls. */
 #define MOVE_S_DEFAULT 120

@@ -7,7 +7,7 @@
 #include "model/encoding/json_slice.h"
 #include "model/object/adoption.h"
 #include "model/object/annotation.h"
-#include "model/object/implied.h"
+#include "model/object/implied_defaults.h"
 #include "model/object/scale_decision.h"
 #include "shoal/quarantine.h"
 #include "src/api/resource/resource.h"

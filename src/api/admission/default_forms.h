@@ -4,7 +4,8 @@
 
 #include "src/api/request/request.h"
 
-/* Removes the implied fields (model/object/implied.h) that a client was shown and writes back. */
+/* Removes the implied fields (model/object/implied_defaults.h) that a client was shown and writes
+ * back. */
 void defaults_match(const struct model_kind_info *kind, const json_t *stored, json_t *json);
 /* Replaces `object`, the result of validating `json`, by its minimal form if a value such as
  * `privileged: false` would otherwise restart pods. */

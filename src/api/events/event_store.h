@@ -18,7 +18,7 @@
 struct event_namespace {
     TAILQ_ENTRY(event_namespace) link;
     char name[MODEL_NAMESPACE_CHARS_MAX + 1];
-    struct text_table events;       /* An entry's mark is its delivery state (delivery.c). */
+    struct text_table events;       /* An entry's mark is its delivery state (replication.c). */
     bool undelivered;               /* Some Events may not have reached their holders. */
     uint64_t common_mark;           /* A mark that all entries are known to have, or 0. */
     bool is_in_transit;             /* The current delivery has some of them. */

@@ -17,7 +17,7 @@ void events_held_get(struct api_request *request);
 void events_held_merge(struct api_request *request);
 void events_held_put(struct api_request *request);
 
-/* ---- delivery.c */
+/* ---- replication.c */
 /* Checks whether Events must move to other holders. */
 void events_members_changed(struct api *api);
 void events_tick(struct api *api);

@@ -33,7 +33,7 @@ struct events {
     unsigned batch_halvings; /* A full batch may never cross a slow link in time. */
 };
 
-/* ---- delivery.c */
+/* ---- replication.c */
 struct holders holders_of(struct api *api, const char *namespace_name);
 /* Stores an Event here, and schedules its delivery. `delivered_to` is the identity of the holders
  * that the sender has given it to, or 0. */

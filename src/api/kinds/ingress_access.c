@@ -189,7 +189,8 @@ static bool have_same_users(const struct api_host *host, const struct model_ingr
            bytes_equal(bytes_of_buf(&a_users), bytes_of_buf(&b_users));
 }
 
-/* Agrees with `access_implies`, by which the proxy decides (routing/access.h). */
+/* Agrees with `access_implies`, by which the proxy decides
+ * (routing/address_lists_and_basic_auth.h). */
 static bool has_rules_of(const struct api_host *host, const struct model_ingress *ingress,
                          const char *other_key)
 {

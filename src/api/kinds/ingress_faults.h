@@ -1,4 +1,4 @@
-/* What is wrong with an Ingress, for its status and for `shoal status` (ingress.c). */
+/* What is wrong with an Ingress, for its status and for `shoal status` (ingress_status.c). */
 #ifndef SHOAL_API_KINDS_INGRESS_FAULTS_H
 #define SHOAL_API_KINDS_INGRESS_FAULTS_H
 

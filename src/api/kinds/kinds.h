@@ -105,7 +105,7 @@ void service_diagnose(struct api *api, const struct store_object *object, json_t
 void service_enrich(struct api *api, const struct store_object *object, json_t *json);
 bool service_choose(struct api_request *request, const struct resource_path *path, json_t *json);
 
-/* ---- autoscalers.c: hooks for `struct api_kind` */
+/* ---- autoscaler_status.c: hooks for `struct api_kind` */
 void scaled_enrich(struct api *api, const struct store_object *object, json_t *json);
 json_t *autoscaler_status(struct api *api, const struct store_object *object);
 /* Returns the kind that a reference in an autoscaler names, in any version, or NULL. */
@@ -158,7 +158,7 @@ bool apiservices_each(struct api *api, const char *namespace_name, struct list_c
 /* ---- disruption_budgets.c */
 json_t *budget_status(struct api *api, const struct store_object *object);
 
-/* ---- quotas.c */
+/* ---- quota_status.c */
 /* Checks the object against the ResourceQuotas of its namespace. Sends an error response and
  * returns false if it does not fit. */
 bool quotas_allow(struct api_request *request, const char *key, const struct model_object *object);

@@ -19,7 +19,7 @@ const struct store_object *lookup_get(const struct core *core, const struct mode
 /* Returns the canonical object with its sealed values decrypted. Values that cannot be decrypted
  * stay sealed, so they are not valid base64. */
 json_t *present_body(struct api *api, const struct store_object *object);
-/* Adds the defaults that are shown but not stored (model/object/implied.h). */
+/* Adds the defaults that are shown but not stored (model/object/implied_defaults.h). */
 void present_implied(const struct model_kind_info *kind, json_t *json);
 /* Returns the status that the object's controller stored in a separate object of kind `kind`. */
 json_t *progress_status(struct api *api, const struct store_object *object, enum model_kind kind);

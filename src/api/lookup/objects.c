@@ -12,7 +12,7 @@
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/finalizers.h"
-#include "model/object/implied.h"
+#include "model/object/implied_defaults.h"
 #include "model/object/namespace.h"
 #include "model/object/owner.h"
 #include "shoal/durability.h"

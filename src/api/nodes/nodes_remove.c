@@ -18,7 +18,7 @@
 #include "src/api/request/failures.h"
 #include "src/api/request/pending.h"
 #include "src/api/volumes/bindings.h"
-#include "src/api/volumes/stranded.h"
+#include "src/api/volumes/only_copy_check.h"
 #include "src/api/write/delete.h"
 #include "src/api/write/write.h"
 

@@ -12,7 +12,7 @@
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/encoding/json_writer.h"
-#include "model/object/implied.h"
+#include "model/object/implied_defaults.h"
 #include "model/object/owner.h"
 #include "model/object/status_register.h"
 #include "model/pod/mirror.h"

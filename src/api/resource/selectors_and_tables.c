@@ -8,7 +8,7 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
 #include "model/encoding/json_writer.h"
-#include "model/object/implied.h"
+#include "model/object/implied_defaults.h"
 #include "model/table/column.h"
 #include "model/validation/status.h"
 #include "src/api/backends/backend.h"

@@ -5,7 +5,7 @@
 #include "http1/framing.h"
 #include "src/api/request/request.h"
 
-/* What a connection is waiting for. See limits.c. */
+/* What a connection is waiting for. See client_limits.c. */
 enum phase {
     PHASE_IDLE,     /* Waiting for the next request. */
     PHASE_HEAD,     /* Waiting for the rest of the headers. */
@@ -59,7 +59,7 @@ void driver_input(struct api_request *request, struct bytes data);
 boot_ms_t driver_deadline(const struct api *api);
 void driver_tick(struct api *api);
 
-/* ---- limits.c */
+/* ---- client_limits.c */
 void limits_enter(struct api_connection *connection, enum phase phase);
 /* Counts output that is about to be written. */
 void limits_count_output(struct api_connection *connection, size_t size_bytes);

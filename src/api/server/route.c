@@ -23,7 +23,7 @@
 #include "src/api/hooks.h"
 #include "src/api/kinds/kinds.h"
 #include "src/api/leases/leases.h"
-#include "src/api/majority/confirmation.h"
+#include "src/api/majority/access_confirmation.h"
 #include "src/api/metrics/metrics.h"
 #include "src/api/nodes/nodes.h"
 #include "src/api/openapi/openapi.h"

@@ -15,7 +15,7 @@
 #include "src/api/backends/backend.h"
 #include "src/api/custom/conversion.h"
 #include "src/api/custom/definitions.h"
-#include "src/api/majority/confirmation.h"
+#include "src/api/majority/access_confirmation.h"
 #include "src/api/request/pending.h"
 #include "src/api/status/status.h"
 #include "src/api/write/quota_coordinator.h"

@@ -5,7 +5,7 @@
 
 #include "src/api/request/request.h"
 
-/* ---- rules.c */
+/* ---- client_owned_fields.c */
 struct status_rules {
     /* The fields that clients own, NULL-terminated. Clients also own the conditions whose type
      * Shoal does not compute. NULL if the kind has no status subresource, unless `all` is set. */

@@ -8,7 +8,7 @@
 
 struct strategy {
     /* Optional. Returns true if the object with this body gives someone access to the API. Every
-     * write that changes or deletes such an object needs a majority (majority/confirmation.h). */
+     * write that changes or deletes such an object needs a majority (access_confirmation.h). */
     bool (*gives_access)(struct bytes body);
     /* Optional. A stage that admits and submits the validated write of such an object, or of one
      * that was stored that way. It does nothing for any other object. */

@@ -13,7 +13,7 @@
 #include "src/api/admission/admit.h"
 #include "src/api/kinds/kinds.h"
 #include "src/api/lookup/lookup.h"
-#include "src/api/majority/confirmation.h"
+#include "src/api/majority/access_confirmation.h"
 #include "src/api/pods/pod_defaults.h"
 #include "src/api/read/read.h"
 #include "src/api/request/media_types.h"

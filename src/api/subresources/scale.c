@@ -9,7 +9,7 @@
 #include "src/api/request/pending.h"
 #include "src/api/resource/resource.h"
 #include "src/api/subresources/subresources.h"
-#include "src/api/write/managers.h"
+#include "src/api/write/field_managers.h"
 #include "src/api/write/write.h"
 #include <string.h>
 

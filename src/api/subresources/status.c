@@ -23,8 +23,8 @@
 #include "src/api/strategies/strategies.h"
 #include "src/api/subresources/subresources.h"
 #include "src/api/watch/flush.h"
+#include "src/api/write/field_managers.h"
 #include "src/api/write/field_validation.h"
-#include "src/api/write/managers.h"
 #include "src/api/write/write.h"
 
 static const char *const writable_metadata[] = {"labels", "annotations"};

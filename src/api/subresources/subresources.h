@@ -11,7 +11,7 @@ void evict_handle(struct api_request *request, const struct resource_path *path)
 /* Serves PUT .../finalize, the only way to change spec.finalizers. */
 void namespace_finalize_handle(struct api_request *request, const struct resource_path *path);
 
-/* ---- plan.c */
+/* ---- apply_preview.c */
 void plan_handle(struct api_request *request, const struct resource_path *path);
 
 /* ---- resize.c */

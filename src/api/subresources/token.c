@@ -9,9 +9,9 @@
 #include "src/api/auth/authorize.h"
 #include "src/api/auth/trust.h"
 #include "src/api/kinds/kinds.h"
-#include "src/api/majority/confirmation.h"
+#include "src/api/majority/access_confirmation.h"
 #include "src/api/subresources/subresources.h"
-#include "src/api/write/managers.h"
+#include "src/api/write/field_managers.h"
 
 #define TTL_S_MAX (366 * 24 * 3600)
 

@@ -9,7 +9,7 @@
 #include "model/kube/shoal.h"
 #include "model/object/annotation.h"
 #include "model/object/authors.h"
-#include "model/object/implied.h"
+#include "model/object/implied_defaults.h"
 #include "src/api/auth/authorize.h"
 #include "src/api/auth/trust.h"
 #include "src/api/strategies/strategies.h"

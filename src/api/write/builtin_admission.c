@@ -10,7 +10,7 @@
 #include "model/decode/workload.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
-#include "model/object/implied.h"
+#include "model/object/implied_defaults.h"
 #include "model/object/scale_decision.h"
 #include "model/pod/admitted.h"
 #include "src/api/admission/plugins.h"
@@ -20,7 +20,7 @@
 #include "src/api/kinds/kinds.h"
 #include "src/api/strategies/strategies.h"
 #include "src/api/write/advance_admission.h"
-#include "src/api/write/shared_volume_warning.h"
+#include "src/api/write/second_writer_warning.h"
 #include "src/api/write/write.h"
 
 /* How many existing workloads are checked, and how many are named in warnings, when a namespace's

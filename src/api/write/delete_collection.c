@@ -10,7 +10,7 @@
 #include "src/api/backends/backend.h"
 #include "src/api/changes/changes.h"
 #include "src/api/custom/conversion.h"
-#include "src/api/majority/confirmation.h"
+#include "src/api/majority/access_confirmation.h"
 #include "src/api/resource/resource.h"
 #include "src/api/strategies/strategies.h"
 #include "src/api/write/delete.h"

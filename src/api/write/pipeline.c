@@ -12,9 +12,9 @@
 #include "src/api/lookup/lookup.h"
 #include "src/api/strategies/strategies.h"
 #include "src/api/write/authors.h"
-#include "src/api/write/managers.h"
+#include "src/api/write/field_managers.h"
+#include "src/api/write/manual_scale_override.h"
 #include "src/api/write/quarantine.h"
-#include "src/api/write/scale_basis.h"
 #include "src/api/write/write.h"
 
 /* Completes the deletion if the write removes the object's last finalizer. The rest of the write is

@@ -16,7 +16,7 @@
 #include "src/api/lookup/lookup.h"
 #include "src/api/pods/mirrors.h"
 #include "src/api/request/failures.h"
-#include "src/api/write/managers.h"
+#include "src/api/write/field_managers.h"
 #include "src/api/write/quarantine.h"
 
 /* Checks the preconditions of the first write against the assignment, and turns it into a creation.

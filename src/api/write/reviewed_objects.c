@@ -21,8 +21,8 @@
 #include "src/api/status/status.h"
 #include "src/api/strategies/namespace_lifecycle.h"
 #include "src/api/strategies/strategies.h"
+#include "src/api/write/field_managers.h"
 #include "src/api/write/field_validation.h"
-#include "src/api/write/managers.h"
 #include "src/api/write/quota_coordinator.h"
 #include "src/api/write/write.h"
 

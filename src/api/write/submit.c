@@ -21,7 +21,7 @@
 #include "src/api/kinds/implicit.h"
 #include "src/api/kinds/kinds.h"
 #include "src/api/lookup/lookup.h"
-#include "src/api/majority/confirmation.h"
+#include "src/api/majority/access_confirmation.h"
 #include "src/api/request/failures.h"
 #include "src/api/request/media_types.h"
 #include "src/api/status/status.h"

@@ -9,13 +9,13 @@
 #include "model/patch/patch.h"
 #include "shoal/quarantine.h"
 #include "src/api/custom/conversion.h"
-#include "src/api/kinds/autoscalers.h"
+#include "src/api/kinds/autoscaler_status.h"
 #include "src/api/kinds/implicit.h"
 #include "src/api/kinds/kinds.h"
 #include "src/api/lookup/lookup.h"
 #include "src/api/pods/pod_defaults.h"
 #include "src/api/request/failures.h"
-#include "src/api/write/managers.h"
+#include "src/api/write/field_managers.h"
 #include "src/api/write/write.h"
 
 bool write_begin(struct api_request *request, const struct model_kind_info *kind,

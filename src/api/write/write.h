@@ -67,7 +67,7 @@ void patch_object(struct api_request *request);
 /* ---- delete.c */
 void delete_object(struct api_request *request, const struct resource_path *path);
 
-/* ---- apply.c */
+/* ---- server_side_apply.c */
 /* Parses the body of a server-side apply, after `write_parse_options` has accepted it. Sends an
  * error response and returns NULL on failure. */
 json_t *apply_read_config(struct api_request *request, const struct model_schema_object *schema);

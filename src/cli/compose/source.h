@@ -49,9 +49,9 @@ struct compose_source {
     json_t *namespace_objects; /* From compose_project_name_objects(). One of `kept`. */
     json_t *deployed;          /* See compose_project_keep_storage(). NULL, or one of `kept`. */
 
-    /* See compose/stored.h. */
+    /* See compose/stored_values.h. */
     bool awaits_stored;
-    json_t *origins;  /* See origins.h. NULL unless the project was loaded with `awaits_stored`. */
+    json_t *origins;  /* See variable_origins.h. NULL unless `awaits_stored` is set. */
     json_t *deferred; /* The messages of source_defer(). */
     /* Maps services to a list of their `env_file` entries: {"file": the same on every computer,
      * "state": "missing" or "present", "key": for source_defer()}. */

@@ -16,7 +16,7 @@
 #include "model/encoding/json_field.h"
 #include "os/file.h"
 #include "os/platform.h"
-#include "src/cli/download/destination.h"
+#include "src/cli/download/allowed_files.h"
 #include "src/cli/download/partial.h"
 #include "src/cli/download/receipts.h"
 #include "src/cli/output/output.h"

@@ -15,7 +15,7 @@
 #include "src/cli/client/resource.h"
 #include "src/cli/output/output.h"
 #include "src/cli/project/context.h"
-#include "src/cli/run/old_runs.h"
+#include "src/cli/run/old_run_cleanup.h"
 #include "src/cli/volumes/volume.h"
 
 #define POLL_MS           200

@@ -4,7 +4,7 @@
 #include "base/text.h"
 #include "src/cli/images/images_build.h"
 #include "src/cli/objects/convert.h"
-#include "src/cli/project/clusters/clusters.h"
+#include "src/cli/project/clusters/wrong_cluster_guard.h"
 #include "src/cli/project/namespace_choice.h"
 #include "src/cli/project/up.h"
 

@@ -16,7 +16,7 @@
 #include "src/cli/objects/convert.h"
 #include "src/cli/output/output.h"
 #include "src/cli/pods/pod_select.h"
-#include "src/cli/project/clusters/clusters.h"
+#include "src/cli/project/clusters/wrong_cluster_guard.h"
 #include "src/cli/project/namespace_choice.h"
 
 #define project_auto_t __attribute__((cleanup(free_compose))) struct project

@@ -9,7 +9,7 @@
 #include "model/pod/identity.h"
 #include "model/pod/seed_volumes.h"
 #include "src/cli/objects/convert.h"
-#include "src/cli/project/clusters/clusters.h"
+#include "src/cli/project/clusters/wrong_cluster_guard.h"
 #include "src/cli/project/images/removal.h"
 #include "src/cli/project/namespace_choice.h"
 #include "src/cli/project/report/messages.h"

@@ -4,7 +4,7 @@
 #include "model/encoding/json_field.h"
 #include "src/cli/project/binds/conflicts.h"
 #include "src/cli/project/binds/local_files.h"
-#include "src/cli/project/clusters/clusters.h"
+#include "src/cli/project/clusters/wrong_cluster_guard.h"
 #include "src/cli/project/context.h"
 #include "src/cli/project/stopping.h"
 #include "src/cli/project/up.h"

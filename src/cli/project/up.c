@@ -6,11 +6,11 @@
 
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "compose/differences.h"
+#include "compose/docker_differences.h"
 #include "src/cli/objects/convert.h"
 #include "src/cli/output/output.h"
 #include "src/cli/project/binds/conflicts.h"
-#include "src/cli/project/clusters/clusters.h"
+#include "src/cli/project/clusters/wrong_cluster_guard.h"
 #include "src/cli/project/namespace_choice.h"
 #include "src/cli/project/networks/neighbors.h"
 #include "src/cli/project/same_name_projects.h"

@@ -213,12 +213,12 @@ int up_add_image_volumes(struct up *up, struct error *error);
 /* Asks before a rollback takes such a volume from a service. */
 int up_check_image_volumes(struct up *up, struct error *error);
 
-/* up_placement.c: decides where the services that share storage run, and records that in their
- * manifests. Moves volumes that are apart. */
+/* up_shared_storage_node.c: decides where the services that share storage run, and records that in
+ * their manifests. Moves volumes that are apart. */
 int up_place(struct up *up, struct error *error);
 
-/* up_start.c: applies each service once its dependencies allow it, and waits until all are ready.
- * Explains each failure. */
+/* up_depends_on.c: applies each service once its dependencies allow it, and waits until all are
+ * ready. Explains each failure. */
 int up_start(struct up *up, struct error *error);
 /* Notes which of the `pods` belong to the version that the service is about to replace. */
 void up_note_old_pods(struct up_service *service, const json_t *pods);

@@ -11,7 +11,7 @@
 #include "src/cli/client/patch.h"
 #include "src/cli/objects/apply.h"
 #include "src/cli/output/output.h"
-#include "src/cli/project/networks/route_keys.h"
+#include "src/cli/project/networks/replaced_tokens.h"
 #include "src/cli/project/stopping.h"
 #include "src/cli/project/up.h"
 

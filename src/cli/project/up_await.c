@@ -5,7 +5,7 @@
 #include "compose/groups.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/identity.h"
-#include "src/cli/project/history.h"
+#include "src/cli/project/revisions.h"
 #include "src/cli/project/stopping.h"
 #include "src/cli/project/up.h"
 #include "src/cli/workloads/rollout.h"

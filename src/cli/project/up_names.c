@@ -13,8 +13,8 @@
 #include "model/encoding/json_field.h"
 #include "src/cli/client/patch.h"
 #include "src/cli/output/output.h"
-#include "src/cli/project/history.h"
-#include "src/cli/project/networks/route_keys.h"
+#include "src/cli/project/networks/replaced_tokens.h"
+#include "src/cli/project/revisions.h"
 #include "src/cli/project/up.h"
 
 /* The suffix of a name is random, because a hash would let users who cannot read a Secret guess its

@@ -14,7 +14,7 @@
 #include "os/service_files.h"
 #include "src/cli/client/resource.h"
 #include "src/cli/objects/convert.h"
-#include "src/cli/run/fetch.h"
+#include "src/cli/run/result_download.h"
 #include "src/cli/run/suggested_commands.h"
 #include "tar/members.h"
 

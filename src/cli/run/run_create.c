@@ -16,7 +16,7 @@
 #include "src/cli/client/resource.h"
 #include "src/cli/output/output.h"
 #include "src/cli/project/sharing/author.h"
-#include "src/cli/run/old_runs.h"
+#include "src/cli/run/old_run_cleanup.h"
 #include "src/cli/run/run_internal.h"
 #include "src/cli/run/suggested_commands.h"
 #include "src/cli/run/workspace.h"

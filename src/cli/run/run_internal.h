@@ -37,7 +37,7 @@ struct run {
     json_t *uploads;
     bool has_workspace;
     struct buf directory; /* Where the results go. */
-    json_t *sent;         /* What was uploaded from there (results.h). */
+    json_t *sent;         /* What was uploaded from there (result_merge.h). */
     json_t *binds;        /* The mounts to which a service writes (project/binds/local_files.h). */
     json_t *job;          /* As it was created. */
 };

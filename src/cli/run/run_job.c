@@ -16,7 +16,7 @@
 #include "src/cli/pods/log_merge.h"
 #include "src/cli/pods/own_pod.h"
 #include "src/cli/project/stopping.h"
-#include "src/cli/run/fetch.h"
+#include "src/cli/run/result_download.h"
 #include "src/cli/run/run_internal.h"
 #include "src/cli/run/suggested_commands.h"
 #include "src/cli/run/workspace.h"

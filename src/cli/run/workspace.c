@@ -17,7 +17,7 @@
 #include "model/object/workspace.h"
 #include "model/units/timestamp.h"
 #include "src/cli/client/resource.h"
-#include "src/cli/run/fetch.h"
+#include "src/cli/run/result_download.h"
 #include "src/cli/run/suggested_commands.h"
 
 #define RANKS_MAX 64

@@ -16,7 +16,7 @@ struct workspace {
     const json_t *job;
     const char *directory; /* The local one. */
     const struct cli_arguments *arguments;
-    json_t *sent;    /* What was uploaded, if this process has done that (results.h). */
+    json_t *sent;    /* What was uploaded, if this process has done that (result_merge.h). */
     json_t *fetched; /* An object in which workspace_fetch() notes what each PVC had. */
 };
 

@@ -23,7 +23,7 @@
 #include "src/cli/images/upload.h"
 #include "src/cli/output/output.h"
 #include "src/cli/run/gitignore.h"
-#include "src/cli/run/results.h"
+#include "src/cli/run/result_merge.h"
 #include "src/cli/run/workspace.h"
 #include "tar/members.h"
 

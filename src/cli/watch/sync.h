@@ -2,7 +2,7 @@
 #ifndef SHOAL_CLI_WATCH_SYNC_H
 #define SHOAL_CLI_WATCH_SYNC_H
 
-#include "src/cli/watch/rules.h"
+#include "src/cli/watch/develop_watch.h"
 
 /* Returns a new string that identifies the pod's container until it restarts. */
 json_t *watch_container_id(const json_t *pod);

@@ -8,7 +8,7 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/yaml_writer.h"
-#include "model/object/implied.h"
+#include "model/object/implied_defaults.h"
 #include "model/object/revision.h"
 #include "model/units/timestamp.h"
 #include "src/cli/client/patch.h"

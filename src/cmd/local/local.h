@@ -107,7 +107,7 @@ int local_connect(struct address address, const char *interface, int type);
 /* Relays between the clients of a UDP socket and `server`, until `cancel_fd` becomes readable. */
 void local_relay_datagrams(int listener_fd, struct address server, int cancel_fd);
 
-/* ---- loopback.c */
+/* ---- localhost_registries.c */
 /* Finds the ports of the proxies in the environment, and of the registries in the file, that are on
  * the host's localhost. `hosts_path` is the file that may give localhost other names. */
 void local_loopback_ports(const char *registries_path, const char *hosts_path,
@@ -117,7 +117,7 @@ int local_loopback_listen(struct error *error);
 /* Starts the relay as an unprivileged child. The caller keeps its descriptors. */
 void local_loopback_start(int listener_fd, int host_netns_fd);
 
-/* ---- publisher.c */
+/* ---- published_ports.c */
 #define LOCAL_PUBLISHED_MAX 512 /* Each takes one of 1,024 descriptors. */
 
 struct local_published_port {

@@ -8,7 +8,7 @@
 #include "base/text.h"
 #include "controllers/finished.h"
 #include "src/core/controllers/admission/admission.h"
-#include "src/core/controllers/gpus/turns.h"
+#include "src/core/controllers/gpus/model_turns.h"
 #include "src/core/controllers/leases/lease_stops.h"
 #include "src/core/controllers/pods/lifecycle.h"
 #include "src/core/controllers/queue/vacancies.h"

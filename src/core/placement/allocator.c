@@ -18,7 +18,7 @@
  * not they fit. A pod that preempts reserves its resources while its victims still hold theirs, so
  * that no third pod takes what they free. It starts only once `place_allocator_is_clear` is true.
  *
- * GPUs are counted here like other devices. held_gpus.c decides which GPUs a pod gets, and
+ * GPUs are counted here like other devices. gpu_choice.c decides which GPUs a pod gets, and
  * shared_gpus.c lets several pods use one. */
 #include "placement/allocator.h"
 

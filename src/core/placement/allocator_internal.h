@@ -1,4 +1,4 @@
-/* State shared by allocator.c, held_gpus.c and shared_gpus.c. */
+/* State shared by allocator.c, gpu_choice.c and shared_gpus.c. */
 #ifndef SHOAL_PLACEMENT_ALLOCATOR_INTERNAL_H
 #define SHOAL_PLACEMENT_ALLOCATOR_INTERNAL_H
 
@@ -63,7 +63,7 @@ static inline size_t place_allocator_device_index(const struct place_allocator *
     return PLACE_DEVICES_MAX;
 }
 
-/* ---- held_gpus.c */
+/* ---- gpu_choice.c */
 
 /* These add an entry that requests GPUs to `gpu_holders`, and remove it. Adding also gives it GPUs
  * if possible. After a removal, the caller subtracts the entry from the totals, and then calls

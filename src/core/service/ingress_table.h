@@ -122,7 +122,7 @@ void ingress_table_settle(struct ingress_table *table);
 bool ingress_table_settle_one(struct ingress_table *table, const struct ingress_record *before,
                               struct ingress_record *after);
 
-/* ---- ingress_owners.c */
+/* ---- ingress_host_owners.c */
 int ingress_compare_ages(const struct ingress_record *a, const struct ingress_record *b);
 /* Returns the host's winning claim, or NULL. */
 const struct host_owner *ingress_table_owner(const struct ingress_table *table, const char *host);

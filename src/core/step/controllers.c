@@ -13,7 +13,7 @@
 #include "shoal/pod_objects.h"
 #include "src/core/step/controllers.h"
 #include "src/core/step/members/members.h"
-#include "src/core/step/members/paths.h"
+#include "src/core/step/members/relay_and_tcp_fallback.h"
 #include "src/core/step/records/deletion_scope.h"
 #include "src/core/step/records/feature_gates.h"
 #include "src/core/step/records/pod_objects.h"

@@ -15,7 +15,7 @@
 #include "src/core/step/keys/keys.h"
 #include "src/core/step/local_pods.h"
 #include "src/core/step/members/links.h"
-#include "src/core/step/members/paths.h"
+#include "src/core/step/members/relay_and_tcp_fallback.h"
 #include "src/core/step/registers/registers.h"
 #include "src/core/step/replication/replication.h"
 #include "src/core/step/writes/commits.h"

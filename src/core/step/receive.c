@@ -8,7 +8,7 @@
 #include "src/core/step/keys/keys.h"
 #include "src/core/step/members/detour.h"
 #include "src/core/step/members/members.h"
-#include "src/core/step/members/paths.h"
+#include "src/core/step/members/relay_and_tcp_fallback.h"
 #include "src/core/step/records/records.h"
 #include "src/core/step/registers/registers.h"
 #include "src/core/step/replication/replication.h"

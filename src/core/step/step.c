@@ -25,7 +25,7 @@
 #include "src/core/step/local_pods.h"
 #include "src/core/step/members/links.h"
 #include "src/core/step/members/members.h"
-#include "src/core/step/members/paths.h"
+#include "src/core/step/members/relay_and_tcp_fallback.h"
 #include "src/core/step/problems.h"
 #include "src/core/step/receive.h"
 #include "src/core/step/records/records.h"

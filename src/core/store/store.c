@@ -41,13 +41,13 @@
  *   nodes. Here a tombstone's age is measured against the newest stored version instead of a clock
  *   (objects/tombstones.c). When one is dropped, every node keeps the object's serial number in a
  *   compact set, which still rejects the object if a node returns with it years later (4.2,
- *   objects/serials.c). */
+ *   objects/expired_tombstones.c). */
 #include "store/store.h"
 
 #include "base/assert.h"
 #include "base/memory.h"
 #include "src/core/store/objects/entries.h"
-#include "src/core/store/objects/serials.h"
+#include "src/core/store/objects/expired_tombstones.h"
 #include "src/core/store/records/records.h"
 #include "src/core/store/sync/hints.h"
 

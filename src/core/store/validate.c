@@ -6,7 +6,7 @@
 #include "base/text.h"
 #include "src/core/store/encoding/brief_cache.h"
 #include "src/core/store/objects/entries.h"
-#include "src/core/store/objects/serials.h"
+#include "src/core/store/objects/expired_tombstones.h"
 #include "src/core/store/records/records.h"
 
 struct recount {

@@ -1,4 +1,4 @@
-// Pure functions that interpret the objects of a Compose project (src/cli/project/history.h and src/cli/compose/include/compose/naming.h).
+// Pure functions that interpret the objects of a Compose project (src/cli/project/revisions.h and src/cli/compose/include/compose/naming.h).
 
 const annotation = (key) => ({ metadata }) => metadata.annotations?.[key];
 

@@ -2,12 +2,12 @@
 parts = {
   'core': files(
     'core/alerts.c',
+    'core/grouping_and_limits.c',
     'core/message.c',
-    'core/outbox.c',
     'core/outbox_storage.c',
     'core/problem_durations.c',
     'core/receiver.c',
-    'core/sender.c',
+    'core/sender_election.c',
   ),
   'api': files(
     'api/alerter.c',

@@ -12,11 +12,11 @@ parts = {
     'api/offsite.c',
   ),
   'agent': files(
-    'agent/backups.c',
     'agent/batch.c',
     'agent/catalog.c',
     'agent/configure.c',
     'agent/confirm_binding.c',
+    'agent/due_backups.c',
     'agent/export.c',
     'agent/images.c',
     'agent/operations.c',
@@ -24,8 +24,8 @@ parts = {
     'agent/restore_labels.c',
     'agent/restore_volume.c',
     'agent/spool.c',
-    'agent/target.c',
-    'agent/task.c',
+    'agent/storage_settings.c',
+    'agent/store_check_expire.c',
   ),
   'cli': files(
     'cli/backup_objects.c',

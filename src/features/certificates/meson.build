@@ -5,15 +5,15 @@ parts = {
     'model/kinds.c',
   ),
   'core': files(
-    'core/acme_renewal_times.c',
+    'core/account_and_budgets.c',
     'core/call.c',
+    'core/acme_renewal_times.c',
+    'core/acme_requests.c',
     'core/certificates.c',
     'core/dns01_records.c',
     'core/order.c',
     'core/plan.c',
-    'core/prepare.c',
     'core/requested_hosts.c',
-    'core/session.c',
     'core/tasks.c',
   ),
   'api': files(

@@ -2,9 +2,9 @@ dns_inc = include_directories('include')
 dns_lib = static_library('dns', files(
     'cache.c',
     'config.c',
-    'members.c',
     'message.c',
     'name.c',
+    'network_aliases.c',
     'networks.c',
     'plan.c',
     'reply.c',

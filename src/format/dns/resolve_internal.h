@@ -32,7 +32,7 @@ bool dns_service_is_hidden(const struct dns_client *client, struct bytes service
 size_t dns_find_services(const struct dns_client *client, struct bytes name,
                          struct bytes ret_services[static DNS_NAME_SERVICES_MAX]);
 
-/* members.c: returns true if the name belongs to a Service that the client must not see. */
+/* network_aliases.c: returns true if the name belongs to a Service that the client must not see. */
 bool dns_name_is_hidden(const struct dns_domains *domains, const struct dns_client *client,
                         const struct dns_name *name);
 /* Returns true if the client's networks have the name, which is plain or has the domain of its

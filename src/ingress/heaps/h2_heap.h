@@ -5,7 +5,7 @@
 
 #include <nghttp2/nghttp2.h>
 
-#include "routing/budget.h"
+#include "routing/connection_and_memory_budget.h"
 
 struct h2_heap {
     size_t size_bytes;

@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "ingress/api_proxy.h"
-#include "routing/anon_pool.h"
+#include "routing/unauthenticated_clients.h"
 
 /* Maximum number of unauthenticated connections and HTTP/2 streams. Above this, the proxy closes a
  * connection to make room. */

@@ -1,5 +1,5 @@
 /* The API proxy's request handling. It sends every request to the agent, and keeps connections in a
- * pool (routing/anon_pool.h) until they have authenticated.
+ * pool (routing/unauthenticated_clients.h) until they have authenticated.
  *
  * The first request on a channel carries "Expect: 100-continue". The agent responds with 100 only
  * if the credentials are valid. That releases the body and takes the connection out of the pool. */

@@ -5,7 +5,7 @@
 
 #include <uv.h>
 
-#include "routing/balance.h"
+#include "routing/load_balancing.h"
 #include "src/ingress/http/stream.h"
 
 struct backends;
@@ -55,8 +55,8 @@ void pod_leave(struct backends *backends, struct pod *pod);
 bool pod_is_leaving(const struct pod *pod);
 /* Deprioritizes the pod for a few seconds after a failed connection attempt. */
 void pod_connect_failed(struct backends *backends, struct pod *pod);
-/* Records whether the pod has failed a request, which gives it fewer of them (routing/balance.h).
- */
+/* Records whether the pod has failed a request, which gives it fewer of them
+ * (routing/load_balancing.h). */
 void pod_note_response(struct pod *pod, bool has_failed);
 
 /* Two routes may use one port of a pod in different ways, so each has its own connections. */

@@ -4,7 +4,7 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
-#include "http1/purpose.h"
+#include "http1/health_check_requests.h"
 #include "src/ingress/http/api_dispatch.h"
 #include "src/ingress/http/http_internal.h"
 

@@ -7,8 +7,9 @@
  * A client has a pod if and only if it is in CONNECT, EXCHANGE or TUNNEL. The request is kept in
  * `sent` until the pod responds, unless it is too large.
  *
- * A client cannot be created without a charge (routing/budget.h), and has it in every state. A new
- * state therefore needs no limit of its own. Only its buffers must be added to load_shedding.c. */
+ * A client cannot be created without a charge (routing/connection_and_memory_budget.h), and has it
+ * in every state. A new state therefore needs no limit of its own. Only its buffers must be added
+ * to load_shedding.c. */
 #ifndef SHOAL_INGRESS_HTTP_INTERNAL_H
 #define SHOAL_INGRESS_HTTP_INTERNAL_H
 
@@ -19,7 +20,7 @@
 #include "http1/forward.h"
 #include "http1/framing.h"
 #include "ingress/feed.h"
-#include "routing/endpoint.h"
+#include "routing/model_endpoint.h"
 #include "routing/upload_window.h"
 #include "src/ingress/http/api_channels.h"
 #include "src/ingress/http/backends.h"
@@ -61,7 +62,7 @@ struct holding {
     uv_idle_t soon;
 };
 
-/* What a route does besides forwarding (filters.c). A zeroed struct does nothing. */
+/* What a route does besides forwarding (route_filters.c). A zeroed struct does nothing. */
 struct filters {
     unsigned status; /* If not 0, the proxy responds itself. A 3xx is a redirect. */
     /* The parts of the redirect's URL; NULL and 0 for those of the request. */
@@ -73,7 +74,7 @@ struct filters {
     uint32_t mirror_share;                /* Out of INGRESS_MIRROR_ALL. */
 };
 
-/* A route's requests by API key (selection/key_counts.c). */
+/* A route's requests by API key (selection/api_key_counts.c). */
 struct key_counts {
     struct key_counter *items;
     size_t count, capacity;
@@ -283,7 +284,7 @@ struct http {
 /* challenges.c: returns the response if the request is for an open ACME challenge, or NULL. */
 const char *challenges_find(struct http *http, const struct http1_head *head);
 
-/* targets.c */
+/* routing_table.c */
 void targets_init(struct http *http);
 /* Returns a target whose requests are not reported, with no reference so far. */
 struct target *target_new_unlisted(struct http *http, const char *backend_key, uint64_t timeout_ms);
@@ -340,7 +341,7 @@ uint64_t affinity_of(const struct downstream *client);
 /* Adds a cookie to the head of the response, unless the client has that of its pod. */
 void affinity_set_cookie(const struct downstream *client, struct buf *head);
 
-/* selection/models.c */
+/* selection/model_routing.c */
 /* Notes that the request needs a model, before the access rules of its endpoint are applied. */
 void models_prepare(struct downstream *client, const struct endpoint *endpoint,
                     const struct http1_head *head);
@@ -370,7 +371,7 @@ void models_write_type(const struct downstream *client, struct buf *fields);
 size_t models_buffered_bytes(const struct downstream *client);
 void models_end(struct downstream *client);
 
-/* selection/key_counts.c */
+/* selection/api_key_counts.c */
 /* Counts an admitted request. `name` is "" if it needed no key. */
 void key_counts_note(struct target *target, const char *name);
 /* Appends an INGRESS_KEY_COUNTS frame, unless nothing has been counted. */
@@ -425,14 +426,14 @@ void downstream_free(struct downstream *client);
 /* Generates a request ID of the same length as those of ingress-nginx. */
 const char *downstream_next_id(struct http *http, char text[static 33]);
 void downstream_note_request(struct downstream *client, const struct http1_head *head);
-/* Returns the next request number, which is never 0 (routing/balance.h). */
+/* Returns the next request number, which is never 0 (routing/load_balancing.h). */
 uint32_t downstream_next_number(struct http *http);
 
 /* canary_choice.c */
 struct target *canary_choose_version(struct downstream *client, const struct route *route,
                                      const struct http1_head *head);
 
-/* request_head.c */
+/* headers_and_https_redirect.c */
 bool request_head_is_idempotent(struct bytes method);
 /* Writes the head for the pod. `normal` is the normalized target. Pods get the original one, unless
  * it is rewritten or they serve a model, whose path was checked in its normalized form. */
@@ -462,7 +463,7 @@ bool response_head_is_event_stream(const struct http1_head *head);
  * browser would hide the proxy's error from the script that sent the request. */
 void response_head_add_cors(const struct downstream *client, struct buf *response);
 
-/* filters.c */
+/* route_filters.c */
 /* Writes the response of a route whose filters have a status. `normal` is the normalized target. */
 void filters_write_response(const struct downstream *client, const struct route *route,
                             const struct http1_client *from, struct bytes normal, bool closes,
@@ -473,7 +474,7 @@ bool filters_begin(struct downstream *client);
 /* Ends the request and returns true if it has exceeded the time limit of its route. */
 bool filters_enforce_limit(struct downstream *client);
 
-/* real_client.c */
+/* client_address.c */
 /* Returns true if a connection from this address starts with a PROXY protocol header. */
 bool forwarding_expects_header(const struct http *http, const char *address);
 /* Applies that header once it is complete in `input`, and moves on to CLIENT_HEAD. May free the
@@ -486,7 +487,7 @@ struct charge_address forwarding_charged_address(const struct downstream *client
 void forwarding_describe(const struct downstream *client, const struct http1_head *head,
                          char space[static ADDRESS_TEXT_BYTES_MAX], struct http1_client *ret_from);
 
-/* access_control.c */
+/* auth_and_rate_limits.c */
 /* Applies the route's access rules. Returns false if it has sent a response, and the client may be
  * freed. If the client is left in CLIENT_LOGIN, `downstream_admit` follows once its credentials
  * have been verified. */

@@ -1,6 +1,7 @@
-/* Enforces the proxy's budget (routing/budget.h). Slots are counted as charges open and close.
- * Memory is measured periodically instead of being counted at each allocation, so the count cannot
- * drift. It grows only with traffic, so it is measured after every fixed amount of traffic. */
+/* Enforces the proxy's budget (routing/connection_and_memory_budget.h). Slots are counted as
+ * charges open and close. Memory is measured periodically instead of being counted at each
+ * allocation, so the count cannot drift. It grows only with traffic, so it is measured after every
+ * fixed amount of traffic. */
 #include <stdio.h>
 
 #include "ingress/limits_reached.h"

@@ -4,7 +4,7 @@
 #ifndef SHOAL_INGRESS_HTTP_PASSWORD_CACHE_H
 #define SHOAL_INGRESS_HTTP_PASSWORD_CACHE_H
 
-#include "routing/budget.h"
+#include "routing/connection_and_memory_budget.h"
 #include "src/ingress/http/password_worker.h"
 
 struct logins;

@@ -9,7 +9,7 @@
 #include <uv.h>
 
 #include "base/buf.h"
-#include "routing/budget.h"
+#include "routing/connection_and_memory_budget.h"
 
 #define STREAM_TIMEOUT_MS 30000 /* The default of `stream_set_timeout`. */
 

@@ -5,7 +5,7 @@
 
 #include <uv.h>
 
-#include "routing/slots.h"
+#include "routing/concurrency_queue.h"
 
 struct proxy_links;
 

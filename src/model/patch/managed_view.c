@@ -8,7 +8,7 @@
 #include "model/custom/definition.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/protobuf_tables.h"
-#include "model/object/implied.h"
+#include "model/object/implied_defaults.h"
 #include "model/validation/status.h"
 #include "src/model/encoding/json/json.h"
 #include "src/model/schema/tables.h"

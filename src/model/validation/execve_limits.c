@@ -3,7 +3,7 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "model/pod/process.h"
+#include "model/pod/command_and_env.h"
 #include "src/model/validation/checker.h"
 
 #define IP_CHARS_MAX  45 /* INET6_ADDRSTRLEN without the NUL. */

@@ -2,6 +2,7 @@ device_inc = include_directories('include')
 device_lib = static_library('device', files(
     'cdi.c',
     'cdi_edits.c',
+    'device_choice.c',
     'edits.c',
     'gpu_labels.c',
     'nvidia.c',
@@ -13,7 +14,6 @@ device_lib = static_library('device', files(
     'plugin_messages.c',
     'plugins.c',
     'scan.c',
-    'shares.c',
     'table.c',
   ),
   include_directories: device_inc, dependencies: [base_dep, os_dep, model_dep, grpc_dep, runtime_dep, jansson_dep], c_args: gnu_source)

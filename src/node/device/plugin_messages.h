@@ -5,7 +5,7 @@
 #define SHOAL_DEVICE_PLUGIN_MESSAGES_H
 
 #include "base/error.h"
-#include "device/shares.h"
+#include "device/device_choice.h"
 
 bool plugin_is_resource_name(const char *name);
 

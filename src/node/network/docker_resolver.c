@@ -41,7 +41,7 @@ static void put_rules(struct nft *nft, uint32_t gateway, uint32_t ip)
 }
 
 /* With route_localnet, the pod would also accept packets for its loopback addresses from outside.
- * The node routes none to it, and guard_rules.c drops those that it receives. */
+ * The node routes none to it, and host_and_metadata_guard.c drops those that it receives. */
 int podnet_add_docker_resolver(const char *interface, uint32_t gateway, uint32_t ip,
                                struct error *error)
 {

@@ -5,9 +5,9 @@
  *   chain forward { type filter hook forward priority filter - 1;
  *       ct state established,related accept
  *       iifname "sh*" accept
- *       oifname "sh*" accept    # pod_rules.c decides
+ *       oifname "sh*" accept    # masquerade_and_dns_redirect.c decides
  *       ct status dnat accept   # Services, and ports that Docker has published
- *       ct mark & 0x1000 != 0 accept   # pods that this node relays (guard_rules.c)
+ *       ct mark & 0x1000 != 0 accept   # pods that this node relays (host_and_metadata_guard.c)
  *       meta iifkind "bridge" iif . iif != @uplinks accept   # docker0, virbr0
  *       iif . oif @uplinks accept   # bridged frames, which br_netfilter passes to this hook
  *       drop }

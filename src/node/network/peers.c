@@ -1,4 +1,4 @@
-/* Tracks the other nodes. peer_routes.c routes to their pod subnets. */
+/* Tracks the other nodes. direct_or_tunnel_choice.c routes to their pod subnets. */
 #include <stdlib.h>
 #include <string.h>
 

@@ -246,7 +246,7 @@ int podnet_restrict_forwarding(struct podnet *podnet, struct error *error);
 int podnet_remove_forwarding_rules(struct podnet *podnet, struct error *error);
 bool podnet_is_forwarding_table(const struct podnet *podnet, const char *table);
 
-/* ---- attach.c */
+/* ---- pod_interfaces.c */
 /* Creates a veth pair into the namespace, replacing any of that name, and configures both ends. */
 int podnet_wire(struct podnet *podnet, int netns_fd, const struct podnet_attached *pod,
                 struct error *error);
@@ -364,7 +364,7 @@ int podnet_forget_routes(struct podnet *podnet, bool all, struct error *error);
 /* Updates `overlap` and returns true if it changed. Reads all host routes. */
 bool podnet_find_overlaps(struct podnet *podnet);
 
-/* ---- peer_routes.c */
+/* ---- direct_or_tunnel_choice.c */
 bool podnet_shares_wireguard(const struct podnet *podnet, const struct podnet_peer *peer);
 bool podnet_must_encrypt(const struct podnet *podnet, const struct podnet_peer *peer);
 int podnet_disconnect_peer(struct podnet *podnet, const struct podnet_peer *peer,
@@ -402,7 +402,7 @@ void podnet_remove_wireguard_peer(struct podnet *podnet, const struct podnet_pee
 /* Removes stale peers left by a previous agent. */
 int podnet_forget_wireguard_peers(struct podnet *podnet, struct error *error);
 
-/* ---- pod_rules.c */
+/* ---- masquerade_and_dns_redirect.c */
 /* Updates the sets after the peer list has changed. */
 int podnet_write_peers(struct podnet *podnet, struct error *error);
 /* Rewrites the whole table atomically. */
@@ -417,8 +417,9 @@ int podnet_commit(struct podnet *podnet, struct nft *nft, struct error *error);
 void podnet_masquerade(const struct podnet *podnet, struct nft *nft);
 int podnet_commit_elements(struct podnet *podnet, struct nft *nft, struct error *error);
 
-/* ---- guard_rules.c */
-/* Adds the chains that keep pods away from the ports of nodes. Needs the sets of pod_rules.c. */
+/* ---- host_and_metadata_guard.c */
+/* Adds the chains that keep pods away from the ports of nodes. Needs the sets of
+ * masquerade_and_dns_redirect.c. */
 void podnet_put_guard(const struct podnet *podnet, struct nft *nft);
 /* The set of the pods that may reach metadata services. */
 bool podnet_allows_metadata(const struct podnet *podnet, const char *namespace_name);

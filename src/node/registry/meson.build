@@ -8,7 +8,7 @@ registry_lib = static_library('registry',
     'push.c',
     'token.c',
   ),
-  client_only ? [] : files('client.c', 'helper.c', 'registry.c'), # The client only pushes.
+  client_only ? [] : files('client.c', 'credential_helpers.c', 'registry.c'), # The client only pushes.
   include_directories: registry_inc,
   dependencies: [base_dep, os_dep, model_dep, image_dep, http_dep, client_only ? [] : worker_dep, jansson_dep, crypto_dep],
   c_args: gnu_source)

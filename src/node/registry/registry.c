@@ -14,7 +14,7 @@
 #include "image/shared_digest.h"
 #include "os/file.h"
 #include "src/node/registry/client.h"
-#include "src/node/registry/helper.h"
+#include "src/node/registry/credential_helpers.h"
 
 struct registry {
     struct worker_process worker;

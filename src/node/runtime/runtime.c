@@ -14,7 +14,7 @@
 #include "runtime/mount_users.h"
 #include "src/node/runtime/common/fs.h"
 #include "src/node/runtime/exec/probe_worker.h"
-#include "src/node/runtime/lifecycle/retired.h"
+#include "src/node/runtime/lifecycle/finished_pods.h"
 #include "src/node/runtime/logs/log_history.h"
 #include "src/node/runtime/pod/pod_store.h"
 #include "src/node/runtime/policy/capabilities.h"

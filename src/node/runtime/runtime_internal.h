@@ -26,9 +26,9 @@
 #include "src/node/runtime/metrics/meter.h"
 #include "src/node/runtime/pod/pod_store.h"
 #include "src/node/runtime/pod/record.h"
-#include "src/node/runtime/policy/backoff.h"
-#include "src/node/runtime/policy/evict.h"
-#include "src/node/runtime/policy/probe_count.h"
+#include "src/node/runtime/policy/eviction_order.h"
+#include "src/node/runtime/policy/probe_thresholds.h"
+#include "src/node/runtime/policy/restart_backoff.h"
 #include "src/node/runtime/shim_client/client.h"
 
 /* Timeout from START_CONTAINER to execve(); allows for slow disks. */
@@ -334,7 +334,7 @@ bool managed_pod_main_finished(const struct managed_pod *pod);
 /* Returns true if all containers have exited and will not restart. */
 bool managed_pod_is_finished(const struct managed_pod *pod);
 
-/* lifecycle/container_state.c */
+/* lifecycle/container_start_and_restart.c */
 struct managed_container *container_new(struct managed_pod *pod, size_t index);
 void container_free(struct managed_container *container);
 const struct runtime_container *container_spec(const struct managed_container *container);

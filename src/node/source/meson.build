@@ -3,7 +3,7 @@ source_lib = static_library('source', files(
     'channel.c',
     'download.c',
     'file.c',
-    'hub.c',
+    'hugging_face.c',
     'listing.c',
     'request.c',
     's3.c',

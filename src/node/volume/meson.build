@@ -19,7 +19,7 @@ volume_lib = static_library('volume', files(
     'replica_record.c',
     'sender.c',
     'snapshots.c',
-    'state.c',
+    'orphan_detection.c',
     'trash.c',
     'update.c',
     'volume.c',

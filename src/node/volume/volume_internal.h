@@ -5,7 +5,7 @@
 #include <jansson.h>
 
 #include "dirtree/stream.h"
-#include "volume/state.h"
+#include "volume/orphan_detection.h"
 #include "volume/volume.h"
 
 #define VOLUMES     "volumes"
@@ -79,7 +79,7 @@ uint64_t volume_origin(int dir_fd, const char *path);
 /* Sets it for the data of the dedicated file system whose top directory is `root_fd`. */
 int volume_set_origin(int root_fd, uint64_t origin);
 
-/* ---- state.c: the two conditions for a deletion */
+/* ---- orphan_detection.c: the two conditions for a deletion */
 bool volume_is_deleted(const struct volume_manifest *manifest, const struct volume_facts *facts);
 bool volume_is_moved(const struct volume_manifest *manifest, const struct volume_facts *facts);
 

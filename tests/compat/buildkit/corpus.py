@@ -48,9 +48,9 @@ def required_patterns():
         yield rf"^{verb} .*--{flag}\b"
     for name in re.findall(r'"(\w+)"', table("format/dockerfile/line_reader.c", r"directives\[\] = (.*)")[0]):
         yield rf"^# *{name} *="
-    for name in table("features/builds/agent/builder/apply_mounts.c", r'\[MOUNT_\w+\] = "(\w+)"'):
+    for name in table("features/builds/agent/builder/instruction_mounts.c", r'\[MOUNT_\w+\] = "(\w+)"'):
         yield rf"--mount=\S*type={name}\b"
-    for name in table("features/builds/agent/builder/apply_mounts.c", r'\{"(\w+)", "\w+", [A-Z]'):
+    for name in table("features/builds/agent/builder/instruction_mounts.c", r'\{"(\w+)", "\w+", [A-Z]'):
         yield rf"--mount=(\S*,)?{name}[=, ]"
 
 

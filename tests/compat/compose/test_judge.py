@@ -26,7 +26,7 @@ class JudgeTest(unittest.TestCase):
         tables = [re.findall(r'^\| `([a-z-]+)` \|', table, re.M) for table in page.split('| Name |')[1:]]
         self.assertCountEqual(sum(tables, []), KINDS.keys() | DIVERGENCES.keys())
         self.assertCountEqual(tables[0], MENTIONED)
-        self.assertCountEqual(re.findall(r'^    \{"([a-z-]+)", ', (ROOT / 'src/cli/compose/differences.c').read_text(), re.M), MENTIONED)
+        self.assertCountEqual(re.findall(r'^    \{"([a-z-]+)", ', (ROOT / 'src/cli/compose/docker_differences.c').read_text(), re.M), MENTIONED)
         self.assertLessEqual(len(page.splitlines()), 30)
 
     def test_only_a_service_without_a_policy_may_be_restarted(self):

@@ -16,7 +16,7 @@ test('agent/prefetch_plan', executable('test_agent_prefetch_plan', 'test_prefetc
   include_directories: agent_test_inc, dependencies: agent_test_deps), suite: 'unit', timeout: 60)
 test('agent/ingress_proxy', executable('test_agent_ingress_proxy', 'test_ingress_proxy.c',
   include_directories: agent_test_inc, dependencies: [agent_test_deps, api_dep, ingress_dep, dns_dep, service_values_dep]), suite: 'unit', timeout: 60)
-test('agent/network_entries', executable('test_agent_network_entries', 'test_network_entries.c',
+test('agent/compose_network_dns', executable('test_agent_compose_network_dns', 'test_compose_network_dns.c',
   include_directories: agent_test_inc, dependencies: [agent_test_deps, ingress_dep, dns_dep, service_values_dep]), suite: 'unit')
 foreach name : ['audit_log', 'build_layers', 'builder_process', 'configs', 'dispatch', 'faults', 'image_load', 'labels', 'limits', 'peer_file', 'peer_nodes', 'peer_source', 'pod_status', 'predecessor', 'spool', 'state_repair', 'volume_findings', 'volume_send', 'walkers']
   test('agent/' + name, executable('test_agent_' + name, 'test_' + name + '.c', c_args: gnu_source,

@@ -7,7 +7,7 @@
 #include "image/store.h"
 #include "pool/pool.h"
 #include "src/agent/agent_internal.h"
-#include "src/agent/image_api.h"
+#include "src/agent/image_load_upload.h"
 #include "src/agent/jobs.h"
 
 static thread_local bool is_needed_for_commits;

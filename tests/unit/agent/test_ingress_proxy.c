@@ -10,7 +10,7 @@
 #include "dns/zone.h"
 #include "ingress/feed.h"
 #include "src/agent/ingress_proxy/request_counts.h"
-#include "src/agent/ingress_proxy/service_entries.h"
+#include "src/agent/ingress_proxy/service_dns_and_backends.h"
 #include "src/agent/ingress_proxy/table_cache.h"
 #include "src/agent/podspec/resolv_conf.h"
 #include "tests/unit/format/dns/name_text.h"

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "src/agent/volumes/usage/findings.h"
+#include "src/agent/volumes/usage/space_warnings.h"
 #include "wire/wire.h"
 
 #define MI (UINT64_C(1) << 20)

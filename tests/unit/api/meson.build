@@ -2,7 +2,7 @@ api_test_lib = static_library('api_test', files('client.c', 'fake_https.c', 'rig
   dependencies: [api_dep, effect_dep, jansson_dep, check_dep], c_args: gnu_source)
 api_test_dep = declare_dependency(link_with: api_test_lib, include_directories: include_directories('.'),
   dependencies: [api_dep, effect_dep, jwt_dep, jansson_dep, check_dep, cc.find_library('m')])
-foreach name : ['admission_bypass', 'aggregation', 'alerts', 'conversion', 'custom', 'delegation', 'delete', 'disruption_budgets', 'early_pods', 'http', 'implicit', 'implied', 'introspection', 'jobs', 'keys', 'kinds', 'kubernetes', 'leases', 'media_types', 'nodes', 'objects', 'pipelines', 'pod_phases', 'pod_writes', 'pods', 'policies', 'problems', 'quarantine', 'quotas', 'rbac', 'resize', 'secrets', 'sessions', 'set_aside', 'shared_volume_warning']
+foreach name : ['admission_bypass', 'aggregation', 'alerts', 'conversion', 'custom', 'delegation', 'delete', 'disruption_budgets', 'early_pods', 'http', 'implicit', 'implied', 'introspection', 'jobs', 'keys', 'kinds', 'kubernetes', 'leases', 'media_types', 'nodes', 'objects', 'pipelines', 'pod_phases', 'pod_writes', 'pods', 'policies', 'problems', 'quarantine', 'quotas', 'rbac', 'resize', 'secrets', 'sessions', 'set_aside', 'second_writer_warning']
   test('api/' + name,
     executable('test_api_' + name, 'test_' + name + '.c', dependencies: api_test_dep, c_args: gnu_source), suite: 'unit', timeout: 120)
 endforeach

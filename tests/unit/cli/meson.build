@@ -1,5 +1,5 @@
 cli_test_lib = static_library('cli_test', 'fake.c', dependencies: [cli_dep, http1_dep, check_dep, fake_clock_dep], c_args: gnu_source)
-foreach name : ['apply_delete', 'arguments', 'build_selection', 'client', 'contexts', 'copy', 'create_edit', 'get', 'gitignore', 'inspect', 'jsonpath', 'keys', 'kubeconfig', 'lease', 'login', 'names', 'offsite', 'patch', 'pod_state', 'project', 'restore', 'results', 'run', 'values', 'volume', 'watch']
+foreach name : ['apply_delete', 'arguments', 'build_selection', 'client', 'contexts', 'copy', 'create_edit', 'get', 'gitignore', 'inspect', 'jsonpath', 'keys', 'kubeconfig', 'lease', 'login', 'names', 'offsite', 'patch', 'pod_state', 'project', 'restore', 'result_merge', 'run', 'values', 'volume', 'watch']
   test('cli/' + name,
     executable('test_cli_' + name, 'test_' + name + '.c', link_with: cli_test_lib,
       dependencies: [cli_dep, compose_dep, dockerfile_dep, http1_dep, os_dep, tar_dep, check_dep], c_args: gnu_source),

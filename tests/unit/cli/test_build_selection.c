@@ -7,7 +7,7 @@
 #include "base/array.h"
 #include "base/buf.h"
 #include "base/text.h"
-#include "src/features/builds/cli/selection.h"
+#include "src/features/builds/cli/context_files_to_send.h"
 
 /* In the order of the expected lists. A directory ends in a slash, and a link has "=TARGET". */
 static const char *const entries[] = {

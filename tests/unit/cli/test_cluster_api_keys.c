@@ -4,7 +4,7 @@
 #include "model/encoding/json_field.h"
 #include "shoal/features.h"
 #include "src/api/server/route.h"
-#include "src/cli/project/networks/route_keys.h"
+#include "src/cli/project/networks/replaced_tokens.h"
 #include "tests/unit/cli/cluster.h"
 
 #define NGINX                "nginx.ingress.kubernetes.io/"

@@ -6,7 +6,7 @@
 
 #include "base/json/list.h"
 #include "base/text.h"
-#include "src/cli/watch/tree.h"
+#include "src/cli/watch/change_detection.h"
 #include "tests/unit/cli/fake.h"
 
 static uv_loop_t loop;

@@ -8,7 +8,7 @@
 #include "base/array.h"
 #include "base/text.h"
 #include "model/load.h"
-#include "model/pod/process.h"
+#include "model/pod/command_and_env.h"
 
 static const char pod_yaml[] =
     "apiVersion: v1\n"

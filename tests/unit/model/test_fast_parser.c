@@ -12,7 +12,7 @@
 #include "model/encoding/duplicate_fields.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_writer.h"
-#include "model/object/implied.h"
+#include "model/object/implied_defaults.h"
 
 static const char *const samples[] = {
     "{\"a\":[1,-20,0,true,false,null,{},[],\"\"],\"b\":{\"c\":\"d\"},\"e\":7}",

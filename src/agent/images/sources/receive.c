@@ -17,8 +17,8 @@
 #include "source/download.h"
 #include "src/agent/agent_internal.h"
 #include "src/agent/images/sources/copies.h"
+#include "src/agent/images/sources/download_from_peers.h"
 #include "src/agent/images/sources/fetch_pod.h"
-#include "src/agent/images/sources/follow.h"
 
 /* Nodes that join the queue together learn of each other within this time. If they do not, the
  * second download stops as soon as they do. */

@@ -16,13 +16,13 @@
 #include "src/agent/jobs.h"
 #include "src/agent/state/problems.h"
 #include "src/agent/volumes/filesystem_choice.h"
+#include "src/agent/volumes/orphaned_volume_review.h"
 #include "src/agent/volumes/pvc.h"
-#include "src/agent/volumes/usage/findings.h"
-#include "src/agent/volumes/volume_review.h"
+#include "src/agent/volumes/usage/space_warnings.h"
 #include "src/agent/volumes/volumes_internal.h"
 #include "volume/disk.h"
 #include "volume/filesystem.h"
-#include "volume/state.h"
+#include "volume/orphan_detection.h"
 
 /* The pause after a survey is this many times its duration, so that it takes 2% of one thread. */
 #define SURVEY_PAUSE_FACTOR 50

@@ -12,7 +12,8 @@ struct agent;
 
 /* Compares the volume `name` with the replica that was promoted in its place. Moves an equal volume
  * to the trash and returns 1. Marks any other so that it is not compared again, and returns 0. Call
- * it from a job's thread, without holding `review_lock` (volume_review.h). May take minutes. */
+ * it from a job's thread, without holding `review_lock` (orphaned_volume_review.h). May take
+ * minutes. */
 int redundant_volume_delete(struct agent *agent, const char *name, uv_mutex_t *review_lock,
                             struct error *error);
 

@@ -113,7 +113,7 @@ json_t *naming_gpu_group(const struct conversion *conversion, const char *gpu);
 /* Returns the name of the image of a service without `image`, as a new string. */
 json_t *naming_image(const struct conversion *conversion, const char *base);
 
-/* ---- workload_kind.c */
+/* ---- workload_kind_and_restart.c */
 
 void service_convert(struct conversion *conversion, const char *name,
                      struct compose_service *ret_result);
@@ -137,7 +137,7 @@ spec_converter deploy_constraints, deploy_cpu_limit, deploy_cpu_quota, deploy_cp
 /* Call it after the fields that request GPUs have been converted. */
 void deploy_share_gpu(struct service *service, const struct model_path *path);
 
-/* ---- container.c and environment.c */
+/* ---- user_privileges_healthcheck.c and environment.c */
 
 spec_converter container_capabilities, container_health, container_hook, container_logging,
     container_privileged, container_pull_policy, container_read_only, container_security_options,
@@ -155,8 +155,8 @@ json_t *environment_exec(struct service *service, const json_t *words, size_t sk
                          const struct model_path *path);
 /* Returns a new command that runs a shell script. */
 json_t *environment_script(struct service *service, const char *script);
-/* Marks the Secret with this base name as a secret value (compose/stored.h). Takes ownership of
- * `entry`. */
+/* Marks the Secret with this base name as a secret value (compose/stored_values.h). Takes ownership
+ * of `entry`. */
 void environment_describe_secret(struct service *service, const char *name, json_t *entry);
 /* Emits the Secret with the values that came from variables. */
 void environment_finish(struct service *service, const struct model_path *path);

@@ -2,9 +2,9 @@
  * password, so it is stored in a Secret, and the workload only refers to it. */
 #include "base/bytes.h"
 #include "base/json_foreach.h"
-#include "compose/stored.h"
+#include "compose/stored_values.h"
 #include "src/cli/compose/convert/convert.h"
-#include "src/cli/compose/origins.h"
+#include "src/cli/compose/variable_origins.h"
 
 #define KEY_CHARS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
 

@@ -14,13 +14,13 @@
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "compose/stored.h"
+#include "compose/stored_values.h"
 #include "model/pod/seed_volumes.h"
 #include "os/file.h"
 #include "os/service_files.h"
 #include "src/cli/compose/convert/convert.h"
 #include "src/cli/compose/load/load.h"
-#include "src/cli/compose/origins.h"
+#include "src/cli/compose/variable_origins.h"
 
 #define COPIED_BYTES_MAX ((size_t)512 << 10) /* Half of the limit for an object. */
 #define ENTRIES_MAX      200                 /* Files and directories. */

@@ -7,7 +7,7 @@
 #include "model/object/canary.h"
 #include "src/cli/compose/convert/convert.h"
 #include "src/cli/compose/load/load.h"
-#include "src/cli/compose/origins.h"
+#include "src/cli/compose/variable_origins.h"
 
 #define NGINX "nginx.ingress.kubernetes.io/"
 

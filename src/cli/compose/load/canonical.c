@@ -4,7 +4,7 @@
 #include "base/text.h"
 #include "model/validation/suggest.h"
 #include "src/cli/compose/load/load.h"
-#include "src/cli/compose/origins.h"
+#include "src/cli/compose/variable_origins.h"
 
 static json_t *canonical_strings(struct compose_source *source, json_t *list,
                                  const struct model_path *path)

@@ -4,7 +4,7 @@
 #include "base/text.h"
 #include "model/encoding/yaml_modern.h"
 #include "src/cli/compose/load/load.h"
-#include "src/cli/compose/origins.h"
+#include "src/cli/compose/variable_origins.h"
 
 #define NESTING_MAX 32 /* Of `include` and of `extends`. */
 

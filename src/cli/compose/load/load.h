@@ -20,7 +20,7 @@ struct scope {
     bool is_isolated;  /* The environment does not count. */
 };
 
-/* ---- variables.c */
+/* ---- interpolation.c */
 
 /* Returns the variable's value, or NULL if it is not set. */
 const char *scope_variable(const struct scope *scope, const char *name);

@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "src/cli/compose/load/load.h"
-#include "src/cli/compose/origins.h"
+#include "src/cli/compose/variable_origins.h"
 
 static const char *const resource_sections[] = {"configs", "networks", "secrets", "volumes", NULL};
 

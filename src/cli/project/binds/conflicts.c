@@ -16,9 +16,9 @@
 #include "src/cli/output/output.h"
 #include "src/cli/project/binds/ignored.h"
 #include "src/cli/project/binds/mounts.h"
-#include "src/cli/project/history.h"
+#include "src/cli/project/revisions.h"
 #include "src/cli/project/sharing/author.h"
-#include "src/cli/run/results.h"
+#include "src/cli/run/result_merge.h"
 #include "src/cli/run/suggested_commands.h"
 #include "src/cli/volumes/volume_read.h"
 

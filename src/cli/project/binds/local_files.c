@@ -19,7 +19,7 @@
 #include "src/cli/output/output.h"
 #include "src/cli/project/binds/conflicts.h"
 #include "src/cli/project/binds/mounts.h"
-#include "src/cli/project/history.h"
+#include "src/cli/project/revisions.h"
 #include "src/cli/project/same_name_projects.h"
 #include "src/cli/project/sharing/up_values.h"
 #include "src/cli/project/up.h"

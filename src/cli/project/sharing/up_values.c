@@ -3,11 +3,11 @@
 #include "base/json/list.h"
 #include "base/json_foreach.h"
 #include "base/text.h"
-#include "compose/stored.h"
+#include "compose/stored_values.h"
 #include "model/encoding/json_field.h"
 #include "src/cli/arguments.h"
 #include "src/cli/output/output.h"
-#include "src/cli/project/history.h"
+#include "src/cli/project/revisions.h"
 #include "src/cli/project/sharing/author.h"
 #include "src/cli/project/sharing/values.h"
 

@@ -9,7 +9,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "compose/groups.h"
-#include "compose/stored.h"
+#include "compose/stored_values.h"
 #include "model/encoding/json_field.h"
 #include "src/cli/output/output.h"
 #include "src/cli/project/sharing/author.h"

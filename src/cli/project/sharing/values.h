@@ -7,8 +7,8 @@
 
 #include "src/cli/project/project.h"
 
-/* On a Secret, JSON that maps the IDs of its values to their records (compose/stored.h). A record
- * also has the author who has set the value, as "by". */
+/* On a Secret, JSON that maps the IDs of its values to their records (compose/stored_values.h). A
+ * record also has the author who has set the value, as "by". */
 #define VALUES_ANNOTATION "compose.shoal.dev/values"
 
 /* Returns a new map for the project's workloads among `objects`, which may be manifests. Each value

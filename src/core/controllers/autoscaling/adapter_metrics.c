@@ -10,7 +10,7 @@
 #include "model/encoding/json_slice.h"
 #include "model/object/scale_decision.h"
 #include "model/units/quantity.h"
-#include "src/core/controllers/autoscaling/metrics.h"
+#include "src/core/controllers/autoscaling/metric_evaluation.h"
 #include "src/core/controllers/autoscaling/usage_cache.h"
 
 /* Within these limits, the products in `scaling_propose` do not overflow. */

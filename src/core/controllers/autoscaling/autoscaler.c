@@ -8,7 +8,7 @@
 #include "model/encoding/json_slice.h"
 #include "model/object/scale_decision.h"
 #include "model/units/quantity.h"
-#include "src/core/controllers/autoscaling/metrics.h"
+#include "src/core/controllers/autoscaling/metric_evaluation.h"
 #include "src/core/controllers/autoscaling/usage_cache.h"
 #include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/members.h"

@@ -22,27 +22,27 @@ struct decision {
     const char *failed_type, *cause;
 };
 
-/* decisions.c: stores the decision, unless it has nothing new or another autoscaler scales
- * `target`. `current` is the count before the decision. */
+/* apply_replica_count.c: stores the decision, unless it has nothing new or another autoscaler
+ * scales `target`. `current` is the count before the decision. */
 void decision_write(const struct object_writer *writer, const struct store_object *autoscaler,
                     const struct store_object *target, const struct decision *decision,
                     uint32_t current);
-/* decisions.c: writes a decision on any node. It keeps the metrics that users see. */
+/* apply_replica_count.c: writes a decision on any node. It keeps the metrics that users see. */
 void decision_override(const struct reconcile_context *ctx, const struct store_object *autoscaler,
                        const struct store_object *target, struct decision decision);
 
-/* gpus/models.c: returns the target if the autoscaler may scale it to zero, and no user has done
- * so; or NULL. */
+/* gpus/model_workloads.c: returns the target if the autoscaler may scale it to zero, and no user
+ * has done so; or NULL. */
 const struct store_object *autoscaler_on_demand_target(const struct store *store,
                                                        const struct store_object *autoscaler);
-/* gpus/models.c: notes that requests for a model are waiting at this node. Returns true if its
- * ScaleDecision does not show that yet, and must be written. */
+/* gpus/model_workloads.c: notes that requests for a model are waiting at this node. Returns true if
+ * its ScaleDecision does not show that yet, and must be written. */
 bool models_note_request(const struct reconcile_context *ctx, struct control_workload *workload,
                          const struct store_object *target);
-/* gpus/models.c: updates `workload->yielding`. For a model, it also corrects the ScaleDecision with
- * what this node has observed, such as a pod that has yielded or failed. */
+/* gpus/model_workloads.c: updates `workload->yielding`. For a model, it also corrects the
+ * ScaleDecision with what this node has observed, such as a pod that has yielded or failed. */
 void models_follow(const struct reconcile_context *ctx, struct control_workload *workload);
-/* gpus/models.c: schedules the workloads that the autoscaler at `key` may make models. */
+/* gpus/model_workloads.c: schedules the workloads that the autoscaler at `key` may make models. */
 void autoscaler_changed(struct control *control, const char *key, boot_ms_t now_boot_ms);
 
 /* scale_from_zero.c: gives `target` a replica if the autoscaler has scaled it to zero. `is_early`

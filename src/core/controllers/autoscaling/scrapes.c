@@ -1,7 +1,7 @@
 /* Lists the metrics that this node should scrape from its pods (proto/placement.md 8.2). */
 #include "base/memory.h"
 #include "src/core/controllers/autoscaling/autoscaler.h"
-#include "src/core/controllers/autoscaling/metrics.h"
+#include "src/core/controllers/autoscaling/metric_evaluation.h"
 #include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/workloads.h"
 

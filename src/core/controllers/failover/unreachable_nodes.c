@@ -15,7 +15,7 @@
 #include "src/core/controllers/failover/silent_node_pod_facts.h"
 #include "src/core/controllers/jobs/gang.h"
 #include "src/core/controllers/jobs/gang_attempts.h"
-#include "src/core/controllers/jobs/permits.h"
+#include "src/core/controllers/jobs/run_once_permits.h"
 #include "src/core/controllers/pods/lifecycle.h"
 #include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/workloads.h"
@@ -156,7 +156,8 @@ static bool is_awaited(const struct reconcile_context *ctx, struct control_workl
         return pod->state != WIRE_ASSIGNMENT_STATE_FAILED &&
                !workload_reached_or_schedule(ctx, workload, end_boot_ms);
     /* For a pod that runs at most once, all nodes must agree that it has failed. The wait therefore
-     * does not end by this node's timer, but when some node writes a verdict (jobs/permits.h). */
+     * does not end by this node's timer, but when some node writes a verdict
+     * (jobs/run_once_permits.h). */
     return workload->toleration_s != 0 &&
            (workload->controller->standalone || pod->state != WIRE_ASSIGNMENT_STATE_FAILED) &&
            once_awaits(ctx->view, workload, pod->ordinal, pod->node);

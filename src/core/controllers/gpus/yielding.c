@@ -3,10 +3,10 @@
  *
  * As in Kubernetes, a pod can displace those of lower priority. In addition, a *model*, which is a
  * workload with devices that can scale to zero, yields its devices to the other models and Jobs of
- * its tenant when it is idle. It also yields to other models once its turn is over (gpus/turns.h).
- * The queue decides which waiting pod goes first, and scheduling/preemption.c chooses among the
- * possible victims. */
-#include "src/core/controllers/gpus/turns.h"
+ * its tenant when it is idle. It also yields to other models once its turn is over
+ * (gpus/model_turns.h). The queue decides which waiting pod goes first, and scheduling/preemption.c
+ * chooses among the possible victims. */
+#include "src/core/controllers/gpus/model_turns.h"
 #include "src/core/controllers/scheduling/scheduling.h"
 #include "src/core/controllers/state/tenants.h"
 #include "src/core/controllers/state/workloads.h"

@@ -5,7 +5,7 @@
 #include "base/minmax.h"
 #include "src/core/controllers/failover/silent_node_pod_facts.h"
 #include "src/core/controllers/jobs/gang.h"
-#include "src/core/controllers/jobs/job_policy.h"
+#include "src/core/controllers/jobs/retries_and_policies.h"
 #include "src/core/controllers/state/workloads.h"
 
 /* When a *rank*, one pod of the gang, fails or is lost, the attempt ends only after this delay. The

@@ -12,7 +12,7 @@
 #include "model/encoding/json_field.h"
 #include "src/core/controllers/jobs/gang.h"
 #include "src/core/controllers/jobs/job.h"
-#include "src/core/controllers/jobs/job_policy.h"
+#include "src/core/controllers/jobs/retries_and_policies.h"
 #include "src/core/controllers/state/index_ranges.h"
 #include "src/core/controllers/state/workloads.h"
 

@@ -1,7 +1,7 @@
 /* Tracks the slot results of run-to-completion workloads (Jobs). A finished pod's assignment
  * disappears with its node, but finished work must not be repeated. Every node therefore remembers
- * the results, and jobs/job_progress.c writes them to a replicated object for restarted and new
- * nodes. */
+ * the results, and jobs/job_progress_and_ttl.c writes them to a replicated object for restarted and
+ * new nodes. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -13,7 +13,7 @@
 #include "model/encoding/json_slice.h"
 #include "src/core/controllers/jobs/gang_attempts.h"
 #include "src/core/controllers/jobs/job.h"
-#include "src/core/controllers/jobs/job_policy.h"
+#include "src/core/controllers/jobs/retries_and_policies.h"
 #include "src/core/controllers/pods/lifecycle.h"
 #include "src/core/controllers/state/index_ranges.h"
 #include "src/core/controllers/state/progress_records.h"

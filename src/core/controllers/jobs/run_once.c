@@ -4,7 +4,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/status/cause.h"
-#include "src/core/controllers/jobs/permits.h"
+#include "src/core/controllers/jobs/run_once_permits.h"
 #include "src/core/controllers/pods/lifecycle.h"
 #include "src/core/controllers/state/assignment_order.h"
 #include "src/core/controllers/state/disk_wait.h"

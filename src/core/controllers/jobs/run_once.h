@@ -2,9 +2,9 @@
  * at most once (docs/adr/0067, docs/adr/0184).
  *
  * Slots are placed as usual, but a pod starts only on the node that holds its slot's permit
- * (permits.h). The node that created the workload holds it first, and hands it to the node that the
- * slot is assigned to. No majority is needed. A permit is never taken from its holder: if the
- * holder stays unreachable, the slot fails.
+ * (run_once_permits.h). The node that created the workload holds it first, and hands it to the node
+ * that the slot is assigned to. No majority is needed. A permit is never taken from its holder: if
+ * the holder stays unreachable, the slot fails.
  *
  * Invariant: a node persists what it will do with the permit before doing it. */
 #ifndef SHOAL_CONTROLLERS_JOBS_RUN_ONCE_H

@@ -2,7 +2,7 @@
 #include "base/bytes.h"
 #include "base/status/cause.h"
 #include "model/encoding/json_slice.h"
-#include "src/core/controllers/jobs/permits.h"
+#include "src/core/controllers/jobs/run_once_permits.h"
 #include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/workloads.h"

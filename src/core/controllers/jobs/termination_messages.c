@@ -1,5 +1,5 @@
 /* Collects the termination message and images of a Job's last pod. An assignment disappears with
- * its node, so these are recorded together with the Job's result (jobs/job_progress.c). */
+ * its node, so these are recorded together with the Job's result (jobs/job_progress_and_ttl.c). */
 #include <stdio.h>
 #include <string.h>
 

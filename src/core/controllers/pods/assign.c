@@ -15,7 +15,7 @@
 #include "src/core/controllers/pods/phase.h"
 #include "src/core/controllers/queue/capacity.h"
 #include "src/core/controllers/quotas/quota_meter.h"
-#include "src/core/controllers/scheduling/candidates.h"
+#include "src/core/controllers/scheduling/candidates_and_spreading.h"
 #include "src/core/controllers/state/disk_wait.h"
 #include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/members.h"

@@ -5,7 +5,7 @@
  * A replica that has exited for good stays, and is recorded instead (workloads/exited_replicas.c).
  */
 #include "base/memory.h"
-#include "src/core/controllers/jobs/permits.h"
+#include "src/core/controllers/jobs/run_once_permits.h"
 #include "src/core/controllers/pods/lifecycle.h"
 #include "src/core/controllers/pods/pods.h"
 #include "src/core/controllers/state/assignment_order.h"
@@ -32,8 +32,8 @@ static bool is_superseded(const struct reconcile_context *ctx, const struct cont
 }
 
 /* Returns true if the pod has exited and, by its restart policy, is not to be replaced. In that
- * case it also records the exit in the slot's verdict (jobs/permits.h), unless that has been done,
- * so that no other node fills the slot. */
+ * case it also records the exit in the slot's verdict (jobs/run_once_permits.h), unless that has
+ * been done, so that no other node fills the slot. */
 static bool record_exit(const struct reconcile_context *ctx, const struct control_pod *pod)
 {
     const struct control_workload *workload = pod->workload;

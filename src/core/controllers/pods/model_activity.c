@@ -3,7 +3,7 @@
 
 #include "controllers/pod_use.h"
 #include "src/core/controllers/gpus/download_first.h"
-#include "src/core/controllers/gpus/turns.h"
+#include "src/core/controllers/gpus/model_turns.h"
 #include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/workloads.h"
 

@@ -12,7 +12,7 @@
 #define SHOAL_CONTROLLERS_PODS_PENDING_OBJECTS_H
 
 #include "src/core/controllers/control_internal.h"
-#include "src/core/controllers/scheduling/candidates.h"
+#include "src/core/controllers/scheduling/candidates_and_spreading.h"
 
 /* Stores the pod of `record`, which must have a `pod_uid` and a `workload`. Returns false if it
  * cannot. */

@@ -9,7 +9,7 @@
 #include "model/object/finalizers.h"
 #include "model/object/status_register.h"
 #include "model/pod/mirror.h"
-#include "src/core/controllers/jobs/permits.h"
+#include "src/core/controllers/jobs/run_once_permits.h"
 #include "src/core/controllers/reconcile/object_controller.h"
 #include "src/core/controllers/state/assignment_order.h"
 #include "src/core/controllers/state/local_pods.h"

@@ -1,6 +1,6 @@
 /* Handles the runtime's reports about local pods, and requests to stop them. */
 #include "controllers/control.h"
-#include "src/core/controllers/jobs/job_policy.h"
+#include "src/core/controllers/jobs/retries_and_policies.h"
 #include "src/core/controllers/leases/lease_stops.h"
 #include "src/core/controllers/pods/crash_records.h"
 #include "src/core/controllers/pods/lifecycle.h"

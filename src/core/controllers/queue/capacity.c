@@ -12,7 +12,7 @@
 #include "base/text.h"
 #include "controllers/priority.h"
 #include "src/core/controllers/queue/vacancies.h"
-#include "src/core/controllers/scheduling/candidates.h"
+#include "src/core/controllers/scheduling/candidates_and_spreading.h"
 #include "src/core/controllers/state/tenants.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/volumes/replication/tracked_volumes.h"

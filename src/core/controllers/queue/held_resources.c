@@ -7,7 +7,7 @@
 #include "src/core/controllers/admission/admission.h"
 #include "src/core/controllers/queue/vacancies.h"
 #include "src/core/controllers/quotas/quota_meter.h"
-#include "src/core/controllers/scheduling/candidates.h"
+#include "src/core/controllers/scheduling/candidates_and_spreading.h"
 #include "src/core/controllers/scheduling/scheduling.h"
 
 /* Returns true if the pod certainly has the requests of the current template, so that its

@@ -4,7 +4,7 @@
 
 #include "base/array.h"
 #include "base/text.h"
-#include "src/core/controllers/gpus/turns.h"
+#include "src/core/controllers/gpus/model_turns.h"
 #include "src/core/controllers/pods/lifecycle.h"
 #include "src/core/controllers/queue/vacancies.h"
 #include "src/core/controllers/quotas/quota_meter.h"

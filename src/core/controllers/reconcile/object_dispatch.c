@@ -21,8 +21,8 @@
 #include "src/core/controllers/state/owner_index.h"
 #include "src/core/controllers/state/work_queue.h"
 #include "src/core/controllers/state/workloads.h"
-#include "src/core/controllers/volumes/matching.h"
 #include "src/core/controllers/volumes/placement_constraints.h"
+#include "src/core/controllers/volumes/pv_matching.h"
 #include "src/core/controllers/volumes/replication/replication.h"
 #include "src/core/controllers/workloads/workload.h"
 
@@ -197,7 +197,7 @@ void control_object_written(struct control *control, const struct store *store, 
         workloads_rescaled(control, target, now.boot_ms);
         mark_key(&marking, target);
     }
-    /* Another controller may have finished a Job (jobs/job_progress.c). */
+    /* Another controller may have finished a Job (jobs/job_progress_and_ttl.c). */
     if (object != NULL && model_status_is_key(key) && model_status_subject(object->body, target) &&
         model_key_kind(target) == object_controller_job.kind)
         mark_key(&marking, target);

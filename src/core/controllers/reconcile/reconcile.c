@@ -14,7 +14,7 @@
 #include "src/core/controllers/autoscaling/autoscaler.h"
 #include "src/core/controllers/failover/silent_node_pod_facts.h"
 #include "src/core/controllers/failover/unreachable_nodes.h"
-#include "src/core/controllers/jobs/job_volumes.h"
+#include "src/core/controllers/jobs/move_volume_to_job.h"
 #include "src/core/controllers/pods/lifecycle.h"
 #include "src/core/controllers/pods/mirror_objects.h"
 #include "src/core/controllers/pods/pending_objects.h"

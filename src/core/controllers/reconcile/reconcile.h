@@ -25,7 +25,7 @@ bool workload_awaits_predecessor(const struct reconcile_context *ctx,
                                  const struct control_workload *workload);
 void workload_reconcile(const struct reconcile_context *ctx, struct control_workload *workload);
 
-/* ---- pods/surplus.c */
+/* ---- pods/stop_duplicates.c */
 void surplus_stop(const struct reconcile_context *ctx, struct control_workload *workload,
                   const struct slot_assignments *slots, const struct slot_action *actions);
 

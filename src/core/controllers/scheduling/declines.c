@@ -2,7 +2,7 @@
 #include "base/bytes.h"
 #include "base/status/cause.h"
 #include "src/core/controllers/queue/vacancies.h"
-#include "src/core/controllers/scheduling/candidates.h"
+#include "src/core/controllers/scheduling/candidates_and_spreading.h"
 #include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/workloads.h"
 

@@ -5,13 +5,13 @@
  * for the same pod, far too many would be stopped. Preemption therefore takes these steps:
  *
  * 1. Every node computes, from the replicated assignments, on which node preemption costs the least
- *    (`cheapest_node`). victims.c chooses the victims on each.
+ *    (`cheapest_node`). preemption_victims.c chooses the victims on each.
  * 2. Only the node that finds itself cheapest acts. It assigns the slot to itself, and reserves the
  *    pod's resources even though they do not fit yet, so that no other pod can take what the
  *    victims free (`preempt_for`).
  * 3. It waits for the assignment round, in which it learns whether another node has taken the slot
  *    too. It then chooses the victims again, from its current pods, and stops them
- *    (displacement.c).
+ *    (preemption_stop_victims.c).
  * 4. The pod starts once they have terminated. Their workloads replace them like any lost pod. */
 #include "base/assert.h"
 #include "base/bytes.h"
@@ -23,8 +23,8 @@
 #include "src/core/controllers/pods/lifecycle.h"
 #include "src/core/controllers/queue/capacity.h"
 #include "src/core/controllers/queue/vacancies.h"
+#include "src/core/controllers/scheduling/preemption_victims.h"
 #include "src/core/controllers/scheduling/scheduling.h"
-#include "src/core/controllers/scheduling/victims.h"
 #include "src/core/controllers/state/assignment_order.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/workloads.h"

@@ -1,10 +1,10 @@
 /* Builds a slot's preference list: the nodes that may run its pod, in the order in which they are
  * tried (proto/placement.md 1).
  *
- * candidates.c finds the nodes that suit the pod's template. This file removes those that are
- * excluded for one slot, by its volumes, inter-pod rules or declines, and those for which the queue
- * reports no room. core/placement/preference_list.c sorts the rest, and explains the algorithm.
- * Nodes that the pod avoids are sorted separately, and come last. */
+ * candidates_and_spreading.c finds the nodes that suit the pod's template. This file removes those
+ * that are excluded for one slot, by its volumes, inter-pod rules or declines, and those for which
+ * the queue reports no room. core/placement/preference_list.c sorts the rest, and explains the
+ * algorithm. Nodes that the pod avoids are sorted separately, and come last. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -14,8 +14,8 @@
 #include "src/core/controllers/queue/capacity.h"
 #include "src/core/controllers/queue/missing_configs.h"
 #include "src/core/controllers/queue/vacancies.h"
-#include "src/core/controllers/scheduling/candidates.h"
-#include "src/core/controllers/scheduling/direct_paths.h"
+#include "src/core/controllers/scheduling/candidates_and_spreading.h"
+#include "src/core/controllers/scheduling/gang_direct_paths.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"

@@ -217,8 +217,8 @@ static bool is_same_zone(const struct control_view *view, uint64_t a, uint64_t b
 }
 
 /* Returns true if another node has more replicas than this one, and is not preferred to it. If a
- * pod left this node, respread.c could move one here from that node, so that node should give up a
- * pod instead. */
+ * pod left this node, spread_colocated_replicas.c could move one here from that node, so that node
+ * should give up a pod instead. */
 static bool would_be_refilled(const struct preferences *all, const struct place_candidate *here)
 {
     for (size_t i = 0; i < all->count; i++)

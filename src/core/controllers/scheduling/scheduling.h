@@ -5,7 +5,7 @@
 #include "controllers/priority.h"
 #include "placement/preemption.h"
 #include "src/core/controllers/control_internal.h"
-#include "src/core/controllers/scheduling/candidates.h"
+#include "src/core/controllers/scheduling/candidates_and_spreading.h"
 #include "src/core/controllers/templates/templates.h"
 
 /* ---- affinity_violations.c */
@@ -75,7 +75,7 @@ bool preempt_for(const struct reconcile_context *ctx, struct control_workload *w
                  const struct version *version, struct candidates *candidates, uint32_t ordinal,
                  boot_ms_t since_boot_ms);
 
-/* ---- victims.c */
+/* ---- preemption_victims.c */
 /* Returns true if the slot's pod of the current template would fit on this node without the local
  * pod `old_uid`, but not beside it. O(pods of this node). */
 bool preemption_is_only_obstacle(const struct reconcile_context *ctx,
@@ -87,7 +87,7 @@ bool preemption_would_fit(const struct reconcile_context *ctx,
                           const struct control_workload *workload,
                           const struct place_demand *demand);
 
-/* ---- displacement.c */
+/* ---- preemption_stop_victims.c */
 /* Stops the victims of an assigned pod that has `preempts`, and clears that flag once they are
  * gone. Stops and frees the pod if they take too long. */
 void preempt_victims(const struct reconcile_context *ctx, struct control_pod *pod);
@@ -142,7 +142,7 @@ bool balance_accepts(const struct reconcile_context *ctx, const struct control_w
 bool balance_timed_out(const struct reconcile_context *ctx, struct control_workload *workload,
                        struct control_pod *pod, bool has_replacement);
 
-/* ---- respread.c */
+/* ---- spread_colocated_replicas.c */
 /* Offers one of the workload's local pods to a node with fewer replicas, when that is due. Call it
  * at the end of a reconciliation. */
 void respread_check(const struct reconcile_context *ctx, struct control_workload *workload);

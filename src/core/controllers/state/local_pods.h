@@ -19,7 +19,7 @@ enum control_pod_state {
 /* A draining model waits this long for its open requests, unless it has a setting. */
 #define FINISH_MS_DEFAULT 300000
 
-/* See gpus/turns.c. Each time is 0 until it is known. */
+/* See gpus/model_turns.c. Each time is 0 until it is known. */
 struct pod_turn {
     boot_ms_t started_boot_ms, began_boot_ms, used_boot_ms;
     uint64_t load_ms;
@@ -68,7 +68,7 @@ struct control_pod {
     boot_ms_t moves_after_boot_ms;
     /* At the last attempt to start the pod, one of its volumes was not usable yet. */
     bool awaits_volumes;
-    /* The pod starts once its preemption victims are gone (scheduling/displacement.c). */
+    /* The pod starts once its victims are gone (scheduling/preemption_stop_victims.c). */
     bool preempts;
     bool has_victims; /* They have been told to stop. */
     /* When the preempted pods must have exited; 0 until the pod is due to start. */

@@ -53,7 +53,7 @@ struct control_deaths {
     boot_ms_t noted_boot_ms;
 };
 
-/* See scheduling/respread.c. */
+/* See scheduling/spread_colocated_replicas.c. */
 struct respread {
     boot_ms_t due_boot_ms; /* The next search for a better node; 0 if none is planned. */
     /* The offers made since the workload has had this generation and number of local pods. */

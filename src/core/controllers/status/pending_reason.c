@@ -14,7 +14,7 @@
 #include "src/core/controllers/queue/capacity.h"
 #include "src/core/controllers/queue/missing_configs.h"
 #include "src/core/controllers/queue/vacancies.h"
-#include "src/core/controllers/scheduling/candidates.h"
+#include "src/core/controllers/scheduling/candidates_and_spreading.h"
 #include "src/core/controllers/state/assignment_order.h"
 #include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/members.h"

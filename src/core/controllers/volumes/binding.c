@@ -16,15 +16,15 @@
 #include "model/validation/canonical.h"
 #include "src/core/controllers/pods/lifecycle.h"
 #include "src/core/controllers/reconcile/object_writer.h"
-#include "src/core/controllers/scheduling/candidates.h"
+#include "src/core/controllers/scheduling/candidates_and_spreading.h"
 #include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/volumes/binding.h"
 #include "src/core/controllers/volumes/csi/csi.h"
 #include "src/core/controllers/volumes/duplicate_claims.h"
-#include "src/core/controllers/volumes/matching.h"
 #include "src/core/controllers/volumes/placement_constraints.h"
+#include "src/core/controllers/volumes/pv_matching.h"
 #include "src/core/controllers/volumes/replication/replication.h"
 
 /* Maximum register requests that are pending or have an unread response. This is well below a

@@ -8,8 +8,8 @@
 #include "model/validation/canonical.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/volumes/binding_changes.h"
-#include "src/core/controllers/volumes/matching.h"
 #include "src/core/controllers/volumes/placement_constraints.h"
+#include "src/core/controllers/volumes/pv_matching.h"
 #include "src/core/controllers/volumes/replication/replication.h"
 
 void binding_name_node(const struct control_view *view, uint64_t node,

@@ -5,7 +5,7 @@
 #include "base/text.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/volumes/binding_changes.h"
-#include "src/core/controllers/volumes/matching.h"
+#include "src/core/controllers/volumes/pv_matching.h"
 
 static enum binding_decision reject_move(struct error *error, const char *message)
 {

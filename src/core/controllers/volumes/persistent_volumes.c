@@ -13,10 +13,11 @@
 #include "model/object/volume.h"
 #include "src/core/controllers/reconcile/object_controller.h"
 #include "src/core/controllers/reconcile/object_writer.h"
-#include "src/core/controllers/volumes/matching.h"
+#include "src/core/controllers/volumes/pv_matching.h"
 
 /* Delay before deleting a PersistentVolume. The volume's node must see its last version, or it
- * keeps the data (volume/state.h). The delay also lets a late change to Retain arrive. */
+ * keeps the data (volume/orphan_detection.h). The delay also lets a late change to Retain arrive.
+ */
 #define RECLAIM_DELAY_MS 2000
 /* Delay before checking that an update has succeeded. */
 #define UPDATE_CHECK_MS 2000

@@ -20,7 +20,7 @@
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/volumes/colocation.h"
 #include "src/core/controllers/volumes/duplicate_claims.h"
-#include "src/core/controllers/volumes/matching.h"
+#include "src/core/controllers/volumes/pv_matching.h"
 
 /* The cost of reading one PVC's binding, added to `read_bytes`. */
 #define BINDING_BYTES 128

@@ -3,7 +3,7 @@
  * A ReplicaSet, ReplicationController, StatefulSet or DaemonSet adopts the standalone Pods that
  * match its selector and have no controller, and a Deployment adopts such ReplicaSets. Each
  * releases what no longer matches, and removes the adopted replicas that it does not need (a Pod in
- * a slot is removed by pods/surplus.c). workloads/adopted.c counts the others. */
+ * a slot is removed by pods/stop_duplicates.c). workloads/adopted.c counts the others. */
 #include "model/object/adoption.h"
 
 #include "base/array.h"

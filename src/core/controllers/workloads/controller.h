@@ -133,7 +133,7 @@ struct gang_attempts {
 
 #define RUN_RESULT_BYTES 32
 
-/* The progress of a run-to-completion workload, as recorded by jobs/job_progress.c. */
+/* The progress of a run-to-completion workload, as recorded by jobs/job_progress_and_ttl.c. */
 struct run_progress {
     bool failed_by_policy;     /* A podFailurePolicy rule has failed the whole Job. */
     wall_ms_t started_wall_ms; /* When the workload started; 0 if it has not, or is suspended. */

@@ -12,7 +12,7 @@
 #include "model/pod/mirror.h"
 #include "src/core/controllers/admission/admission.h"
 #include "src/core/controllers/jobs/cron_scheduling.h"
-#include "src/core/controllers/jobs/job_policy.h"
+#include "src/core/controllers/jobs/retries_and_policies.h"
 #include "src/core/controllers/rollouts/plan_slots.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/template_retention.h"

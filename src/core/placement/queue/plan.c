@@ -18,7 +18,7 @@
  *    gang, which is a Job whose pods must run together, normally gets all of its places or none.
  * 3. Otherwise, if it would fit once the batch pods and models have ended, let it *reserve* its
  *    requests on the nodes that lack the least. Later pods cannot use those either, so the capacity
- *    accumulates until the pod fits (reservations.c, 3).
+ *    accumulates until the pod fits (large_pod_reservations.c, 3).
  *
  * Places and reservations are both called *allotments*. Each plan computes them from scratch.
  *
@@ -27,8 +27,8 @@
  * - A pod gets a place only in capacity that is free, and that no earlier pod has been allotted.
  * - A plan has at most PLACE_RESERVATIONS_MAX reservations.
  * - Apart from priority, nothing that a tenant can do at will moves its pods ahead of a namespace
- *   with a smaller share. Most special cases in fair_share_order.c and reservations.c exist for
- *   this reason.
+ *   with a smaller share. Most special cases in fair_share_order.c and large_pod_reservations.c
+ *   exist for this reason.
  * - The plan only predicts. Plans differ while gossip spreads, and because each node derives
  *   tickets from what it has seen itself. The node that has the capacity then goes by its own plan,
  *   and its allocator still checks every pod.
@@ -305,7 +305,7 @@ static void blame_on_node(const struct place_queue *queue, const struct entry *d
 
 /* Handles an entry that has found no place. If it would have the `count` places that it needs were
  * there no reservations, it marks the reservations that are in its way. Only such a reservation
- * costs anything, so only it gets a ticket and a deadline (reservations.c). */
+ * costs anything, so only it gets a ticket and a deadline (large_pod_reservations.c). */
 static void blame_reservations(const struct planner *planner, const struct entry *entry,
                                uint32_t count)
 {

@@ -43,7 +43,7 @@ struct entry {
     uint32_t number, ordinal, count;
     int32_t priority;
     enum place_standing standing;
-    uint64_t ticket; /* The namespace's ticket if this entry holds it, or 0; see reservations.c. */
+    uint64_t ticket; /* The namespace's ticket (`struct reservation`) if it is held here, or 0. */
     bool is_queued, is_visited;
     /* `plan` is the entry's result in the current plan, and `reported` is the result that its
      * workload last learned of. A difference between them wakes the workload. */
@@ -127,8 +127,8 @@ struct shape {
     RB_HEAD(shape_entries, entry) entries;
 };
 
-/* A namespace's ticket, and the history of its lapses; see reservations.c. The reserved capacity
- * itself is in the allotments, which each plan computes anew. */
+/* A namespace's ticket, and the history of its lapses; see large_pod_reservations.c. The reserved
+ * capacity itself is in the allotments, which each plan computes anew. */
 struct reservation {
     const struct place_account *account; /* The holder of the ticket, or NULL. */
     uint32_t ordinal;
@@ -377,7 +377,7 @@ typedef uint32_t (*queue_step)(void *context, struct entry *entry, uint32_t plac
  * their namespace's share for the rest of the walk. */
 void queue_walk(struct place_queue *queue, queue_step step, void *context);
 
-/* ---- reservations.c */
+/* ---- large_pod_reservations.c */
 /* Every update of an account replaces its entries. This gives the namespace's ticket to a new entry
  * if it stands for the pod or gang that holds the ticket, and returns true if so. */
 bool reservation_adopt(struct entry *entry);

@@ -13,11 +13,11 @@ void flapping_settle(struct core *core);
 /* ---- temporary_setting.c */
 void temporary_settle(struct core *core);
 
-/* ---- floating.c */
+/* ---- floating_address_holders.c */
 void floating_reallocate(struct core *core);
 void floating_take_report(struct core *core, const struct floating_report *report);
 
-/* ---- budget_evictions.c */
+/* ---- disruption_budget_evictions.c */
 void evictions_note(struct core *core, const struct eviction *eviction);
 
 /* ---- leave.c */

@@ -13,7 +13,7 @@
 #include "src/core/step/controllers.h"
 #include "src/core/step/members/links.h"
 #include "src/core/step/members/members.h"
-#include "src/core/step/members/paths.h"
+#include "src/core/step/members/relay_and_tcp_fallback.h"
 #include "src/core/step/records/records.h"
 #include "src/core/step/registers/roster_reset.h"
 #include "src/core/step/replication/replication.h"

@@ -52,7 +52,7 @@ struct outdated {
     size_t count;
 };
 
-/* The pods whose eviction this node has allowed, oldest first. See cluster/budget_evictions.c. */
+/* The pods whose eviction this node has allowed, oldest first (disruption_budget_evictions.c). */
 struct evictions {
     struct evicted_pod {
         uint8_t pod_uid[16];

@@ -1,5 +1,6 @@
-/* Turns the rounds of paths.c, whose choices follow each lost packet, into a settled state of each
- * link (proto/gossip.md 2.4). Routes, endpoints, placement and warnings use that state. */
+/* Turns the rounds of relay_and_tcp_fallback.c, whose choices follow each lost packet, into a
+ * settled state of each link (proto/gossip.md 2.4). Routes, endpoints, placement and warnings use
+ * that state. */
 #ifndef SHOAL_STEP_MEMBERS_LINKS_H
 #define SHOAL_STEP_MEMBERS_LINKS_H
 

@@ -18,7 +18,7 @@
 #include "base/minmax.h"
 #include "shoal/majority.h"
 #include "src/core/step/members/members.h"
-#include "src/core/step/members/paths.h"
+#include "src/core/step/members/relay_and_tcp_fallback.h"
 #include "src/core/step/replication/damaged_voter.h"
 #include "src/core/step/writes/commits.h"
 #include "store/precedence.h"

@@ -3,7 +3,7 @@
 
 #include "base/bytes.h"
 #include "src/core/step/members/members.h"
-#include "src/core/step/members/paths.h"
+#include "src/core/step/members/relay_and_tcp_fallback.h"
 
 /* Number of peers that are queried for a missing version. */
 #define QUERIED_MAX 8

@@ -12,7 +12,7 @@
 #include "shoal/durability.h"
 #include "src/core/step/members/links.h"
 #include "src/core/step/members/members.h"
-#include "src/core/step/members/paths.h"
+#include "src/core/step/members/relay_and_tcp_fallback.h"
 #include "src/core/step/problems.h"
 #include "src/core/step/records/pod_objects.h"
 #include "src/core/step/records/records.h"

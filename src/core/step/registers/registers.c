@@ -16,7 +16,7 @@
 #include "shoal/volume_moves.h"
 #include "src/core/step/members/majority.h"
 #include "src/core/step/members/members.h"
-#include "src/core/step/members/paths.h"
+#include "src/core/step/members/relay_and_tcp_fallback.h"
 #include "src/core/step/problems.h"
 #include "src/core/step/registers/binding_registers.h"
 #include "src/core/step/registers/registers.h"

@@ -9,7 +9,7 @@
 #include "base/bytes.h"
 #include "base/minmax.h"
 #include "src/core/step/members/members.h"
-#include "src/core/step/members/paths.h"
+#include "src/core/step/members/relay_and_tcp_fallback.h"
 #include "src/core/step/replication/damaged_voter.h"
 #include "src/core/step/replication/replication.h"
 
@@ -80,7 +80,7 @@ void rounds_sync_with(struct core *core, uint64_t node)
  * that may never happen, so it also does after `SYNC_ASSUMED_MS` of exchanges, provided that
  * streams work and no transfer is in progress. A node that has no live peer counts as synchronized
  * once it has stopped waiting for them. Neither applies to the first synchronization of a new node
- * (bootstrap.c). */
+ * (initial_sync.c). */
 void rounds_assume_synced(struct core *core)
 {
     if ((core->synced && !core->is_joining) || core->bootstrap.pending)

@@ -2,7 +2,7 @@
  * lack (proto/gossip.md 8.3, proto/state.md 6.9). */
 #include "base/bytes.h"
 #include "src/core/step/members/members.h"
-#include "src/core/step/members/paths.h"
+#include "src/core/step/members/relay_and_tcp_fallback.h"
 #include "src/core/step/replication/replication.h"
 
 /* Queued state updates above this size are a backlog, which takes several flushes to send even

@@ -6,7 +6,7 @@
 #include "base/backoff.h"
 #include "base/bytes.h"
 #include "src/core/step/members/members.h"
-#include "src/core/step/members/paths.h"
+#include "src/core/step/members/relay_and_tcp_fallback.h"
 #include "src/core/step/replication/replication.h"
 
 /* Maximum round-trip time of a usable sample. The error is up to half of this. */

@@ -3,7 +3,7 @@
  *
  * A write is acknowledged once a quorum of the voters has it, and a later quorum finds it because
  * the two share a voter. If that voter's disk was damaged, the write could be overlooked. Such a
- * node first synchronizes like a new one (bootstrap.c), and fetches the objects of every live
+ * node first synchronizes like a new one (initial_sync.c), and fetches the objects of every live
  * voter. That is not enough, because they may all have missed the write. The node therefore
  * *abstains* from coordinated writes until it has the objects of so many other voters that every
  * quorum includes one of them. */

@@ -12,7 +12,7 @@
 #include "base/text.h"
 #include "shoal/durability.h"
 #include "shoal/set_aside.h"
-#include "src/core/step/members/paths.h"
+#include "src/core/step/members/relay_and_tcp_fallback.h"
 #include "src/core/step/problems.h"
 #include "src/core/step/records/records.h"
 #include "src/core/step/replication/replication.h"

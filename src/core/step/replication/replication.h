@@ -24,7 +24,7 @@ void relay_forward(struct core *core, const struct wire_batch *batch);
 void relay_take_hint(struct core *core, uint64_t node, const struct wire_batch_hint *hint);
 void relay_take_query(struct core *core, uint64_t node, const struct wire_batch_query *query);
 
-/* ---- bootstrap.c */
+/* ---- initial_sync.c */
 /* Notes a record that is read from the disk. */
 void bootstrap_restore(struct core *core, enum effect_table table, struct bytes key,
                        struct bytes payload);

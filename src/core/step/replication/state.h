@@ -39,7 +39,7 @@ struct clock {
     int64_t ahead_ms, reported_ms;
 };
 
-/* See replication/bootstrap.c. */
+/* See replication/initial_sync.c. */
 struct bootstrap {
     bool has_state;    /* The disk had records when the agent started. */
     bool pending;      /* The first synchronization is not complete. */

@@ -9,7 +9,7 @@
 #include "shoal/durability.h"
 #include "shoal/majority.h"
 #include "src/core/step/members/members.h"
-#include "src/core/step/members/paths.h"
+#include "src/core/step/members/relay_and_tcp_fallback.h"
 #include "src/core/step/problems.h"
 #include "src/core/step/replication/damaged_voter.h"
 #include "src/core/step/replication/replication.h"

@@ -13,7 +13,7 @@
 #include "model/object/status_register.h"
 #include "shoal/coordinator.h"
 #include "src/core/step/members/members.h"
-#include "src/core/step/members/paths.h"
+#include "src/core/step/members/relay_and_tcp_fallback.h"
 #include "src/core/step/replication/damaged_voter.h"
 #include "src/core/step/replication/replication.h"
 #include "src/core/step/writes/commits.h"

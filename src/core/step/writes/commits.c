@@ -69,7 +69,7 @@
 #include "base/utf8.h"
 #include "shoal/durability.h"
 #include "src/core/step/members/members.h"
-#include "src/core/step/members/paths.h"
+#include "src/core/step/members/relay_and_tcp_fallback.h"
 #include "src/core/step/records/records.h"
 #include "src/core/step/replication/replication.h"
 #include "src/core/step/writes/writes.h"

@@ -4,7 +4,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "src/core/store/objects/entries.h"
-#include "src/core/store/objects/serials.h"
+#include "src/core/store/objects/expired_tombstones.h"
 
 /* Maximum tombstones per page. The receiver merges a page in one step, in about 2 ms. */
 #define PAGE_TOMBSTONES_MAX 256

@@ -11,7 +11,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/text.h"
-#include "src/core/store/objects/serials.h"
+#include "src/core/store/objects/expired_tombstones.h"
 #include "store/lineage.h"
 
 /* How much a record can grow if it gets a parent, an original, a creator and another version. */

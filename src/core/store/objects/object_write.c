@@ -10,7 +10,7 @@
 #include "base/error.h"
 #include "base/minmax.h"
 #include "base/text.h"
-#include "src/core/store/objects/serials.h"
+#include "src/core/store/objects/expired_tombstones.h"
 #include "store/proposals.h"
 #include "store/quarantine.h"
 #include "store/revision.h"

@@ -9,7 +9,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "src/core/store/objects/entries.h"
-#include "src/core/store/objects/serials.h"
+#include "src/core/store/objects/expired_tombstones.h"
 #include "store/archive.h"
 
 /* ---- The copies */

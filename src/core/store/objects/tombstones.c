@@ -2,16 +2,16 @@
  *
  * A tombstone is young at first, and is compared and exchanged like any other record. It then
  * becomes old, which the code calls `settled`: it leaves the digest, but still rejects the versions
- * that it has deleted. Finally it is dropped, and only its serial remains (serials.c). Nodes may
- * drop a tombstone at different moments. If it were still in the digest, they would keep sending it
- * back to each other.
+ * that it has deleted. Finally it is dropped, and only its serial remains (expired_tombstones.c).
+ * Nodes may drop a tombstone at different moments. If it were still in the digest, they would keep
+ * sending it back to each other.
  *
  * The decisions depend only on the stored versions, not on this node's clock, so nodes with the
  * same records have the same digest. */
 #include "src/core/store/objects/entries.h"
 
 #include "base/assert.h"
-#include "src/core/store/objects/serials.h"
+#include "src/core/store/objects/expired_tombstones.h"
 
 /* How long a burst of deletions may exceed `tombstones_max`. The garbage collector needs an owner's
  * tombstone until it has deleted the last dependent, and there can be 100,000 of them. */

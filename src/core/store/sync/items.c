@@ -5,7 +5,7 @@
 #include "base/integer.h"
 #include "base/memory.h"
 #include "src/core/store/objects/entries.h"
-#include "src/core/store/objects/serials.h"
+#include "src/core/store/objects/expired_tombstones.h"
 #include "src/core/store/records/records.h"
 #include "store/store.h"
 

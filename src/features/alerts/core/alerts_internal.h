@@ -54,7 +54,7 @@ struct sighting *watch_next_due(struct watch *watch, struct sighting *previous);
 /* Returns true if the problem exists, or cannot be observed. */
 bool watch_may_exist(struct watch *watch, char *key);
 
-/* ---- outbox.c */
+/* ---- grouping_and_limits.c */
 
 #define FLAPS_MAX 6
 

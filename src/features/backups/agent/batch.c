@@ -1,5 +1,5 @@
-/* Takes a batch through its phases: it captures the volumes, runs their tasks in a thread (task.c),
- * and records the results in the cluster. */
+/* Takes a batch through its phases: it captures the volumes, runs their tasks in a thread
+ * (store_check_expire.c), and records the results in the cluster. */
 #include "src/features/backups/agent/batch.h"
 
 #include <stdio.h>
@@ -16,7 +16,7 @@
 #include "src/agent/volumes/capture_hooks.h"
 #include "src/agent/volumes/pvc.h"
 #include "src/features/backups/agent/backup_internal.h"
-#include "src/features/backups/agent/task.h"
+#include "src/features/backups/agent/store_check_expire.h"
 #include "volume/volume.h"
 
 #define TASKS_MAX 16

@@ -2,7 +2,7 @@
 #ifndef SHOAL_BACKUPS_AGENT_CONFIRM_BINDING_H
 #define SHOAL_BACKUPS_AGENT_CONFIRM_BINDING_H
 
-#include "src/features/backups/agent/task.h"
+#include "src/features/backups/agent/store_check_expire.h"
 
 /* Returns true if a majority of the voters shows, during this call, that the task's volume is bound
  * to this node with the task's epoch. Call it on the task's thread. It may block for seconds. */

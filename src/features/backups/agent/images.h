@@ -4,7 +4,7 @@
 #ifndef SHOAL_BACKUPS_AGENT_IMAGES_H
 #define SHOAL_BACKUPS_AGENT_IMAGES_H
 
-#include "src/features/backups/agent/task.h"
+#include "src/features/backups/agent/store_check_expire.h"
 
 /* Stores the `images` (export.h) that the listed repository lacks, and adds to `tags`. Sets
  * `warning` and continues if no node has an image. Call it from a job's thread. */

@@ -1,5 +1,6 @@
 /* Operations on off-site storage that an administrator requests through the API. The request is a
- * JSON object. If it has "storage", those settings (target.h) are used instead of the cluster's.
+ * JSON object. If it has "storage", those settings (storage_settings.h) are used instead of the
+ * cluster's.
  *
  * The output is an empty line every second, and then lines of JSON once the operation has ended.
  * The last is {"done": true} or {"error": MESSAGE}.
@@ -18,7 +19,7 @@
 #include <sys/queue.h>
 
 #include "model/kube/shoal.h"
-#include "src/features/backups/agent/target.h"
+#include "src/features/backups/agent/storage_settings.h"
 #include "src/features/backups/api/offsite.h"
 
 /* For `struct api_host_offsite`. `context` is the agent. */

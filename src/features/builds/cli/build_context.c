@@ -20,8 +20,8 @@
 #include "os/thread.h"
 #include "src/cli/output/output.h"
 #include "src/cli/pods/session.h"
-#include "src/features/builds/cli/build_inputs.h"
-#include "src/features/builds/cli/selection.h"
+#include "src/features/builds/cli/args_labels_secrets.h"
+#include "src/features/builds/cli/context_files_to_send.h"
 #include "tar/tarball.h"
 
 #define IGNORE_BYTES_MAX ((size_t)1 << 20)

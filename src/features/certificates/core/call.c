@@ -11,8 +11,8 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "src/features/certificates/core/acme_renewal_times.h"
+#include "src/features/certificates/core/acme_requests.h"
 #include "src/features/certificates/core/dns01_records.h"
-#include "src/features/certificates/core/session.h"
 
 /* Time for every ingress proxy to learn a challenge, after its node has. */
 #define PUBLISH_MS (2 * SECOND_MS)

@@ -1,4 +1,4 @@
-/* The inputs of one call of `acme_plan`, which plan.c and prepare.c share. */
+/* The inputs of one call of `acme_plan`, which plan.c and account_and_budgets.c share. */
 #ifndef SHOAL_CERTIFICATES_CORE_PLANNER_H
 #define SHOAL_CERTIFICATES_CORE_PLANNER_H
 
@@ -39,7 +39,7 @@ bool planner_acts_on(struct planner *planner, const struct stored *target);
 /* Returns true if the stored order is for the hosts, account and challenges that are wanted now. */
 bool planner_order_fits(const struct planner *planner);
 
-/* Plans the next step toward a new order (prepare.c). */
+/* Plans the next step toward a new order (account_and_budgets.c). */
 void planner_prepare(struct planner *planner);
 
 #endif

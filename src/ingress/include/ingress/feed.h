@@ -37,18 +37,18 @@ enum ingress_frame_kind {
      * header value and cookie (routing/canary.h). Then the strings model and its paths
      * (routing/routes.h), and the name, path and other attributes of the affinity cookie, and the
      * two strings of `struct cors_policy`; each may be "". Then the access rules
-     * (routing/access.h): u8 closed, bytes allowed and denied, u8 needs a password, bytes users,
-     * strings source and realm, the six strings of `struct forward_auth` (all "" for none), u8
-     * satisfy any, u32 per second, per minute, burst multiplier and open requests, and bytes
-     * unlimited. A list of ranges is an array of `struct cidr`. Then for each route: strings host
-     * and path, u8 exact, u8 `enum ingress_redirect`, strings backend and replacement ("" for
-     * none), u8 replaces the whole path (routing/routes.h), and u8 has options. The options are:
-     * strings owner and label, u32 address (routing/routes.h), u8 serves HTTP, u8 serves HTTPS, the
-     * strings method, headers and parameters (routing/conditions.h), u32 weight and total, u8 pods
-     * use HTTP/2, u64 time limit in ms, u16 status of the proxy's own response, strings scheme and
-     * host and u16 port of a redirect, strings edits of the request and of the response
-     * (http1/forward.h), and the mirror's string backend, u8 HTTP/2 and u32 share of
-     * INGRESS_MIRROR_ALL. */
+     * (routing/address_lists_and_basic_auth.h): u8 closed, bytes allowed and denied, u8 needs a
+     * password, bytes users, strings source and realm, the six strings of `struct forward_auth`
+     * (all "" for none), u8 satisfy any, u32 per second, per minute, burst multiplier and open
+     * requests, and bytes unlimited. A list of ranges is an array of `struct cidr`. Then for each
+     * route: strings host and path, u8 exact, u8 `enum ingress_redirect`, strings backend and
+     * replacement ("" for none), u8 replaces the whole path (routing/routes.h), and u8 has options.
+     * The options are: strings owner and label, u32 address (routing/routes.h), u8 serves HTTP, u8
+     * serves HTTPS, the strings method, headers and parameters (routing/request_matching.h), u32
+     * weight and total, u8 pods use HTTP/2, u64 time limit in ms, u16 status of the proxy's own
+     * response, strings scheme and host and u16 port of a redirect, strings edits of the request
+     * and of the response (http1/forward.h), and the mirror's string backend, u8 HTTP/2 and u32
+     * share of INGRESS_MIRROR_ALL. */
     INGRESS_ROUTES,
     /* Key: any string. Value: u64 order, strings owner, chain and key (PEM), then two strings for
      * each host to serve: its name, and the owner that it must have. If two match a host, the lower

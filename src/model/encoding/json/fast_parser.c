@@ -241,7 +241,8 @@ static bool is_detail(struct bytes key)
     return false;
 }
 
-/* Returns true if the API may add to the list when it shows it (model/object/implied.h). */
+/* Returns true if the API may add to the list when it shows it (model/object/implied_defaults.h).
+ */
 static bool may_be_completed(struct bytes key, struct bytes list)
 {
     return bytes_equal_string(key, "managedFields") ||

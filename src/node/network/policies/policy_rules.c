@@ -16,8 +16,8 @@
  *
  * An outside client that a peer forwards has the peer's address on a plain link. In a tunnel or
  * through a relay, it has an *alias*: the first or last address of the peer's pod subnet
- * (pod_rules.c). A range must not mistake that for a pod, and admits it only if it covers all
- * peers:
+ * (masquerade_and_dns_redirect.c). A range must not mistake that for a pod, and admits it only if
+ * it covers all peers:
  *
  *   chain p-4 { ip saddr != @aliases ip saddr 10.1.0.0/16 accept }
  *   chain p-5 { ip saddr 192.168.0.0/24 accept; ip saddr @aliases accept }

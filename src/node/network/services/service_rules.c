@@ -1,6 +1,7 @@
 /* Builds the nftables rules for Services. They have their own table, separate from that of
- * pod_rules.c, so that the previous agent's rules stay in effect until a restarted agent knows all
- * pods. In `nft list ruleset` syntax, with the Service range 10.96.0.0/12:
+ * masquerade_and_dns_redirect.c, so that the previous agent's rules stay in effect until a
+ * restarted agent knows all pods. In `nft list ruleset` syntax, with the Service range
+ * 10.96.0.0/12:
  *
  *   chain virtual {   # here and in "node", client_rules.c checks the client first
  *       ip daddr . meta l4proto . th dport @held queue to 21320   # with a hold queue
@@ -25,7 +26,7 @@
  *       ip daddr != 127.0.0.0/8 fib daddr type local jump floating }
  *   chain floating { meta l4proto icmp return; jump virtual; jump all-ports }
  *   chain floating-output { type nat hook output priority -101; the same }
- *   chain postrouting { type nat hook postrouting priority srcnat + 1;   # after pod_rules.c
+ *   chain postrouting { type nat hook postrouting priority srcnat + 1;   # after the other table's
  *       ct status dnat ct original ip daddr . meta l4proto . ct original proto-dst
  *           @masqueraded masquerade
  *       ct status dnat ct original ip daddr @masqueraded-addresses masquerade

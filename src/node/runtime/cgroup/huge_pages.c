@@ -14,7 +14,7 @@
 #include "os/file.h"
 #include "src/node/runtime/cgroup/groups_internal.h"
 #include "src/node/runtime/common/fs.h"
-#include "src/node/runtime/policy/requests.h"
+#include "src/node/runtime/policy/resource_requests.h"
 
 #define POOLS_PATH "/sys/kernel/mm/hugepages"
 

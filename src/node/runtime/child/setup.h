@@ -46,10 +46,10 @@ int setup_proc(int root_fd, struct step_failure *failure);
 int setup_sys(const struct launch_container *launch, int root_fd, struct step_failure *failure);
 /* child/dev.c */
 int setup_dev(const struct launch_container *launch, int root_fd, struct step_failure *failure);
-/* child/mask.c: call after setup_pivot(). */
+/* child/masked_paths.c: call after setup_pivot(). */
 int setup_masks(struct step_failure *failure);
 
-/* child/identity.c: call after setup_pivot(). */
+/* child/user_and_capabilities.c: call after setup_pivot(). */
 int setup_user(const struct runtime_container *container, struct passwd_identity *ret_identity,
                struct step_failure *failure);
 int setup_limits(const struct runtime_container *container, struct step_failure *failure);

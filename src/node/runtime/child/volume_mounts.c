@@ -63,8 +63,8 @@ static void wait_for(pid_t pid, int fd, const char *title, struct step_failure *
 }
 
 /* Keeps each remote mount busy by opening it in the pause process. A forced unmount
- * (storage/remote_abort.c) then aborts pending requests without removing the mount, and can be
- * repeated. */
+ * (storage/unreachable_file_server.c) then aborts pending requests without removing the mount, and
+ * can be repeated. */
 static int hold_remote(const struct launch_pod *launch, struct step_failure *failure)
 {
     char path[PATH_MAX];

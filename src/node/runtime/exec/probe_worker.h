@@ -2,7 +2,7 @@
 #ifndef SHOAL_RUNTIME_EXEC_PROBE_WORKER_H
 #define SHOAL_RUNTIME_EXEC_PROBE_WORKER_H
 
-#include "src/node/runtime/policy/redirect.h"
+#include "src/node/runtime/policy/probe_redirects.h"
 
 /* The setup of a query is a `struct redirect_chain` for HTTP, and empty for gRPC. */
 extern const struct worker_kind probe_worker;

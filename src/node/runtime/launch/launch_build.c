@@ -7,7 +7,7 @@
 #include "base/text.h"
 #include "src/node/runtime/common/ip.h"
 #include "src/node/runtime/lifecycle/shared_network.h"
-#include "src/node/runtime/policy/requests.h"
+#include "src/node/runtime/policy/resource_requests.h"
 #include "src/node/runtime/volumes/driver.h"
 
 #define HOSTNAME_CHARS_MAX 63

@@ -129,7 +129,7 @@ int adopt_load(struct runtime *runtime, struct error *error)
 }
 
 /* Resumes the previous agent's backoff. The current delay is half of the next one
- * (policy/backoff.h). */
+ * (policy/restart_backoff.h). */
 static void resume_backoff(struct managed_container *container)
 {
     const struct container_record *record = container_record(container);

@@ -14,8 +14,8 @@
 #include "base/memory.h"
 #include "runtime/traffic.h"
 #include "src/node/runtime/common/socket_dump.h"
-#include "src/node/runtime/lifecycle/request_tap.h"
-#include "src/node/runtime/policy/connection_use.h"
+#include "src/node/runtime/lifecycle/health_check_connections.h"
+#include "src/node/runtime/policy/idle_connections.h"
 #include "src/node/runtime/runtime_internal.h"
 
 /* Data that was sent this recently shows that a pod is in use. */

@@ -5,7 +5,7 @@
 #include "base/status/cause.h"
 #include "base/text.h"
 #include "os/clock.h"
-#include "src/node/runtime/lifecycle/retired.h"
+#include "src/node/runtime/lifecycle/finished_pods.h"
 #include "src/node/runtime/runtime_internal.h"
 
 int runtime_start_pod(struct runtime *runtime, const struct runtime_pod *spec, struct error *error)

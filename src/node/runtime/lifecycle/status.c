@@ -4,7 +4,7 @@
 #include "base/status/cause.h"
 #include "base/status/log_throttle.h"
 #include "base/text.h"
-#include "src/node/runtime/lifecycle/retired.h"
+#include "src/node/runtime/lifecycle/finished_pods.h"
 #include "src/node/runtime/lifecycle/shared_network.h"
 #include "src/node/runtime/policy/pod_phase.h"
 #include "src/node/runtime/runtime_internal.h"

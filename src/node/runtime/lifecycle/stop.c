@@ -10,7 +10,7 @@
 #include "os/file.h"
 #include "src/node/runtime/lifecycle/open_requests.h"
 #include "src/node/runtime/runtime_internal.h"
-#include "src/node/runtime/storage/remote_abort.h"
+#include "src/node/runtime/storage/unreachable_file_server.h"
 #include "src/node/runtime/volumes/driver.h"
 
 /* As with the kubelet, a container gets this long to exit even if preStop used up its grace period.

@@ -8,7 +8,7 @@
 #include "os/clock.h"
 #include "os/space.h"
 #include "runtime/log.h"
-#include "src/node/runtime/lifecycle/retired.h"
+#include "src/node/runtime/lifecycle/finished_pods.h"
 
 /* An archive has at least two directories and two files. */
 #define ARCHIVE_FILES_MIN 4

@@ -3,7 +3,7 @@
 #define SHOAL_RUNTIME_LOGS_LOG_HISTORY_H
 
 #include "src/node/runtime/logs/log_archive.h"
-#include "src/node/runtime/policy/evict.h"
+#include "src/node/runtime/policy/eviction_order.h"
 
 /* Limits the memory of the index, which is typically 500 bytes per archive. */
 #define LOG_ARCHIVES_MAX 4096

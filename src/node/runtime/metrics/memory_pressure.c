@@ -1,6 +1,6 @@
-/* Reports memory pressure and evicts pods, as decided by policy/evict.c. Unlike the disk checks,
- * this must not wait behind the background worker's deletions. Pods are measured only while memory
- * is low, and then on the event loop, so that the victim is chosen from current readings. */
+/* Reports memory pressure and evicts pods, as decided by policy/eviction_order.c. Unlike the disk
+ * checks, this must not wait behind the background worker's deletions. Pods are measured only while
+ * memory is low, and then on the event loop, so that the victim is chosen from current readings. */
 #include <stdio.h>
 
 #include "base/memory.h"
@@ -9,7 +9,7 @@
 #include "base/text.h"
 #include "os/clock.h"
 #include "src/node/runtime/metrics/memory_usage.h"
-#include "src/node/runtime/policy/evict.h"
+#include "src/node/runtime/policy/eviction_order.h"
 #include "src/node/runtime/runtime_internal.h"
 
 /* Returns the lowest of what the kubelet calls memory.available and allocatableMemory.available. */

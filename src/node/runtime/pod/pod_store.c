@@ -270,7 +270,7 @@ static void spread_pods(const char *data_dir)
 
 int pod_store_open(const char *data_dir, struct error *error)
 {
-    /* See logs/log_archive.h for "ended", and lifecycle/retired.h for "retired". */
+    /* See logs/log_archive.h for "ended", and lifecycle/finished_pods.h for "retired". */
     static const char *const places[] = {"pods", "trash", "corrupt", "ended", "retired"};
     char path[FS_PATH_BYTES_MAX];
     for (size_t i = 0; i < ARRAY_LENGTH(places); i++) {

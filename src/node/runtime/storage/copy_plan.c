@@ -7,7 +7,7 @@
 #include "base/text.h"
 #include "os/file.h"
 #include "os/service_files.h"
-#include "src/node/runtime/storage/copy_guard.h"
+#include "src/node/runtime/storage/copy_database_guard.h"
 #include "src/node/runtime/storage/copying.h"
 
 #define NESTED_MOUNTS_MAX 256

@@ -1,6 +1,6 @@
 /* Monitors disk usage and evicts pods. A cheap statvfs() runs every few seconds. Pod directories
  * are measured only under disk pressure, or when usage has grown enough for a pod to have exceeded
- * its limit. Both run in the background, and policy/evict.c makes the decisions. */
+ * its limit. Both run in the background, and policy/eviction_order.c makes the decisions. */
 #include <fcntl.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -14,8 +14,8 @@
 #include "os/space.h"
 #include "runtime/log.h"
 #include "src/node/runtime/logs/log_history.h"
-#include "src/node/runtime/policy/evict.h"
-#include "src/node/runtime/policy/requests.h"
+#include "src/node/runtime/policy/eviction_order.h"
+#include "src/node/runtime/policy/resource_requests.h"
 #include "src/node/runtime/runtime_internal.h"
 
 /* Measure at least this often while usage changes, because space freed elsewhere can hide a pod's

@@ -124,8 +124,8 @@ static int mount_newest(const struct volume_mount *request, const char *source, 
     unsigned long flags = options->flags | MS_NOSUID | MS_NODEV;
     for (size_t i = 0; i < count; i++) {
         char text[OPTIONS_BYTES + 1];
-        /* nosharecache keeps a forced unmount (storage/remote_abort.c) from affecting other mounts.
-         */
+        /* nosharecache keeps a forced unmount (storage/unreachable_file_server.c) from affecting
+         * other mounts. */
         int length =
             snprintf(text, sizeof(text), "%saddr=%s,clientaddr=%s,nosharecache%s",
                      options->has_version ? "" : versions[i], request->volume->remote.address, own,

@@ -18,7 +18,7 @@
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "compose/differences.h"
+#include "compose/docker_differences.h"
 #include "model/pod/seed_volumes.h"
 #include "os/file.h"
 #include "src/cli/compose/source.h"

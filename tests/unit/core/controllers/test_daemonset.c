@@ -3,7 +3,7 @@
 
 #include "base/array.h"
 #include "src/core/controllers/control_internal.h"
-#include "src/core/controllers/scheduling/candidates.h"
+#include "src/core/controllers/scheduling/candidates_and_spreading.h"
 #include "tests/unit/core/controllers/world.h"
 
 static struct world world;

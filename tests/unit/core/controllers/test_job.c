@@ -7,7 +7,7 @@
 #include "base/bytes.h"
 #include "base/text.h"
 #include "src/core/controllers/jobs/job.h"
-#include "src/core/controllers/jobs/job_policy.h"
+#include "src/core/controllers/jobs/retries_and_policies.h"
 
 #define SLOTS 4
 #define NOW   UINT64_C(1000000)

@@ -7,7 +7,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "src/core/controllers/queue/vacancies.h"
-#include "src/core/controllers/scheduling/candidates.h"
+#include "src/core/controllers/scheduling/candidates_and_spreading.h"
 #include "src/core/controllers/scheduling/scheduling.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/workloads/workload.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "src/core/controllers/gpus/turns.h"
+#include "src/core/controllers/gpus/model_turns.h"
 #include "src/core/controllers/scheduling/scheduling.h"
 #include "src/core/controllers/state/workloads.h"
 

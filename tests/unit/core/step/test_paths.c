@@ -6,7 +6,7 @@
 #include "base/text.h"
 #include "shoal/coordinator.h"
 #include "src/core/step/members/detour.h"
-#include "src/core/step/members/paths.h"
+#include "src/core/step/members/relay_and_tcp_fallback.h"
 #include "tests/unit/core/step/cluster.h"
 
 #define KEYS_COUNT 12

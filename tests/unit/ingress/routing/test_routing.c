@@ -7,9 +7,9 @@
 #include "base/array.h"
 #include "base/prng.h"
 #include "base/text.h"
-#include "routing/balance.h"
 #include "routing/canary.h"
 #include "routing/forward_auth.h"
+#include "routing/load_balancing.h"
 #include "routing/routes.h"
 
 static struct bytes bytes_of(const char *text)

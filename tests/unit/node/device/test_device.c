@@ -14,8 +14,8 @@
 #include "base/array.h"
 #include "base/text.h"
 #include "device/device.h"
+#include "device/device_choice.h"
 #include "device/gpu_labels.h"
-#include "device/shares.h"
 #include "device/whole_gpus.h"
 #include "dirtree/dirtree.h"
 

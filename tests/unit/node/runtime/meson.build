@@ -2,14 +2,14 @@ runtime_test_inc = include_directories('../../../../src/node/runtime')
 runtime_test_deps = [runtime_dep, http1_dep, pool_dep, dirtree_dep, network_dep, tcp_dep, check_dep, cgroup_dep]
 runtime_test_args = gnu_source
 
-foreach name : ['device_rules', 'disk', 'linker_cache', 'policy', 'redirect', 'root_path', 'seccomp', 'seccomp_profiles', 'shim_client', 'worker']
+foreach name : ['device_rules', 'disk', 'linker_cache', 'policy', 'probe_redirects', 'root_path', 'seccomp', 'seccomp_profiles', 'shim_client', 'worker']
   test('node/runtime/' + name, executable('test_runtime_' + name, 'test_' + name + '.c', c_args: runtime_test_args,
     include_directories: runtime_test_inc, dependencies: runtime_test_deps), suite: 'unit')
 endforeach
 
 runtime_dir = meson.project_source_root() / 'src/node/runtime'
 test('node/runtime/memory_pressure', executable('test_runtime_memory_pressure', 'test_memory_pressure.c', runtime_codecs[0],
-  runtime_dir / 'metrics/memory_pressure.c', runtime_dir / 'policy/evict.c', c_args: runtime_test_args,
+  runtime_dir / 'metrics/memory_pressure.c', runtime_dir / 'policy/eviction_order.c', c_args: runtime_test_args,
   include_directories: runtime_test_inc, dependencies: runtime_test_deps), suite: 'unit')
 
 test('node/runtime/codec', executable('test_runtime_codec', 'test_codec.c', runtime_codecs[0],

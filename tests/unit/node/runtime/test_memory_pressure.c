@@ -1,5 +1,5 @@
-/* Tests evictions while the usage changes between two readings. Only memory_pressure.c and evict.c
- * are real. */
+/* Tests evictions while the usage changes between two readings. Only memory_pressure.c and
+ * eviction_order.c are real. */
 #include <check.h>
 #include <string.h>
 

@@ -13,17 +13,17 @@
 #include "src/node/runtime/metrics/history.h"
 #include "src/node/runtime/metrics/memory_usage.h"
 #include "src/node/runtime/metrics/meter.h"
-#include "src/node/runtime/policy/backoff.h"
 #include "src/node/runtime/policy/capabilities.h"
-#include "src/node/runtime/policy/connection_use.h"
 #include "src/node/runtime/policy/error_line.h"
-#include "src/node/runtime/policy/evict.h"
+#include "src/node/runtime/policy/eviction_order.h"
 #include "src/node/runtime/policy/id_ranges.h"
+#include "src/node/runtime/policy/idle_connections.h"
 #include "src/node/runtime/policy/passwd.h"
 #include "src/node/runtime/policy/pod_phase.h"
-#include "src/node/runtime/policy/probe_count.h"
-#include "src/node/runtime/policy/requests.h"
+#include "src/node/runtime/policy/probe_thresholds.h"
 #include "src/node/runtime/policy/resolv_conf.h"
+#include "src/node/runtime/policy/resource_requests.h"
+#include "src/node/runtime/policy/restart_backoff.h"
 
 /* ---- backoff */
 

@@ -108,7 +108,7 @@ struct compose_service {
      * computer, "isFile", "isMissing", "hasFiles", "isBind", and a "problem" if it cannot be sent}.
      */
     json_t *local_mounts;
-    json_t *values;              /* Where its secret values came from (compose/stored.h). */
+    json_t *values;              /* Where its secret values came from (compose/stored_values.h). */
     struct compose_build *build; /* NULL if the image is not built. */
     struct compose_dependency *dependencies;
     size_t dependencies_count;

@@ -9,8 +9,8 @@
 #include "model/object/owner.h"
 #include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/members.h"
-#include "src/core/controllers/volumes/matching.h"
 #include "src/core/controllers/volumes/placement_constraints.h"
+#include "src/core/controllers/volumes/pv_matching.h"
 
 /* Returns true if the PVC has an external volume, or is about to get one. */
 static bool describe_external(const struct control_view *view, const struct store_object *pvc,

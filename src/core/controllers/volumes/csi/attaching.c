@@ -21,7 +21,7 @@
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/volumes/csi/csi.h"
 #include "src/core/controllers/volumes/csi/drivers.h"
-#include "src/core/controllers/volumes/matching.h"
+#include "src/core/controllers/volumes/pv_matching.h"
 #include "src/core/controllers/volumes/replication/replication.h"
 
 /* One reconciliation. */

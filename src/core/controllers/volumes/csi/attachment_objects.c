@@ -7,7 +7,7 @@
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/volumes/csi/csi.h"
 #include "src/core/controllers/volumes/csi/drivers.h"
-#include "src/core/controllers/volumes/matching.h"
+#include "src/core/controllers/volumes/pv_matching.h"
 
 /* Real attachers add a finalizer with this prefix before they attach a volume. For a driver without
  * ControllerPublishVolume, external-attacher adds none, and reports success at once. */

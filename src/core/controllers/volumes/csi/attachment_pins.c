@@ -11,7 +11,7 @@
 #include "src/core/controllers/reconcile/object_writer.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/volumes/csi/csi.h"
-#include "src/core/controllers/volumes/matching.h"
+#include "src/core/controllers/volumes/pv_matching.h"
 
 /* The PersistentVolumes of one storage that are pinned to a node, and to any other. */
 struct pin_search {

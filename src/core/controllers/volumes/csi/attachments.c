@@ -12,7 +12,7 @@
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/volumes/csi/csi.h"
 #include "src/core/controllers/volumes/csi/drivers.h"
-#include "src/core/controllers/volumes/matching.h"
+#include "src/core/controllers/volumes/pv_matching.h"
 #include "src/core/controllers/volumes/replication/replication.h"
 
 /* How often an attachment is reconciled while it waits for the attacher or for another node. */

@@ -11,7 +11,7 @@
 #include "model/units/quantity.h"
 #include "placement/eligibility.h"
 #include "src/core/controllers/control_internal.h"
-#include "src/core/controllers/volumes/matching.h"
+#include "src/core/controllers/volumes/pv_matching.h"
 
 static const struct store_object *cluster_object(const struct store *store, enum model_kind kind,
                                                  const char *name)

@@ -14,7 +14,7 @@
 #include "src/core/controllers/volumes/csi/attach_limits.h"
 #include "src/core/controllers/volumes/csi/csi.h"
 #include "src/core/controllers/volumes/csi/drivers.h"
-#include "src/core/controllers/volumes/matching.h"
+#include "src/core/controllers/volumes/pv_matching.h"
 
 /* ---- Provisioning */
 

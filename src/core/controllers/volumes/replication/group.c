@@ -13,8 +13,8 @@
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
 #include "src/core/controllers/volumes/colocation.h"
-#include "src/core/controllers/volumes/matching.h"
 #include "src/core/controllers/volumes/placement_constraints.h"
+#include "src/core/controllers/volumes/pv_matching.h"
 #include "src/core/controllers/volumes/replication/replication.h"
 #include "src/core/controllers/volumes/replication/tracked_volumes.h"
 

@@ -6,7 +6,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "src/core/controllers/scheduling/direct_paths.h"
+#include "src/core/controllers/scheduling/gang_direct_paths.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/volumes/replication/replication.h"
 

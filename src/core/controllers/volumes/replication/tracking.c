@@ -2,7 +2,7 @@
 #include "base/array.h"
 #include "base/assert.h"
 #include "model/object/owner.h"
-#include "src/core/controllers/jobs/job_volumes.h"
+#include "src/core/controllers/jobs/move_volume_to_job.h"
 #include "src/core/controllers/volumes/binding.h"
 #include "src/core/controllers/volumes/binding_changes.h"
 #include "src/core/controllers/volumes/csi/csi.h"

@@ -22,7 +22,7 @@
 #define PLAN_BYTES_MAX        ((size_t)64 << 20)
 #define PLATFORM              "linux/" ARCHITECTURE
 
-/* ---- context_files.c: a directory that COPY reads from. Paths cannot escape it. */
+/* ---- file_matching.c: a directory that COPY reads from. Paths cannot escape it. */
 
 struct source {
     int fd;
@@ -214,7 +214,7 @@ void config_add_member(json_t *document, const char *key, const char *name, json
 const char *config_env(json_t *document, const char *name); /* Returns NULL if unset. */
 void config_set_env(json_t *document, const char *name, const char *value);
 
-/* variables.c: the variables that are visible to an instruction. */
+/* arg_and_env.c: the variables that are visible to an instruction. */
 struct scope {
     struct build *build;
     json_t *variables; /* Maps names to values. */
@@ -239,7 +239,8 @@ bool secret_find(const struct build *build, const char *id, struct buf *contents
 /* Returns the variables of a RUN step, including proxy settings and secrets. */
 json_t *step_environment(const struct build *build, const struct step *step);
 
-/* apply.c: applies a step's instruction by filling in the step and updating the configuration. */
+/* instructions.c: applies a step's instruction by filling in the step and updating the
+ * configuration. */
 struct applier {
     struct scope scope;
     json_t *config;
@@ -248,10 +249,10 @@ struct applier {
 };
 int apply(struct applier *applier, struct step *step, struct error *error);
 
-/* apply_mounts.c: returns the unexpanded options of a --mount flag as an object, or NULL. */
+/* instruction_mounts.c: returns the unexpanded options of a --mount flag as an object, or NULL. */
 json_t *mount_fields(const char *text, struct error *error);
 
-/* stages.c: marks the needed stages, and gives each its base and its unplanned steps. */
+/* target_stages.c: marks the needed stages, and gives each its base and its unplanned steps. */
 int stages_select(struct build *build, struct error *error);
 /* Returns the stage that a name or number in stage `current` refers to, or -1 for an image. The
  * result is not below `current` for a reference that is invalid. */
@@ -293,7 +294,7 @@ void cache_comment(const char *key, char comment[static IMAGE_DIGEST_BYTES_MAX +
 /* The member of a built image's configuration that holds the UID of its namespace. */
 #define CACHE_OWNER_UID_MEMBER "dev.shoal.namespace-uid"
 
-/* inputs.c: receives what the planned steps read, and fails if a source is missing. */
+/* copy_sources.c: receives what the planned steps read, and fails if a source is missing. */
 int context_receive(struct build *build, struct error *error);
 
 /* Defined in stage.c. */

@@ -39,7 +39,7 @@ struct copy_options {
 int copy_files(const struct source *source, const char *path, const char *target,
                const struct copy_options *options, struct error *error);
 
-/* ---- inputs.c: the sources of one COPY or ADD step. */
+/* ---- copy_sources.c: the sources of one COPY or ADD step. */
 
 struct inputs {
     struct build *build;
@@ -87,7 +87,7 @@ int inputs_each(const struct inputs *inputs, input_visit *visit, void *context,
 /* Fails if a source is missing from the build context. */
 int inputs_check(const struct build *build, const struct step *step, struct error *error);
 
-/* ---- download.c */
+/* ---- add_url.c */
 
 /* Writes the body of an HTTP or HTTPS URL to `fd`. `checksum` may be NULL. */
 int download(struct build *build, const char *url, const char *checksum, int fd,

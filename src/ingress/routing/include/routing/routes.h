@@ -4,10 +4,10 @@
 #define SHOAL_ROUTING_ROUTES_H
 
 #include "base/buf.h"
-#include "routing/access.h"
+#include "routing/address_lists_and_basic_auth.h"
 #include "routing/canary.h"
-#include "routing/conditions.h"
 #include "routing/cors.h"
+#include "routing/request_matching.h"
 
 #define ROUTE_HOST_BYTES_MAX 254
 

@@ -6,7 +6,7 @@
 #include <uv.h>
 
 #include "base/error.h"
-#include "device/shares.h"
+#include "device/device_choice.h"
 
 /* Plugins have this path built in. */
 #define DEVICE_PLUGINS_DIR "/var/lib/kubelet/device-plugins"

@@ -1,5 +1,6 @@
-/* Floating addresses on this host: the kernel's addresses, and ARP (RFC 826). network/acd.h decides
- * when to use these functions. Addresses are IPv4, in host byte order.
+/* Floating addresses on this host: the kernel's addresses, and ARP (RFC 826).
+ * network/address_conflict_detection.h decides when to use these functions. Addresses are IPv4, in
+ * host byte order.
  *
  * Unlike the rest of the module, the functions that take a `struct podnet` do not wait for its
  * lock. Only one thread may call them, except for `podnet_read_host`. `podnet_capture_flows` is

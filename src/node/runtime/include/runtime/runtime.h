@@ -150,7 +150,7 @@ int runtime_open(const struct runtime_config *config, const struct runtime_callb
 void runtime_close(struct runtime *runtime);
 
 /* Reports how much of the data directory's disk persistent volumes use without having requested it.
- * A pod that uses less is not blamed for disk pressure (policy/evict.h). */
+ * A pod that uses less is not blamed for disk pressure (policy/eviction_order.h). */
 void runtime_set_volume_excess(struct runtime *runtime, uint64_t bytes, uint64_t files_count);
 /* Returns what `on_memory_pressure` last reported. */
 bool runtime_has_memory_pressure(const struct runtime *runtime);

@@ -11,7 +11,7 @@ struct runtime_traffic {
 };
 
 /* A pod is busy if it owes a response, or has had a request since the last call. Health checks,
- * scrapes and listings are not requests (http1/purpose.h). For a pod that has left
+ * scrapes and listings are not requests (http1/health_check_requests.h). For a pod that has left
  * its Services, `drain_idle_ms` is not 0. It is then busy while it has an open request as for its
  * `idle_connection_ms`, with that default. A pod whose sockets cannot be read is busy. */
 struct runtime_traffic runtime_pod_traffic(struct runtime *runtime, const char *id,

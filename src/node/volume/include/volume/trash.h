@@ -5,8 +5,8 @@
 #ifndef SHOAL_VOLUME_TRASH_H
 #define SHOAL_VOLUME_TRASH_H
 
+#include "volume/orphan_detection.h"
 #include "volume/replica.h"
-#include "volume/state.h"
 #include "volume/volume.h"
 
 #define VOLUME_TRASH_SECONDS 86400
