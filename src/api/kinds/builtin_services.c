@@ -142,7 +142,7 @@ static void fill_dns(struct api *api, json_t *object)
                  model_dns_service_ip(core_service_range(api->host.core)), ports);
 }
 
-/* services.c rejects the writes that would store a Service under this name. */
+/* service_ip_and_ports.c rejects the writes that would store a Service under this name. */
 static const struct implicit implicit_dns_service = {.namespace_name = MODEL_DNS_SERVICE_NAMESPACE,
                                                      .name = MODEL_DNS_SERVICE_NAME,
                                                      .fill = fill_dns};

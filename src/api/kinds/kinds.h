@@ -97,7 +97,7 @@ bool priorityclasses_is_builtin(const char *name);
 /* Adds a warning if `name` is not empty and no PriorityClass has that name. */
 void priorityclasses_check(struct api_request *request, const char *name);
 
-/* ---- services.c: hooks for `struct api_kind` */
+/* ---- service_status.c and service_ip_and_ports.c: hooks for `struct api_kind` */
 void service_describe_ports_taken(const struct services *services, const char *key,
                                   struct buf *text);
 json_t *service_status(struct api *api, const struct store_object *object);
