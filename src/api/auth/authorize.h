@@ -69,7 +69,7 @@ json_t *access_present_user(const struct access_user *user);
 /* Decides the spec of a SubjectAccessReview. */
 bool access_review_allows(struct api *api, const json_t *spec);
 
-/* ---- authenticate.c */
+/* ---- authenticate.c and revoke_open_requests.c */
 /* Signals that the object or pod with this key has changed. */
 void credentials_on_change(struct api *api, struct bytes key);
 /* Notices a key rotation, which ends the tokens and sessions of retired keys. */
