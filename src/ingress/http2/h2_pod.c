@@ -9,11 +9,11 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
-#include "base/text.h"
 #include "http1/framing.h"
 #include "http1/request.h"
 #include "src/ingress/heaps/h2_heap.h"
 #include "src/ingress/http2/h2_fields.h"
+#include "src/ingress/http2/h2_pod_response.h"
 #include "src/ingress/scheduler/read_scheduler.h"
 
 /* Request body bytes that are buffered before the client is paused. */
@@ -33,6 +33,7 @@ struct call {
     struct charge *charge; /* That of the request. It is valid while `stream` is set. */
     bool connect_notified; /* The stream was notified that it is connected. */
     bool gone;             /* nghttp2 has closed the stream. */
+    bool paused;           /* exchange.c takes no output for now. */
 
     /* To the pod: */
     struct buf head;
@@ -42,9 +43,7 @@ struct call {
     struct buf out;
 
     /* From the pod: */
-    struct buf fields; /* The headers or trailers being received. */
-    char status[4];    /* The response's status code; "" for trailers. */
-    bool has_length, chunked, paused;
+    struct h2_pod_response response;
     /* Output waiting for exchange.c. It stands for `unconsumed_bytes` of HTTP/2 data. */
     struct buf waiting;
     size_t unconsumed_bytes;
@@ -96,7 +95,7 @@ static void call_free(struct call *call)
 {
     buf_fini(&call->head);
     buf_fini(&call->out);
-    buf_fini(&call->fields);
+    buf_fini(&call->response.fields);
     buf_fini(&call->waiting);
     LIST_REMOVE(call, entry);
     mem_free(call);
@@ -272,7 +271,7 @@ static size_t buffered_bytes(const void *user)
 {
     const struct call *call = user;
     return sizeof(*call) + call->head_bytes + call->head.capacity_bytes + call->out.capacity_bytes +
-           call->fields.capacity_bytes + call->waiting.capacity_bytes;
+           call->response.fields.capacity_bytes + call->waiting.capacity_bytes;
 }
 
 /* If the connection has ended, `on_later` reports that after the pending output. */
@@ -362,23 +361,10 @@ static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame
 {
     struct call *call = call_of(session, frame->hd.stream_id);
     if (call != NULL) {
-        buf_clear(&call->fields);
-        call->status[0] = '\0';
+        buf_clear(&call->response.fields);
+        call->response.status[0] = '\0';
     }
     return 0;
-}
-
-static void add_field(struct call *call, struct bytes name, struct bytes value)
-{
-    if (name.data[0] == ':') { /* The only pseudo-header of a response is ":status". */
-        TEXT_FORMAT(call->status, "%.*s", BYTES_ARGS(value));
-        return;
-    }
-    call->has_length |= http1_equals_nocase(name, "content-length");
-    buf_append_bytes(&call->fields, name);
-    buf_append_text(&call->fields, ": ");
-    buf_append_bytes(&call->fields, value);
-    buf_append_text(&call->fields, "\r\n");
 }
 
 static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const uint8_t *name,
@@ -387,41 +373,16 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
 {
     struct h2_pod *pod = user;
     struct call *call = call_of(session, frame->hd.stream_id);
-    if (call != NULL && call->fields.size_bytes + name_bytes + value_bytes > HTTP1_HEAD_BYTES_MAX)
+    if (call != NULL &&
+        call->response.fields.size_bytes + name_bytes + value_bytes > HTTP1_HEAD_BYTES_MAX)
         return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
     if (call != NULL)
-        add_field(call, (struct bytes){name, name_bytes}, (struct bytes){value, value_bytes});
+        h2_pod_response_add_field(&call->response, (struct bytes){name, name_bytes},
+                                  (struct bytes){value, value_bytes});
     /* HPACK can expand one read into hundreds of megabytes of fields. */
     stream_note_traffic(name_bytes + value_bytes);
     pod->is_interrupted = read_scheduler_is_overdue();
     return pod->is_interrupted ? NGHTTP2_ERR_PAUSE : 0;
-}
-
-static void put_head(struct call *call, bool ends)
-{
-    if (call->status[0] == '1') {
-        call->has_length = false;
-        return; /* Skip interim responses. */
-    }
-    call->chunked = !ends && !call->has_length;
-    buf_printf(&call->waiting, "HTTP/1.1 %s \r\nConnection: close\r\n", call->status);
-    buf_append(&call->waiting, call->fields.data, call->fields.size_bytes);
-    if (call->chunked)
-        buf_append_text(&call->waiting, "Transfer-Encoding: chunked\r\n");
-    else if (!call->has_length && !string_equal(call->status, "204"))
-        buf_append_text(&call->waiting, "Content-Length: 0\r\n");
-    buf_append_text(&call->waiting, "\r\n");
-}
-
-/* Appends the last chunk and the trailers. */
-static void put_end(struct call *call)
-{
-    if (!call->chunked)
-        return;
-    call->chunked = false;
-    buf_append_text(&call->waiting, "0\r\n");
-    buf_append(&call->waiting, call->fields.data, call->fields.size_bytes);
-    buf_append_text(&call->waiting, "\r\n");
 }
 
 static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *user)
@@ -433,12 +394,12 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
         retire(pod);
     if (call == NULL || (frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA))
         return 0;
-    if (frame->hd.type == NGHTTP2_HEADERS && call->status[0] != '\0')
-        put_head(call, ends);
+    if (frame->hd.type == NGHTTP2_HEADERS && call->response.status[0] != '\0')
+        h2_pod_response_put_head(&call->response, ends, &call->waiting);
     else if (frame->hd.type == NGHTTP2_DATA)
-        buf_clear(&call->fields);
+        buf_clear(&call->response.fields);
     if (ends)
-        put_end(call);
+        h2_pod_response_put_end(&call->response, &call->waiting);
     return 0;
 }
 
@@ -450,7 +411,7 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const ui
     (void)nghttp2_session_consume_connection(session, size_bytes);
     if (call == NULL || size_bytes == 0)
         return 0;
-    if (call->chunked)
+    if (call->response.chunked)
         http1_write_chunk(&call->waiting, (struct bytes){data, size_bytes});
     else
         buf_append(&call->waiting, data, size_bytes);
