@@ -205,6 +205,7 @@ START_TEST(a_pod_learns_the_cause_of_its_wait)
     struct error error = ERROR_INIT;
     example = &(struct example){.own = VOLUME_LOST_COPY};
     self.jobs = jobs_new(uv_default_loop(), &self);
+    predecessor_publish(&self, NULL);
     self.volumes = &volumes;
     self.closing = true; /* No other work is scheduled. */
     podspec.spec =

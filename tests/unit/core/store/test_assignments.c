@@ -249,7 +249,6 @@ START_TEST(stale_assignments_are_stored_but_hidden)
 END_TEST
 
 /* Fails if is_stale() ignores `complete`. */
-/* With its old cause, the pod would no longer hold back the other pods of its gang. */
 START_TEST(an_awaited_assignment_loses_its_cause_with_its_message)
 {
     struct wire_assignment pod = make_assignment(2, 5, 1, 1, 9, 0);
@@ -259,7 +258,9 @@ START_TEST(an_awaited_assignment_loses_its_cause_with_its_message)
     ck_assert_uint_eq(store_assignment(store, 2, pod.pod_uid)->cause, CAUSE_AWAITS_GANG);
     store_set_node_stale(store, 2, 5);
     ck_assert(store_await_assignment(store, 2, pod.pod_uid, true));
-    ck_assert_uint_eq(store_assignment(store, 2, pod.pod_uid)->cause, CAUSE_NONE);
+    ck_assert_uint_eq(shown(), 1);
+    STORE_ASSIGNMENTS_FOREACH (assignment, store)
+        ck_assert_uint_eq(assignment->cause, CAUSE_NONE);
 }
 END_TEST
 
