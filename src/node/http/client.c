@@ -90,9 +90,12 @@ int http_begin(const struct http_request *request, struct http_exchange **ret_ex
         return error_prefix(error, "%s", http_url_authority(request->url, authority));
     struct http_exchange *exchange = MEM_NEW(struct http_exchange);
     exchange->conn = conn;
-    int result = send_request(exchange, request, error);
-    if (result == 0 || was_rejected_early(exchange, error))
+    struct error write_error = ERROR_INIT;
+    int result = send_request(exchange, request, &write_error);
+    if (result == 0 || was_rejected_early(exchange, &write_error))
         result = read_head(exchange, error);
+    else
+        *error = write_error;
     if (result < 0) {
         http_end(exchange);
         return error_prefix(error, "%s", http_url_authority(request->url, authority));

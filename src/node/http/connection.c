@@ -127,6 +127,7 @@ static int check_scope(const struct address *address, unsigned int scopes, struc
 static int connect_any(const struct http_request *request, struct conn *conn, struct error *error)
 {
     struct address addresses[LOOKUP_ADDRESSES_MAX];
+    struct error last = ERROR_INIT;
     size_t count = 1;
     uint16_t port = request->address != NULL ? request->address->port : request->url->port;
     if (request->address != NULL)
@@ -136,18 +137,19 @@ static int connect_any(const struct http_request *request, struct conn *conn, st
     for (size_t i = 0; i < count; i++) {
         char text[ADDRESS_TEXT_BYTES_MAX];
         addresses[i].port = port;
-        if (check_scope(&addresses[i], request->scopes, error) < 0 ||
+        if (check_scope(&addresses[i], request->scopes, &last) < 0 ||
             (request->check_address != NULL &&
-             request->check_address(request->context, &addresses[i], error) < 0))
+             request->check_address(request->context, &addresses[i], &last) < 0))
             continue;
-        if (dial(conn, &addresses[i], port, error) == 0) {
+        if (dial(conn, &addresses[i], port, &last) == 0) {
             conn->scope = address_scope_of(&addresses[i]);
             return 0;
         }
-        error_prefix(error, "%s", address_format(&addresses[i], text));
+        error_prefix(&last, "%s", address_format(&addresses[i], text));
         if (conn->wait_limits.cancelled != NULL && atomic_load(conn->wait_limits.cancelled))
-            return -1;
+            break;
     }
+    *error = last;
     return -1;
 }
 

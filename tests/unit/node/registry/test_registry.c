@@ -605,6 +605,27 @@ START_TEST(the_worker_asks_the_name_server_of_the_host)
 }
 END_TEST
 
+/* The server does not listen on the first address of store.test. */
+START_TEST(a_host_with_a_dead_address_can_redirect)
+{
+    static const struct turn turns[] = {
+        {"/blobs/", NULL, "HTTP/1.1 307 There\r\nLocation: http://store.test:%d/a\r\n\r\n"},
+        {"GET /a ", NULL, "HTTP/1.1 307 There\r\nLocation: /b\r\n\r\n"},
+        {"GET /b ", NULL, OK("blob")},
+    };
+    ck_assert_int_eq(unshare(CLONE_NEWNS), 0);
+    ck_assert_int_eq(mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL), 0);
+    ck_assert_int_eq(mount("tmpfs", "/etc", "tmpfs", 0, NULL), 0);
+    FILE *file = fopen("/etc/hosts", "w");
+    ck_assert(fputs("127.0.0.2 store.test\n127.0.0.1 store.test\n", file) >= 0);
+    ck_assert_int_eq(fclose(file), 0);
+    begin(turns, ARRAY_LENGTH(turns));
+    ck_assert_msg(ask(NULL, 0) == 0, "%s", error.message);
+    ck_assert_str_eq(buf_text(&got), "blob");
+    end();
+}
+END_TEST
+
 int main(void)
 {
     test_leave_limited_root();
@@ -629,6 +650,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_wrong_configuration_is_rejected, 0, ARRAY_LENGTH(configs));
     tcase_add_loop_test(tcase, a_local_registry_must_be_listed, 0, ARRAY_LENGTH(unlisted));
     ADD_PRIVILEGED_TEST(tcase, the_worker_asks_the_name_server_of_the_host);
+    ADD_PRIVILEGED_TEST(tcase, a_host_with_a_dead_address_can_redirect);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
