@@ -490,7 +490,7 @@ int podnet_commit_elements(struct podnet *podnet, struct nft *nft, struct error 
         nft_fini(nft);
         return 0;
     }
-    return podnet_commit(podnet, nft, error) == 0 ? 0 : podnet_write_rules(podnet, error);
+    return podnet_commit(podnet, nft, &ERROR_INIT) == 0 ? 0 : podnet_write_rules(podnet, error);
 }
 
 int podnet_write_peers(struct podnet *podnet, struct error *error)

@@ -131,6 +131,24 @@ START_TEST(starting_many_pods_is_not_damage)
 }
 END_TEST
 
+/* The update of the peers fails, so the whole table is written again. */
+START_TEST(a_rewritten_table_is_not_an_error)
+{
+    struct error error = ERROR_INIT;
+    struct podnet_node peer = {.prefix_bits = 0};
+    ck_assert_int_eq(address_parse("192.0.2.7", 0, &peer.node, &error), 0);
+    netns_enter(netns_new());
+    struct podnet *network = netns_network("10.77.2.0/24");
+    ck_assert_int_eq(podnet_sync(network, &error), 0);
+    ck_assert_int_eq(system("nft flush ruleset"), 0);
+    error = ERROR_INIT;
+    ck_assert_int_eq(podnet_set_nodes(network, &peer, 1, &error), 0);
+    ck_assert_msg(error.code == ERROR_NONE, "%s", error.message);
+    ck_assert_int_eq(system("nft list table ip shoal0 >/dev/null"), 0);
+    podnet_close(network);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("node/network/reconcile");
@@ -139,6 +157,7 @@ int main(void)
     tcase_add_loop_test(tcase, removed_state_is_restored, 0, (int)ARRAY_LENGTH(disruptions));
     tcase_add_test(tcase, a_large_table_is_restored_once);
     tcase_add_test(tcase, starting_many_pods_is_not_damage);
+    tcase_add_test(tcase, a_rewritten_table_is_not_an_error);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
