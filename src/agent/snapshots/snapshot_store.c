@@ -159,9 +159,8 @@ static int check_and_add(struct session *session, const struct capture *capture,
                          struct error *damage, struct error *error)
 {
     struct repository_check_result checked;
-    if (repository_check(session->repository, false, &checked, damage) == 0)
-        *damage = ERROR_INIT;
-    if (damage->code == ERROR_NONE || damage->code == ERROR_CORRUPT)
+    if (repository_check(session->repository, false, &checked, damage) == 0 ||
+        damage->code == ERROR_CORRUPT)
         return add(session, capture, error);
     *error = *damage;
     return -1;

@@ -194,7 +194,10 @@ int repository_check_sample(struct repository *repository, struct repository_sam
 {
     struct check check = {.first_problem = ERROR_INIT};
     uint64_t read_bytes = repository->read_bytes;
-    int result = run(&check, repository, sample, error);
+    struct error failure = ERROR_INIT; /* Also receives the failures that a retry overcomes. */
+    int result = run(&check, repository, sample, &failure);
+    if (result < 0)
+        *error = failure;
     repository_unlock(repository);
     check.result.read_bytes = repository->read_bytes - read_bytes;
     *ret_result = check.result;

@@ -260,6 +260,24 @@ START_TEST(successive_samples_find_damage_in_any_pack)
 }
 END_TEST
 
+/* A check reads a damaged response again. A caller that saw the first error would report damage. */
+START_TEST(a_check_that_succeeds_reports_no_error)
+{
+    size_t tolerated_count = 0;
+    for (size_t at = 0;; at++) {
+        faulty_storage_copy(saved, storage);
+        faulty_storage_plan(storage, FAULT_CORRUPT, at);
+        failure = ERROR_INIT;
+        const int result = check();
+        if (storage->operations_count <= at)
+            break;
+        ck_assert_msg(result < 0 || failure.code == ERROR_NONE, "%s", failure.message);
+        tolerated_count += result == 0;
+    }
+    ck_assert_uint_gt(tolerated_count, 0);
+}
+END_TEST
+
 START_TEST(a_sample_that_finds_damage_finds_all_of_it)
 {
     struct repository_check_result result;
@@ -444,6 +462,7 @@ int main(void)
     tcase_add_loop_test(faults, an_interrupted_creation_resumes, 0, 2);
     tcase_add_loop_test(faults, the_next_backup_replaces_what_a_check_found_damaged, 0, 4);
     tcase_add_test(faults, successive_samples_find_damage_in_any_pack);
+    tcase_add_test(faults, a_check_that_succeeds_reports_no_error);
     tcase_add_test(faults, a_sample_that_finds_damage_finds_all_of_it);
     tcase_add_loop_test(faults, a_lost_index_is_rebuilt, 0, 4);
     tcase_add_test(faults, a_damaged_snapshot_blocks_only_the_prune);
