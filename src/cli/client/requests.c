@@ -89,10 +89,13 @@ static int request_once(struct client *client, const struct client_request *requ
         !string_equal(request->method, "GET"))
         client_drop_stream(client);
     bool was_reused = client->stream != NULL;
-    if (client_exchange(client, request, error) < 0 &&
-        (!should_repeat(client, request, was_reused, error) ||
-         client_exchange(client, request, error) < 0))
+    struct error failure = ERROR_INIT;
+    if (client_exchange(client, request, &failure) < 0 &&
+        (!should_repeat(client, request, was_reused, &failure) ||
+         client_exchange(client, request, &failure) < 0)) {
+        *error = failure;
         return -1;
+    }
     take_response(client, ret_response);
     return 0;
 }

@@ -69,6 +69,7 @@ START_TEST(test_a_get_is_retried_once_on_a_stale_connection)
     ck_assert_int_eq(client_get(client, "/a", &json, &error), 0);
     json_decref(json);
     ck_assert_int_eq(client_get(client, "/b", &json, &error), 0);
+    ck_assert_int_eq(error.code, ERROR_NONE);
     json_decref(json);
     const struct client_request request = {.method = "DELETE", .path = "/c"};
     ck_assert_int_eq(client_request(client, &request, &response, &error), -1);
