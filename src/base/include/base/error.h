@@ -1,10 +1,10 @@
-/* Errors as plain data. The caller owns the struct, the callee fills it, and intermediate callers
- * add context. The outermost layer (a command, an HTTP response or a pod's status) reports it once.
- * The struct has no pointers, so a starting container can send it over a pipe.
+/* Errors as plain data, without pointers, so that a process can send one over a pipe. The caller
+ * owns the struct, the callee fills it, callers add context, and the outermost one reports it once.
  *
  * Functions that can fail return 0 or -1 and take `struct error *error` last. On -1, the error is
- * filled and `ret_` outputs are unchanged. Stale or malicious network input yields a result code
- * instead of an error. */
+ * filled and `ret_` outputs are unchanged. On 0, the error must be unchanged, because callers may
+ * test only its code: a function that tolerates a failure uses a local error, or clears this one.
+ * Stale or malicious network input yields a result code instead of an error. */
 #ifndef SHOAL_BASE_ERROR_H
 #define SHOAL_BASE_ERROR_H
 
