@@ -168,13 +168,17 @@ const char *trust_find_privilege(struct api *api, const char *namespace_name)
  * that a tenant's write does not cause a search of its whole namespace. */
 void trust_on_change(struct api *api, struct bytes key)
 {
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key parsed;
     const struct store_object *object = NULL;
     buf_auto_t found = BUF_INIT;
     references_on_change(api, key);
     if (bytes_have_prefix(key, "clusterrole")) /* A changed ClusterRole may be a grant. */
         json_object_clear(api->root_workloads);
-    if (json_object_size(api->root_workloads) == 0 || !model_workload_key(key, &parsed))
+    if (json_object_size(api->root_workloads) == 0)
+        return;
+    TEXT_FORMAT(text, "%.*s", BYTES_ARGS(key));
+    if (!model_key_parse(text, &parsed))
         return;
     const struct model_kind_info *kind = model_kind_info(parsed.kind);
     const json_t *known = json_object_get(api->root_workloads, parsed.namespace_name);

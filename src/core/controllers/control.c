@@ -7,6 +7,7 @@
 #include "base/minmax.h"
 #include "base/text.h"
 #include "controllers/finished.h"
+#include "model/pod/identity.h"
 #include "src/core/controllers/admission/admission.h"
 #include "src/core/controllers/gpus/model_turns.h"
 #include "src/core/controllers/leases/lease_stops.h"
@@ -104,15 +105,12 @@ void control_assignment_received(struct control *control, const struct wire_assi
 {
     const bool has_ended =
         assignment->state == WIRE_ASSIGNMENT_STATE_RELEASED || state_is_finished(assignment->state);
-    if (!has_ended && workload_find(control, assignment->slot.workload_uid) == NULL) {
-        MEM_AUTO char *key = mem_strndup((const char *)assignment->workload_key.data,
-                                         assignment->workload_key.size_bytes);
-        struct model_key parsed;
-        /* A pod's assignment can arrive before its workload. The entry that is created here keeps
-         * its key when the object arrives, so the key must be valid. */
-        if (model_key_parse(key, &parsed))
-            (void)workload_ensure(control, assignment->slot.workload_uid, key);
-    }
+    struct model_key key;
+    /* A pod's assignment can arrive before its workload. The entry that is created here keeps its
+     * key when the object arrives, so the key must be that of a workload. */
+    if (!has_ended && workload_find(control, assignment->slot.workload_uid) == NULL &&
+        model_workload_key(assignment->workload_key, &key))
+        (void)workload_ensure(control, assignment->slot.workload_uid, MODEL_KEY_TEXT(&key));
     lease_stops_observe(control, assignment);
     turns_observe(control, assignment);
     /* The pod's stored Pod object, its mirror, is tracked as a workload under the pod's UID. */

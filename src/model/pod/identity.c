@@ -18,7 +18,9 @@ bool model_workload_key(struct bytes text, struct model_key *ret_key)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     TEXT_FORMAT(key, "%.*s", BYTES_ARGS(text));
-    return text.size_bytes < sizeof(key) && model_key_parse(key, ret_key);
+    /* A peer can put any text in an assignment, and callers rely on the kind to have pods. */
+    return text.size_bytes < sizeof(key) && model_key_parse(key, ret_key) &&
+           model_kind_is_workload(model_key_kind(key));
 }
 
 const char *model_pod_key(struct bytes workload_key, struct bytes name,
