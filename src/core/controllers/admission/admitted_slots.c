@@ -8,6 +8,7 @@
 #include "model/pod/admitted.h"
 #include "src/core/controllers/admission/admission.h"
 #include "src/core/controllers/state/local_pods.h"
+#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
 
@@ -240,7 +241,7 @@ bool admission_slot_version(const struct reconcile_context *ctx,
                             const struct control_workload *workload, uint32_t ordinal,
                             uint64_t template_hash, struct version *ret_version)
 {
-    const struct store_object *object = store_object_by_uid(ctx->view->store, workload->uid);
+    const struct store_object *object = workload_object(ctx->view->store, workload);
     struct admission_record record;
     if (!admission_is_required(workload) || workload->controller->per_node || object == NULL)
         return false;

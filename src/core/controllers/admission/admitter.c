@@ -25,6 +25,7 @@
 #include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/slot_history.h"
+#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
 #include "src/core/controllers/workloads/workload.h"
@@ -46,7 +47,7 @@
 
 uint32_t admitter_rank(const struct reconcile_context *ctx, const struct control_workload *workload)
 {
-    const struct store_object *object = store_object_by_uid(ctx->view->store, workload->uid);
+    const struct store_object *object = workload_object(ctx->view->store, workload);
     return workload->controller->per_node || object == NULL ? 0 : object_rank(ctx, object);
 }
 

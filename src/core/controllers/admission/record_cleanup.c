@@ -12,6 +12,7 @@
 #include "src/core/controllers/admission/admission.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/slot_history.h"
+#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 
 #define SWEEP_MS 30000
@@ -88,7 +89,7 @@ static bool delete_failures(const struct reconcile_context *ctx,
 void admission_sweep(const struct reconcile_context *ctx, struct control_workload *workload)
 {
     struct workload_admission *state = workload->admission;
-    const struct store_object *object = store_object_by_uid(ctx->view->store, workload->uid);
+    const struct store_object *object = workload_object(ctx->view->store, workload);
     const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
     if (state == NULL || object == NULL || !ctx->view->may_heal)
         return;

@@ -12,6 +12,7 @@
 #include "src/core/controllers/reconcile/object_controller.h"
 #include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 
 /* A record is named UID.TEMPLATE.SLOT.ID, and a failure UID.refused.NODE, where UID is that of the
@@ -191,7 +192,7 @@ void records_rewrite(const struct control *control, const struct store *store,
                      const struct control_workload *workload, const struct store_object *deleted,
                      const struct control_output *output)
 {
-    if (workload->terminating || store_object_by_uid(store, workload->uid) == NULL ||
+    if (workload->terminating || workload_object(store, workload) == NULL ||
         store_raw_object(store, deleted->key) != NULL)
         return;
     WORKLOAD_PODS_FOREACH (pod, workload) {

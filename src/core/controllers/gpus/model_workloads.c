@@ -16,6 +16,7 @@
 #include "src/core/controllers/autoscaling/scale_target.h"
 #include "src/core/controllers/gpus/model_turns.h"
 #include "src/core/controllers/state/local_pods.h"
+#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
 
@@ -255,8 +256,7 @@ static void correct_decision(const struct reconcile_context *ctx, struct control
         decision.reason = "no request waits any longer";
     }
     if (decision.reason != NULL)
-        decision_override(ctx, autoscaler, store_object_by_uid(ctx->view->store, workload->uid),
-                          decision);
+        decision_override(ctx, autoscaler, workload_object(ctx->view->store, workload), decision);
     else if (pods->started_count == 0 && backoff_left_ms(ctx->view, workload) == 0)
         workload->yielding.requested_wall_ms = before->spec->requested_wall_ms;
     json_decref(decision.backoff);

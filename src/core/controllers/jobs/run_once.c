@@ -10,6 +10,7 @@
 #include "src/core/controllers/state/disk_wait.h"
 #include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/workloads/workload.h"
 
@@ -289,7 +290,7 @@ static void watch_holder(const struct reconcile_context *ctx, struct control_wor
                       : permit->is_stale                   ? permit->writer
                                                            : permit->holder;
     const struct control_node node = node_find(view, holder);
-    const struct store_object *object = store_object_by_uid(view->store, workload->uid);
+    const struct store_object *object = workload_object(view->store, workload);
     bool is_removed = node.presence == CONTROL_NODE_REMOVED;
     if (object == NULL || (workload->spec->run.suspended && !permit->is_used) ||
         (!is_removed && node.presence != CONTROL_NODE_UNREACHABLE))

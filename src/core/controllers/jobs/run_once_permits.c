@@ -4,6 +4,7 @@
 #include "base/text.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
+#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 
 const struct kube_permit *verdict_read(const struct store *store,
@@ -137,7 +138,7 @@ static uint64_t first_holder(const struct store *store, const struct control_wor
 {
     if (workload->once.creator != 0)
         return workload->once.creator;
-    const struct store_object *object = store_object_by_uid(store, workload->uid);
+    const struct store_object *object = workload_object(store, workload);
     return object != NULL ? store_creator(store, object->key) : 0;
 }
 

@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "model/object/failure_record.h"
 #include "src/core/controllers/reconcile/object_writer.h"
+#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 
 /* A container that exits sooner than this has failed to start, for example because its database is
@@ -113,7 +114,7 @@ void crashes_record(const struct reconcile_context *ctx, const struct control_wo
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     const wall_ms_t now_wall_ms = ctx->view->now.wall_ms;
-    const struct store_object *owner = store_object_by_uid(ctx->view->store, workload->uid);
+    const struct store_object *owner = workload_object(ctx->view->store, workload);
     /* Jobs are skipped, because they count and report their own failures. */
     if (crash->reason == NULL || owner == NULL || workload->controller->runs_to_completion)
         return;

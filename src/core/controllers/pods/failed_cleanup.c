@@ -10,6 +10,7 @@
 #include "src/core/controllers/pods/pods.h"
 #include "src/core/controllers/state/assignment_order.h"
 #include "src/core/controllers/state/local_pods.h"
+#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/workloads/workload.h"
 
@@ -43,7 +44,7 @@ static bool record_exit(const struct reconcile_context *ctx, const struct contro
     const struct wire_assignment *assignment = pod_assignment(ctx, pod);
     const enum slot_exit exit =
         exit_of_pod(workload->spec, assignment->template_hash, assignment->state);
-    const struct store_object *object = store_object_by_uid(ctx->view->store, workload->uid);
+    const struct store_object *object = workload_object(ctx->view->store, workload);
     if (exit != SLOT_EXIT_NONE && object != NULL &&
         exit_recorded(ctx->view->store, workload, pod->ordinal, object->generation) ==
             SLOT_EXIT_NONE)

@@ -18,6 +18,7 @@
 #include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/owner_index.h"
+#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
 #include "src/core/controllers/volumes/placement_constraints.h"
@@ -425,7 +426,7 @@ static void reconcile_standalone(const struct reconcile_context *ctx,
         follow(ctx, pod);
     pod = pod_find(ctx->control, workload->uid); /* `follow` may have freed it. */
     const struct store_object *object =
-        workload->is_mirror ? store_object_by_uid(ctx->view->store, workload->uid) : NULL;
+        workload->is_mirror ? workload_object(ctx->view->store, workload) : NULL;
     if (object == NULL || !model_pod_mirror_read(object->body, &mirror) ||
         model_deletion_of(object->body).marked)
         return;
@@ -445,7 +446,7 @@ static void reconcile_standalone(const struct reconcile_context *ctx,
 static void update_in_place(const struct reconcile_context *ctx, struct control_workload *workload)
 {
     WORKLOAD_PODS_FOREACH (pod, workload) {
-        const struct store_object *object = store_object_by_uid(ctx->view->store, workload->uid);
+        const struct store_object *object = workload_object(ctx->view->store, workload);
         if (object == NULL || !workload->spec_valid)
             return;
         resize_follow(ctx, pod, object);

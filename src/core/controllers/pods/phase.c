@@ -14,6 +14,7 @@
 #include "src/core/controllers/state/assignment_order.h"
 #include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
 
@@ -213,7 +214,7 @@ enum wire_pod_phase phase_reconcile(const struct reconcile_context *ctx,
                                     struct control_workload *workload)
 {
     const struct control_view *view = ctx->view;
-    const struct store_object *object = store_object_by_uid(view->store, workload->uid);
+    const struct store_object *object = workload_object(view->store, workload);
     if (object == NULL ||
         (!workload->terminating && (workload->is_mirror || is_abandoned(view, workload))))
         return WIRE_POD_PHASE_PENDING;

@@ -5,6 +5,7 @@
 #include "model/object/status_register.h"
 #include "src/core/controllers/pods/pods.h"
 #include "src/core/controllers/state/local_pods.h"
+#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 
 /* Returns the version of the workload that the pod runs; empty if it is not stored. */
@@ -12,7 +13,7 @@ static struct bytes body_of(const struct reconcile_context *ctx,
                             const struct control_workload *workload,
                             const struct wire_assignment *assignment)
 {
-    const struct store_object *object = store_object_by_uid(ctx->view->store, workload->uid);
+    const struct store_object *object = workload_object(ctx->view->store, workload);
     if (object != NULL && object->version.hlc == assignment->object_generation)
         return object->body; /* This common case needs no decoding. */
     return control_assignment_body(ctx->control, ctx->view, assignment);

@@ -9,6 +9,7 @@
 #include "src/core/controllers/pods/pods.h"
 #include "src/core/controllers/scheduling/scheduling.h"
 #include "src/core/controllers/state/local_pods.h"
+#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 
 static bool has_images(const struct wire_assignment *assignment)
@@ -22,7 +23,7 @@ static bool has_images(const struct wire_assignment *assignment)
 /* Lets the revision history record the pod's image IDs (rollouts/revisions.c). */
 static void record_images(const struct reconcile_context *ctx, const struct control_pod *pod)
 {
-    const struct store_object *object = store_object_by_uid(ctx->view->store, pod->workload->uid);
+    const struct store_object *object = workload_object(ctx->view->store, pod->workload);
     if (object != NULL)
         control_object_written(ctx->control, ctx->view->store, object->key, false, ctx->view->now);
 }

@@ -35,6 +35,7 @@
 #include "src/core/controllers/state/disk_wait.h"
 #include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/templates/templates.h"
 #include "src/core/controllers/volumes/binding.h"
 #include "src/core/controllers/workloads/workload.h"
@@ -101,7 +102,7 @@ static bool has_gang_joined(const struct start_facts *facts)
 static bool is_stored(const struct reconcile_context *ctx, const struct control_pod *pod)
 {
     return pod_assignment(ctx, pod) != NULL &&
-           store_object_by_uid(ctx->view->store, pod->workload->uid) != NULL;
+           workload_object(ctx->view->store, pod->workload) != NULL;
 }
 
 static bool has_template(const struct start_facts *facts)

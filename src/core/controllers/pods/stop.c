@@ -11,6 +11,7 @@
 #include "src/core/controllers/state/disk_wait.h"
 #include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/slot_history.h"
+#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/volumes/replication/replication.h"
 
@@ -117,8 +118,7 @@ void pod_expel(const struct reconcile_context *ctx, struct control_pod *pod, con
                const char *reason)
 {
     const struct control_workload *workload = pod->workload;
-    const struct store_object *object = store_object(ctx->view->store, workload->key);
-    bool deletes = object != NULL && ARRAY_EQUAL(object->uid, workload->uid) &&
+    bool deletes = workload_object(ctx->view->store, workload) != NULL &&
                    model_key_kind(workload->key)->standalone && !workload->runs_once;
     /* If the deletion fails, the pod is evicted anyway, and the Pod is then placed again. */
     if (deletes)

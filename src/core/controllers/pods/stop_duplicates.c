@@ -10,6 +10,7 @@
 #include "src/core/controllers/state/assignment_order.h"
 #include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/workloads/workload.h"
 
@@ -240,7 +241,7 @@ static void stop_if_surplus(const struct surplus_check *check, const struct pod_
         if (reason != NULL)
             pod_stop(ctx, pod, reason);
     } else if ((reason != NULL || pod_is_finished(pod)) &&
-               store_object_by_uid(ctx->view->store, pod->workload->uid) != NULL &&
+               workload_object(ctx->view->store, pod->workload) != NULL &&
                !ctx->output->write_object(ctx->output->context,
                                           &(struct control_write){.key = pod->workload->key})) {
         workload_schedule(ctx->control, check->workload, ctx->view->now.boot_ms + DELETE_RETRY_MS);

@@ -14,6 +14,7 @@
 #include "src/core/controllers/queue/vacancies.h"
 #include "src/core/controllers/scheduling/candidates_and_spreading.h"
 #include "src/core/controllers/state/tenants.h"
+#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/volumes/replication/tracked_volumes.h"
 
@@ -77,7 +78,7 @@ struct place_workload room_workload(const struct control_view *view,
                                     const struct control_workload *workload,
                                     const struct model_workload *spec)
 {
-    const struct store_object *object = store_object_by_uid(view->store, workload->uid);
+    const struct store_object *object = workload_object(view->store, workload);
     const wall_ms_t requested_wall_ms = workload->yielding.requested_wall_ms;
     return (struct place_workload){.uid = workload->uid,
                                    .namespace_name = spec->namespace_name,

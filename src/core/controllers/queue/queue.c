@@ -21,6 +21,7 @@
 #include "src/core/controllers/scheduling/scheduling.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/tenants.h"
+#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
 #include "src/core/controllers/workloads/workload.h"
@@ -178,8 +179,7 @@ static struct bytes body_of(const struct queue_pass *pass, const struct candidat
 {
     if (candidates->old_version != NULL)
         return candidates->old_version->body;
-    const struct store_object *object =
-        store_object_by_uid(pass->ctx->view->store, pass->workload->uid);
+    const struct store_object *object = workload_object(pass->ctx->view->store, pass->workload);
     return object != NULL ? object->body : (struct bytes){.data = NULL};
 }
 

@@ -8,6 +8,7 @@
 #include "model/encoding/json_slice.h"
 #include "model/pod/admitted.h"
 #include "src/core/controllers/admission/admission.h"
+#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/workloads/workload.h"
 
@@ -61,8 +62,8 @@ void admission_add_usage(const struct control *control, const struct store *stor
                          const struct kube_resource_quota *quota, json_t *used)
 {
     const struct control_workload *workload = workload_find(control, workload_uid);
-    const struct store_object *object = store_object_by_uid(store, workload_uid);
-    if (workload == NULL || workload->admission == NULL || object == NULL)
+    const struct store_object *object = workload != NULL ? workload_object(store, workload) : NULL;
+    if (object == NULL || workload->admission == NULL)
         return;
     MEM_AUTO struct record_name *names = records_list(store, workload);
     json_auto_t *base = quota_usage_of(store, quota, object->body), *amounts = NULL;

@@ -16,6 +16,7 @@
 #include "src/core/controllers/admission/admission.h"
 #include "src/core/controllers/queue/capacity.h"
 #include "src/core/controllers/state/local_pods.h"
+#include "src/core/controllers/state/workload_object.h"
 
 /* The cost of visiting one pod; see RUN_BYTES_MAX. */
 #define POD_BYTES 64
@@ -246,7 +247,7 @@ static void add_outdated(struct quota_meter *meter, const struct control_workloa
                          const uint64_t *pod_amounts)
 {
     MEM_AUTO uint64_t *amounts = mem_dup(pod_amounts, meter->count * sizeof(*amounts));
-    const struct store_object *object = store_object_by_uid(meter->ctx->view->store, owner->uid);
+    const struct store_object *object = workload_object(meter->ctx->view->store, owner);
     const uint64_t *current =
         amounts_of_template(meter, (struct metered_template){owner, owner->template_hash, 0, NULL},
                             object != NULL ? object->body : (struct bytes){.data = NULL});

@@ -10,6 +10,7 @@
 #include "src/core/controllers/quotas/quota_meter.h"
 #include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/workload_object.h"
 
 /* A check that has failed is repeated after RETRY_MS, plus 1 ms for every RETRY_BYTES_PER_MS of the
  * work budget that it used. That limits the CPU time that waiting takes in a large namespace. */
@@ -190,7 +191,7 @@ void quota_reclaim(const struct reconcile_context *ctx, struct control_workload 
     const struct vacancy *vacancy = first_waiting(workload);
     if (vacancy == NULL || !may_reclaim(ctx, workload))
         return;
-    const struct store_object *object = store_object_by_uid(ctx->view->store, workload->uid);
+    const struct store_object *object = workload_object(ctx->view->store, workload);
     quota_meter_auto_t meter = quota_meter_of(ctx, workload);
     if (object == NULL ||
         !quota_meter_want_slot(&meter, workload->spec, object->body, vacancy->ordinal))

@@ -15,6 +15,7 @@
 #include "src/core/controllers/reconcile/object_writer.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/owner_index.h"
+#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 
 /* The work budget for writing one Pod, besides its size; see RUN_BYTES_MAX. */
@@ -237,7 +238,7 @@ void object_submit_if_current(const struct reconcile_context *ctx,
 void progress_write(const struct reconcile_context *ctx, const struct control_workload *workload,
                     struct progress_name name, json_t *fields)
 {
-    const struct store_object *owner = store_object_by_uid(ctx->view->store, workload->uid);
+    const struct store_object *owner = workload_object(ctx->view->store, workload);
     struct model_key key;
     if (owner != NULL && progress_key_of(workload, name, &key)) {
         json_t *document =

@@ -26,6 +26,7 @@
 #include "src/core/controllers/scheduling/scheduling.h"
 #include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/template_retention.h"
 #include "src/core/controllers/templates/templates.h"
@@ -302,7 +303,7 @@ static bool has_finished(const struct reconcile_context *ctx,
     if (!workload->is_mirror)
         return run_is_finished(workload) && workload_holder(ctx->view, workload) == 0 &&
                pending_from(ctx->control, workload->uid, 0) == NULL;
-    const struct store_object *object = store_object_by_uid(store, workload->uid);
+    const struct store_object *object = workload_object(store, workload);
     const struct wire_assignment *pod = store_assignment_of_pod(store, workload->uid);
     return object != NULL && pod != NULL && member_of(ctx->view, pod->node) != NULL &&
            state_is_finished(pod->state) && !model_deletion_of(object->body).has_finalizers;

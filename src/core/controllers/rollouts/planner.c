@@ -14,6 +14,7 @@
 #include "src/core/controllers/reconcile/object_writer.h"
 #include "src/core/controllers/rollouts/rolling_update.h"
 #include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
 #include "store/count.h"
@@ -212,7 +213,7 @@ static uint32_t turns_to_wait(const struct reconcile_context *ctx,
     const bool restores =
         effective->is_overwritten && workload->recorded->written.node == ctx->control->config.node;
     const uint32_t rank =
-        restores ? 0 : object_rank(ctx, store_object_by_uid(ctx->view->store, workload->uid));
+        restores ? 0 : object_rank(ctx, workload_object(ctx->view->store, workload));
     /* If the plan was made for a version of the workload that this node lacks, wait one more turn
      * for that version to arrive before replacing the plan. */
     return effective->is_ahead ? rank + 1 : rank;

@@ -7,6 +7,7 @@
 #include "model/object/revision.h"
 #include "src/core/controllers/rollouts/revision_status.h"
 #include "src/core/controllers/state/assignment_order.h"
+#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/status/pending_counts.h"
 #include "src/core/controllers/templates/templates.h"
@@ -144,7 +145,7 @@ const struct store_object *revision_find(const struct store *store,
 void rollout_show(const struct control_view *view, const struct control_workload *workload,
                   struct workload_view *ret_view)
 {
-    const struct store_object *object = store_object_by_uid(view->store, workload->uid);
+    const struct store_object *object = workload_object(view->store, workload);
     const struct store_object *now =
         object != NULL ? revision_find(view->store, object, workload->template_hash) : NULL;
     if (now == NULL)

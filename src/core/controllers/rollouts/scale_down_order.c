@@ -12,6 +12,7 @@
 #include "src/core/controllers/rollouts/plan_slots.h"
 #include "src/core/controllers/state/assignment_order.h"
 #include "src/core/controllers/state/owner_index.h"
+#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 
 /* The work budget that ranking one slot uses; see RUN_BYTES_MAX. */
@@ -186,7 +187,7 @@ void scale_down(const struct reconcile_context *ctx, const struct control_worklo
                 struct replica_plan *plan, uint32_t index, uint32_t count, json_t *adopted)
 {
     ASSERT(index < plan->templates_count);
-    const struct store_object *object = store_object_by_uid(ctx->view->store, workload->uid);
+    const struct store_object *object = workload_object(ctx->view->store, workload);
     const struct ranking ranking = {ctx, workload,
                                     object != NULL ? template_cost_of(object->body) : 0};
     json_auto_t *keys = json_copy(adopted);

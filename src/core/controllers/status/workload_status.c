@@ -9,6 +9,7 @@
 #include "src/core/controllers/queue/vacancies.h"
 #include "src/core/controllers/rollouts/revision_status.h"
 #include "src/core/controllers/state/assignment_order.h"
+#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/status/pending_counts.h"
 #include "src/core/controllers/status/pending_reason.h"
@@ -129,7 +130,7 @@ int64_t control_steady_replicas(const struct control *control, const struct stor
 void control_validate_steady(const struct control *control, const struct control_view *view)
 {
     UNFINISHED_FOREACH (workload, control, "") {
-        const struct store_object *object = store_object_by_uid(view->store, workload->uid);
+        const struct store_object *object = workload_object(view->store, workload);
         version_auto_t version = {.spec = NULL};
         struct workload_view fresh;
         if (object == NULL || control_steady_replicas(control, view->store, object) < 0 ||

@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "model/admission/pod_security.h"
 #include "model/encoding/json_slice.h"
+#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
 #include "store/count.h"
@@ -48,7 +49,7 @@ static bool is_unrestricted(const struct store *store, const struct version *ver
 bool template_may_grow(const struct reconcile_context *ctx, const struct control_workload *workload,
                        uint64_t template_hash)
 {
-    const struct store_object *current = store_object_by_uid(ctx->view->store, workload->uid);
+    const struct store_object *current = workload_object(ctx->view->store, workload);
     version_auto_t old = {.spec = NULL};
     if (current == NULL || !version_newest_of(ctx->view, workload, 0, template_hash, &old))
         return false;

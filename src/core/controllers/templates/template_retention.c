@@ -10,6 +10,7 @@
 #include "src/core/controllers/admission/records.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/slot_history.h"
+#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 
 /* How much longer each successive node waits before it writes a missing record. */
@@ -185,7 +186,7 @@ struct saved_template retention_find(const struct store *store,
 {
     struct template_search search = {
         .workload = workload, .generation = generation, .template_hash = template_hash};
-    const struct store_object *newest = store_object_by_uid(store, workload->uid);
+    const struct store_object *newest = workload_object(store, workload);
     if (newest != NULL && !workload_has_loaded(workload, newest) &&
         !skip_other_template(&search, newest))
         return search.found;
@@ -249,7 +250,7 @@ static void mark_templates_in_use(const struct reconcile_context *ctx,
 static bool would_be_garbage(const struct store *store, const struct control_workload *workload,
                              const char *key)
 {
-    const struct store_object *object = store_object_by_uid(store, workload->uid);
+    const struct store_object *object = workload_object(store, workload);
     return (object == NULL || model_deletion_of(object->body).marked) &&
            !saved_awaits_pods(store, key);
 }

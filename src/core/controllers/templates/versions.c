@@ -3,6 +3,7 @@
  * never an existing assignment (docs/adr/0009). */
 #include "model/object/scale_decision.h"
 #include "src/core/controllers/admission/admission.h"
+#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/template_retention.h"
 #include "src/core/controllers/templates/templates.h"
@@ -39,7 +40,7 @@ bool version_decode(struct bytes body, uint64_t generation, struct version *ret_
 bool version_current(const struct control_view *view, const struct control_workload *workload,
                      struct version *ret_version)
 {
-    const struct store_object *object = store_object_by_uid(view->store, workload->uid);
+    const struct store_object *object = workload_object(view->store, workload);
     *ret_version = (struct version){.spec = NULL};
     if (object == NULL || !workload->spec_valid)
         return false;
@@ -68,7 +69,7 @@ static const struct store_object *current_with(const struct store *store,
                                                uint64_t template_hash)
 {
     const struct store_object *object =
-        workload->template_hash == template_hash ? store_object_by_uid(store, workload->uid) : NULL;
+        workload->template_hash == template_hash ? workload_object(store, workload) : NULL;
     return object != NULL && workload_has_loaded(workload, object) ? object : NULL;
 }
 

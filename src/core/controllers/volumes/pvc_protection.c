@@ -11,6 +11,7 @@
 #include "model/object/finalizers.h"
 #include "src/core/controllers/reconcile/object_controller.h"
 #include "src/core/controllers/state/members.h"
+#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/volumes/placement_constraints.h"
 
@@ -62,8 +63,9 @@ static bool may_mount(struct user_search *search, const struct wire_assignment *
 {
     const uint8_t *uid = assignment->slot.workload_uid;
     const struct control_workload *workload = workload_find(search->control, uid);
-    const struct store_object *object = store_object_by_uid(search->view.store, uid);
-    if (workload == NULL || object == NULL || !workload->spec_valid || assignment->mutation != 0 ||
+    const struct store_object *object =
+        workload != NULL ? workload_object(search->view.store, workload) : NULL;
+    if (object == NULL || !workload->spec_valid || assignment->mutation != 0 ||
         workload->hlc != object->version.hlc ||
         workload->template_hash != assignment->template_hash)
         return true;

@@ -14,6 +14,7 @@
 #include "src/core/controllers/state/assignment_order.h"
 #include "src/core/controllers/state/local_pods.h"
 #include "src/core/controllers/state/owner_index.h"
+#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
 
@@ -238,7 +239,7 @@ bool adopted_matches(const char *parent_key, struct bytes parent, const struct s
 static bool is_child(const struct store *store, const struct control_workload *workload,
                      const struct control_workload *pod)
 {
-    const struct store_object *object = store_object_by_uid(store, pod->uid);
+    const struct store_object *object = workload_object(store, pod);
     struct model_owner owner;
     if (object == NULL)
         return pod->adoption.has_parent && memcmp(pod->adoption.parent_uid, workload->uid, 16) == 0;
@@ -275,7 +276,7 @@ static size_t each_slot_pod(const struct control *control, const struct store *s
         uint32_t ordinal;
         if (!find_slot(workload->key, other->key, &ordinal) || !is_child(store, workload, other))
             continue;
-        const struct store_object *object = store_object_by_uid(store, other->uid);
+        const struct store_object *object = workload_object(store, other);
         const bool is_deleted = object == NULL || model_deletion_of(object->body).marked;
         const uint64_t template_hash = object != NULL && is_updated(workload, object)
                                            ? workload->template_hash
@@ -331,7 +332,7 @@ static bool pod_has_name(const struct reconcile_context *ctx, const struct contr
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     NAMESAKES_FOREACH (pod, ctx->control,
                        records_pod_key(set, &(struct admission_record){0}, ordinal, key)) {
-        const struct store_object *object = store_object_by_uid(ctx->view->store, pod->uid);
+        const struct store_object *object = workload_object(ctx->view->store, pod);
         if (workload_holder(ctx->view, pod) != 0 ||
             (object != NULL && !model_pod_is_mirror(object->body) &&
              !is_child(ctx->view->store, set, pod)))
@@ -344,14 +345,14 @@ static bool pod_has_name(const struct reconcile_context *ctx, const struct contr
 static bool awaits_adoption(const struct reconcile_context *ctx, const struct control_workload *set)
 {
     const struct store *store = ctx->view->store;
-    const struct store_object *parent = store_object_by_uid(store, set->uid);
+    const struct store_object *parent = workload_object(store, set);
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
     if (parent == NULL || !model_key_parse(set->key, &key))
         return false;
     model_key_prefix(&model_kind_pod, key.namespace_name, prefix);
     PODS_FOREACH (pod, ctx->control) {
-        const struct store_object *object = store_object_by_uid(store, pod->workload->uid);
+        const struct store_object *object = workload_object(store, pod->workload);
         if (object != NULL && string_has_prefix(object->key, prefix) && pod_is_active(pod) &&
             adopted_is_free(ctx->control, store, object) &&
             adopted_matches(set->key, parent->body, object))

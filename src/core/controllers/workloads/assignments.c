@@ -6,6 +6,7 @@
 #include "src/core/controllers/state/assignment_order.h"
 #include "src/core/controllers/state/members.h"
 #include "src/core/controllers/state/progress_records.h"
+#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
 #include "src/core/controllers/workloads/workload.h"
@@ -199,7 +200,7 @@ void workload_view_init(const struct control *control, const struct control_view
                         const struct control_workload *workload, const struct model_workload *spec,
                         struct workload_view *ret_view)
 {
-    const struct store_object *object = store_object_by_uid(view->store, workload->uid);
+    const struct store_object *object = workload_object(view->store, workload);
     *ret_view = (struct workload_view){
         .spec = spec,
         .generation = object != NULL ? object->generation : 0,

@@ -14,6 +14,7 @@
 #include "src/core/controllers/jobs/cron_scheduling.h"
 #include "src/core/controllers/jobs/retries_and_policies.h"
 #include "src/core/controllers/rollouts/plan_slots.h"
+#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/template_retention.h"
 #include "src/core/controllers/templates/templates.h"
@@ -233,8 +234,7 @@ void workload_refresh(const struct reconcile_context *ctx, struct control_worklo
     struct control *control = ctx->control;
     const struct store *store = ctx->view->store;
     workload->frozen = is_frozen(store, workload);
-    const struct store_object *object =
-        workload->frozen ? NULL : store_object_by_uid(store, workload->uid);
+    const struct store_object *object = workload->frozen ? NULL : workload_object(store, workload);
     bool was_known = workload->deleted || workload->hlc != 0;
     workload->deleted = object == NULL && !workload->frozen &&
                         (was_known || store_name_known(store, workload->key));

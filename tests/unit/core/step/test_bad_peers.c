@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "tests/unit/core/existing_object.h"
 #include "tests/unit/core/step/cluster.h"
 
@@ -278,6 +279,80 @@ START_TEST(a_malicious_member_does_no_harm)
 }
 END_TEST
 
+/* ---- Two keys with one UID */
+
+#define SHARED_UID 7
+
+static void put_web(struct buf *out)
+{
+    wire_put_object(out, &(struct wire_object){.key = bytes_of_string(WEB),
+                                               .version = {.hlc = WALL_0 << 16, .node = 0x77},
+                                               .uid = {SHARED_UID},
+                                               .generation = 1,
+                                               .created_wall_ms = WALL_0,
+                                               .body = bytes_of_string(web)});
+}
+
+/* Delivers `bytes` to each node of a cluster that has a ResourceQuota, and returns how many pods
+ * the nodes then start. */
+static uint64_t pods_started_after(const struct buf *bytes)
+{
+    start(3);
+    cluster_write(&c, 0, CORE_APPLY, "resourcequotas/default/q",
+                  "{\"apiVersion\":\"v1\",\"kind\":\"ResourceQuota\",\"metadata\":{\"name\":\"q\","
+                  "\"namespace\":\"default\"},\"spec\":{\"hard\":{\"pods\":\"10\"}}}",
+                  CORE_ACK_LOCAL, 0);
+    cluster_run(&c, 1000);
+    uint64_t count = 0;
+    for (size_t to = 0; to < c.peers_count; to++)
+        say((to + 1) % c.peers_count, to, bytes, true);
+    cluster_run(&c, 10000);
+    for (size_t i = 0; i < c.peers_count; i++)
+        count += c.peers[i].pods_started;
+    cluster_fini(&c);
+    return count;
+}
+
+/* Appends the assignment of a pod in a slot that the Deployment does not have. */
+static void put_assignment_of(struct buf *out, const char *workload_key)
+{
+    wire_put_assignment(out, &(struct wire_assignment){
+                                 .node = 0x77,
+                                 .node_generation = 1,
+                                 .seq = 1,
+                                 .pod_uid = {9},
+                                 .slot = {.workload_uid = {SHARED_UID}, .ordinal = 5},
+                                 .template_hash = 1,
+                                 .state = WIRE_ASSIGNMENT_STATE_RUNNING,
+                                 .object_generation = 1,
+                                 .created_wall_ms = WALL_0,
+                                 .workload_key = bytes_of_string(workload_key),
+                                 .pod_name = bytes_of_string("web-5"),
+                             });
+}
+
+/* An assignment gives a Deployment's UID the key of a kind without pods, just before the Deployment
+ * arrives. Fails unless model_workload_key() checks the kind. */
+START_TEST(an_assignment_must_name_a_workload)
+{
+    buf_auto_t bytes = BUF_INIT;
+    put_assignment_of(&bytes, "resourcequotas/default/q");
+    put_web(&bytes);
+    ck_assert_uint_eq(pods_started_after(&bytes), 1);
+}
+END_TEST
+
+/* The ConfigMap's key sorts first, so a lookup by UID finds it instead of the Deployment. Fails
+ * unless workload_object() checks the key. */
+START_TEST(an_object_with_the_same_uid_does_not_hide_a_workload)
+{
+    buf_auto_t bytes = BUF_INIT;
+    put_object(&bytes, "configmaps/default/same", WALL_0, SHARED_UID);
+    put_web(&bytes);
+    ck_assert_uint_eq(pods_started_after(&bytes), 1);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/step/bad_peers");
@@ -287,6 +362,8 @@ int main(void)
     tcase_add_test(tcase, an_unknown_message_is_skipped);
     tcase_add_test(tcase, nothing_is_rescheduled_during_a_sync);
     tcase_add_test(tcase, a_malicious_member_does_no_harm);
+    tcase_add_test(tcase, an_assignment_must_name_a_workload);
+    tcase_add_test(tcase, an_object_with_the_same_uid_does_not_hide_a_workload);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

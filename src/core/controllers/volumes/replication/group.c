@@ -10,6 +10,7 @@
 #include "controllers/storage_classes.h"
 #include "model/encoding/json_search.h"
 #include "placement/eligibility.h"
+#include "src/core/controllers/state/workload_object.h"
 #include "src/core/controllers/state/workloads.h"
 #include "src/core/controllers/templates/templates.h"
 #include "src/core/controllers/volumes/colocation.h"
@@ -209,7 +210,7 @@ static bool add_companions(struct control *control, const struct control_view *v
         control->run_bytes += WORKLOAD_BYTES;
         if (workload->deleted || workload->is_mirror || !keys_share_namespace(key, workload->key))
             continue;
-        const struct store_object *object = store_object_by_uid(view->store, workload->uid);
+        const struct store_object *object = workload_object(view->store, workload);
         /* The text has neither persistentVolumeClaim nor volumeClaimTemplates, so the workload
          * mounts no PVC. */
         if (object == NULL || !model_json_contains(object->body, "olumeClaim", 5))
