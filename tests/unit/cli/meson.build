@@ -14,7 +14,8 @@ test('cli/hints',
   suite: 'unit', timeout: 60)
 cli_cluster_lib = static_library('cli_cluster', 'cluster.c', 'cluster_shell.c',
   dependencies: [cli_dep, api_test_dep], c_args: gnu_source)
-more_wraps = {'rollback': ['-Wl,--wrap=core_new'], 'sharing': ['-Wl,--wrap=images_get_config']}
+more_wraps = {'rollback': ['-Wl,--wrap=core_new'],
+  'sharing': ['-Wl,--wrap=images_get_config,--wrap=volume_read_index']}
 foreach name : ['api_keys', 'objects', 'placement', 'project', 'reads', 'revocations', 'rollback', 'sharing', 'watches']
   test('cli/cluster_' + name,
     executable('test_cli_cluster_' + name, 'test_cluster_' + name + '.c', link_with: [cli_cluster_lib, cli_test_lib],

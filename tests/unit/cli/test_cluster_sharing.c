@@ -14,6 +14,7 @@
 #include "base/text.h"
 #include "model/encoding/json_field.h"
 #include "src/cli/images/images.h"
+#include "src/cli/volumes/volume_read.h"
 #include "tests/unit/cli/cluster.h"
 #include "tests/unit/cli/fake.h"
 
@@ -35,6 +36,20 @@ int __wrap_images_get_config(const struct images_scope *scope, const char *image
                              json_t **ret_config, struct error *error)
 {
     *ret_config = json_loads(image_config, 0, NULL);
+    return 0;
+}
+
+typeof(volume_read_index) __wrap_volume_read_index, __real_volume_read_index;
+
+static const char *volume_index; /* Of every volume, or NULL. */
+
+/* The nodes copy no files to volumes. */
+int __wrap_volume_read_index(const struct volume_source *source, json_t **ret_index,
+                             struct error *error)
+{
+    if (volume_index == NULL)
+        return __real_volume_read_index(source, ret_index, error);
+    *ret_index = json_loads(volume_index, 0, NULL);
     return 0;
 }
 
@@ -564,6 +579,29 @@ START_TEST(a_rollback_restores_the_files_that_its_checkout_lacked)
 }
 END_TEST
 
+/* The loop covers a missing file that Git ignores, and one whose deletion is an update. */
+START_TEST(an_ignored_file_of_another_checkout_is_deleted_only_with_consent)
+{
+    const bool is_ignored = _i == 0;
+    provide_volumes();
+    become("alice", PROJECT(WRITER("api")), NULL);
+    create_files("data", "ab");
+    SHOAL(1, UP);
+    volume_index = "{\"sent\": {\"a.txt\": [0, \"checksum\"]}}";
+    become("bob", PROJECT(WRITER("api")), NULL);
+    write_file(".gitignore", is_ignored ? "a.txt\n" : "");
+    create_files("data", "b");
+    if (is_ignored) {
+        EXPECT_MATCH(fails(UP), "deletes files that Git ignores.*: data/a.txt\n.*--yes");
+        EXPECT_HAS(fails("restart api"), "deletes files that Git ignores");
+        EXPECT_HAS(template_of("api"), "a.txt");
+    }
+    SHOAL(1, UP "%s", is_ignored ? " --yes" : "");
+    EXPECT_HAS_NOT(template_of("api"), "a.txt");
+    volume_index = NULL;
+}
+END_TEST
+
 /* The node applies a pod's files again only if its template has changed. The loop covers a checkout
  * that lacks a file, and one that does not. */
 START_TEST(a_rollback_restores_the_files_that_a_new_service_has_deleted)
@@ -761,6 +799,8 @@ int main(void)
     tcase_add_test(tcase, the_models_of_an_endpoint_share_their_tokens);
     tcase_add_test(tcase, a_rollback_restores_the_files_that_its_checkout_lacked);
     tcase_add_loop_test(tcase, a_rollback_restores_the_files_that_a_new_service_has_deleted, 0, 2);
+    tcase_add_loop_test(tcase, an_ignored_file_of_another_checkout_is_deleted_only_with_consent, 0,
+                        2);
     tcase_add_test(tcase, a_missing_directory_brings_no_earlier_files_back);
     tcase_add_test(tcase, a_missing_directory_around_another_mount_is_not_emptied);
     tcase_add_loop_test(tcase, a_forged_revision_gives_a_removed_service_no_volume_of_the_host, 0,

@@ -183,7 +183,7 @@ static void warn_of_paths(struct cli *cli, const char *verb, const char *sender,
 }
 
 /* Two checkouts of one commit have the same tracked files, so a difference there is an update. Each
- * has its own ignored files. Returns true if one of those would replace the sender's. */
+ * has its own ignored files. Returns true if one of the sender's would be replaced or deleted. */
 static bool review_mount(const struct project *project, const json_t *mount, const char *sender)
 {
     struct comparison comparison;
@@ -200,7 +200,7 @@ static bool review_mount(const struct project *project, const json_t *mount, con
     comparison_fini(&comparison);
     warn_of_paths(project->cli, "deletes", sender, &deleted);
     warn_of_paths(project->cli, "replaces", sender, &replaced);
-    return replaced.count > 0;
+    return replaced.count + deleted.count > 0;
 }
 
 static bool has_same_files(const json_t *workload, const json_t *other, const char *target)
