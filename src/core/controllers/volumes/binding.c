@@ -539,9 +539,10 @@ bool volumes_prepare(const struct reconcile_context *ctx, struct control_workloa
             /* The first PVC of a volume group is bound before all others, and decides the group's
              * node. Another node may win that binding, so stop here, and compute the constraints
              * again in the next reconciliation. */
-            const bool is_bound = bind_pvc(&binder, place.leader);
-            workload_schedule(ctx->control, workload,
-                              is_bound ? ctx->view->now.boot_ms : binder.again_boot_ms);
+            if (bind_pvc(&binder, place.leader))
+                workload_schedule(ctx->control, workload, ctx->view->now.boot_ms);
+            else
+                retry_binding(&binder);
             return false;
         }
         if (pvc == NULL || !bind_pvc(&binder, pvc)) {

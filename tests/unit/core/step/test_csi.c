@@ -245,6 +245,26 @@ START_TEST(a_provisioner_can_reject_the_selected_node)
 }
 END_TEST
 
+#define GROUP "'" MODEL_ANNOTATION_VOLUME_GROUP "':'a,b'"
+
+START_TEST(a_provisioner_can_reject_the_node_of_a_volume_group)
+{
+    char first[256];
+    register_driver(0, 9);
+    register_driver(1, 9);
+    put_claim("a", "'annotations':{" GROUP "},");
+    put_claim("b", "'annotations':{" GROUP "},");
+    run_pod("a", "");
+    TEXT_COPY(first, SELECTED());
+    ck_assert_str_ne(first, "");
+    put_claim("a",
+              "'annotations':{" GROUP ",'" MODEL_ANNOTATION_PROVISIONER_BETA "':'a.example'},");
+    cluster_run(&c, 5000);
+    ck_assert_str_ne(SELECTED(), "");
+    ck_assert_str_ne(SELECTED(), first);
+}
+END_TEST
+
 START_TEST(a_node_takes_no_more_volumes_than_its_driver_allows)
 {
     register_driver(1, 1);
@@ -752,6 +772,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_pod_waits_for_the_driver_and_then_for_its_volume, 0, 2);
     tcase_add_loop_test(tcase, a_node_needs_the_capacity_that_its_driver_reports, 0, 2);
     tcase_add_test(tcase, a_provisioner_can_reject_the_selected_node);
+    tcase_add_test(tcase, a_provisioner_can_reject_the_node_of_a_volume_group);
     tcase_add_test(tcase, a_node_takes_no_more_volumes_than_its_driver_allows);
     tcase_add_test(tcase, a_volume_stays_with_its_node_until_it_is_unmounted);
     tcase_add_loop_test(tcase, only_a_network_file_system_is_taken_from_a_silent_node, 0, 2);
