@@ -122,6 +122,8 @@ static void delete_one(struct deletion *deletion, const struct model_kind_info *
     const struct client_request request = {.method = "DELETE", .path = buf_text(&path)};
     int result = client_fetch(deletion->client, &request, &response, &error);
     if (result == 0) {
+        for (size_t i = 0; i < response.warnings_count; i++)
+            output_warning(deletion->cli, response.warnings[i]);
         note_response(deletion, kind, namespace_name, name, &response);
         client_response_fini(&response);
     }

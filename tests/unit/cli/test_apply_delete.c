@@ -276,6 +276,21 @@ START_TEST(test_delete_of_a_missing_object)
 }
 END_TEST
 
+START_TEST(test_delete_prints_the_warnings_of_the_server)
+{
+    static const struct fake_exchange script[] = {
+        {.request = "DELETE /api/v1/namespaces/default/serviceaccounts/default",
+         .status = 200,
+         .headers = "Warning: 299 - \"it was re-created\"\r\n",
+         .body = "{}"},
+    };
+    struct fake_run run = FAKE_RUN(script, "delete", "serviceaccount", "default");
+    ck_assert_int_eq(run.code, 0);
+    ck_assert_str_eq(run.err, "Warning: it was re-created\n");
+    fake_run_fini(&run);
+}
+END_TEST
+
 /* A recreated pod with the same name counts as a different pod. Namespaces in a file are deleted
  * last. */
 START_TEST(test_delete_files)
@@ -319,6 +334,7 @@ int main(void)
     tcase_add_test(tcase, test_delete_does_not_wait_for_a_pod_that_it_could_not_delete);
     tcase_add_test(tcase, test_delete_honors_its_timeout);
     tcase_add_test(tcase, test_delete_of_a_missing_object);
+    tcase_add_test(tcase, test_delete_prints_the_warnings_of_the_server);
     tcase_add_test(tcase, test_delete_files);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
