@@ -510,6 +510,16 @@ static void try_another(struct downstream *client, bool connect_failed)
     exchange_begin(client);
 }
 
+/* Frees a client whose response is incomplete. If the body has no length, closing the connection
+ * would mark its end, so the client gets a reset instead. */
+static void abort_response(struct downstream *client)
+{
+    if (client->state == CLIENT_EXCHANGE && client->response_body.body == HTTP1_BODY_TO_END)
+        stream_abort(client->stream); /* Frees the client. */
+    else
+        downstream_free(client);
+}
+
 static void on_ended(void *user)
 {
     struct downstream *client = user;
@@ -519,12 +529,13 @@ static void on_ended(void *user)
         client->closes = true;
         exchange_end(client, false);
         downstream_next(client);
-    } else if (client->responded && client->response_body.body == HTTP1_BODY_TO_END) {
+    } else if (client->responded && client->response_body.body == HTTP1_BODY_TO_END &&
+               !stream_has_failed(client->upstream)) {
         exchange_end(client, false);
         downstream_next(client);
     } else if (client->responded) {
         client->outcome = OUTCOME_FAILED;
-        downstream_free(client);
+        abort_response(client);
     } else if (retries_may_retry(client)) {
         /* A client can make a healthy pod close a new connection, so that is only a failed
          * response. An idle one may have timed out, and its pod may get the request again. */
@@ -582,7 +593,7 @@ void exchange_check_time(struct downstream *client)
     else if (client->state == CLIENT_HELD)
         downstream_respond(client, 504, "No pod of the Service became ready in time.");
     else if (client->responded)
-        downstream_free(client);
+        abort_response(client);
     else if (!client->request_body.done)
         downstream_respond(client, 408, "Timed out waiting for the rest of the request.");
     else

@@ -173,8 +173,10 @@ static void receive_tls(struct stream *stream, const char *data, size_t size_byt
     if (size_bytes > BIO_KEPT_BYTES && BIO_ctrl_pending(SSL_get_rbio(stream->ssl)) == 0)
         SSL_set0_rbio(stream->ssl, stream_bio_new());
     stream_charge_tls(stream, before_bytes);
-    if (reason != SSL_ERROR_WANT_READ && reason != SSL_ERROR_WANT_WRITE)
-        notify_end(stream);
+    if (reason == SSL_ERROR_WANT_READ || reason == SSL_ERROR_WANT_WRITE)
+        return;
+    stream->has_failed = reason != SSL_ERROR_ZERO_RETURN;
+    notify_end(stream);
 }
 
 static void on_read(uv_stream_t *handle, ssize_t count, const uv_buf_t *buffer)
@@ -186,6 +188,9 @@ static void on_read(uv_stream_t *handle, ssize_t count, const uv_buf_t *buffer)
         await_scheduler(stream);
     } else if (count < 0) {
         uv_read_stop(handle);
+        /* A server that closes without reading the whole request resets the connection, although
+         * its response is complete. */
+        stream->has_failed = count != UV_EOF && count != UV_ECONNRESET;
         notify_end(stream);
     } else if (stream->ssl != NULL) {
         receive_tls(stream, buffer->base, (size_t)count);
@@ -216,8 +221,10 @@ static bool read_once(struct stream *stream)
     if (stream->paused || uv_fileno((uv_handle_t *)&stream->tcp, &fd) < 0)
         return false;
     const ssize_t count = read(fd, buffer.base, buffer.len);
-    if (count >= 0 || (errno != EAGAIN && errno != EINTR))
+    if (count >= 0)
         on_read((uv_stream_t *)&stream->tcp, count > 0 ? count : UV_EOF, &buffer);
+    else if (errno != EAGAIN && errno != EINTR)
+        on_read((uv_stream_t *)&stream->tcp, uv_translate_sys_error(errno), &buffer);
     return count == (ssize_t)buffer.len;
 }
 
@@ -315,6 +322,11 @@ static void attach_tls(struct stream *stream, SSL *ssl)
     stream->ssl = ssl;
     stream->has_tls = true;
     stream->tls_bytes = TLS_NEW_BYTES;
+}
+
+bool stream_has_failed(const struct stream *stream)
+{
+    return stream->has_failed;
 }
 
 bool stream_has_tls(const struct stream *stream)

@@ -46,6 +46,9 @@ struct stream_pod {
 struct stream *stream_connect_pod(uv_loop_t *loop, struct stream_pod to,
                                   const struct stream_events *events);
 bool stream_has_tls(const struct stream *stream);
+/* Returns true if the stream has ended through an error, such as a timeout or a corrupt TLS record,
+ * and not because its peer has closed or reset it. */
+bool stream_has_failed(const struct stream *stream);
 /* Replaces the callbacks. */
 void stream_set_events(struct stream *stream, const struct stream_events *events);
 

@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """The ingress proxy connects to pods with TLS (backend-protocol HTTPS and GRPCS)."""
 
+import contextlib
+import os
 import pathlib
 import socket
 import ssl
@@ -84,6 +86,32 @@ class PodTls(unittest.TestCase):
         for client in clients:
             self.assertIn(b" 200 ", client.readline())
         self.assertEqual(ask(self.edge.http, body=b"a" * 3000000, Host="tls"), (200, "other 3000000 None"))
+
+    def begin_body_without_length(self, host):
+        client = self.send(host)
+        link = self.accept(server_context())
+        self.assertTrue(link.recv(65536).startswith(b"GET / "))
+        link.sendall(b"HTTP/1.1 200 OK\r\n\r\npart\n")
+        while (client.readline() or self.fail("closed")) != b"part\n":
+            continue
+        return client, link
+
+    def test_a_body_without_a_length_ends_with_its_connection(self):
+        for ending in (lambda link: link.close(), lambda link: link.unwrap()):
+            client, link = self.begin_body_without_length(b"tls")
+            with contextlib.suppress(OSError):  # The proxy need not respond to close_notify.
+                ending(link)
+            self.assertEqual(client.read(), b"")
+
+    def test_a_corrupt_record_is_not_the_end_of_a_body(self):
+        client, link = self.begin_body_without_length(b"tls")
+        os.write(link.fileno(), b"\x17\x03\x03\x00\x20" + bytes(32))
+        self.assertRaises(ConnectionResetError, client.read)
+
+    def test_a_timeout_is_not_the_end_of_a_body(self):
+        self.edge.feed(routes("impatient", ("impatient", "/", False, "web"), tls=True, silence_ms=1000))
+        client, _ = self.begin_body_without_length(b"impatient")
+        self.assertRaises(ConnectionResetError, client.read)
 
     def test_a_pod_without_tls_gets_no_plain_request(self):
         client = self.send(b"tls")
