@@ -266,6 +266,9 @@ enum member_verdict self_duplicate(struct member_table *table, const struct addr
     return MEMBER_REJECTED;
 }
 
+/* `duplicate_signed` stays set after this node has moved to a higher generation. The newer process
+ * drops the older one's ping, whose boot nonce is lower, so the older one takes the silence for an
+ * earlier run. It is stopped only here, when the newer process sees its new record and pings it. */
 void member_duplicate_seen(struct member_table *table, struct instant now,
                            const struct address *address, struct member_output *output)
 {

@@ -166,6 +166,23 @@ START_TEST(test_an_unresponsive_duplicate_is_our_previous_run)
 }
 END_TEST
 
+START_TEST(test_a_duplicate_that_ignored_the_ping_still_stops_this_process)
+{
+    struct cluster *cluster = cluster_of_joined(3, 6);
+    struct host *host = &cluster->hosts[0];
+    struct wire_member newer = cluster_record(cluster, 0);
+    struct address address = host->address;
+    newer.generation += 1000;
+    newer.address.ip[15] = address.ip[15] = 222;
+    ck_assert_int_eq(cluster_deliver_record(cluster, 1, 0, &newer), MEMBER_OK);
+    cluster_run(cluster, 4000);
+    ck_assert_uint_gt(cluster_view(cluster, 0, 0).record->generation, newer.generation);
+    member_duplicate_seen(host->table, cluster_instant(cluster), &address, &host->output);
+    ck_assert(member_is_displaced(host->table));
+    cluster_free(cluster);
+}
+END_TEST
+
 /* ---- before start and after shutdown */
 
 static struct member_table *new_table(struct cluster *cluster, size_t members_max)
@@ -328,6 +345,7 @@ int main(void)
     tcase_add_test(tcase, test_invalid_records_are_rejected);
     tcase_add_test(tcase, test_invalid_accusations_are_ignored);
     tcase_add_test(tcase, test_an_unresponsive_duplicate_is_our_previous_run);
+    tcase_add_test(tcase, test_a_duplicate_that_ignored_the_ping_still_stops_this_process);
     tcase_add_test(tcase, test_restore_from_disk);
     tcase_add_test(tcase, test_nothing_happens_before_the_start);
     tcase_add_test(tcase, test_new_seeds_are_tried_immediately);
