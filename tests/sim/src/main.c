@@ -55,6 +55,7 @@ static const char usage[] =
     "  --rollouts          kill the coordinator at each step of a rollout, and partition others\n"
     "  --history           let clients race for a few objects, and check that no write is lost\n"
     "  --no-api            run only the cores, and let users write to them directly\n"
+    "  --any-wording       do not require `shoal why` to name a reservation in its usual words\n"
     "  --scenario FILE     run the scenario in FILE (docs/development/simulator.md), once per "
     "seed\n"
     "  --csv FILE          write all measurements: seed, virtual ms, line, name, value\n"
@@ -120,6 +121,7 @@ enum option_id {
     ROLLOUTS,
     HISTORY,
     NO_API,
+    ANY_WORDING,
     NO_SHRINK,
     SCENARIO,
     CSV,
@@ -163,6 +165,7 @@ static const struct option long_options[] = {
     {"csv", required_argument, NULL, CSV},
     {"svg", required_argument, NULL, SVG},
     {"no-api", no_argument, NULL, NO_API},
+    {"any-wording", no_argument, NULL, ANY_WORDING},
     {"no-shrink", no_argument, NULL, NO_SHRINK},
     {"no-faults", no_argument, NULL, NO_FAULTS},
     {"trace", no_argument, NULL, TRACE},
@@ -277,7 +280,7 @@ static bool *flag_of(struct command *command, int id)
         [NO_SHRINK] = &command->no_shrink,         [HISTORY] = &command->options.history,
         [TRACE] = &command->options.trace,         [QUIET] = &command->quiet,
         [BLIPS] = &command->options.blips,         [ROLLOUTS] = &command->options.rollouts,
-        [CARDS] = &command->options.cards,
+        [CARDS] = &command->options.cards,         [ANY_WORDING] = &command->options.any_wording,
     };
     return (size_t)id < ARRAY_LENGTH(flags) ? flags[id] : NULL;
 }
@@ -365,6 +368,7 @@ static void print_replay(const struct sim_options *options)
         fputs(" --history", stdout);
     if (options->no_api)
         fputs(" --no-api", stdout);
+    fputs(options->any_wording ? " --any-wording" : "", stdout);
     fputs(options->blips ? " --blips" : "", stdout);
     fputs(options->rollouts ? " --rollouts" : "", stdout);
     fputs(options->linger ? " --linger" : "", stdout);

@@ -75,6 +75,7 @@ struct sim_options {
     bool linger;              /* Some pods take seconds to terminate. */
     bool no_api;              /* Nodes run no API, and users write to the cores. */
     bool trace;               /* Print all trace lines and faults to stdout. */
+    bool any_wording;         /* No check requires a message to have certain words. */
     struct script *script;    /* A scenario that replaces random users and faults, or NULL. */
     FILE *csv, *svg;          /* Outputs for measurements; may be NULL. */
 };

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/status/cause.h"
 #include "base/text.h"
 #include "model/pod/mirror.h"
 #include "shoal/coordinator.h"
@@ -58,7 +59,8 @@ static bool create_until_refused(struct race *race, struct race_client *client)
     const char *body = buf_text(&client->http.response.body);
     if (status != 0)
         sim_trace(race->sim, "m%u has responded %d", client->node->index, status);
-    if (status == 403 && strstr(body, "exceeded quota") != NULL)
+    if (status == 403 && cause_parse(http1_response_header(&client->http.response, CAUSE_HEADER,
+                                                           0)) == CAUSE_QUOTA_EXCEEDED)
         return true;
     /* A request that is checked again after a lost response can find its own object. */
     if (status != 0 && status != 200 && status != 201 && status != 409 && status < 502)

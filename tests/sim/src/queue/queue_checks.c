@@ -293,19 +293,26 @@ void queue_check_effect(struct sim *sim, struct sim_node *node, const struct eff
 
 /* ---- Invariant 265: idle capacity */
 
-/* Returns true if the verdict names a workload that may reserve this node ahead of `denied`. */
+static bool names_holder(const char *verdict, const struct queued *holder,
+                         const struct queued *denied)
+{
+    char text[96];
+    TEXT_FORMAT(text, "is reserved for %s",
+                share_namespace(holder, denied) ? strrchr(holder->key, '/') + 1
+                                                : "a workload of another namespace");
+    const char *found = strstr(verdict, text);
+    return found != NULL && strspn(found + strlen(text), "0123456789") == 0;
+}
+
+/* Returns true if the verdict names a workload that may reserve this node ahead of `denied`.
+ * Without a verdict, it is enough that there is such a workload. */
 static bool names_reservation(const struct queue_view *view, const struct view_node *node,
                               const struct queued *denied, const char *verdict)
 {
     VIEW_FOREACH (entry, view) {
         const struct queued *holder = entry->workload;
         const uint32_t pods_count = 1u + entry->kept_counts[node - view->nodes];
-        char text[96];
-        TEXT_FORMAT(text, "is reserved for %s",
-                    share_namespace(holder, denied) ? strrchr(holder->key, '/') + 1
-                                                    : "a workload of another namespace");
-        const char *found = strstr(verdict, text);
-        if (found != NULL && strspn(found + strlen(text), "0123456789") == 0 && holder != denied &&
+        if ((verdict == NULL || names_holder(verdict, holder, denied)) && holder != denied &&
             holder->priority >= denied->priority && view_allows(node, holder) &&
             node->eventual >= (int32_t)(pods_count * holder->units) &&
             view_fits(view, entry, VIEW_EVENTUAL))
@@ -315,8 +322,8 @@ static bool names_reservation(const struct queue_view *view, const struct view_n
 }
 
 /* Returns a bit for each node on which the workload could start, and that is not reserved. */
-static uint32_t find_idle_nodes(const struct sim_node *observer, const struct queue_view *view,
-                                const struct view_entry *entry)
+static uint32_t find_idle_nodes(const struct sim *sim, const struct sim_node *observer,
+                                const struct queue_view *view, const struct view_entry *entry)
 {
     const struct queued *workload = entry->workload;
     json_auto_t *slots = core_explain(observer->core, workload->uid, NULL);
@@ -325,9 +332,9 @@ static uint32_t find_idle_nodes(const struct sim_node *observer, const struct qu
     for (uint32_t i = 0; i < QUEUE_NODES_MAX; i++) {
         const struct view_node *node = &view->nodes[i];
         const char name[] = {'m', (char)('0' + i), '\0'};
+        const char *verdict = field_text(field_find(verdicts, "name", name), "verdict");
         if (!view_allows(node, workload) || node->unused < (int32_t)workload->units ||
-            names_reservation(view, node, workload,
-                              field_text(field_find(verdicts, "name", name), "verdict")))
+            names_reservation(view, node, workload, sim->options.any_wording ? NULL : verdict))
             continue;
         nodes |= 1u << i;
         places_count += (uint32_t)node->unused / workload->units;
@@ -341,7 +348,7 @@ void queue_check_idle(struct sim *sim, const struct sim_node *observer, bool is_
     uint32_t *idle_s = sim->queue->idle_s, nodes = 0;
     VIEW_FOREACH (entry, view) {
         if (entry->waits && view_fits(view, entry, VIEW_UNUSED))
-            nodes |= find_idle_nodes(observer, view, entry);
+            nodes |= find_idle_nodes(sim, observer, view, entry);
         for (uint32_t i = 0; i < sim->options.nodes; i++)
             if ((nodes >> i & 1) != 0 && (is_settled || idle_s[i] >= IDLE_S_MAX))
                 sim_break(sim, "invariant 265: %s fits on m%u, and m%u names no reservation",
