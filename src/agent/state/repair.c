@@ -27,8 +27,10 @@
 #define REPORT_BYTES_MAX ((size_t)1 << 20)
 /* Leaves space in the report for the lines after these names. */
 #define RESTORED_NAMES_MAX 500
-/* A line of a report. */
-#define LOST_FOR_GOOD "No other node has the lost objects. Apply them again, or restore them.\n"
+/* This line marks a report about objects that no peer can supply. A report stays until the
+ * administrator deletes it, so it may be of 0.4.0, which wrote only a sentence. */
+#define LOST_FOR_GOOD          CORE_PROBLEM_OBJECTS_LOST "\n"
+#define LOST_FOR_GOOD_IN_0_4_0 "No other node has the lost objects."
 
 /* The objects whose absence neither deletes data nor grants access. */
 static const char *const dispensable_prefixes[] = {
@@ -80,7 +82,8 @@ bool repair_read_summary(const char *data_dir, struct buf *ret_summary)
     buf_auto_t text = BUF_INIT;
     read_reports(data_dir, &text);
     buf_append(ret_summary, buf_text(&text), strcspn(buf_text(&text), "\n"));
-    return strstr(buf_text(&text), "\n" LOST_FOR_GOOD) != NULL;
+    return strstr(buf_text(&text), "\n" LOST_FOR_GOOD) != NULL ||
+           strstr(buf_text(&text), "\n" LOST_FOR_GOOD_IN_0_4_0) != NULL;
 }
 
 static int save_report(const char *data_dir, const struct buf *report, struct error *error)
@@ -129,7 +132,8 @@ static void describe_losses(const struct repair *repair, const struct buf *lines
     if (repair->restored_count > RESTORED_NAMES_MAX)
         buf_append_text(report, "  and more\n");
     if (!repair->has_peers && !has_all_objects)
-        buf_append_text(report, LOST_FOR_GOOD);
+        buf_append_text(report, LOST_FOR_GOOD
+                        "No other node has the lost objects. Apply them again, or restore them.\n");
 }
 
 /* ---- Records that depend on lost ones */

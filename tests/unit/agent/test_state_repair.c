@@ -437,6 +437,26 @@ START_TEST(a_raised_format_number_is_repaired)
 }
 END_TEST
 
+static const struct {
+    const char *text;
+    bool lacks_objects;
+} reports[] = {
+    {"damaged\nObjectsLost\nAny words.\n", true},
+    {"damaged\nNo other node has the lost objects. Apply them again, or restore them.\n", true},
+    {"damaged\n  configmaps/default/ObjectsLost\n", false},
+};
+
+START_TEST(a_report_has_a_code_or_the_words_of_0_4_0)
+{
+    char path[256];
+    buf_auto_t summary = BUF_INIT;
+    TEXT_FORMAT(path, "%s/damage-report", fixture_directory);
+    fd_auto_t fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    ck_assert_int_eq(fd_write_all(fd, reports[_i].text, strlen(reports[_i].text)), 0);
+    ck_assert_int_eq(repair_read_summary(fixture_directory, &summary), reports[_i].lacks_objects);
+}
+END_TEST
+
 int main(void)
 {
     TCase *cases = tcase_create("repair");
@@ -453,5 +473,6 @@ int main(void)
     tcase_add_loop_test(cases, a_lost_ban_is_restored_from_its_copy, 0, DAMAGES_COUNT);
     tcase_add_test(cases, a_version_without_its_body_does_not_become_the_newest);
     tcase_add_loop_test(cases, a_raised_format_number_is_repaired, 0, 4);
+    tcase_add_loop_test(cases, a_report_has_a_code_or_the_words_of_0_4_0, 0, ARRAY_LENGTH(reports));
     return fixture_run(cases, "agent/state_repair");
 }
