@@ -19,6 +19,7 @@
 #include "network/dns_port.h"
 #include "network/podnet.h"
 #include "network/ports.h"
+#include "runtime/ingress_ports.h"
 #include "runtime/runtime.h"
 #include "service/gateway.h"
 #include "service/ingress.h"
@@ -295,17 +296,23 @@ static void on_update_timer(uv_timer_t *timer)
         services_proxy_updated(ingress_proxy->agent, routing_sequence);
 }
 
-/* `problem` is the shim's, and names the ports on which it cannot listen. */
-static void note_proxy_ports(const struct ingress_proxy *ingress_proxy, const char *problem)
+/* An upgrade does not replace the shim, and one of 0.4.0 names the port only in its message. If the
+ * agent overlooked that, it would take another program's socket for the proxy's. */
+static bool has_port_failed(const struct ingress_proxy *ingress_proxy, size_t index)
 {
-    for (size_t i = 0; i < 2 && ingress_proxy->agent->podnet != NULL; i++) {
-        char text[24];
-        TEXT_FORMAT(text, "TCP port %u:", ingress_proxy->ports[i]);
+    char text_of_0_4_0[24];
+    TEXT_FORMAT(text_of_0_4_0, "TCP port %u:", ingress_proxy->ports[index]);
+    return runtime_has_ingress_port_failed(ingress_proxy->agent->runtime, index) ||
+           strstr(ingress_proxy->problem, text_of_0_4_0) != NULL;
+}
+
+static void note_proxy_ports(const struct ingress_proxy *ingress_proxy)
+{
+    for (size_t i = 0; i < 2 && ingress_proxy->agent->podnet != NULL; i++)
         podnet_note_proxy(ingress_proxy->agent->podnet, i,
-                          ingress_proxy->ports[i] == 0    ? PODNET_PROXY_CLOSED
-                          : strstr(problem, text) != NULL ? PODNET_PROXY_FAILED
-                                                          : PODNET_PROXY_OPEN);
-    }
+                          ingress_proxy->ports[i] == 0        ? PODNET_PROXY_CLOSED
+                          : has_port_failed(ingress_proxy, i) ? PODNET_PROXY_FAILED
+                                                              : PODNET_PROXY_OPEN);
 }
 
 /* ---- The interface */
@@ -322,7 +329,7 @@ void ingress_proxy_serving(struct agent *agent, const char *problem)
     else
         agent_problem(agent, "IngressUnavailable", PROBLEM_ERROR, problem);
     TEXT_COPY(ingress_proxy->problem, string_or_empty(problem));
-    note_proxy_ports(ingress_proxy, ingress_proxy->problem);
+    note_proxy_ports(ingress_proxy);
     ingress_proxy->served = true;
     services_try_again(agent); /* A Service may be waiting for an Ingress port. */
     schedule(ingress_proxy, 0);
@@ -366,7 +373,7 @@ void ingress_proxy_update_listeners(struct agent *agent)
                                                  .dns_port = PODNET_DNS_SERVER_PORT,
                                                  .http_port = agent->ingress_proxy->ports[0],
                                                  .https_port = agent->ingress_proxy->ports[1]};
-    note_proxy_ports(agent->ingress_proxy, agent->ingress_proxy->problem);
+    note_proxy_ports(agent->ingress_proxy);
     runtime_serve_ingress_proxy(agent->runtime, &served);
 }
 

@@ -293,6 +293,7 @@ struct runtime {
     struct deadline warm_up_timer;
     struct runtime_ingress_proxy ingress_proxy; /* Valid if `ingress_proxy_wanted` is set. */
     bool ingress_proxy_wanted;
+    bool has_ingress_port_failed[2]; /* HTTP and HTTPS, as of the shim's last reply. */
     struct deadline ingress_proxy_retry;
     char build[32];        /* Build ID of `shim_exe`; "" until a shim is connected. */
     bool is_shim_outdated; /* Valid with `client`. */

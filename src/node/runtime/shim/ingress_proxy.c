@@ -204,13 +204,22 @@ void ingress_proxy_fini(struct shim *shim)
     fd_close(ingress_proxy->exe_fd);
 }
 
+static bool has_failed(const struct ingress_proxy_socket *held)
+{
+    return held->port != 0 && held->fd < 0;
+}
+
 static void reply_serving(struct shim *shim, uint64_t call_id, const struct buf *problem)
 {
+    const struct ingress_proxy_socket *sockets = shim->ingress_proxy.sockets;
     const char *text = problem->size_bytes > 0 ? buf_text(problem) : NULL;
-    serve_send(shim, &(struct shim_message){.type = SHIM_REPLY,
-                                            .id = call_id,
-                                            .pid = shim->ingress_proxy.process.pid,
-                                            .failure.text = text});
+    serve_send(shim,
+               &(struct shim_message){.type = SHIM_REPLY,
+                                      .id = call_id,
+                                      .pid = shim->ingress_proxy.process.pid,
+                                      .http_failed = has_failed(&sockets[INGRESS_PROXY_HTTP]),
+                                      .https_failed = has_failed(&sockets[INGRESS_PROXY_HTTPS]),
+                                      .failure.text = text});
 }
 
 void ingress_proxy_serve(struct shim *shim, uint64_t call_id, struct bytes body,

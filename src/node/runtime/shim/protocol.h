@@ -27,12 +27,14 @@ enum shim_message_type {
     SHIM_START_POD, /* body (launch_pod) -> pid, wall_ms. POD_STARTED or POD_EXITED follows. */
     /* body (launch_container) -> pid, wall_ms. The events STARTED and EXITED follow. */
     SHIM_START_CONTAINER,
-    SHIM_EXEC,          /* body (launch_exec) -> pid. EXEC_EXITED follows. */
-    SHIM_SIGNAL,        /* Fields: pod_id, name, signal. */
-    SHIM_STOP_POD,      /* pod_id. Kills and forgets the pod. */
-    SHIM_FORGET,        /* pod_id, name, attempt. Sent once the exit status is saved. */
-    SHIM_QUIT,          /* Rejected while the shim has pods. */
-    SHIM_INGRESS_PROXY, /* body (launch_ingress_proxy) -> pid. Listen errors are in failure.text. */
+    SHIM_EXEC,     /* body (launch_exec) -> pid. EXEC_EXITED follows. */
+    SHIM_SIGNAL,   /* Fields: pod_id, name, signal. */
+    SHIM_STOP_POD, /* pod_id. Kills and forgets the pod. */
+    SHIM_FORGET,   /* pod_id, name, attempt. Sent once the exit status is saved. */
+    SHIM_QUIT,     /* Rejected while the shim has pods. */
+    /* body (launch_ingress_proxy) -> pid, http_failed, https_failed. Listen errors are in
+     * failure.text. */
+    SHIM_INGRESS_PROXY,
     /* Fields: pod_id, name, attempt, input. Passes a socket on which the shim returns the streams.
      * EXEC_EXITED follows. */
     SHIM_ATTACH,
@@ -97,6 +99,7 @@ struct shim_message {
     uint64_t until_boot_ms; /* The kill or thaw deadline, in CLOCK_BOOTTIME. */
     bool input;             /* The attaching client wants stdin. */
     bool timed_out;
+    bool http_failed, https_failed; /* The shim cannot listen on that port of the ingress proxy. */
     const uint8_t *output;
     size_t output_bytes;
     uint32_t protocol;

@@ -6,6 +6,7 @@
 
 #include "base/text.h"
 #include "os/file.h"
+#include "runtime/ingress_ports.h"
 #include "src/node/runtime/codecs.h"
 #include "src/node/runtime/common/unix_socket.h"
 #include "src/node/runtime/runtime_internal.h"
@@ -17,6 +18,8 @@ static void on_reply(void *user, const struct shim_message *reply, const struct 
 {
     struct runtime *runtime = user;
     const char *problem = reply != NULL ? reply->failure.text : error->message;
+    runtime->has_ingress_port_failed[0] = reply != NULL && reply->http_failed;
+    runtime->has_ingress_port_failed[1] = reply != NULL && reply->https_failed;
     if (problem != NULL)
         deadline_set(&runtime->deadlines, &runtime->ingress_proxy_retry, RETRY_MS);
     if (runtime->callbacks.on_ingress_proxy != NULL)
@@ -61,6 +64,11 @@ void runtime_serve_ingress_proxy(struct runtime *runtime,
     runtime->ingress_proxy_wanted = true;
     deadline_cancel(&runtime->deadlines, &runtime->ingress_proxy_retry);
     ingress_proxy_send_config(runtime); /* The settings are sent again when a shim connects. */
+}
+
+bool runtime_has_ingress_port_failed(const struct runtime *runtime, size_t index)
+{
+    return runtime->has_ingress_port_failed[index];
 }
 
 int runtime_connect_ingress_proxy(const struct runtime *runtime, struct error *error)

@@ -618,6 +618,8 @@ int rig_main(int argc, char **argv, Suite *(*suite)(void))
 {
     if (shim_wanted(argc, argv))
         return shim_main(argc, argv);
+    if (argc == 2 && string_equal(argv[1], "edge"))
+        return 0; /* The shim starts this program as its ingress proxy. */
     runner_pid = getpid();
     signal(SIGPIPE, SIG_IGN); /* As in the agent, which may write to a shim that just died. */
     SRunner *runner = srunner_create(suite());

@@ -20,6 +20,7 @@
 #include "network/podnet.h"
 #include "os/file.h"
 #include "runtime/dial.h"
+#include "runtime/ingress_ports.h"
 #include "runtime/traffic.h"
 #include "src/node/runtime/common/fs.h"
 #include "src/node/runtime/pod/pod_store.h"
@@ -1070,6 +1071,30 @@ START_TEST(a_forwarded_port_keeps_a_pod_busy)
 }
 END_TEST
 
+/* `user` has the expected results for HTTP and HTTPS. */
+static bool have_ports_failed(struct rig *node, void *user)
+{
+    const bool *expected = user;
+    return runtime_has_ingress_port_failed(node->runtime, 0) == expected[0] &&
+           runtime_has_ingress_port_failed(node->runtime, 1) == expected[1];
+}
+
+START_TEST(the_shim_reports_which_ingress_port_is_in_use)
+{
+    const struct runtime_ingress_proxy proxy = {.http_port = 8080, .https_port = 8443};
+    const struct sockaddr_in taken = {
+        .sin_family = AF_INET, .sin_port = htons(_i == 0 ? proxy.http_port : proxy.https_port)};
+    const int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    ck_assert_int_eq(bind(fd, (const struct sockaddr *)&taken, sizeof(taken)), 0);
+    runtime_start_ingress_proxy(rig.runtime);
+    runtime_serve_ingress_proxy(rig.runtime, &proxy);
+    rig_wait(&rig, have_ports_failed, (bool[]){_i == 0, _i == 1}, "one failed port");
+    close(fd);
+    runtime_serve_ingress_proxy(rig.runtime, &proxy);
+    rig_wait(&rig, have_ports_failed, (bool[]){false, false}, "both ports");
+}
+END_TEST
+
 static Suite *suite(void)
 {
     Suite *s = suite_create("node/runtime/network");
@@ -1105,6 +1130,7 @@ static Suite *suite(void)
     tcase_add_test(c, a_failed_post_start_lets_later_containers_start);
     tcase_add_loop_test(c, a_joined_pod_loses_the_address_with_its_provider, 0, 2);
     tcase_add_test(c, fifty_pods);
+    tcase_add_loop_test(c, the_shim_reports_which_ingress_port_is_in_use, 0, 2);
     tcase_add_loop_test(c, a_stop_waits_for_an_open_request, 0, 3);
     tcase_add_test(c, only_requests_that_use_a_pod_keep_it_busy);
     tcase_add_test(c, a_stop_waits_for_a_check_that_lasts);
